@@ -1,4 +1,4 @@
-//! Rules of the house that the compiler does not enforce.
+//! Checks the project's architecture rules that the compiler does not enforce.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! The inbox, once its queue has grown to its capacity.
+//! Checks that the broadcaster's inbox does not allocate once its queue has grown to its capacity.
 
 use std::num::NonZeroU64;
 use std::task::{Context, Waker};

@@ -1,4 +1,4 @@
-//! The counter where threads share it.
+//! Checks that the hot paths of the thread-safe counter do not allocate.
 
 use std::hint::black_box;
 

@@ -1,4 +1,4 @@
-//! Hot paths allocate nothing, and restarts copy nothing, under an allocator that counts what each thread asks for.
+//! Checks with a per-thread counting allocator that hot paths do not allocate and that restarts do not copy.
 
 mod broadcast;
 mod counter;

@@ -1,4 +1,4 @@
-//! Chunks that arrive.
+//! Checks that validating a pullsync chunk does not allocate.
 
 use concord::systems::pullsync::chunk::{self, Kind, kind};
 

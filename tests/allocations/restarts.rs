@@ -1,4 +1,4 @@
-//! Replay of nodes that restart again and again: a restart costs the same however much the node holds.
+//! Checks that the cost of a restart in a replayed trace does not depend on how much data the node holds.
 
 use std::io::{self, Cursor};
 

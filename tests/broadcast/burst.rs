@@ -1,4 +1,4 @@
-//! A burst from another process into a consumer that does not keep up.
+//! Tests a burst of messages from another process to a consumer that cannot keep up.
 
 use std::env;
 use std::fs;

@@ -1,4 +1,4 @@
-//! The core under any inputs, sensible or not.
+//! Tests the broadcaster's core with arbitrary inputs, valid or not.
 
 use std::fmt::Debug;
 use std::hash::Hash;

@@ -1,4 +1,4 @@
-//! Files that cannot be used, by their line and field, and forms that do not matter.
+//! Tests that malformed trace files are rejected with their line and field, and that equivalent forms are accepted.
 
 use common::members::backwards;
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! The transport of the broadcaster.
+//! Tests the broadcaster's gossip transport.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};

@@ -1,4 +1,4 @@
-//! The transport against a ZMTP 3.1 peer that sends heartbeats and other commands.
+//! Tests the gossip transport against a ZMTP 3.1 peer that sends heartbeats and other commands.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::io::{Read as _, Write as _};

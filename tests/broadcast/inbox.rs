@@ -1,4 +1,4 @@
-//! What users of an inbox rely on.
+//! Tests the guarantees of the inbox's public API.
 
 use std::future::Future;
 use std::num::NonZeroU64;

@@ -1,4 +1,4 @@
-//! The broadcaster from outside.
+//! Black-box tests of the broadcaster.
 
 #[cfg(target_os = "linux")]
 mod burst;

@@ -1,4 +1,4 @@
-//! Section 7 once more, slow and plain: a list, flags and counts.
+//! A simple, slow reimplementation of spec section 7 with a list, flags and counts.
 
 /// A broadcaster as the spec's words describe it. Messages are hex, as traces write them.
 #[derive(Debug)]

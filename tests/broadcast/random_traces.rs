@@ -1,4 +1,4 @@
-//! Traces drawn at random, with results from the oracle: they conform, and a spoilt line is named.
+//! Tests that random traces with results from the oracle conform, and that a corrupted line is reported.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -1,5 +1,5 @@
-//! What is not ours runs outside the lock: dropping a message, waking a task, dropping its waker.
-//! Whoever held the lock there would wait for itself.
+//! Tests that user code runs outside the inbox's lock: dropping a message, waking a task and dropping a waker. Such
+//! code could otherwise deadlock by re-entering the inbox.
 
 use std::future::Future;
 use std::num::NonZeroU64;

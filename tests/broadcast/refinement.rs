@@ -1,5 +1,5 @@
-//! The shell does what the core does: the same operations, one after the other, give the same
-//! results, counts and pending messages.
+//! Tests that the thread-safe shell matches the core: the same sequence of operations gives the same results, counts
+//! and pending messages.
 
 use std::future::Future;
 use std::num::NonZeroU64;

@@ -1,4 +1,4 @@
-//! An inbox among real threads, and a broadcaster among its like.
+//! Tests an inbox with real threads, and several connected broadcasters.
 
 use std::convert::Infallible;
 use std::future::Future;

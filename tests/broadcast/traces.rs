@@ -1,4 +1,4 @@
-//! Traces by hand: what each operation answers, and which choices it takes (section 7).
+//! Hand-written traces that test the result and the select choices of each operation (spec 7).
 
 use std::io::Cursor;
 

@@ -1,4 +1,4 @@
-//! Catalogs on a simulated disk that keeps, drops or tears what was not flushed when it crashes.
+//! Tests catalogs on a simulated disk that keeps, drops or tears unflushed writes when it crashes.
 
 use common::simulated::{self, Crashes, Flush};
 use common::{seed, soak};

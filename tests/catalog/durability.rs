@@ -1,4 +1,4 @@
-//! What a restart must find: the catalog as it was acknowledged last, or as the operation in flight makes it.
+//! Checks that a restart finds either the last acknowledged catalog or the result of the interrupted operation.
 
 use bytes::Bytes;
 use concord::adapters::catalog::MvccStore;

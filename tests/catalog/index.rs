@@ -1,4 +1,4 @@
-//! Predecessor search: whatever the keys, it finds what a walk through all of them finds.
+//! Compares the index's predecessor search with a linear scan, for arbitrary keys.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Catalogs under a process that is killed.
+//! Tests stored catalogs after their process is killed.
 
 use std::env;
 use std::thread::sleep;

@@ -1,4 +1,4 @@
-//! Traces by hand and drawn at random: what each operation answers (15).
+//! Hand-written and random traces that test the result of each operation (spec 15).
 
 mod codes;
 mod defects;

@@ -1,4 +1,4 @@
-//! The watcher as a thread, on the database.
+//! Tests the watcher thread on the database store.
 
 use std::sync::mpsc;
 use std::time::{Duration, Instant};

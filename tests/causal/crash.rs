@@ -1,4 +1,4 @@
-//! Crash points and recovery (6.5, 6.6).
+//! Crash points and recovery (spec 6.5, 6.6).
 
 use std::num::NonZeroU64;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Each faulty choice of the node shows its defect on real bytes (9).
+//! Tests that each defective strategy of the node shows its defect on real bytes (spec 9).
 
 use bytes::Bytes;
 use concord::systems::causal::strategy::{

@@ -1,4 +1,4 @@
-//! Delivery against a slow oracle (2, 6.4).
+//! Delivery against a slow oracle (spec 2, 6.4).
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;

@@ -1,4 +1,4 @@
-//! A node with its disk, and groups of them.
+//! A test driver for a node with its disk, and for groups of such nodes.
 
 use std::num::NonZeroU64;
 use std::sync::Arc;

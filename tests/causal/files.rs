@@ -1,5 +1,4 @@
-//! The files of a node, with a crash after every operation of the file system and in the middle of
-//! each write.
+//! Tests a node's files with a crash after every file system operation and in the middle of each write.
 
 pub(crate) mod sim;
 

@@ -1,4 +1,4 @@
-//! Random histories of a group, with crashes, and what must hold in all of them (8).
+//! Checks the invariants of spec 8 on random histories of a group, with crashes.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;

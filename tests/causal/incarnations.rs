@@ -1,4 +1,4 @@
-//! Nodes whose directories are lost or set back (6.8).
+//! Tests nodes whose directories are lost or rolled back (spec 6.8).
 
 use common::cases;
 use concord::adapters::causal::{Durable, Relief};

@@ -1,4 +1,4 @@
-//! Local operations (7.3): a row for every payload, for every error and for the order of checks.
+//! Table-driven tests of local operations (spec 7.3): every payload, every error, and the order of checks.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What a node does with each input (6.2 to 6.4, 6.7).
+//! Tests a node's response to each input (spec 6.2 to 6.4, 6.7).
 
 use concord::systems::causal::{
     AckError, Clock, CrashPoint, Delivery, FlushError, FramedRequest, Halt, Input, Node, Output,

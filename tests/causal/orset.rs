@@ -1,4 +1,4 @@
-//! Laws of the OR-set (7.2), and the defects of tags as the only identity (section 9).
+//! Laws of the OR-set (spec 7.2), and the defects of tags as the only identity (section 9).
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The shell of a node among real threads (6.7, 10).
+//! Tests a node's thread-safe shell with real threads (spec 6.7, 10).
 
 use std::convert::Infallible;
 use std::num::NonZeroUsize;

@@ -1,4 +1,4 @@
-//! The single rules by which a member greets, falls behind and takes over (spec 6.8).
+//! Tests the individual rules by which a member greets, falls behind and takes over (spec 6.8).
 
 use bytes::Bytes;
 use concord::systems::causal::incarnation::{

@@ -1,4 +1,4 @@
-//! Nodes over TLS: who is served, who is not, and what a peer that fails does to the others.
+//! Tests nodes over TLS: which peers are accepted or rejected, and how a failing peer affects the others.
 
 use std::collections::BTreeMap;
 use std::fs::File;

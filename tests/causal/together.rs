@@ -1,4 +1,5 @@
-//! Logs of several nodes, judged together (11.5). Real nodes record them, and the tests play the network.
+//! Tests checking the logs of several nodes together (spec 11.5). Real nodes record them, and the tests act as the
+//! network.
 
 use std::fs;
 use std::io::Cursor;

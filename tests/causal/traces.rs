@@ -1,4 +1,4 @@
-//! Traces by hand: what each operation answers (11).
+//! Hand-written traces that test the result of each operation (spec 11).
 
 mod codecs;
 mod forms;

@@ -1,4 +1,4 @@
-//! Classic models: concord covers the published number of states, as stateright and Spin do.
+//! Tests that concord finds the published number of states of classic models, as stateright and Spin do.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 

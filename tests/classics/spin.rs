@@ -1,4 +1,4 @@
-//! Spin shares nothing with concord or stateright but the protocol.
+//! Compares state counts with Spin, which shares no code with concord or stateright.
 
 use crate::{checked, soak};
 use common::classics::promela::{INSTALL, Pan};

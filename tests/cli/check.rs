@@ -1,4 +1,4 @@
-//! `concord check`: exit codes, limits, and what does not depend on threads.
+//! Tests `concord check`: exit codes, limits, and results that are independent of the number of threads.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

@@ -1,4 +1,4 @@
-//! Logs of killed and of running programs, as the command that ships judges them.
+//! Tests validating the logs of killed and of running programs with the real command.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read, Write};

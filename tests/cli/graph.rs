@@ -1,4 +1,4 @@
-//! `concord graph`: states by what matters of them, and counterexamples as sequence diagrams.
+//! Tests `concord graph`: state graphs, and counterexamples as sequence diagrams.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Logs as people, other programs and crashes leave them: read right, or refused with the cause.
+//! Tests that logs from people, other programs and crashes are either read correctly or rejected with the cause.
 
 use std::fs;
 use std::io::{Cursor, Write};

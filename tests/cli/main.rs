@@ -1,5 +1,5 @@
-//! The `concord` command as its users meet it: as a process over the systems that ship, and as a
-//! function over toys that hold, are violated, escape, or never end.
+//! End-to-end tests of the `concord` command: as a process on the built-in systems, and as a function on toy models
+//! that pass, fail, have uncaught variants, or never finish.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 #[cfg(target_os = "linux")]

@@ -1,4 +1,4 @@
-//! Names that nothing has, in every command that takes one.
+//! Tests unknown names in every command that takes a name.
 
 use crate::support::toys;
 

@@ -1,4 +1,4 @@
-//! What `concord` prints: the table for people and the shapes of documents.
+//! Tests the output of `concord`: the human-readable table and the structure of JSON documents.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! The command over models of another program.
+//! Tests the command line on a user's own models.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The command that ships, as a process: streams, traces and exit codes.
+//! Tests the real command as a process: standard streams, traces and exit codes.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};

@@ -1,4 +1,4 @@
-//! `concord rerun`: what `concord check --out` saved, executed again.
+//! Tests `concord rerun`, which replays the counterexamples that `concord check --out` saved.
 
 use std::fs;
 use std::path::PathBuf;

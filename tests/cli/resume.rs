@@ -1,4 +1,4 @@
-//! Checks on disk, and those that resume.
+//! Tests disk-backed checks, and resuming from a checkpoint.
 
 use std::env;
 use std::fs;

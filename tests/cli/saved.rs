@@ -1,5 +1,5 @@
-//! What users stored with the first release opens whole. `tests/cli/saved` has it as that release left it, beside what
-//! it read back (`expected.json`). Databases and long files are packed with gzip.
+//! Tests that data stored by the first release still opens completely. `tests/cli/saved` holds that release's files and
+//! the values that it read back (`expected.json`). Databases and long files are compressed with gzip.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};

@@ -1,4 +1,4 @@
-//! Documents are as the files in `docs/schemas` say.
+//! Validates the command's JSON documents against the schemas in `docs/schemas`.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! One way to run the command on toys, and one to run the real one.
+//! Helpers that run the command on toy models, and that run the real binary.
 
 use std::ffi::OsString;
 use std::io::Write;

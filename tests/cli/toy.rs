@@ -1,4 +1,4 @@
-//! Tanks that are filled and drained: small systems, each of which ends `concord check` differently.
+//! Toy models of tanks that are filled and drained. Each gives `concord check` a different outcome.
 
 use concord::models::checker::{Bounds, Checkable, Claim, Fairness, Goal, Mark, MarkKind};
 use concord::models::registry::{

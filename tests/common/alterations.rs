@@ -1,4 +1,4 @@
-//! Traces whose results are not what they should be, or whose lines cannot be used.
+//! Alters traces so that their results are wrong or their lines are malformed.
 
 use serde_json::{Map, Value, json};
 

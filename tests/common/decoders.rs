@@ -1,11 +1,11 @@
-//! Fuzzing of decoders: seeded inputs in each run, and a corpus for these and other fuzzers.
+//! Fuzzing of decoders: seeded inputs in each run, and a corpus that external fuzzers share.
 //!
-//! A fuzzer that drives processes takes the same targets: with `CONCORD_FUZZ` naming one, the test
-//! of the corpus judges standard input instead, as in
+//! An external fuzzer can drive the same targets. If `CONCORD_FUZZ` names a target, the corpus test checks standard
+//! input instead, as in
 //! `CONCORD_FUZZ=msg cargo test --test causal judged_as_their_names_say < FILE`. With coverage:
 //! `AFL_CRASH_EXITCODE=101 CONCORD_FUZZ=msg cargo afl fuzz -i tests/causal/corpus/msg -o target/afl
 //! -- $TEST --exact fuzz::files_of_the_corpus_are_judged_as_their_names_say`, where `$TEST` is what
-//! `cargo afl test --test causal --no-run` built. What it finds goes into the corpus.
+//! `cargo afl test --test causal --no-run` built. Add the inputs that it finds to the corpus.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

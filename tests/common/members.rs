@@ -1,4 +1,4 @@
-//! Traces whose members stand in another order.
+//! Reorders the members of the JSON objects in a trace.
 
 use serde_json::{Value, json};
 

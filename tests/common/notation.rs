@@ -1,7 +1,6 @@
-//! Short traces: `[node] op arg=value ... -> result` or `... ! code`, one step a line.
+//! A short notation for traces, with one step per line: `[node] op arg=value ... -> result` or `... ! code`.
 //!
-//! A value that reads as JSON is that, any other is a string; a line that begins with a brace stands
-//! for itself.
+//! A value is parsed as JSON if possible, and is otherwise a string. A line that starts with a brace is used verbatim.
 
 use concord_systems::replay::{Outcome, Replayed};
 use serde_json::{Map, Value, json};

@@ -1,4 +1,4 @@
-//! A test that runs once more, in a process of its own.
+//! Runs a test again in a child process.
 
 use std::env;
 use std::ffi::OsStr;

@@ -1,5 +1,4 @@
-//! A disk that is opened anew for every start of a node, from a copy of the file as it stood: the
-//! file of a process that died.
+//! A disk that is reopened from a copy of its file at every start of a node, as if the process had been killed.
 
 use std::fs;
 use std::path::{Path, PathBuf};

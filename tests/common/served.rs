@@ -1,4 +1,4 @@
-//! Nodes as processes: the command that ships, spoken to line by line.
+//! Runs nodes as processes of the real command, and talks to them line by line.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Write};

@@ -1,4 +1,4 @@
-//! A disk that keeps, drops or tears what was not flushed when the machine crashes.
+//! A simulated disk that keeps, drops or tears unflushed writes when the machine crashes.
 
 use std::fmt::Display;
 use std::io;

@@ -1,4 +1,4 @@
-//! The database on a simulated disk that keeps, drops or tears what was not flushed when it crashes.
+//! Tests the database on a simulated disk that keeps, drops or tears unflushed writes when it crashes.
 
 use common::simulated::{self, Crashes, Flush};
 use common::{seed, soak};

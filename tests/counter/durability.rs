@@ -1,4 +1,4 @@
-//! The durability table of section 4 (CTR-13, CTR-S6), checked on what a restart finds.
+//! Checks the state after a restart against the durability table of spec 4 (CTR-13, CTR-S6).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The database under a process that is killed.
+//! Tests the database after its process is killed.
 
 use std::collections::BTreeMap;
 use std::env;

@@ -1,4 +1,4 @@
-//! The counter as its users meet it.
+//! Black-box tests of the counter.
 
 mod block_peers;
 #[cfg(unix)]

@@ -1,4 +1,4 @@
-//! Running nodes that hear of each other over loopback.
+//! Tests running nodes that replicate over loopback.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 

@@ -1,4 +1,4 @@
-//! Traces of running nodes: what a store must hold after a crash, and what counts must be.
+//! Tests traces of running nodes: the required contents of a store after a crash, and the required counts.
 
 use std::io::Cursor;
 

@@ -1,4 +1,4 @@
-//! A store keeps entries, and blocks only while somebody needs them (CTR-26, CTR-27).
+//! Tests that a store keeps its entries, and keeps blocks only while they are needed (CTR-26, CTR-27).
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 

@@ -1,4 +1,4 @@
-//! The durable counter as users hold it.
+//! Tests the public API of the durable counter.
 
 use concord::adapters::{
     Address, Applied, CallError, Counter, Error, Ids, Network, Offline, Unreachable,

@@ -1,4 +1,4 @@
-//! The counter that threads share, as users hold it.
+//! Tests the public API of the thread-safe counter.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

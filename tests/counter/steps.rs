@@ -1,4 +1,4 @@
-//! The core, input by input, in cases that the models do not tell apart.
+//! Tests the core one input at a time, in cases that the models do not distinguish.
 
 use std::convert::Infallible;
 

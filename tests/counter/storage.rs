@@ -1,4 +1,4 @@
-//! Traces through the database.
+//! Replays counter traces on the database.
 
 use std::fs;
 use std::io::Cursor;

@@ -1,4 +1,4 @@
-//! Files that are no intact database of the right format are refused, by name, and left alone.
+//! Tests that damaged or foreign database files are rejected with an error that names them, and are left unchanged.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,5 @@
-//! Traces: the sample conforms, the known defects of the original are part of the reference, and
-//! wrong lines are named exactly.
+//! Tests trace replay: the sample conforms, the reference reproduces upstream's known defects, and wrong lines are
+//! reported exactly.
 
 use std::io::Cursor;
 

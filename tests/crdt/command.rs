@@ -1,4 +1,4 @@
-//! A replicated type under the command: reports, saved counterexamples, JUnit and the page.
+//! Tests a replicated type through the command line: reports, saved counterexamples, JUnit and the HTML page.
 
 use std::ffi::OsString;
 use std::fs;

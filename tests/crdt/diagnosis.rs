@@ -1,4 +1,4 @@
-//! The text of a counterexample, its test, and the table of networks.
+//! Tests a counterexample's text, its generated regression test, and the table of results by network.
 
 use concord::crdt::{Convergence, Delivery, Replicated};
 

@@ -1,5 +1,5 @@
-//! The broadcaster's shell under loom: the cases of section 5, their faults, and whether they end as
-//! the model says.
+//! Tests the broadcaster's shell under loom: the scenarios of spec 5, their seeded bugs, and whether their outcomes
+//! match the model.
 
 pub use concord::systems::broadcast::*;
 

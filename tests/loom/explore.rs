@@ -1,4 +1,4 @@
-//! Runs a case under loom: to the end of its space, or until a failure is found.
+//! Runs a case under loom until all interleavings are explored or one fails.
 
 use std::any::Any;
 use std::cell::Cell;

@@ -1,5 +1,5 @@
-//! `concord_systems::sync` under a checker of interleavings. The root of the test crate says whose
-//! primitives these are.
+//! A replacement for `concord_systems::sync` that uses the primitives of loom or shuttle, as the test crate's root
+//! selects.
 
 use std::mem;
 use std::ops::Deref;

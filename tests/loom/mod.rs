@@ -1,7 +1,6 @@
-//! Shells under loom: every interleaving of small cases.
+//! Tests the thread-safe shells under loom, in every interleaving of small cases.
 //!
-//! The shells are the files that ship, compiled here once more with loom's primitives in place of
-//! the usual ones.
+//! The shells' real source files are compiled again here, with loom's primitives in place of the usual ones.
 
 #![allow(unreachable_pub, reason = "modules stand here as they do in a library")]
 

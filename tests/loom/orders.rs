@@ -1,4 +1,4 @@
-//! Whether some order of calls explains what they returned.
+//! Checks whether some sequential order of concurrent calls explains their results.
 
 use concord::systems::counter::Direction;
 

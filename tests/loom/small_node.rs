@@ -1,5 +1,4 @@
-//! A causal node whose core is a few numbers, with the routines of a real one, around the shell as the
-//! test crate compiles it.
+//! A causal node with a minimal core and the routines of a real node, built on the test crate's copy of the shell.
 
 use std::convert::Infallible;
 

@@ -1,4 +1,4 @@
-//! A small node behind the shell of pullsync as the test crate compiles it, and what its peers do.
+//! A minimal pullsync node built on the test crate's copy of the shell, and the actions of its peers.
 
 use std::pin::pin;
 use std::sync::Arc;

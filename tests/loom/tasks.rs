@@ -1,5 +1,4 @@
-//! Drives futures with the primitives of the test crate, so that a checker of interleavings sees a
-//! task that nobody wakes as a deadlock.
+//! Drives futures with the test crate's primitives, so that loom and shuttle report a lost wake-up as a deadlock.
 
 use std::future::Future;
 use std::mem::ManuallyDrop;

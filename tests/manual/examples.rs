@@ -1,4 +1,4 @@
-//! Examples. A block is run, read or compiled, or the page says why not.
+//! Checks the manual's code blocks. Each is run, parsed or compiled, unless its page says why not.
 
 use serde_json::Value;
 

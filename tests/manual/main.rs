@@ -1,5 +1,5 @@
-//! The manual is true. The examples of `README.md` and `docs/use/` run as they stand, and print what the page
-//! shows; what all pages name is there.
+//! Tests the manual. The examples in `README.md` and `docs/use/` run verbatim and print the output shown, and
+//! everything that the pages refer to exists.
 
 #![cfg(unix)]
 

@@ -1,4 +1,4 @@
-//! What the pages name is there, and what they must name they do.
+//! Checks that everything the pages refer to exists, and that they mention everything they must.
 
 use std::collections::BTreeSet;
 use std::fs;

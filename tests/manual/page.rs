@@ -1,4 +1,4 @@
-//! Pages and their blocks.
+//! Parses Markdown pages into their code blocks.
 
 use std::fs;
 use std::path::{Path, PathBuf};

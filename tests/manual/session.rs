@@ -1,4 +1,4 @@
-//! What a reader of a page does: types its commands in one folder, and looks at what is printed.
+//! Runs a page's commands in one directory, as a reader would, and checks their output.
 
 use std::collections::BTreeMap;
 use std::env;

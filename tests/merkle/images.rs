@@ -1,4 +1,4 @@
-//! Images in the states that a whole exchange never leaves behind: after a crash, during a write, or damaged.
+//! Tests disk images that a complete exchange never leaves: after a crash, during a write, or damaged.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

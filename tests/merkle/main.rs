@@ -1,6 +1,7 @@
-//! The replicated store by itself: which blocks are heads, which are marked, what is announced.
+//! Tests the Merkle store on its own: its heads, processed marks and announcements.
 //!
-//! The oracle knows the blocks of each replica as sets, and follows from them what the store keeps step by step.
+//! The oracle keeps each replica's blocks as sets, and derives from them the state that the store maintains
+//! incrementally.
 
 mod images;
 mod working;

@@ -1,4 +1,4 @@
-//! A store that keeps in memory only what it works with does what one does that keeps everything.
+//! Tests that a store with only its working set in memory behaves like one with everything in memory.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;

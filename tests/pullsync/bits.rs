@@ -1,4 +1,4 @@
-//! Bit vectors (5).
+//! Bit vectors (spec 5).
 
 use common::cases;
 use concord::systems::pullsync::BitVector;

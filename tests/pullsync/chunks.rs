@@ -1,4 +1,4 @@
-//! Chunks, their addresses and proximity (2).
+//! Chunks, their addresses and proximity (spec 2).
 
 mod owned;
 pub(crate) mod tree;

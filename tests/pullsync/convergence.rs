@@ -1,4 +1,4 @@
-//! Stores converge, whatever breaks.
+//! Tests that stores converge despite faults.
 
 use common::cases;
 use concord::systems::pullsync::Mode;

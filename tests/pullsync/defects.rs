@@ -1,6 +1,6 @@
-//! Defects of the ancestors, one by one (11): what they do, and what the reference does instead.
+//! Contrasts each upstream defect (spec 11) with the correct behavior.
 //!
-//! D21 is allowed, D32 and D34 are about time.
+//! D21 is allowed behavior, and D32 and D34 concern timing.
 
 use std::cell::Cell;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Stores that are lost, set back and filled again, and what their peers count as dealt with (3.2, 9.2).
+//! Tests stores that are lost, rolled back and refilled, and the ranges that their peers consider synced (spec 3.2,
+//! 9.2).
 
 use std::collections::BTreeMap;
 

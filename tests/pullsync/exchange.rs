@@ -1,4 +1,4 @@
-//! The puller's side of one exchange (7).
+//! The puller's side of one exchange (spec 7).
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Nodes on a network that cuts, delays and forgets, and on disks that lose what was not synced.
+//! Simulates nodes on a network that cuts, delays and loses messages, with disks that lose unsynced writes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

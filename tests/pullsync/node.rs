@@ -1,4 +1,4 @@
-//! One node, input by input.
+//! Tests one node, one input at a time.
 
 use bytes::Bytes;
 use concord::systems::machine::Machine as _;

@@ -1,4 +1,4 @@
-//! Peers, cursors, workers, seals (9).
+//! Peers, cursors, workers, seals (spec 9).
 
 use concord::systems::pullsync::strategy::{
     FailedWorker, KeysOfBins, LiveRetry, LostDatabase, Ranges, Returning, Topmost, WrongLength,

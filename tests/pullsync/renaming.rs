@@ -1,4 +1,4 @@
-//! A node over two spaces: renaming commutes with `step`, and equal inputs have equal outputs.
+//! Tests a node over two identifier spaces: renaming commutes with `step`, and equal inputs give equal outputs.
 
 use bytes::Bytes;
 use common::cases;

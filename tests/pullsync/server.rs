@@ -1,4 +1,4 @@
-//! Handlers, registry, cancels (8).
+//! Handlers, registry, cancels (spec 8).
 
 use std::collections::{BTreeMap, BTreeSet};
 

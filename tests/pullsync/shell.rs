@@ -1,4 +1,4 @@
-//! The shell with threads: everything ends, whatever is cancelled and closed meanwhile.
+//! Tests that the shell's threads terminate under any cancellation and close.
 
 use std::future::Future as _;
 use std::pin::Pin;

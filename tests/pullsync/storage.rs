@@ -1,5 +1,5 @@
-//! The database under the storage contract: answers as those of the value that models and traces use,
-//! whatever is asked, reopened at any time.
+//! Tests the database against the storage contract: it answers like the in-memory store of models and traces, for any
+//! requests and across reopening.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;

@@ -1,4 +1,4 @@
-//! The storage contract and pages (3).
+//! The storage contract and pages (spec 3).
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! Traces by hand: what each operation answers (12).
+//! Hand-written traces that test the result of each operation (spec 12).
 
 mod chunks;
 mod forms;

@@ -1,4 +1,4 @@
-//! Streams between two ends of a TCP connection: what section 6 asks of a transport.
+//! Tests streams over a TCP connection against the transport requirements of spec 6.
 
 use std::future::Future;
 use std::io::ErrorKind;

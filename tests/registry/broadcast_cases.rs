@@ -1,4 +1,4 @@
-//! Section 5: what must be seen in each case, and what each must kill.
+//! Tests the broadcaster's scenarios (spec 5): the outcomes that each must reach, and the bugs that each must catch.
 
 use std::collections::BTreeSet;
 

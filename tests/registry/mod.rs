@@ -1,8 +1,7 @@
-//! For every system of the registry: the correct models hold and are covered, every variant is
-//! caught and only by the variant's doing, every defect of the spec is accounted for, and
-//! stateright finds the same.
+//! Tests every system in the registry: the correct models pass and are covered, every variant is caught because of its
+//! own bug, every defect in the spec is accounted for, and stateright agrees.
 //!
-//! All runs at quick bounds are made once and shared by the tests below.
+//! Each run at the quick bounds is made once and shared by the tests below.
 
 mod broadcast_cases;
 mod repeated_calls;

@@ -1,5 +1,4 @@
-//! The counter does not share the defects that generations were made for: the workloads of T-3 and
-//! T-4 violate nothing there.
+//! Tests that generations fix defects T-3 and T-4: their workloads violate no property of the counter.
 
 use concord::systems::counter::Commit;
 

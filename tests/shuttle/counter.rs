@@ -1,4 +1,4 @@
-//! The counter where threads share it, with more threads than loom can take.
+//! Tests the thread-safe counter under shuttle, with more threads than loom can handle.
 
 use common::soak;
 use shuttle::sync::{Arc, Mutex};

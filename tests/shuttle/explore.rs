@@ -1,4 +1,4 @@
-//! Runs a case under shuttle: random interleavings, from a seed that a failure names.
+//! Runs a case under shuttle, with random interleavings. A failure prints its seed.
 
 use std::any::Any;
 use std::panic::{self, AssertUnwindSafe};

@@ -1,7 +1,6 @@
-//! Shells under shuttle: random interleavings of larger cases.
+//! Tests the thread-safe shells under shuttle, in random interleavings of larger cases.
 //!
-//! The shells are the files that ship, compiled here once more with shuttle's primitives in place of
-//! the usual ones.
+//! The shells' real source files are compiled again here, with shuttle's primitives in place of the usual ones.
 
 #![allow(unreachable_pub, reason = "modules stand here as they do in a library")]
 

@@ -1,4 +1,4 @@
-//! The defects of section 8 that traces can show, as the reference shows them.
+//! Tests the reference's behavior for each defect of spec 8 that a trace can show.
 
 use super::notation::{conforms, conforms_in};
 

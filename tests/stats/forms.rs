@@ -1,4 +1,4 @@
-//! Files that cannot be used: the line and the field are named.
+//! Tests that malformed trace files are rejected with their line and field.
 
 use super::notation::{run, unusable};
 use concord::systems::replay::Outcome;

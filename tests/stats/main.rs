@@ -1,4 +1,4 @@
-//! The tweet statistics as their users meet them.
+//! Black-box tests of the tweet statistics.
 
 mod defects;
 mod forms;

@@ -1,4 +1,4 @@
-//! Each strategy makes the difference that its defect describes, over small identifiers.
+//! Tests that each strategy has the effect that its defect describes, using small identifiers.
 
 use concord::systems::machine::Machine;
 use concord::systems::merkle;

@@ -1,4 +1,4 @@
-//! Three nodes driven by hand, over any kind of identifiers.
+//! A test fixture of three manually driven nodes, generic over the identifier type.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

@@ -1,4 +1,4 @@
-//! Sentences of the spec that can be misread, one trace each.
+//! One trace for each sentence of the specification that could be misread.
 
 use super::notation::{conforms, conforms_in, run, trace};
 use concord::systems::replay::Outcome;

@@ -1,4 +1,4 @@
-//! Deltas and their records.
+//! Tests deltas and their record encoding.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Reserved keys.
+//! Tests the catalog's reserved keys.
 
 use concord::systems::catalog::keys;
 use quickcheck::quickcheck;

@@ -1,4 +1,4 @@
-//! Records that are malformed, where, and how that is said.
+//! Tests the error and position that are reported for malformed records.
 
 use concord::systems::catalog::codec::{decode_delta, decode_route, encode_delta, encode_route};
 use concord::systems::catalog::strategy::Level;

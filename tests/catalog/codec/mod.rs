@@ -1,4 +1,4 @@
-//! Keys, records, deltas and tables (2, 3, 4, 13.1 to 13.3).
+//! Tests the codecs of keys, records, deltas and tables (spec 2, 3, 4, 13.1 to 13.3).
 
 mod deltas;
 mod keys;

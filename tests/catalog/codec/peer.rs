@@ -1,4 +1,4 @@
-//! Records read by the offsets of 3.2, 13.1 and 13.2, and rules of 4, the slow way.
+//! A simple reference decoder that follows the offsets of spec 3.2, 13.1 and 13.2 and the rules of spec 4.
 
 use bytes::Bytes;
 use concord::systems::catalog::delta::ChangeKind;

@@ -1,4 +1,4 @@
-//! Keys and records of the sample (16).
+//! Tests the keys and records of the specification's sample (spec 16).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Bootstrap (9).
+//! Bootstrap (spec 9).
 
 use concord::systems::catalog::durable::Step;
 use concord::systems::catalog::strategy::LateBootstrap;

@@ -1,4 +1,4 @@
-//! A crash between any two steps leaves a catalog that can be read (12).
+//! Tests that a crash between any two steps leaves a readable catalog (spec 12).
 
 use concord::systems::catalog::durable::snapshot;
 use concord::systems::catalog::store::faulty;

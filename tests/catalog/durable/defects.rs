@@ -1,5 +1,4 @@
-//! Defects of the original that the reference corrects (14.1), and those of its concurrency (14.3): what
-//! they do, and what the reference does instead.
+//! Contrasts upstream's defects (spec 14.1) and concurrency defects (spec 14.3) with the correct behavior.
 
 use concord::systems::catalog::durable::{Reading, Step, snapshot};
 use concord::systems::catalog::strategy::{

@@ -1,4 +1,4 @@
-//! The delta log (13.3, 13.4).
+//! The delta log (spec 13.3, 13.4).
 
 use common::cases;
 use concord::systems::catalog::codec::{decode_delta, encode_delta, encode_number};

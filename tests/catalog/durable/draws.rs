@@ -1,4 +1,4 @@
-//! Random tables, and what is done with them.
+//! Generates random route tables and operations on them.
 
 use std::collections::BTreeSet;
 

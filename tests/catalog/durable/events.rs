@@ -1,4 +1,4 @@
-//! Random inputs for a store with two nodes, of which each does two things at once.
+//! Generates random inputs for a store with two nodes, each of which runs two operations concurrently.
 
 use bytes::Bytes;
 use concord::systems::catalog::durable::{next_route_id, snapshot};

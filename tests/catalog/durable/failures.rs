@@ -1,4 +1,4 @@
-//! A store that fails: operations end with its failure, and change nothing else.
+//! Tests that operations on a failing store return its error and change nothing.
 
 use std::cell::Cell;
 

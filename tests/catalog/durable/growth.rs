@@ -1,4 +1,4 @@
-//! What a split reads does not grow with the table, and what it does is what it does when it reads all.
+//! Tests that a split's reads do not grow with the table, and that its result equals that of reading the whole table.
 
 use std::cell::Cell;
 use std::hash::{BuildHasher as _, RandomState};

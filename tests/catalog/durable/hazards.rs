@@ -1,4 +1,4 @@
-//! What is kept as the original does it (14.2). H17 cannot be shown with one store.
+//! Tests the upstream hazards that are deliberately kept (spec 14.2). H17 cannot be shown with one store.
 
 use concord::systems::catalog::codec::encode_route;
 use concord::systems::catalog::durable::next_route_id;

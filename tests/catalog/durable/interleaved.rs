@@ -1,4 +1,4 @@
-//! Two nodes at once, step by step: the invariants of section 12.
+//! Checks the invariants of spec 12 while the steps of two nodes interleave.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,4 @@
-//! The durable catalog: reads, saves, splits, deltas, bootstrap, syncs, and what becomes of them when
-//! anything comes in between.
+//! Tests the durable catalog: reads, saves, splits, deltas, bootstrap and syncs, alone and when interrupted.
 
 mod bootstrap;
 mod crashes;

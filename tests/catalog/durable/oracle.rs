@@ -1,4 +1,4 @@
-//! What saves and splits must do, worked out anew each time from all tables ever committed.
+//! The oracle for saves and splits: recomputes their expected results from all tables ever committed.
 
 use std::collections::{BTreeMap, BTreeSet};
 

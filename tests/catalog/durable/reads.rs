@@ -1,4 +1,4 @@
-//! Reads (6.1).
+//! Reads (spec 6.1).
 
 use bytes::Bytes;
 use concord::systems::catalog::codec::{encode_number, encode_route};

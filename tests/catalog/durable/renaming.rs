@@ -1,4 +1,4 @@
-//! Keys are compared and nothing else: renaming them in their order commutes with `step`.
+//! Tests that the core only compares keys: an order-preserving renaming of keys commutes with `step`.
 
 use bytes::Bytes;
 use common::cases;

@@ -1,4 +1,4 @@
-//! Saves (6.2).
+//! Saves (spec 6.2).
 
 use bytes::Bytes;
 use concord::systems::catalog::codec::encode_number;

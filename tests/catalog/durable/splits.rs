@@ -1,4 +1,4 @@
-//! Durable splits (7, 13.8).
+//! Durable splits (spec 7, 13.8).
 
 use common::cases;
 use concord::systems::catalog::codec::{decode_delta, encode_number};

@@ -1,4 +1,4 @@
-//! Syncs of a watcher (10, 13.5).
+//! Syncs of a watcher (spec 10, 13.5).
 
 use concord::systems::catalog::codec::encode_delta;
 use concord::systems::catalog::durable::{Step, Syncing};

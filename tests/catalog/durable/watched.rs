@@ -1,4 +1,4 @@
-//! A store with somebody who watches what is asked of it.
+//! A store wrapper that observes the requests made to it.
 
 use bytes::Bytes;
 use concord::systems::catalog::store::summary::{TableId, TableInfo};

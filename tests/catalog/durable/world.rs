@@ -1,4 +1,4 @@
-//! A store with a few engines, and tables as text.
+//! A test fixture with one store, a few engines, and a text notation for tables.
 
 use bytes::Bytes;
 use concord::systems::catalog::codec::{encode_number, encode_route};

@@ -1,4 +1,4 @@
-//! Apply delta (13.5).
+//! Tests applying deltas to the engine (spec 13.5).
 
 use bytes::Bytes;
 use concord::systems::catalog::strategy::DeltaBase;

@@ -1,4 +1,4 @@
-//! The commit guard (13.7).
+//! The commit guard (spec 13.7).
 
 use concord::systems::catalog::strategy::Guard;
 use concord::systems::catalog::{Engine, Level, Settings, Strategies};

@@ -1,4 +1,4 @@
-//! The history ring (13.6).
+//! The history ring (spec 13.6).
 
 use concord::systems::catalog::strategy::Ring;
 use concord::systems::catalog::{Engine, Level, Settings, Strategies};

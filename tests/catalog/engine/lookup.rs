@@ -1,4 +1,4 @@
-//! What routes a table answers with.
+//! Tests which routes the engine's lookups return.
 
 use bytes::Bytes;
 use common::cases;

@@ -1,4 +1,4 @@
-//! The engine (8, 13.5 to 13.7), its known defects and its hazards (14).
+//! Tests the engine (spec 8, 13.5 to 13.7), its known defects and its hazards (spec 14).
 //!
 //! Tables are written as in the spec: `1:[a,c)→2/3*4` is a route with its group, its state unless active and its
 //! load unless none. A zero byte of a key is written as `0`.

@@ -1,4 +1,4 @@
-//! What an engine must answer, from all that happened: every question walks whole lists.
+//! The oracle for the engine: computes each expected answer from the full history by linear scans.
 
 use concord::systems::catalog::delta::ChangeKind;
 use concord::systems::catalog::{Delta, EngineRoute, Route};

@@ -1,4 +1,4 @@
-//! Random sequences against the oracle: whatever an engine is asked in between, it answers like that.
+//! Compares the engine with the oracle on random sequences of operations and queries.
 
 use common::cases;
 use concord::systems::catalog::delta::ChangeKind;

@@ -1,4 +1,4 @@
-//! Update route: nothing is checked, nothing is replaced.
+//! Tests that the operation "update route" neither validates nor replaces routes.
 
 use concord::systems::catalog::strategy::EqualStarts;
 use concord::systems::catalog::{Level, Strategies};

@@ -1,4 +1,4 @@
-//! Apply snapshot: its checks and their order.
+//! Tests the checks of applying a snapshot, and their order.
 
 use concord::systems::catalog::strategy::{Overlapping, Recheck, Stale};
 use concord::systems::catalog::{Level, Strategies};

@@ -1,5 +1,4 @@
-//! What is done with an input of each decoder: it is decoded, what was decoded is encoded and decoded
-//! again, and both are compared with what the peer says.
+//! The fuzz targets. Each decodes an input, checks the round trip, and compares both with the reference decoder.
 
 use std::io::Cursor;
 

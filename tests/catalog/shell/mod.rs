@@ -1,4 +1,4 @@
-//! The engine that threads share (11): it answers as the core does, and keeps its promises to threads.
+//! Tests that the thread-safe engine (spec 11) matches the core and keeps its concurrency guarantees.
 
 mod refinement;
 mod threads;

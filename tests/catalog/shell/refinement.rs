@@ -1,4 +1,4 @@
-//! Whatever one thread asks of the shell, the core answers the same.
+//! Tests that the thread-safe engine and the core give the same answers on a single thread.
 
 use bytes::Bytes;
 use common::cases;

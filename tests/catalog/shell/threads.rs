@@ -1,4 +1,4 @@
-//! Threads for real, and what holds when they are done.
+//! Runs the thread-safe engine on real threads, and checks its final state.
 
 use std::sync::Barrier;
 use std::sync::atomic::{AtomicBool, Ordering};

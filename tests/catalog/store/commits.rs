@@ -1,4 +1,4 @@
-//! Batches on their way: one step in the reference, several in variants.
+//! Tests batch commits, which take one step in the correct store and several in its variants.
 
 use concord::systems::catalog::store::{Commit, CommitStep};
 use concord::systems::catalog::strategy::{ConflictCheck, Timestamp, Watermark};

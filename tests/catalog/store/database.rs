@@ -1,4 +1,4 @@
-//! What only the store on the database promises: durability, and refusal of what it did not write.
+//! Tests the guarantees specific to the database store: durability, and rejection of data that it did not write.
 
 use common::simulated::{Flush, Simulated};
 use concord::adapters::Error as FileError;

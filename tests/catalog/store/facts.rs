@@ -1,4 +1,4 @@
-//! Each rule of section 5 as a fact, on each store.
+//! Tests each rule of spec 5 on each store implementation.
 
 use concord::systems::catalog::{CommitAt, Error, KeyRange, Mutation, Op, Store};
 

@@ -1,4 +1,4 @@
-//! The store contract (5), on every store there is.
+//! Tests the store contract (spec 5) on every store implementation.
 
 mod commits;
 mod database;

@@ -1,4 +1,4 @@
-//! Whatever is asked of a store, it answers as the list of its writes says.
+//! Compares each store with a plain list of its writes, on arbitrary request sequences.
 
 use std::fmt::Debug;
 

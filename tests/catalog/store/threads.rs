@@ -1,4 +1,4 @@
-//! Clones of one store in many threads.
+//! Tests clones of one store on many threads.
 
 use std::thread;
 

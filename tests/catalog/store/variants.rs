@@ -1,4 +1,4 @@
-//! Strategies of the store in memory: what each defect does.
+//! Tests the effect of each defective strategy of the in-memory store.
 
 use concord::systems::catalog::store::faulty;
 use concord::systems::catalog::strategy::{

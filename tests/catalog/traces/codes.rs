@@ -1,4 +1,4 @@
-//! Every code of 15.8 is reached by a step, and the reference knows no others.
+//! Tests that every error code of spec 15.8 can occur, and that no other code exists.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,4 @@
-//! The defects that the reference does not have (14.1): what it does, and where a recording of the original
-//! diverges.
+//! Tests the correct behavior for each upstream defect (spec 14.1), and where a trace of upstream diverges from it.
 
 use concord::systems::catalog::strategy::{
     Batch, CleanUp, EqualStarts, Halves, LateBootstrap, Neighbours, Retired, ScanEnd,

@@ -1,4 +1,4 @@
-//! Files that cannot be used, by their line and field (15.1).
+//! Tests that malformed trace files are rejected with their line and field (spec 15.1).
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! What the reference does like the original (14.2), as traces.
+//! Traces of the upstream hazards that are deliberately kept (spec 14.2).
 
 use super::scenario::{Config, ONE, TWO};
 

@@ -1,4 +1,4 @@
-//! Numbers that the spec fixes, seen from outside.
+//! Tests the specification's numeric limits through traces.
 
 use super::scenario::{ONE, TWO};
 

@@ -1,4 +1,4 @@
-//! The oracle tells variants from the reference: traces drawn at random diverge on each of them.
+//! Tests that the oracle detects every variant: random traces diverge on each.
 
 use std::io::Cursor;
 

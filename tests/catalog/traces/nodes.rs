@@ -1,4 +1,4 @@
-//! Nodes, plans and injected faults (15.3 to 15.6).
+//! Nodes, plans and injected faults (spec 15.3 to 15.6).
 
 use super::scenario::{Config, ONE, TWO};
 

@@ -1,10 +1,13 @@
-//! Small traces in short notation, with what the original would have recorded.
+//! Small traces in a short notation, with the results that upstream would have recorded.
 //!
-//! On top of `common/notation`, in steps `'ab'` stands for the bytes of a text (`0` is the byte 0), `<1:a..c=5>` for a route
-//! (`..*` is unbounded; behind it perhaps `@` state, `^` parent, `#` split timestamp), `(1:a..c=5+2@0)` for a
-//! route of an engine with load and state, `%1:a..c=5%` for the record of a route, `~v`, `~n`, `~f` for the
-//! keys of version, next id and delta floor, `~r1` and `~d1` for those of a route and a delta, and `~=7` for
-//! the record of a number. What stands behind ` ?? ` was recorded by the original instead of the result.
+//! Steps extend `common/notation` as follows:
+//!
+//! - `'ab'`: the bytes of a text, where `0` is the zero byte.
+//! - `<1:a..c=5>`: a route. `..*` is unbounded, and `@` state, `^` parent and `#` split timestamp may follow.
+//! - `(1:a..c=5+2@0)`: an engine's route, with load and state.
+//! - `%1:a..c=5%`: the record of a route. `~=7`: the record of a number.
+//! - `~v`, `~n`, `~f`: the keys of version, next id and delta floor. `~r1`, `~d1`: the keys of a route and a delta.
+//! - ` ?? `: precedes the result that upstream recorded instead.
 
 use std::io::Cursor;
 

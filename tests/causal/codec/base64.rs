@@ -1,4 +1,4 @@
-//! Base64 against the wording of 3.3.
+//! Tests Base64 against the definition in spec 3.3.
 
 use common::{cases, soak};
 use concord::systems::causal::base64::{decode, encode, encoded_len};

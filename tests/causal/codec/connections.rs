@@ -1,4 +1,4 @@
-//! What a connection carries (3.2).
+//! Tests the data format of a connection (spec 3.2).
 
 use common::cases;
 use concord::systems::causal::text::{PING, connection_of, line_of};

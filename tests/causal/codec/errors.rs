@@ -1,4 +1,4 @@
-//! Each error code, and which check decides where two things are wrong.
+//! Tests each error code, and which one is reported if an input has two errors.
 
 use concord::systems::causal::text::{
     Action, Error, Line, Operation, Place, check_payload, format_message, parse_message, parse_op,

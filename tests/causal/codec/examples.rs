@@ -1,4 +1,4 @@
-//! Worked examples: those of 11.4, of the sample, and one of each form.
+//! Tests worked examples: those of spec 11.4, those of the sample, and one of each message form.
 
 use concord::systems::causal::text::{
     Action, Line, Operation, format_message, parse_message, parse_op,

@@ -1,4 +1,4 @@
-//! Messages and operations at random, and ways to write them that no formatter has.
+//! Generates random messages and operations, including spellings that the formatter never produces.
 
 use bytes::Bytes;
 use concord::systems::causal::text::{Action, Line, Operation, Triple};

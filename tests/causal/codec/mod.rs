@@ -1,4 +1,4 @@
-//! The text codec and the files (3, 5).
+//! The text codec and the files (spec 3, 5).
 
 mod base64;
 mod connections;

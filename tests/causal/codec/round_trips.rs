@@ -1,4 +1,4 @@
-//! What is formatted is read back, and whatever bytes come, parsers answer.
+//! Tests that formatted values parse back, and that the parsers handle arbitrary bytes.
 
 use bytes::Bytes;
 use common::cases;

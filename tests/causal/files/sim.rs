@@ -1,5 +1,5 @@
-//! A directory in memory that remembers every operation, so that it can be had as it was after a crash
-//! at any of them.
+//! An in-memory directory that records every operation, so that it can reproduce its state after a crash at any of
+//! them.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};

@@ -1,4 +1,4 @@
-//! Frames (4.1).
+//! Frames (spec 4.1).
 
 use bytes::Bytes;
 use common::cases;

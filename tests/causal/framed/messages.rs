@@ -1,4 +1,4 @@
-//! Encodings of messages (4.2): the canonical one, and others that decode.
+//! Encodings of messages (spec 4.2): the canonical one, and others that decode.
 
 use bytes::Bytes;
 use common::cases;

@@ -1,4 +1,4 @@
-//! The framed codec (4).
+//! The framed codec (spec 4).
 
 pub(crate) mod peer;
 

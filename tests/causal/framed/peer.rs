@@ -1,7 +1,7 @@
-//! The same messages as prost reads and writes them.
+//! The framed messages as prost encodes and decodes them, for comparison.
 //!
-//! It differs from 4.2 in three ways: the map entries it writes lack what is empty or 0, it skips
-//! unknown groups, and it takes a map (field 2) for bytes whatever its wire type.
+//! Prost differs from spec 4.2 in three ways: it omits empty and zero fields of map entries, it skips unknown groups,
+//! and it reads a map (field 2) as bytes regardless of its wire type.
 
 use std::collections::BTreeMap;
 

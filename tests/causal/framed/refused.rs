@@ -1,4 +1,4 @@
-//! Bytes that are no message (4.2).
+//! Tests that malformed messages are rejected (spec 4.2).
 
 use bytes::Bytes;
 use concord::systems::causal::framed::{Error, Msg, Reason};

@@ -1,4 +1,4 @@
-//! What carries a bulk and its confirmation (4.2, section 10).
+//! Tests the transport messages for a bulk and its confirmation (spec 4.2, 10).
 
 use bytes::Bytes;
 use common::cases;

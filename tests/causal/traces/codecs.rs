@@ -1,4 +1,4 @@
-//! What operations without a node answer (11.2).
+//! Tests the trace operations that need no node (spec 11.2).
 
 use serde_json::{Value, json};
 

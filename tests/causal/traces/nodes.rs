@@ -1,4 +1,4 @@
-//! What nodes answer (11.3).
+//! Tests the trace operations on nodes (spec 11.3).
 
 use concord::systems::causal::framed::{Append, Create, Msg, frame};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Traces drawn at random, recorded from the core: they conform, and an altered line is named.
+//! Tests that random traces recorded from the core conform, and that an altered line is reported.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -1,4 +1,4 @@
-//! Performs operations on the core and writes down what a trace says of them.
+//! Performs operations on the core, and records them as a trace.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;

@@ -1,5 +1,5 @@
-//! A grow-only counter that three nodes gossip: each raises its own entry of a vector and sends the
-//! vector to others, who keep the larger of each entry.
+//! A grow-only counter that three nodes gossip. Each node increments its own entry of a vector and sends the vector to
+//! the others, which keep the maximum of each entry.
 
 use concord_models::checker::{self, Bounds, Checkable, Claim, Fairness};
 use serde::{Deserialize, Serialize};

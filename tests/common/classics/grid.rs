@@ -1,5 +1,5 @@
-//! A walk to the right and up on a square grid: many layers with few states in each, where a search
-//! by layers has least to do at once.
+//! A walk to the right and up on a square grid. It has many levels with few states each, which gives breadth-first
+//! search the least parallelism.
 
 use concord_models::checker::{self, Bounds, Checkable, Claim};
 use serde::{Deserialize, Serialize};

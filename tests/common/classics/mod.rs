@@ -1,5 +1,4 @@
-//! Models that checkers are commonly shown with: small to state, of known size, and none of them made
-//! for this one.
+//! Classic model checking examples: small, of known size, and not designed for this checker.
 
 pub mod gossip;
 pub mod grid;

@@ -1,8 +1,8 @@
-//! Single-decree Paxos under a register: three servers decide on one write, and each client writes
-//! once and then reads once. Histories of calls have to be linearizable.
+//! Single-decree Paxos as a register: three servers decide on one write, and each client writes once and then reads
+//! once. Histories must be linearizable.
 //!
-//! An actor system of stateright as its users write them. States own maps, sets and shared parts on
-//! the heap, and nothing in them is made for a fast search.
+//! It is a stateright actor system as users write them: states hold maps, sets and shared heap data, and are not tuned
+//! for a fast search.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

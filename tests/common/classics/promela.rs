@@ -1,4 +1,4 @@
-//! Two-phase commit once more, in the language of Spin, and Spin's search over it.
+//! The two-phase commit model in Promela, and a helper that runs Spin on it.
 
 use std::fmt::Write as _;
 use std::io;

@@ -1,7 +1,7 @@
 //! Two-phase commit after Gray and Lamport, "Consensus on Transaction Commit": resource managers
 //! prepare or abort, and a coordinator commits once it has heard that all are prepared.
 //!
-//! A state is one word, so that next to nothing is spent on the model and the search shows.
+//! A state is one machine word, so that the model costs almost nothing and the search dominates.
 
 use concord_models::checker::{self, Bound, Bounds, Checkable, Claim};
 use serde::{Deserialize, Serialize};

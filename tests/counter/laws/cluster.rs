@@ -1,4 +1,4 @@
-//! Real replicas on disks in memory, and what a workload makes them do.
+//! Runs a workload on real replicas with in-memory disks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! CTR-S1 and CTR-16: what is merged is a function of the set of blocks, on the real store.
+//! Tests on the real store that the merged state depends only on the set of blocks (CTR-S1, CTR-16).
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

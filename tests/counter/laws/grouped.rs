@@ -1,5 +1,5 @@
-//! Grouped commits: whatever is counted, flushed, interrupted and opened again, what is on disk lies
-//! between what was flushed and what was counted, and is what single writes would have left.
+//! Tests grouped commits under any sequence of counts, flushes, crashes and restarts. The stored totals lie between the
+//! flushed and the counted ones, and equal those that individual writes would have left.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,4 @@
-//! Replicas with faults against the history: what they read, what they keep, that they agree in the
-//! end, and that nothing depends on chance.
+//! Checks replicas with faults against their history: reads, durability, convergence and determinism.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
-//! Laws that hold for all inputs, on the counter as it ships.
+//! Property-based tests of the counter.
 //!
-//! proptest draws, shrinks and remembers (in a `.regressions` file beside the source); quickcheck
-//! draws some of the same again with a generator of its own.
+//! proptest generates and shrinks inputs, and saves failures in a `.regressions` file next to the source. quickcheck
+//! repeats some of the properties with its own generator.
 
 mod cluster;
 mod delivery;

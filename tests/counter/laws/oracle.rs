@@ -1,4 +1,4 @@
-//! What reads must return, recomputed from the whole history at every question.
+//! The oracle for reads: recomputes each expected result from the whole history.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,11 +1,10 @@
-//! Models run over small names and users over text: the same operations give the same results, but
-//! for the names.
+//! Tests that the small ids of the models and the text ids of real use give the same results, up to renaming.
 //!
-//! Two things follow the order of block addresses: in which order a walk takes the parents of a
-//! block, and whether an ancestor of a head stays behind in the heads. With the addresses renamed as
-//! well nothing may differ, whatever fails. With addresses of their own, exchanges without trouble
-//! must give equal results, entries and marks; heads and the order of writes are not compared, and
-//! fetches do not fail, since a repair ends at the first block it cannot get.
+//! Two things depend on the order of block addresses: the order in which a walk visits a block's parents, and whether
+//! an ancestor of a head remains in the heads. If addresses are renamed too, nothing may differ, whatever fails. If
+//! each side has its own addresses, fault-free exchanges must give equal results, entries and marks. Heads and the
+//! order of writes are then not compared, and fetches do not fail, because a repair stops at the first unavailable
+//! block.
 
 use std::collections::BTreeMap;
 

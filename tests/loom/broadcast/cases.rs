@@ -1,5 +1,5 @@
-//! The cases of section 5 on upstream's broadcaster and on the remedied one: every interleaving has
-//! the properties, what must be seen is seen, and all ends together are those of the model.
+//! Runs the scenarios of spec 5 on upstream's broadcaster and on the fixed one. Every interleaving satisfies the
+//! properties, the required outcomes occur, and the set of outcomes equals the model's.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

@@ -1,5 +1,5 @@
-//! The properties of section 4, of one interleaving. L1, L2 and L3 hold if it ends at all: loom fails
-//! where threads wait for each other, or where one takes more than ten thousand steps.
+//! Checks the properties of spec 4 on one interleaving. L1, L2 and L3 hold if it terminates: loom fails on a deadlock,
+//! or if a thread takes more than ten thousand steps.
 
 use std::collections::BTreeSet;
 

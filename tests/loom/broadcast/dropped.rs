@@ -1,4 +1,4 @@
-//! Futures that are dropped while they wait, or that go from one task to another.
+//! Tests futures that are dropped while they wait, or that move between tasks.
 
 use std::num::NonZeroU64;
 use std::sync::Arc;

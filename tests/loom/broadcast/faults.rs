@@ -1,4 +1,4 @@
-//! Each fault of the broadcaster is found by the case that is named for it.
+//! Tests that each seeded bug of the broadcaster is caught by its designated scenario.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! One interleaving of a case: the calls of its threads, and what others see meanwhile.
+//! Runs one interleaving of a scenario: the calls of its threads, and concurrent observations.
 
 use std::cell::Cell;
 use std::convert::Infallible;

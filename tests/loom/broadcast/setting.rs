@@ -1,4 +1,4 @@
-//! What a case is run with.
+//! The configuration with which a scenario runs.
 
 use std::num::NonZeroU64;
 

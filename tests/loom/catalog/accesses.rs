@@ -1,4 +1,4 @@
-//! Counting: no access is lost, and none is seen that was not.
+//! Tests access counting: no access is lost, and none is invented.
 
 use loom::thread;
 

@@ -1,4 +1,4 @@
-//! The engine that threads share.
+//! Tests the catalog's thread-safe engine under loom.
 
 pub use concord::systems::catalog::*;
 

@@ -1,4 +1,4 @@
-//! Tables: whole ones, of versions that never fall.
+//! Tests that readers see only complete tables, with versions that never decrease.
 
 use loom::sync::atomic::{AtomicBool, Ordering};
 

@@ -1,4 +1,4 @@
-//! A close, or the owner's end, while routines wait (D24).
+//! Tests closing the node, or the exit of its owner, while routines wait (D24).
 
 use crate::explore::{explore, fails};
 

@@ -1,4 +1,4 @@
-//! What a caller holds while it hands a local operation over (D14, D15).
+//! Tests which resources a caller holds while it hands over a local operation (D14, D15).
 
 use crate::explore::{explore, fails};
 

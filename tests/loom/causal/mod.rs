@@ -1,4 +1,4 @@
-//! The shell of a causal node.
+//! Tests the shell of a causal node under loom.
 
 mod closing;
 mod handover;

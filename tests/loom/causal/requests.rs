@@ -1,4 +1,4 @@
-//! Requests, their answers, and the end of either side.
+//! Tests requests and their answers, including when either side exits.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

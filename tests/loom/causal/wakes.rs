@@ -1,4 +1,4 @@
-//! Wake-ups (D13): none is lost, and a routine may set its own.
+//! Tests that no wake-up is lost, and that a routine may wake itself (D13).
 
 use loom::thread;
 

@@ -1,4 +1,4 @@
-//! Flushes beside increments.
+//! Tests flushes that are concurrent with increments.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

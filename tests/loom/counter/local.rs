@@ -1,4 +1,4 @@
-//! Threads that count alone, by a load and a store.
+//! Tests single-writer counting, which uses a plain load and store.
 
 use loom::thread;
 

@@ -1,4 +1,4 @@
-//! The counter where threads share it.
+//! Tests the thread-safe counter under loom.
 
 mod commit;
 mod flushes;

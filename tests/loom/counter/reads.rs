@@ -1,5 +1,5 @@
-//! Reads beside increments, decrements, merges and new handles. Each case records what every thread
-//! did and saw; some order of the calls must explain it.
+//! Tests that reads are linearizable with concurrent increments, decrements, merges and new handles. Each case records
+//! every thread's calls and results.
 
 use loom::thread;
 

@@ -1,4 +1,4 @@
-//! The end of the node while routines wait, join and work (8.4).
+//! Tests closing the node while routines wait, join and work (spec 8.4).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

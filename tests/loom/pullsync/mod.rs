@@ -1,4 +1,4 @@
-//! The shell of pullsync: the registry on one key, the seals of one set, and the end of the node.
+//! Tests the pullsync shell under loom: the registry on one key, the seals of one set, and closing the node.
 
 pub use concord::systems::pullsync::*;
 

@@ -1,4 +1,4 @@
-//! Handlers that open, finish and are cancelled under one key (8.1, 8.3, 8.4).
+//! Handlers that open, finish and are cancelled under one key (spec 8.1, 8.3, 8.4).
 
 use crate::explore::{both_ways, explore, fails};
 use crate::small_streams::{

@@ -1,4 +1,4 @@
-//! The interval set that the two workers of a bin share (9.4, 9.5).
+//! The interval set that the two workers of a bin share (spec 9.4, 9.5).
 
 use crate::explore::{both_ways, fails};
 use crate::small_streams::{

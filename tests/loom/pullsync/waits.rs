@@ -1,4 +1,4 @@
-//! Readers that are held back, and events.
+//! Tests blocked readers, and events.
 
 use crate::explore::{explore, fails};
 use crate::small_streams::{actions, give, open, range, want};

@@ -1,4 +1,4 @@
-//! Single-owner chunks of every sort (2.2).
+//! Single-owner chunks of every sort (spec 2.2).
 
 use k256::ecdsa::{RecoveryId, Signature, SigningKey, VerifyingKey};
 use k256::elliptic_curve::Curve as _;

@@ -1,4 +1,4 @@
-//! The hash tree as the spec tells it (2.1): all of it, from the root down.
+//! A reference hash tree that follows spec 2.1 literally: complete, and computed from the root down.
 
 use sha3::{Digest as _, Keccak256};
 

@@ -1,5 +1,4 @@
-//! What is done with an input of each decoder: it is decoded, and what was decoded is encoded and
-//! decoded again.
+//! The fuzz targets. Each decodes an input and checks the round trip of the decoded value.
 
 use bytes::Bytes;
 use common::decoders::{Outcome, Target};

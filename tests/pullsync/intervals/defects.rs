@@ -1,4 +1,4 @@
-//! D1 to D7, each as upstream and as the correct code have it (11).
+//! Tests defects D1 to D7, each with upstream's behavior and the correct one (spec 11).
 
 use concord::systems::pullsync::IntervalSet;
 use concord::systems::pullsync::interval::{Gap, InvalidRange, ParseError, faulty};

@@ -1,4 +1,4 @@
-//! What section 4 says, by example, and texts.
+//! Tests the rules of spec 4 by example, and the text form of interval sets.
 
 use concord::systems::pullsync::IntervalSet;
 use concord::systems::pullsync::interval::{Gap, InvalidRange, ParseError};

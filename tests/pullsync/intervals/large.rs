@@ -1,4 +1,4 @@
-//! Sets of many ranges against a vector with a place for each number.
+//! Compares sets of many ranges with a vector that has one element per number.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 

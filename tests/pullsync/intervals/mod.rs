@@ -1,4 +1,4 @@
-//! Interval sets (4).
+//! Interval sets (spec 4).
 
 mod defects;
 mod examples;

@@ -1,5 +1,5 @@
-//! Random sequences against bits: numbers around 0, the middle and the largest one stand for one bit
-//! each, and what lies between these windows for one bit as well.
+//! Compares interval sets with a bit set on random operations. Each number near 0, near the middle and near the maximum
+//! has its own bit, and each stretch between these windows has one bit.
 
 use common::cases;
 use concord::systems::pullsync::IntervalSet;

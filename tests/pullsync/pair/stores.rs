@@ -1,4 +1,4 @@
-//! Stores that are lost, set back or full, and batches that a node did not accept at first.
+//! Tests stores that are lost, rolled back or full, and batches that a node initially rejected.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! What operations on chunks answer (12.4).
+//! Tests the trace operations on chunks (spec 12.4).
 
 use super::{CHUNKS, conforms, hex};
 

@@ -1,4 +1,4 @@
-//! Files that cannot be used, by their line and field (12).
+//! Tests that malformed trace files are rejected with their line and field (spec 12).
 
 use serde_json::{Value, json};
 

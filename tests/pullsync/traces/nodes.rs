@@ -1,4 +1,4 @@
-//! What operations on stores, sessions and whole exchanges answer (12.5, 12.7, 12.8).
+//! Tests the trace operations on stores, sessions and whole exchanges (spec 12.5, 12.7, 12.8).
 
 use super::{MAX, conforms};
 

@@ -1,5 +1,5 @@
-//! Sections 3 to 9 once more, slow and obvious: the traces drawn at random tell what this does, not what
-//! the core does.
+//! A simple, slow reimplementation of spec sections 3 to 9. Random traces take their expected results from this oracle,
+//! not from the core.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What the puller answers (12.9).
+//! Tests the trace operations on the puller (spec 12.9).
 
 use serde_json::json;
 

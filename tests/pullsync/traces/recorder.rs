@@ -1,4 +1,4 @@
-//! Draws operations, and writes down what the oracle says of them.
+//! Generates random operations, and records the oracle's results as a trace.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What handlers and cancels answer (12.6).
+//! Tests the trace operations on handlers and cancellations (spec 12.6).
 
 use super::conforms;
 

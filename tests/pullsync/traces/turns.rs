@@ -1,4 +1,5 @@
-//! What only running shows: names whose creation failed, handlers and sessions out of turn (12).
+//! Tests trace errors that only execution reveals: names whose creation failed, and handlers and sessions used out of
+//! turn (spec 12).
 
 use super::{trace, verdict};
 

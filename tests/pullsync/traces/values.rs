@@ -1,4 +1,4 @@
-//! What operations on sets, vectors, messages and frames answer (12.1 to 12.3).
+//! Tests the trace operations on sets, vectors, messages and frames (spec 12.1 to 12.3).
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Encodings of messages: the one that is written, and others that decode.
+//! Tests message encodings: the canonical one, and others that must decode.
 
 use bytes::Bytes;
 use common::cases;

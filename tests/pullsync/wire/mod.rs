@@ -1,4 +1,4 @@
-//! Messages and frames (6).
+//! Messages and frames (spec 6).
 
 mod bodies;
 mod frames;

@@ -1,8 +1,7 @@
-//! The same messages as prost reads and writes them.
+//! The pullsync messages as prost encodes and decodes them, for comparison.
 //!
-//! It differs from 6 in four ways, all of which make it refuse more: tags have 32 bits, the tenth byte
-//! of a varint is at most 1, a group ends with the number it began with, and a hundred groups may be
-//! open.
+//! Prost is stricter than spec 6 in four ways: tags have 32 bits, the tenth byte of a varint is at most 1, a group must
+//! end with the number that it began with, and at most a hundred groups may be open.
 
 use bytes::Bytes;
 use concord::systems::pullsync::wire::{Kind, Message};

@@ -1,4 +1,4 @@
-//! Bodies that are malformed, and where.
+//! Tests that malformed message bodies are rejected with the position of the error.
 
 use bytes::Bytes;
 use concord::systems::pullsync::wire::{Kind, Malformed, Message};

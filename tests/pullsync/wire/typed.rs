@@ -1,4 +1,4 @@
-//! Addresses told apart.
+//! Tests messages whose addresses are decoded into typed values.
 
 use bytes::Bytes;
 use common::cases;

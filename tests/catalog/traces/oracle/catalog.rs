@@ -1,4 +1,4 @@
-//! The durable catalog: reads, saves, splits, bootstrap (6, 7, 9).
+//! The durable catalog: reads, saves, splits, bootstrap (spec 6, 7, 9).
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! The engine (8, 13.5 to 13.7).
+//! The engine (spec 8, 13.5 to 13.7).
 
 use serde_json::{Value, json};
 

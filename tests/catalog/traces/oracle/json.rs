@@ -1,4 +1,4 @@
-//! Arguments and results.
+//! Converts the oracle's arguments and results to and from JSON.
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
-//! Sections 2 to 13 and 15 once more, slow and obvious: performs the steps of a trace on values of its own.
-//! The traces drawn at random tell what this does, not what the core does.
+//! A simple, slow reimplementation of spec sections 2 to 13 and 15, with its own data types. Random traces take their
+//! expected results from this oracle, not from the core.
 
 mod catalog;
 mod deltas;

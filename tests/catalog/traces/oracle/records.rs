@@ -1,4 +1,4 @@
-//! Keys and records (2, 3, 4, 13.1, 13.2).
+//! Keys and records (spec 2, 3, 4, 13.1, 13.2).
 
 use serde_json::{Value, json};
 

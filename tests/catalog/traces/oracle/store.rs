@@ -1,4 +1,4 @@
-//! The multi-version store (5).
+//! The multi-version store (spec 5).
 
 use std::collections::BTreeMap;
 
