@@ -7,7 +7,7 @@ use super::findings::{Finding, Findings, Job, Outcome};
 use super::report::Run;
 use super::{symmetry, vacuity};
 use crate::counterexample::path::Path;
-use crate::model::{Beyond, Description, Kind, Mode, PropertyInfo, State, Verdict};
+use crate::model::{BoundaryPolicy, Description, Kind, Mode, PropertyInfo, State, Verdict};
 use crate::readable;
 use crate::search::assurance::{Assurance, Comparison};
 use crate::search::backend::{Backend, SearchError};
@@ -207,11 +207,11 @@ impl Phases<'_> {
         findings: &mut Findings,
     ) -> Result<(), SearchError> {
         for (beyond, name) in [
-            (Beyond::Optimistic, "within"),
-            (Beyond::Pessimistic, "beyond"),
+            (BoundaryPolicy::Optimistic, "within"),
+            (BoundaryPolicy::Pessimistic, "beyond"),
         ] {
             let is_in_doubt = |finding: &Finding| match beyond {
-                Beyond::Optimistic => finding.why.as_deref() == Some(STARVES_CUT_ACTION),
+                BoundaryPolicy::Optimistic => finding.why.as_deref() == Some(STARVES_CUT_ACTION),
                 _ => finding.property.kind.is_liveness() && finding.verdict == Verdict::Holds,
             };
             if !self
@@ -329,7 +329,7 @@ impl Phases<'_> {
                 fails_fast,
                 stops_at_once,
                 on_found: &|explored, index| {
-                    if goes_on && model.options.beyond == Beyond::Cut {
+                    if goes_on && model.options.beyond == BoundaryPolicy::Cut {
                         announce(model, explored, index, observer);
                     }
                 },

@@ -50,7 +50,7 @@ pub(crate) struct Options {
     pub(crate) may_stop: bool,
     pub(crate) safety_only: bool,
     pub(crate) symmetry: bool,
-    pub(crate) beyond: Beyond,
+    pub(crate) beyond: BoundaryPolicy,
     pub(crate) hashing: Hashing,
     pub(crate) is_exact: bool,
     /// Whether a checkpoint or another process relies on the fingerprints.
@@ -66,7 +66,7 @@ pub(crate) struct Options {
 
 /// How a search treats the transitions that leave the model's boundary.
 #[derive(Clone, Copy, Default, PartialEq)]
-pub(crate) enum Beyond {
+pub(crate) enum BoundaryPolicy {
     /// Transitions that leave the boundary are disabled.
     #[default]
     Cut,
@@ -241,6 +241,6 @@ impl<'a> Description<'a> {
     }
 
     fn has_pseudo_states(&self) -> bool {
-        self.guard.is_some() || self.options.beyond != Beyond::Cut
+        self.guard.is_some() || self.options.beyond != BoundaryPolicy::Cut
     }
 }

@@ -31,7 +31,7 @@ pub(crate) use definition::{
     Condition, Definition, NO_DEADLOCK, Parameter, Settings, is_within, short_type_name,
 };
 pub(crate) use description::{
-    Beyond, COMPUTABLE, Description, Mode, Options, SYMMETRY_WITH_LIVENESS,
+    BoundaryPolicy, COMPUTABLE, Description, Mode, Options, SYMMETRY_WITH_LIVENESS,
 };
 pub use erased::Searchable;
 pub(crate) use erased::{Action, DynModel, State};

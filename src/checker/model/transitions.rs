@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::Ordering;
 
 use super::erased::AnyValue;
-use super::{Action, Beyond, Description, Mode, State};
+use super::{Action, BoundaryPolicy, Description, Mode, State};
 use crate::search::audit;
 use crate::search::fairness::Instance;
 use crate::search::fingerprint::Fingerprint;
@@ -35,7 +35,7 @@ impl Description<'_> {
     }
 
     fn is_cut(&self, state: &State) -> bool {
-        matches!(state, State::Beyond) && self.options.beyond == Beyond::Cut
+        matches!(state, State::Beyond) && self.options.beyond == BoundaryPolicy::Cut
     }
 
     /// Returns an action's successor like [`Description::successor`], but a pseudo-state if it is outside the boundary.
@@ -268,7 +268,9 @@ impl StateSpace for &Description<'_> {
                 });
                 bits.unwrap_or_else(|_| self.failed_bits())
             }
-            State::Beyond if self.options.beyond == Beyond::Pessimistic => self.compiled.invariants,
+            State::Beyond if self.options.beyond == BoundaryPolicy::Pessimistic => {
+                self.compiled.invariants
+            }
             State::Beyond | State::Failed(_) => self.failed_bits(),
         }
     }

@@ -84,7 +84,7 @@ impl<'a, I: Ids> Effects<'a, I> {
 }
 
 /// Whether a block is available locally or has been requested.
-enum Obtained {
+enum Availability {
     Here,
     Asked,
 }
@@ -170,8 +170,8 @@ impl<I: Ids> Store<I> {
         match &mut exchange.stage {
             Stage::Seed { blocks, next } => match blocks.get(*next).copied() {
                 Some(block) => match self.obtain(block, &mut exchange, out) {
-                    Obtained::Here => self.seeded(block, &mut exchange, out),
-                    Obtained::Asked => {}
+                    Availability::Here => self.seeded(block, &mut exchange, out),
+                    Availability::Asked => {}
                 },
                 None => {
                     let blocks = std::mem::take(blocks);
@@ -181,15 +181,15 @@ impl<I: Ids> Store<I> {
             Stage::Walk { blocks, next } => match blocks.get(*next).copied() {
                 Some(block) if self.disk.processed.contains(&block) => *next += 1,
                 Some(block) => match self.obtain(block, &mut exchange, out) {
-                    Obtained::Here => self.announced(block, &mut exchange, out),
-                    Obtained::Asked => {}
+                    Availability::Here => self.announced(block, &mut exchange, out),
+                    Availability::Asked => {}
                 },
                 None => return self.end(exchange, out),
             },
             Stage::Repair { queue, .. } => match queue.front().copied() {
                 Some((block, root)) => match self.obtain(block, &mut exchange, out) {
-                    Obtained::Here => self.visited(block, root, &mut exchange, out),
-                    Obtained::Asked => {}
+                    Availability::Here => self.visited(block, root, &mut exchange, out),
+                    Availability::Asked => {}
                 },
                 None => {
                     if self.disk.dirty {
@@ -222,17 +222,17 @@ impl<I: Ids> Store<I> {
         address: I::Address,
         exchange: &mut Exchange<I>,
         out: &mut Effects<'_, I>,
-    ) -> Obtained {
+    ) -> Availability {
         // The content of a merged block may have been released.
         if self.disk.blocks.contains(&address) || self.disk.processed.contains(&address) {
-            return Obtained::Here;
+            return Availability::Here;
         }
         exchange.fetching = Some(address);
         out.after(Output::Fetch {
             address,
             patience: faulty::patience(self, exchange),
         });
-        Obtained::Asked
+        Availability::Asked
     }
 
     /// Handles the result of a fetch. A result that was not requested is ignored.
@@ -426,8 +426,8 @@ impl<I: Ids> Store<I> {
             walk.awaited = true;
         }
         match self.obtain(parent, exchange, out) {
-            Obtained::Asked => false,
-            Obtained::Here => {
+            Availability::Asked => false,
+            Availability::Here => {
                 walk.awaited = false;
                 walk.list.push_back(parent);
                 true

@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
-use crate::places::{self, Place};
+use crate::places::{self, Mutation};
 use crate::systems::{self, System};
 
 /// One small change to the source of a core.
@@ -20,7 +20,7 @@ pub(crate) struct Mutant {
     pub(crate) system: &'static System,
     /// The source file, relative to the workspace root.
     pub(crate) file: PathBuf,
-    pub(crate) place: Place,
+    pub(crate) place: Mutation,
     /// The seeds that drew this mutant.
     pub(crate) seeds: BTreeSet<u64>,
     /// Whether `equivalent.txt` lists this mutant.
@@ -29,7 +29,7 @@ pub(crate) struct Mutant {
 
 impl Display for Mutant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Place {
+        let Mutation {
             function,
             change,
             line,

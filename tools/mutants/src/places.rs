@@ -10,7 +10,7 @@ use syn::{Attribute, BinOp, Expr, Item, Lit, Pat, Stmt, Type, UnOp};
 
 /// A possible mutation and its location.
 #[derive(Clone, Debug)]
-pub(crate) struct Place {
+pub(crate) struct Mutation {
     /// The enclosing function, such as `State::grant`.
     pub(crate) function: String,
     /// A description of the change, such as `replace < with <=`.
@@ -63,7 +63,7 @@ pub(crate) fn constants(file: &syn::File) -> BTreeSet<String> {
 }
 
 /// Returns every possible mutation of `file`, whose text is `source`.
-pub(crate) fn find(source: &str, file: &syn::File, constants: &BTreeSet<String>) -> Vec<Place> {
+pub(crate) fn find(source: &str, file: &syn::File, constants: &BTreeSet<String>) -> Vec<Mutation> {
     let mut finder = Finder {
         source,
         constants,
@@ -82,7 +82,7 @@ struct Finder<'a> {
     owner: Option<String>,
     /// The current function, or `None` outside functions and in const contexts.
     function: Option<String>,
-    places: Vec<Place>,
+    places: Vec<Mutation>,
 }
 
 impl Finder<'_> {
@@ -90,7 +90,7 @@ impl Finder<'_> {
         let Some(function) = &self.function else {
             return;
         };
-        self.places.push(Place {
+        self.places.push(Mutation {
             function: function.clone(),
             change,
             line: at.line,

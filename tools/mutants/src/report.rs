@@ -259,11 +259,11 @@ impl Display for Report {
 mod tests {
     use super::*;
     use crate::judge::Finding;
-    use crate::places::Place;
+    use crate::places::Mutation;
     use crate::systems::SYSTEMS;
 
     fn judged(outcomes: &[(usize, Option<Evidence>)]) -> Vec<(Mutant, Judgement)> {
-        let place = Place {
+        let place = Mutation {
             function: "State::step".to_owned(),
             change: "delete !".to_owned(),
             line: 3,

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::places::{Piece, Place};
+use crate::places::{Mutation, Piece};
 
 /// A source file with its mutants inserted.
 #[derive(Debug, Default)]
@@ -14,7 +14,7 @@ pub(crate) struct Written {
 }
 
 /// Returns `source` with the numbered `mutants` inserted.
-pub(crate) fn write(source: &str, mutants: &[(usize, &Place)]) -> Written {
+pub(crate) fn write(source: &str, mutants: &[(usize, &Mutation)]) -> Written {
     let mut mutants = mutants.to_vec();
     // Sort outer mutants before inner ones, and insertions before replacements at the same offset.
     mutants.sort_by_key(|(number, place)| {
@@ -27,7 +27,7 @@ pub(crate) fn write(source: &str, mutants: &[(usize, &Place)]) -> Written {
 }
 
 impl Written {
-    fn part(&mut self, source: &str, range: Range<usize>, mutants: &[(usize, &Place)]) {
+    fn part(&mut self, source: &str, range: Range<usize>, mutants: &[(usize, &Mutation)]) {
         let mut at = range.start;
         let mut rest = mutants;
         while let [(number, place), others @ ..] = rest {
@@ -48,7 +48,7 @@ impl Written {
         self.text.push_str(&source[at..range.end]);
     }
 
-    fn piece(&mut self, source: &str, number: usize, piece: &Piece, inside: &[(usize, &Place)]) {
+    fn piece(&mut self, source: &str, number: usize, piece: &Piece, inside: &[(usize, &Mutation)]) {
         match piece {
             Piece::Text(text) => self.text.push_str(text),
             Piece::Switch => {
@@ -56,7 +56,7 @@ impl Written {
                 self.text.push_str(&switch);
             }
             Piece::Source(range) => {
-                let is_here = |place: &Place| {
+                let is_here = |place: &Mutation| {
                     place.range.start >= range.start && place.range.end <= range.end
                 };
                 let here = inside.iter().filter(|(_, place)| is_here(place));

@@ -21,12 +21,12 @@ type Step<'a> = super::Step<'a, Action>;
 
 /// Lower bounds on the increments and decrements that a session has seen.
 #[derive(Clone, Copy, Default)]
-struct Seen {
+struct SeenBounds {
     up: i128,
     down: i128,
 }
 
-impl Seen {
+impl SeenBounds {
     fn after(self, action: Action) -> Self {
         let up = match action {
             Action::Add(amount) => self.up + amount.max(0),
@@ -36,13 +36,13 @@ impl Seen {
             Action::Add(amount) => self.down - amount.min(0),
             Action::Read(value) => up - value,
         };
-        Seen { up, down }
+        SeenBounds { up, down }
     }
 }
 
 #[derive(Default)]
 struct Session {
-    seen: Seen,
+    seen: SeenBounds,
     /// The indices of the session's operations that contribute to `seen`.
     steps: Vec<usize>,
 }
@@ -196,7 +196,7 @@ impl Counter {
             return Ok(());
         };
         let (low, high) = self.possible.bounds();
-        let is_impossible = |seen: Seen| seen.up > high || seen.down > -low;
+        let is_impossible = |seen: SeenBounds| seen.up > high || seen.down > -low;
         let session = self.sessions.entry(id).or_default();
         let seen = session.seen.after(step.action);
         let is_kept = match step.action {
@@ -208,7 +208,7 @@ impl Counter {
                 let (causes, minimal) = own.map(|own| (own, true)).unwrap_or_else(|| {
                     minimize(&earlier, |causes| {
                         let actions = causes.iter().chain([&index]).map(|at| steps[*at].action);
-                        is_impossible(actions.fold(Seen::default(), Seen::after))
+                        is_impossible(actions.fold(SeenBounds::default(), SeenBounds::after))
                     })
                 });
                 let message = session_message(steps, &causes, value);

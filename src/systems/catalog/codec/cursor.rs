@@ -9,7 +9,7 @@ pub(super) struct Cursor<'a> {
 
 /// An error decoding a field.
 #[derive(Clone, Copy)]
-pub(super) struct Flaw {
+pub(super) struct FieldError {
     /// The offset of the field, at most the length of the record.
     pub(super) at: usize,
     /// A description of the expected field.
@@ -29,25 +29,25 @@ impl<'a> Cursor<'a> {
     }
 
     /// Returns an error at the current offset.
-    pub(super) const fn flaw(&self, expected: &'static str) -> Flaw {
-        Flaw {
+    pub(super) const fn flaw(&self, expected: &'static str) -> FieldError {
+        FieldError {
             at: self.at,
             expected,
             is_cut: false,
         }
     }
 
-    pub(super) fn byte(&mut self, expected: &'static str) -> Result<u8, Flaw> {
+    pub(super) fn byte(&mut self, expected: &'static str) -> Result<u8, FieldError> {
         let [byte] = self.fixed(expected)?;
         Ok(byte)
     }
 
-    pub(super) fn number(&mut self, expected: &'static str) -> Result<u64, Flaw> {
+    pub(super) fn number(&mut self, expected: &'static str) -> Result<u64, FieldError> {
         self.fixed(expected).map(u64::from_be_bytes)
     }
 
     /// Reads a length-prefixed byte string. `expected` describes the length in errors.
-    pub(super) fn bytes(&mut self, expected: &'static str) -> Result<&'a [u8], Flaw> {
+    pub(super) fn bytes(&mut self, expected: &'static str) -> Result<&'a [u8], FieldError> {
         let flaw = self.flaw(expected);
         let length = self.number(expected)?;
         // A slice is shorter than 2^63 bytes, so this also rejects lengths that do not fit the platform.
@@ -59,15 +59,15 @@ impl<'a> Cursor<'a> {
     }
 
     /// Checks that the whole record was read.
-    pub(super) fn end(&self) -> Result<(), Flaw> {
+    pub(super) fn end(&self) -> Result<(), FieldError> {
         match self.left() {
             0 => Ok(()),
             _ => Err(self.flaw("the end of the record")),
         }
     }
 
-    fn fixed<const N: usize>(&mut self, expected: &'static str) -> Result<[u8; N], Flaw> {
-        let field = self.raw[self.at..].first_chunk().ok_or(Flaw {
+    fn fixed<const N: usize>(&mut self, expected: &'static str) -> Result<[u8; N], FieldError> {
+        let field = self.raw[self.at..].first_chunk().ok_or(FieldError {
             is_cut: true,
             ..self.flaw(expected)
         })?;

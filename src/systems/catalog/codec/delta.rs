@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::cursor::{Cursor, Flaw};
+use super::cursor::{Cursor, FieldError};
 use super::route::{append, decode_route, encoded_len};
 use crate::catalog::delta::{Change, ChangeKind, Delta};
 use crate::catalog::error::Error;
@@ -84,7 +84,7 @@ fn parse(raw: &[u8], settings: &Settings) -> Result<Delta, Error> {
 
 /// Reads a delta's previous version, new version and number of changes. Checks that the record is long enough for these
 /// changes.
-fn header(cursor: &mut Cursor<'_>) -> Result<(u64, u64, usize), Flaw> {
+fn header(cursor: &mut Cursor<'_>) -> Result<(u64, u64, usize), FieldError> {
     let first = cursor.flaw("codec version 1");
     if cursor.byte("codec version 1")? != CODEC {
         return Err(first);
@@ -121,7 +121,7 @@ fn change(cursor: &mut Cursor<'_>, index: usize, settings: &Settings) -> Result<
     })
 }
 
-fn fields<'a>(cursor: &mut Cursor<'a>) -> Result<(u8, u64, &'a [u8]), Flaw> {
+fn fields<'a>(cursor: &mut Cursor<'a>) -> Result<(u8, u64, &'a [u8]), FieldError> {
     let code = cursor.byte("the code of a change")?;
     let route_id = cursor.number("the route id of a change, 8 bytes")?;
     let payload = cursor.bytes("the length of a route record, at most that of the rest")?;
@@ -130,7 +130,7 @@ fn fields<'a>(cursor: &mut Cursor<'a>) -> Result<(u8, u64, &'a [u8]), Flaw> {
 
 /// Converts a field error to `InvalidDeltaRecord`. Upstream reports truncation as end of input only for route records
 /// (D1).
-const fn refused(flaw: Flaw) -> Error {
+const fn refused(flaw: FieldError) -> Error {
     Error::InvalidDeltaRecord {
         at: flaw.at,
         expected: flaw.expected,

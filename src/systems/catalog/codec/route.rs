@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::cursor::{Cursor, Flaw};
+use super::cursor::{Cursor, FieldError};
 use crate::catalog::error::Error;
 use crate::catalog::route::Route;
 use crate::catalog::strategy::{Level, OpenEnd, Settings, Surplus, Truncation, Validation};
@@ -79,7 +79,7 @@ fn append_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend(bytes);
 }
 
-fn parse(raw: &[u8], settings: &Settings) -> Result<Route, Flaw> {
+fn parse(raw: &[u8], settings: &Settings) -> Result<Route, FieldError> {
     let mut cursor = Cursor::new(raw);
     let layout = layout(&mut cursor, settings.level)?;
     let id = cursor.number("a route id of 8 bytes")?;
@@ -107,7 +107,7 @@ fn parse(raw: &[u8], settings: &Settings) -> Result<Route, Flaw> {
     })
 }
 
-fn layout(cursor: &mut Cursor<'_>, level: Level) -> Result<Layout, Flaw> {
+fn layout(cursor: &mut Cursor<'_>, level: Level) -> Result<Layout, FieldError> {
     let expected = match level {
         Level::One => "codec version 1",
         Level::Two => "a codec version above 0",
@@ -123,7 +123,7 @@ fn layout(cursor: &mut Cursor<'_>, level: Level) -> Result<Layout, Flaw> {
     }
 }
 
-fn end<'a>(cursor: &mut Cursor<'a>, open_end: OpenEnd) -> Result<Option<&'a [u8]>, Flaw> {
+fn end<'a>(cursor: &mut Cursor<'a>, open_end: OpenEnd) -> Result<Option<&'a [u8]>, FieldError> {
     let expected = "an end flag, 0 or 1";
     let flaw = cursor.flaw(expected);
     match (cursor.byte(expected)?, open_end) {
@@ -136,7 +136,7 @@ fn end<'a>(cursor: &mut Cursor<'a>, open_end: OpenEnd) -> Result<Option<&'a [u8]
     }
 }
 
-fn refused(flaw: Flaw, settings: &Settings) -> Error {
+fn refused(flaw: FieldError, settings: &Settings) -> Error {
     if flaw.is_cut && settings.strategies.truncation == Truncation::EndOfInput {
         return Error::EndOfInput;
     }

@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, Seek};
 
-use super::{Replay, Words};
+use super::{Replay, TraceConfig};
 use crate::catalog::strategy::Strategies;
 use crate::replay::{self, Replayed};
 
@@ -11,5 +11,7 @@ use crate::replay::{self, Replayed};
 /// # Errors
 /// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek, strategies: Strategies) -> io::Result<Replayed> {
-    replay::replay(source, |words: &Words| Ok(Replay::new(words, strategies)))
+    replay::replay(source, |words: &TraceConfig| {
+        Ok(Replay::new(words, strategies))
+    })
 }

@@ -39,7 +39,7 @@ pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
 
 /// The configuration in a trace's header, which determines how its steps are parsed (spec 15.1).
 #[derive(Debug)]
-struct Words {
+struct TraceConfig {
     level: Level,
     admission: Admission,
     /// The index of each declared node.
@@ -70,7 +70,7 @@ const ADMISSIONS: &[(&str, Admission)] = &[
     ("permissive", Admission::Permissive),
 ];
 
-impl Vocabulary for Words {
+impl Vocabulary for TraceConfig {
     const SYSTEM: &'static str = "catalog";
     type Step = Step;
 
@@ -104,7 +104,7 @@ impl Vocabulary for Words {
     }
 }
 
-impl Words {
+impl TraceConfig {
     /// Reads a node name, and returns its index.
     fn node(&self, args: &Args<'_>, field: &str) -> Result<usize, Flaw> {
         let name = args.string(field)?;
@@ -137,7 +137,7 @@ struct Replay {
 }
 
 impl Replay {
-    fn new(words: &Words, strategies: Strategies) -> Self {
+    fn new(words: &TraceConfig, strategies: Strategies) -> Self {
         let settings = Settings {
             level: words.level,
             admission: words.admission,
@@ -152,7 +152,7 @@ impl Replay {
 }
 
 impl Interpreter for Replay {
-    type Vocabulary = Words;
+    type Vocabulary = TraceConfig;
 
     fn perform(&mut self, step: Step) -> Result<Answer, Flaw> {
         let Self {

@@ -24,7 +24,7 @@ use super::super::strategy::{Acknowledged, Strategies};
 use super::{Ids, generation};
 
 pub(super) fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
-    replay::replay(source, |words: &Words| {
+    replay::replay(source, |words: &TraceConfig| {
         let nodes = words.nodes.iter();
         Ok(Replay {
             nodes: nodes.map(|name| Node::new(name)).collect(),
@@ -32,7 +32,7 @@ pub(super) fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     })
 }
 
-struct Words {
+struct TraceConfig {
     nodes: Vec<String>,
 }
 
@@ -73,7 +73,7 @@ struct TracedEntry {
     priority: u64,
 }
 
-impl Vocabulary for Words {
+impl Vocabulary for TraceConfig {
     const SYSTEM: &'static str = "counter";
     type Step = Step;
 
@@ -161,7 +161,7 @@ struct ExpectedDisk {
 }
 
 impl Interpreter for Replay {
-    type Vocabulary = Words;
+    type Vocabulary = TraceConfig;
 
     fn perform(&mut self, Step { node, op }: Step) -> Result<Answer, Flaw> {
         let node = &mut self.nodes[node];

@@ -6,12 +6,12 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::places::{self, Place};
+use crate::places::{self, Mutation};
 use crate::write::write;
 
 const SAMPLE: &str = include_str!("sample.rs");
 
-fn places_of(source: &str) -> Vec<Place> {
+fn places_of(source: &str) -> Vec<Mutation> {
     let file = syn::parse_file(source).expect("it is Rust");
     places::find(source, &file, &places::constants(&file))
 }
@@ -92,7 +92,7 @@ fn every_kind_of_change_is_made_and_can_be_switched_on() {
         .filter(|(_, place)| place.function.starts_with("State::"));
     for (number, place) in in_core {
         let changed = output(&program, Some(*number));
-        let Place { change, line, .. } = place;
+        let Mutation { change, line, .. } = place;
         assert_ne!(changed, original, "sample.rs:{line}: {change}");
     }
 }
