@@ -11,7 +11,7 @@ fn root(folder: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(folder)
 }
 
-/// Every Rust file below `folder`, with its text.
+/// Returns the path and text of every Rust file below `folder`.
 fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).expect("the folder exists") {
@@ -30,12 +30,12 @@ fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
     found
 }
 
-/// The machine in the state of a cluster of this protocol.
+/// Returns the machine of node 0 in a cluster state.
 fn machine_of<P: Protocol>(state: &State<P>) -> Option<&P::Machine> {
     state.machine(0)
 }
 
-/// That this compiles is the assertion: what runs on a node of the model is the core itself.
+/// Asserts, by compiling, that the nodes of each model run the real core.
 #[test]
 fn the_state_of_each_model_holds_the_core() {
     type Counter = systems::counter::State<systems::counter::Small>;
@@ -49,7 +49,7 @@ fn the_state_of_each_model_holds_the_core() {
         machine_of;
     let _ = (counters, statistics, nodes, members);
 
-    // Others hold it in a field.
+    // Other models hold the core in a field.
     for (model, field) in [
         ("models/counter/reads.rs", "machine: Arc<State<Text<u32>>>"),
         (
@@ -74,7 +74,7 @@ fn the_state_of_each_model_holds_the_core() {
     }
 }
 
-/// Oracles take data from a system, and no helper, codec, merge or ordering of it.
+/// Oracles may import a system's data types, but none of its helpers, codecs, merges or orderings.
 #[test]
 fn oracles_import_types_of_data_only() {
     const DATA: &[&str] = &[
@@ -136,7 +136,7 @@ fn oracles_import_types_of_data_only() {
     assert!(seen >= 2, "{seen} oracles");
 }
 
-/// Shells are explored by loom as they stand, so they name primitives through `crate::sync` alone.
+/// Loom explores the shells unmodified, so they must import concurrency primitives only from `crate::sync`.
 #[test]
 fn shells_name_no_primitives_of_concurrency() {
     let systems = root("src/systems");
@@ -162,7 +162,7 @@ fn shells_name_no_primitives_of_concurrency() {
     assert!(seen > 0, "no shell was read");
 }
 
-/// Deterministic cores take no primitives at all.
+/// Deterministic cores use no concurrency primitives.
 #[test]
 fn only_sync_names_primitives_of_concurrency() {
     for (path, text) in sources(&root("src/systems")) {
@@ -227,7 +227,7 @@ fn the_tool_depends_on_no_system() {
     }
 }
 
-/// Fields and variants speak for themselves; everything else that others can call is described.
+/// Every public item, except fields and variants, needs a doc comment.
 #[test]
 fn every_public_item_is_described() {
     const ITEMS: &[&str] = &[

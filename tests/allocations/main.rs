@@ -6,7 +6,7 @@ mod parsers;
 mod pullsync;
 mod restarts;
 
-/// Asserts that no call allocates, the first apart, which may prepare the way.
+/// Asserts that `call` does not allocate after one warm-up call.
 fn allocates_nothing(what: &str, mut call: impl FnMut()) {
     call();
     let allocated = allocation_counter::measure(|| (0..1_000).for_each(|_| call()));

@@ -14,7 +14,7 @@ fn trace(system: &str, config: &Value, steps: impl Iterator<Item = Value>) -> St
     lines.map(|line| format!("{line}\n")).collect()
 }
 
-/// Each life creates a mailbox.
+/// Returns a trace in which each incarnation creates a mailbox.
 fn causal(lives: u64) -> String {
     let config = json!({"profile": "text", "nodes": ["a", "b"]});
     let steps = (1..=lives).flat_map(|life| {
@@ -34,7 +34,7 @@ fn causal(lives: u64) -> String {
     trace("causal", &config, steps)
 }
 
-/// Node a crashes within operations, while its logs and sets grow.
+/// Returns a trace in which node a crashes during operations while its logs and sets grow.
 fn interrupted(lives: u64) -> String {
     let config = json!({"profile": "text", "nodes": ["a", "b", "c"]});
     let wire = |line: String| HEXLOWER.encode(format!("> ping <\r\n{line}\r\n").as_bytes());
@@ -43,7 +43,7 @@ fn interrupted(lives: u64) -> String {
             let args = json!({"node": "a", "user": "u", "mailbox": mailbox, "tag": "t"});
             json!({"op": "create", "args": args})
         };
-        // It waits for message 1 of b, which never comes.
+        // This message waits for message 1 of b, which never arrives.
         let waits = wire(format!("b|a:0;b:{};c:0|x", life + 1));
         let waits = json!({"op": "receive", "args": {"node": "a", "wire": waits}});
         let due = json!({"node": "a", "wire": wire(format!("c|a:0;b:0;c:{life}|x"))});
@@ -91,7 +91,7 @@ fn interrupted(lives: u64) -> String {
     trace("causal", &config, steps)
 }
 
-/// Each life counts the view of another post.
+/// Returns a trace in which each incarnation counts a view of a new post.
 fn stats(lives: u64) -> String {
     let config = json!({"nodes": ["a"], "layout": "documented"});
     let steps = (1..=lives).flat_map(|life| {
@@ -105,7 +105,7 @@ fn stats(lives: u64) -> String {
     trace("stats", &config, steps)
 }
 
-/// Each life counts something new.
+/// Returns a trace in which each incarnation increments a new key.
 fn counter(lives: u64) -> String {
     let steps = (1..=lives).flat_map(|life| {
         let key = format!("/k/{life}");
@@ -119,7 +119,7 @@ fn counter(lives: u64) -> String {
     trace("counter", &json!({"nodes": ["a"]}), steps)
 }
 
-/// A trace with so many lives.
+/// Generates a trace with the given number of incarnations.
 type Log = fn(u64) -> String;
 type Replay = fn(Cursor<String>) -> io::Result<Replayed>;
 
@@ -140,7 +140,7 @@ fn twice_the_restarts_take_twice_the_memory() {
     ];
     for (name, log, replay) in rows {
         let (few, many) = (bytes(log(500), replay), bytes(log(1000), replay));
-        // Four times as much if a restart copied what the node holds.
+        // The ratio would be 4 if a restart copied the node's data.
         assert!(many < few * 5 / 2, "{name}: {few} bytes, then {many}");
     }
 }

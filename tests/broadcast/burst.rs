@@ -13,18 +13,18 @@ use concord::systems::broadcast::{Broadcaster, CAPACITY, Inbox, PubSub, Stop, TO
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-/// Tells the second process the address of the sender and the size of the burst.
+/// The environment variable that gives the child process the sender's address and the burst size.
 const BURST: &str = "CONCORD_BURST";
-/// The test below, which runs in the second process as well: there it is the slow consumer.
+/// The name of the test that the child process runs as the slow consumer.
 const TEST: &str = "burst::a_burst_costs_a_slow_consumer_messages_and_no_memory";
-/// Published once the consumer has said that it is cancelled.
+/// The number of messages published after the consumer reports its cancellation.
 const LATE: u64 = 10;
-/// For what takes a moment, unless something is broken.
+/// A timeout that only a hang reaches.
 const PATIENCE: Duration = Duration::from_secs(240);
 
 type Message = Vec<u8>;
 
-/// A message of a usual size that tells its number.
+/// Returns a message of typical size that contains its number.
 fn message(number: u64) -> Message {
     let mut bytes = vec![0; 64];
     bytes[..8].copy_from_slice(&number.to_le_bytes());
@@ -36,8 +36,7 @@ fn number(message: &[u8]) -> u64 {
     u64::from_le_bytes(number.expect("messages are longer"))
 }
 
-/// Takes a message now and then, until it learns that there will be none, and checks that exactly
-/// those are missing that were reported missed.
+/// Consumes messages slowly until the inbox stops, and checks that the gaps match the reported misses.
 fn consume_slowly(inbox: &Inbox<Message>) -> u64 {
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     let mut expected = 0;
@@ -66,7 +65,7 @@ fn await_received(inbox: &Inbox<Message>, count: u64) {
     }
 }
 
-/// The most memory that this process ever had resident, in kB.
+/// Returns the peak resident memory of this process in kB.
 fn peak_memory() -> u64 {
     let status = fs::read_to_string("/proc/self/status").expect("tests run on Linux");
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
@@ -75,7 +74,7 @@ fn peak_memory() -> u64 {
     peak.expect("Linux tells it in this form")
 }
 
-/// The slow side. Says `cancelled` once it is, and its figures at the end.
+/// Runs the slow consumer, which prints `cancelled` when it is cancelled and its statistics at the end.
 fn slow_side(burst: &str) {
     let (sender, size) = burst.split_once(' ').expect("two words");
     let sender: SocketAddr = sender.parse().expect("an address");
@@ -109,7 +108,7 @@ fn slow_side(burst: &str) {
     );
 }
 
-/// What the slow side says about itself.
+/// The statistics that the slow consumer reports.
 #[derive(Debug)]
 struct Figures {
     received: u64,
@@ -117,7 +116,7 @@ struct Figures {
     dropped: u64,
     rejected: u64,
     pending: u64,
-    /// In kB.
+    /// The peak resident memory in kB.
     peak_memory: u64,
 }
 
@@ -139,7 +138,7 @@ impl Figures {
     }
 }
 
-/// Publishes `size` messages as fast as it can to one slow consumer, and some that come late.
+/// Publishes `size` messages at full speed to one slow consumer, then some more after its cancellation.
 fn burst(size: u64) -> Figures {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = listener.local_addr().expect("it is bound");
@@ -187,7 +186,7 @@ fn a_burst_costs_a_slow_consumer_messages_and_no_memory() {
         figures.peak_memory
     });
     assert!(
-        // Much of a peak is pages of files.
+        // Much of the peak is file-backed pages.
         tenfold * 4 <= once * 5,
         "{once} kB at {size} messages, {tenfold} kB at ten times that"
     );

@@ -29,7 +29,7 @@ fn advance(call: CallId) -> Input<u8> {
     Input::Advance { call, choice }
 }
 
-/// A broadcaster of capacity 1 after these inputs.
+/// Returns the state of a broadcaster of capacity 1 after `inputs`.
 fn after(strategies: Strategies, inputs: &[Input<u8>]) -> State<u8> {
     let mut state = state(1, strategies);
     for input in inputs {
@@ -38,7 +38,7 @@ fn after(strategies: Strategies, inputs: &[Input<u8>]) -> State<u8> {
     state
 }
 
-/// Nothing is answered and nothing changes.
+/// Asserts that an input causes no output and no state change.
 #[track_caller]
 fn is_ignored(state: &State<u8>, input: Input<u8>) {
     let mut same = state.clone();
@@ -200,7 +200,7 @@ fn a_call_that_changed_something_is_not_withdrawn() {
     let next = Input::Next { call };
     let ended = [Input::Cancel, next, advance(call), advance(call)];
     for steps in [4, 3] {
-        // With the mutex; and chosen, but still without it.
+        // Withdraws the call while it holds the mutex, or after it has chosen but before it has the mutex.
         let mut state = after(Strategies::CORRECT, &ended[..steps]);
         let before = state.clone();
         step(&mut state, Input::Withdraw { call });
@@ -252,7 +252,7 @@ fn after_an_abort_every_input_is_ignored() {
     }
 }
 
-/// Whatever comes, a discarded message is kept no longer than its call.
+/// A discarded message is never kept beyond the end of its call.
 #[test]
 fn a_rejected_message_goes_with_its_call() {
     let message = std::sync::Arc::new(());
@@ -333,7 +333,7 @@ fn strategies() -> impl Strategy<Value = Strategies> {
     )
 }
 
-/// Messages under other names. Not one to one: the core cannot even tell them apart.
+/// Renames a message. The mapping is not injective, because the core does not even compare messages.
 fn name(message: u8) -> String {
     format!("m{}", message / 2)
 }
@@ -384,7 +384,7 @@ fn renamed_output(output: Output<u8>) -> Output<String> {
 proptest! {
     #![proptest_config(cases(256))]
 
-    /// And no sequence of inputs panics.
+    /// Also checks that no input sequence panics.
     #[test]
     fn renaming_messages_commutes_with_step(
         capacity in 1..4_u64,

@@ -18,7 +18,7 @@ fn each_cut_line_is_unusable() {
                 &SAMPLE[bounds[1] - 1..],
             ]
             .concat();
-            // A blank line is nothing at the end, and nowhere else.
+            // A blank line is ignored only at the end of the file.
             let expected = match kept == 0 && cut.trim_end().len() + 1 == bounds[0] {
                 true => format!("conforms {}", line - 2),
                 false => format!("unusable {line} "),

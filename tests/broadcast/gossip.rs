@@ -12,7 +12,7 @@ use zeromq::{
     Endpoint, PubSocket, Socket as _, SocketRecv as _, SocketSend as _, SubSocket, ZmqMessage,
 };
 
-/// For what takes a moment, unless something is broken.
+/// A timeout that only a hang reaches.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 fn listener() -> (TcpListener, SocketAddr) {
@@ -31,7 +31,7 @@ fn pair() -> [Gossip; 2] {
     [open(one, at_other), open(other, at_one)]
 }
 
-/// What `from` publishes from now on.
+/// Subscribes `node`, and returns the messages that `from` publishes from now on.
 fn hear(node: &Gossip, from: &Gossip) -> Receiver<Vec<u8>> {
     let (heard, hears) = mpsc::channel();
     let handler = move |message| drop(heard.send(message));
@@ -133,7 +133,7 @@ fn a_publisher_that_comes_back_is_heard_and_a_subscriber_that_left_is_forgotten(
     }
 }
 
-/// BRC-3.
+/// Checks spec requirement BRC-3.
 #[test]
 fn a_failed_subscription_fails_the_construction() {
     let (_silent, peer) = listener();
@@ -149,7 +149,7 @@ fn a_failed_subscription_fails_the_construction() {
 #[test]
 fn close_ends_a_publication_that_waits_for_a_subscriber() {
     let [one, other] = pair();
-    // A handler that does not return, as no broadcaster has.
+    // A handler that blocks, unlike the handler of a real broadcaster.
     let (stuck, release) = mpsc::sync_channel(0);
     let handler = move |message| drop(stuck.send(message));
     other
@@ -160,7 +160,7 @@ fn close_ends_a_publication_that_waits_for_a_subscriber() {
     std::thread::scope(|scope| {
         let publisher = scope.spawn(|| {
             loop {
-                // More than the operating system keeps for one connection.
+                // Publishes more than the operating system buffers for one connection.
                 if let Err(failed) = one.publish(TOPIC, vec![0; 1 << 20]) {
                     return failed;
                 }
@@ -198,13 +198,13 @@ fn a_peer_is_reached_that_closes_the_first_connections() {
     });
 }
 
-/// Passes bytes on until it freezes: then it neither reads nor writes, and closes nothing.
+/// Forwards bytes until the time `frozen`, then stops reading and writing without closing the connection.
 fn pass(mut from: TcpStream, mut to: TcpStream, frozen: Option<Instant>) {
     thread::spawn(move || {
         let mut block = [0; 1 << 12];
         loop {
             match from.read(&mut block) {
-                // It ends with the process.
+                // The thread ends with the process.
                 Ok(_) if frozen.is_some_and(|at| at <= Instant::now()) => loop {
                     thread::park();
                 },
@@ -236,7 +236,7 @@ fn a_publisher_that_vanished_without_a_word_is_subscribed_to_again() {
     let begun = Instant::now();
     let mut last = Instant::now();
     let mut was_frozen = false;
-    // Until it is heard again after a silence.
+    // Publishes until messages arrive again after the freeze.
     loop {
         there.publish(TOPIC, vec![1]).expect("it is open");
         let heard = hears.try_iter().count() > 0;
@@ -280,7 +280,7 @@ fn a_subscriber_that_reads_nothing_delays_others_once() {
     assert!(one.wait_for_subscribers(TOPIC, 1, PATIENCE));
 }
 
-/// The transport of earlier releases spoke through these.
+/// Earlier releases used ZeroMQ sockets as their transport.
 #[test]
 fn sockets_of_zeromq_hear_and_are_heard() {
     let runtime = tokio::runtime::Runtime::new().expect("threads");

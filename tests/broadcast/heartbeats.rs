@@ -12,7 +12,7 @@ use concord::systems::broadcast::PubSub as _;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Flags of a frame.
+/// Frame flags.
 const LAST: u8 = 0;
 const MORE: u8 = 1;
 const COMMAND: u8 = 4;

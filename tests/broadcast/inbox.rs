@@ -8,7 +8,7 @@ use std::thread;
 
 use concord::systems::broadcast::{Inbox, Reason, Receipt, Stop, Strategies};
 
-/// With every remedy.
+/// Returns an inbox with all fixes enabled.
 pub(crate) fn inbox_of<M>(capacity: u64) -> Inbox<M> {
     let capacity = NonZeroU64::new(capacity).expect("tests ask for room");
     Inbox::with_capacity(capacity)
@@ -104,7 +104,7 @@ fn a_signal_keeps_its_first_reason_and_serves_every_call() {
     assert_eq!(taken, Ok(Some(1)), "what is pending comes first");
 }
 
-/// Polled again after its end a future is the next call, not the rest of the last.
+/// Polling a completed future starts a new call instead of resuming the previous one.
 #[test]
 fn a_future_may_be_polled_again() {
     let inbox = Inbox::<u32>::new(NonZeroU64::MIN, Strategies::UPSTREAM);

@@ -1,6 +1,6 @@
 //! A simple, slow reimplementation of spec section 7 with a list, flags and counts.
 
-/// A broadcaster as the spec's words describe it. Messages are hex, as traces write them.
+/// A literal implementation of the spec's broadcaster. Messages are in hex, as in traces.
 #[derive(Debug)]
 pub(crate) struct Oracle {
     capacity: usize,
@@ -13,7 +13,7 @@ pub(crate) struct Oracle {
     pub(crate) account: Account,
 }
 
-/// A Receive between R3 and R6.
+/// A Receive in progress, between spec steps R3 and R6.
 #[derive(Debug)]
 struct Open {
     id: u8,
@@ -21,14 +21,14 @@ struct Open {
     popped: bool,
 }
 
-/// What the trace itself shows of BRC-S6.
+/// The counts of BRC-S6 that are derived from the trace itself.
 #[derive(Debug, Default)]
 pub(crate) struct Account {
     pub(crate) received: u64,
     pub(crate) returned: u64,
 }
 
-/// A result as a trace writes it.
+/// A result in trace form.
 #[derive(Clone, Debug)]
 pub(crate) enum Told {
     Returns(String),
@@ -57,13 +57,13 @@ impl Oracle {
         }
     }
 
-    /// Nothing in progress: received = returned + dropped + rejected + pending (BRC-S6).
+    /// Returns whether received = returned + dropped + rejected + pending, unless a Receive is open (BRC-S6).
     pub(crate) fn balances(&self) -> bool {
         let gone = self.account.returned + self.dropped + self.rejected;
         self.open.is_some() || self.account.received == gone + self.queue.len() as u64
     }
 
-    /// The cases of step 2 of a Receive.
+    /// Returns the enabled select cases in step 2 of a Receive.
     pub(crate) fn intake(&self) -> Vec<&'static str> {
         if self.closed || self.open.is_some() {
             return Vec::new();
@@ -73,7 +73,7 @@ impl Oracle {
         possible(&cases)
     }
 
-    /// The cases of a Next.
+    /// Returns the enabled select cases of a Next.
     pub(crate) fn offer(&self, ctx: &str) -> Vec<&'static str> {
         let cases = [
             (self.closed || !self.queue.is_empty(), "data"),
@@ -110,7 +110,7 @@ impl Oracle {
         }
     }
 
-    /// R1 to R3; none if the queue is full.
+    /// Runs steps R1 to R3 of a Receive. Returns `None` if the queue is full.
     fn decide(&mut self, data: &str, case: Option<&str>) -> Option<Told> {
         if self.open.is_some() {
             return Some(Told::Fails("would_block"));

@@ -11,7 +11,7 @@ use proptest::test_runner::TestRunner;
 use super::oracle::{Oracle, Told};
 use super::traces::verdict;
 
-/// A step before its choice is settled.
+/// A step whose select case is not chosen yet.
 #[derive(Clone, Debug)]
 enum Op {
     Receive(Vec<u8>),
@@ -24,8 +24,8 @@ enum Op {
     State,
 }
 
-/// Cancellations are rare: little happens after the end. Opening and finishing is frequent, else a
-/// trace would hang in an open call.
+/// Generates an operation. Cancellations are rare, because little happens after one. Steps that finish a Receive are
+/// frequent, so that a trace does not stay in an open call.
 fn op() -> impl Strategy<Value = Op> {
     let data = || prop::collection::vec(any::<u8>(), 0..4);
     let id = || 0..2_u8;
@@ -42,7 +42,7 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// Ops, each with a number that settles what is arbitrary.
+/// Generates operations, each with a number that resolves its nondeterminism.
 fn steps(length: Range<usize>) -> impl Strategy<Value = Vec<(Op, u8)>> {
     prop::collection::vec((op(), any::<u8>()), length)
 }
@@ -52,7 +52,7 @@ fn steps(length: Range<usize>) -> impl Strategy<Value = Vec<(Op, u8)>> {
 struct Line {
     op: &'static str,
     args: Vec<String>,
-    /// The cases possible here; none where the op has no choice.
+    /// The enabled select cases; empty if the operation has no choice.
     cases: Vec<&'static str>,
     choice: Option<&'static str>,
     told: Told,
@@ -70,7 +70,7 @@ impl Line {
         format!(r#"{{"op":"{op}","args":{{{args}}},{result}}}"#)
     }
 
-    /// The op and its answer, but for what a message or state holds.
+    /// Returns the operation and its result, without the contents of messages and states.
     fn kind(&self) -> String {
         let answer = match (self.op, &self.told) {
             (_, Told::Fails(code)) => code,
@@ -86,7 +86,7 @@ fn hex(data: &[u8]) -> String {
     data.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Performs an op on the oracle. `pick` settles what is arbitrary, and whether a needless choice is
+/// Performs an operation on the oracle. `pick` resolves nondeterminism and decides whether a redundant choice is
 /// written.
 fn perform(oracle: &mut Oracle, op: &Op, pick: u8) -> Line {
     let data_arg = |data: &str| format!(r#""data":"{data}""#);
@@ -151,7 +151,7 @@ fn file(capacity: usize, lines: impl Iterator<Item = String>) -> String {
     lines.join("\n")
 }
 
-/// What is done to one line.
+/// A way to corrupt one line.
 #[derive(Clone, Copy, Debug)]
 enum Spoil {
     Result,
@@ -161,7 +161,7 @@ enum Spoil {
 }
 
 impl Spoil {
-    /// The line spoilt, with what is said of it in place of its number; none if it cannot be.
+    /// Returns the corrupted line and its expected verdict, or `None` if this corruption does not apply.
     fn apply(self, line: &Line, number: usize) -> Option<(String, String)> {
         let mut line = line.clone();
         match self {
@@ -199,7 +199,7 @@ const SPOILS: &[Spoil] = &[
     Spoil::Form,
 ];
 
-/// Only what occurs in the traces drawn is compared: each answer, with its numbers of possible cases.
+/// Checks that the random traces cover every result with every number of enabled cases.
 #[test]
 fn every_answer_is_drawn() {
     let mut runner = TestRunner::deterministic();
@@ -258,7 +258,7 @@ proptest! {
         let right = file(capacity, lines.iter().map(Line::text));
         prop_assert_eq!(verdict(&right), format!("conforms {}", ops.len()));
 
-        // The first line from there on that can be spoilt in this way.
+        // Finds the next line to which the corruption applies.
         let from = at.index(lines.len());
         let spoilt = (from..lines.len()).find_map(|at| Some((at, spoil.apply(&lines[at], at + 2)?)));
         if let Some((at, (text, expected))) = spoilt {

@@ -12,7 +12,7 @@ use concord::systems::broadcast::{Inbox, Overflow, Reason, Receipt, Stop, Strate
 
 use super::inbox::inbox_of;
 
-/// Calls the inbox when it is dropped.
+/// A message that calls the inbox when it is dropped.
 struct Caller {
     inbox: Inbox<Caller>,
     heard: Arc<AtomicU64>,
@@ -51,7 +51,7 @@ fn messages_are_dropped_outside_the_lock() {
         assert_eq!(heard.load(Ordering::Relaxed), 2);
         drop(inbox.try_next());
 
-        // Closed: rejected without a choice.
+        // A closed inbox rejects a message without a choice.
         inbox.cancel();
         assert!(inbox.blocking_next(None).is_err());
         assert_eq!(inbox.receive(message()), Receipt::Rejected);
@@ -59,7 +59,7 @@ fn messages_are_dropped_outside_the_lock() {
     }
 }
 
-/// Takes a message when it is woken.
+/// A waker that takes a message when it is woken.
 struct Taker(Inbox<u32>, Mutex<Vec<Option<u32>>>);
 
 impl Wake for Taker {
@@ -91,7 +91,7 @@ fn a_waker_may_call_the_inbox() {
     assert_eq!(taken, [Some(7), None]);
 }
 
-/// A task that holds an inbox, and looks at it when it is dropped.
+/// A task that reads its inbox when it is dropped.
 struct Task(Inbox<u32>, Arc<AtomicU64>);
 
 impl Wake for Task {
@@ -114,7 +114,7 @@ fn wakers_are_dropped_outside_the_lock() {
     assert!(inbox.try_next().is_some());
     {
         let mut next = pin!(inbox.next(None));
-        // The first is replaced by the second; the last goes with the future, or when it is woken.
+        // Each waker replaces the previous one. The last is dropped with the future or when it is woken.
         for replaced in 0..3 {
             let waker = waker();
             assert!(

@@ -22,15 +22,15 @@ type Message = u16;
 type Result = std::result::Result<Taken<Message>, Stop>;
 type Published = std::result::Result<(), Message>;
 
-/// What a caller of the shell may do without waiting.
+/// A non-blocking operation on the shell.
 #[derive(Clone, Debug)]
 enum Op {
-    /// With these cases preferred, if any.
+    /// Receives a message, with optional preferred cases.
     Receive(Message, Vec<Choice>),
-    /// With a signal that is set or not, and these cases preferred, if it need not wait.
+    /// Calls Next, with an optional signal and preferred cases, unless it would block.
     Next(Option<Reason>, Vec<Choice>),
     TryNext,
-    /// Polls a future, a new one if need be.
+    /// Polls a future, creating it if necessary.
     Poll(usize),
     /// Drops a future.
     Drop(usize),
@@ -40,7 +40,7 @@ enum Op {
     Broadcast(Message),
 }
 
-/// How many futures there are at a time.
+/// The maximum number of concurrent futures.
 const TASKS: usize = 3;
 
 fn op() -> impl Strategy<Value = Op> {
@@ -66,17 +66,17 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// What the shell documents as its preferences.
+/// The shell's documented order of preference among select cases.
 const INTAKE: [Choice; 2] = [Choice::Reject, Choice::Queue];
 const OFFER: [Choice; 3] = [Choice::Data, Choice::Caller, Choice::Parent];
 
 /// The core, driven by its inputs.
 struct Core(State<Message>);
 
-/// The call of an operation that ends at once.
+/// The call id of an operation that completes immediately.
 const NOW: CallId = TASKS as CallId;
 
-/// The call of a task.
+/// Returns a task's call id.
 fn call(at: usize) -> CallId {
     at as CallId
 }
@@ -89,7 +89,7 @@ impl Core {
         outputs.pop()
     }
 
-    /// Takes steps until the call tells something, with the first possible case of `order`.
+    /// Advances a call until it has an output, always choosing the first enabled case in `order`.
     fn run(&mut self, call: CallId, order: &[Choice]) -> Output<Message> {
         loop {
             let cases = self.0.choices(call);
@@ -112,7 +112,7 @@ impl Core {
         }
     }
 
-    /// One look of a Next; none if it would wait.
+    /// Makes one attempt at a Next. Returns `None` if it would block.
     fn look(&mut self, call: CallId, caller: Option<Reason>, order: &[Choice]) -> Option<Result> {
         if self.0.call(call).is_none() {
             self.input(Input::Next { call });
@@ -129,7 +129,7 @@ impl Core {
         }
     }
 
-    /// As [`Core::look`], and does not wait.
+    /// Like [`Core::look`], but withdraws the call afterwards.
     fn try_look(&mut self, caller: Option<Reason>, order: &[Choice]) -> Option<Result> {
         let result = self.look(NOW, caller, order);
         self.input(Input::Withdraw { call: NOW });
@@ -145,7 +145,7 @@ impl Core {
     }
 }
 
-/// Takes even messages.
+/// A publisher that accepts only even messages.
 struct Publisher;
 
 impl PubSub<Message> for Publisher {
@@ -164,7 +164,7 @@ impl PubSub<Message> for Publisher {
     }
 }
 
-/// Counts how often it is woken.
+/// A waker that counts its wakeups.
 #[derive(Default)]
 struct Wakes(AtomicUsize);
 
@@ -179,7 +179,7 @@ struct Task<'a> {
     future: Pin<Box<NextMessage<'a, Message>>>,
     signal: &'a Signal<Message>,
     wakes: Arc<Wakes>,
-    /// Whether it waits since it was polled, and need not look again.
+    /// Whether the future has been waiting since its last poll, so that it need not check again.
     waits: bool,
     polled: bool,
 }
@@ -209,7 +209,7 @@ impl<'a> Task<'a> {
     }
 }
 
-/// Both, doing the same.
+/// The shell and the core, run in lockstep.
 struct Both<'a> {
     broadcaster: &'a Broadcaster<Publisher, Message>,
     signals: slice::Iter<'a, Signal<Message>>,
@@ -218,7 +218,7 @@ struct Both<'a> {
 }
 
 impl<'a> Both<'a> {
-    /// The task in a place, new if there is none.
+    /// Returns the task in slot `at`, creating it if necessary.
     fn task(&mut self, at: usize) -> &mut Task<'a> {
         let (inbox, signals) = (self.broadcaster.inbox(), &mut self.signals);
         self.tasks[at].get_or_insert_with(|| {
@@ -288,7 +288,7 @@ impl<'a> Both<'a> {
         }
     }
 
-    /// Whoever waits looks at its signal.
+    /// Sets a signal, which makes every waiting task check its own signal again.
     fn set(&mut self, signal: &Signal<Message>, reason: Reason) {
         signal.set(reason);
         assert_eq!(signal.reason(), Some(reason));

@@ -34,7 +34,7 @@ fn block_on<F: Future>(future: F) -> F::Output {
     }
 }
 
-/// Everything that one consumer takes until the end.
+/// Consumes until the inbox stops, and returns the messages and the number of missed ones.
 fn drain<M>(mut next: impl FnMut() -> Result<Taken<M>, Stop>) -> (Vec<M>, u64) {
     let mut messages = Vec::new();
     let mut missed = 0;
@@ -52,7 +52,7 @@ fn drain<M>(mut next: impl FnMut() -> Result<Taken<M>, Stop>) -> (Vec<M>, u64) {
     }
 }
 
-/// BRC-S4, S5, S6 and L2: two consumers, of which one is a task.
+/// Checks BRC-S4, S5, S6 and L2 with two consumers, one of which is a task.
 #[test]
 fn every_message_is_taken_once_and_in_order_or_counted() {
     const SENDERS: u64 = 4;
@@ -94,13 +94,13 @@ fn every_message_is_taken_once_and_in_order_or_counted() {
         assert_eq!((counts.returned, counts.rejected), (returned, 0));
         assert_eq!(counts.received, SENDERS * each);
         assert_eq!(counts.received, returned + counts.dropped);
-        // Somebody was told of each loss: the last message that came was taken.
+        // Every loss was reported to a consumer, because the last message was taken.
         let missed: u64 = consumed.iter().map(|(_, missed)| missed).sum();
         assert_eq!(missed, counts.dropped);
     }
 }
 
-/// A publisher that says that it began and waits for leave to go on; it panics if there will be none.
+/// A publisher that signals its start and then waits for permission to continue. It panics if the channel closes.
 struct Slow {
     began: Sender<()>,
     leave: Mutex<Receiver<()>>,
@@ -121,7 +121,7 @@ impl PubSub<u32> for Slow {
     }
 }
 
-/// A broadcaster of capacity 1, where to hear that a publication began, and where to give leave.
+/// Returns a broadcaster of capacity 1, a channel that signals a publication's start, and one that lets it continue.
 fn slow() -> (Broadcaster<Slow, u32>, Receiver<()>, Sender<()>) {
     let (began, begins) = channel();
     let (leaves, leave) = channel();
@@ -130,7 +130,7 @@ fn slow() -> (Broadcaster<Slow, u32>, Receiver<()>, Sender<()>) {
     (Broadcaster::new(slow, inbox_of(1)), begins, leaves)
 }
 
-/// BRC-L3.
+/// Checks spec requirement BRC-L3.
 #[test]
 fn a_publication_that_does_not_return_holds_up_nobody() {
     let (broadcaster, begins, leaves) = slow();
@@ -164,17 +164,17 @@ fn a_publisher_that_panics_leaves_the_broadcaster_usable() {
 
 type Handler = Box<dyn Fn(Arc<str>) + Send + Sync>;
 
-/// A transport in memory that brings each message to the handlers of its topic.
+/// An in-memory transport that delivers each message to the handlers of its topic.
 #[derive(Default)]
 struct Hub {
     handlers: Mutex<Vec<(usize, String, Handler)>>,
 }
 
-/// The hub as one of its members sees it.
+/// One member's connection to the hub.
 struct Member {
     hub: Arc<Hub>,
     number: usize,
-    /// Whether it is brought its own messages as well.
+    /// Whether the member also receives its own messages.
     echo: bool,
 }
 
@@ -219,7 +219,7 @@ fn pending<P>(broadcaster: &Broadcaster<P, Arc<str>>) -> Vec<String> {
     })
 }
 
-/// BRC-1, BRC-3 and BRC-4.
+/// Checks spec requirements BRC-1, BRC-3 and BRC-4.
 #[test]
 fn members_of_a_hub_hear_each_other_on_the_topic() {
     for echo in [false, true] {
@@ -244,7 +244,7 @@ fn members_of_a_hub_hear_each_other_on_the_topic() {
         assert_eq!(other.publish(TOPIC, "z".into()), Ok(()));
         assert_eq!(pending(&b), ["x", "z"]);
 
-        // Nobody but b is concerned, and b still publishes.
+        // The cancellation affects only b, which can still publish.
         b.inbox().cancel();
         assert_eq!(a.broadcast("late".into()), Ok(()));
         assert_eq!(pending(&b), ["x", "z"]);

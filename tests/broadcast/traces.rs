@@ -21,7 +21,7 @@ pub(crate) fn trace(capacity: u64, steps: &str) -> String {
     notation::trace("broadcast", &json!({"capacity": capacity}), steps)
 }
 
-/// The trace is as the reference does it, to the last step.
+/// Asserts that all steps conform.
 #[track_caller]
 fn conforms(capacity: u64, steps: &str) {
     let trace = trace(capacity, steps);
@@ -29,7 +29,7 @@ fn conforms(capacity: u64, steps: &str) {
     assert_eq!(verdict(&trace), expected, "{:?}", run(&trace));
 }
 
-/// After `before`, the file is unusable at its last line, by this field.
+/// Asserts that the step `last`, after the steps `before`, is reported as unusable because of `field`.
 #[track_caller]
 pub(crate) fn unusable(before: &str, last: &str, field: &str) {
     let trace = trace(1, &format!("{before}\n{last}"));
@@ -104,8 +104,8 @@ fn a_divergence_outranks_a_later_choice_and_no_earlier_one() {
     assert_eq!(verdict(&after), "unusable 2 args.choice");
 }
 
-/// Steps before, whether a cancellation follows, a call, its answer to each possible choice, and its
-/// answer where none is possible.
+/// A test case: the preceding steps, whether a cancellation follows them, a call, its result for each enabled choice,
+/// and its result if no choice is enabled.
 type Situation = (
     &'static str,
     bool,
@@ -137,7 +137,7 @@ fn choices_are_required_where_several_cases_are_possible_and_optional_where_one_
     let nothing = ("data", "-> null");
     let waits = "! would_block";
 
-    // Of two kinds of calls: those that take part in R3, and Next under each signal.
+    // Covers both kinds of calls: those that run step R3, and Next with each signal.
     let receives = ["receive data=cc", "receive_begin id=q data=cc"];
     let table: Vec<Situation> = [
         ("", false, vec![queue], ""),
@@ -214,7 +214,7 @@ fn choices_are_required_where_several_cases_are_possible_and_optional_where_one_
         };
         for choice in all {
             if !cases.iter().any(|(possible, _)| possible == choice) {
-                // Whatever the trace says of the result.
+                // The choice is rejected regardless of the recorded result.
                 for result in ["! would_block", "-> rejected", "-> full"] {
                     let step = format!("{call} choice={choice} {result}");
                     unusable(&before, &step, "args.choice");

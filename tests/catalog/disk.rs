@@ -13,13 +13,13 @@ use crate::durability::{CACHE, Ledger, Life};
 struct Figures {
     crashes: Crashes,
     inside_a_call: u64,
-    /// Acknowledged and found.
+    /// The number of acknowledged operations, all of which survived.
     acknowledged: u64,
     in_flight_kept: u64,
     in_flight_gone: u64,
 }
 
-/// Saves, splits and lets others write until the machine crashes, or for a while.
+/// Runs random saves, splits and foreign writes until the machine crashes or an operation limit is reached.
 fn life(
     store: MvccStore,
     rng: &mut ChaCha8Rng,
@@ -82,14 +82,14 @@ fn run(seeds: u64, flush: Flush) -> (Figures, Vec<String>) {
 fn after_a_crash_of_the_machine_the_catalog_is_the_acknowledged_one_or_the_one_in_flight() {
     let (figures, losses) = run(soak(60, 2_000), Flush::Kept);
     assert!(losses.is_empty(), "{losses:#?}");
-    // The hard cases were met.
+    // The run covered the hard cases.
     assert!(figures.crashes.while_opening > 0, "{figures:?}");
     assert!(figures.inside_a_call > 0, "{figures:?}");
     assert!(figures.in_flight_kept > 0, "{figures:?}");
     assert!(figures.in_flight_gone > 0, "{figures:?}");
 }
 
-/// A store that does not sync is the same as a disk that ignores it.
+/// A disk that ignores flushes stands in for a store that does not sync.
 #[test]
 fn a_store_that_does_not_sync_is_caught() {
     let (_, losses) = run(soak(20, 100), Flush::Ignored);

@@ -10,23 +10,23 @@ use concord::systems::catalog::{
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-/// Somebody else's key.
+/// A key that does not belong to the catalog.
 const USER: &[u8] = b"user";
 
-/// Bytes of pages that the database keeps.
+/// The size of the database's page cache in bytes.
 pub(crate) const CACHE: usize = 1 << 16;
 
-/// One operation, which changes the store once or not at all.
+/// An operation that changes the store at most once.
 #[derive(Clone, Debug)]
 pub(crate) enum Operation {
     Catalog(Call),
-    /// Somebody else writes.
+    /// A write by another user of the store.
     Put(Bytes, u64),
     Compact(u64),
 }
 
 impl Operation {
-    /// For lines that tell of it.
+    /// Returns the operation's name, for progress lines.
     pub(crate) const fn name(&self) -> &'static str {
         match self {
             Self::Catalog(Call::Save { .. }) => "save",
@@ -37,7 +37,7 @@ impl Operation {
         }
     }
 
-    /// One that makes sense now, more or less.
+    /// Draws an operation that is usually valid in the store's current state.
     pub(crate) fn draw(store: &Memory, settings: &Settings, rng: &mut ChaCha8Rng) -> Self {
         let now = snapshot(store, settings).expect("the value is sound");
         let next = next_route_id(store, settings).expect("the value is sound");
@@ -45,7 +45,7 @@ impl Operation {
         match rng.random_range(0..20) {
             _ if now.version == 0 => Self::Catalog(Call::Bootstrap),
             0..9 => Self::Catalog(Call::Save {
-                // Some come too late.
+                // Some saves expect a stale version.
                 expected: now.version - u64::from(rng.random_ratio(1, 20)),
                 routes: table(&now.routes, next, rng),
             }),
@@ -67,7 +67,6 @@ impl Operation {
         }
     }
 
-    /// Carries it out.
     pub(crate) fn run<S: Store>(
         &self,
         store: &mut S,
@@ -85,7 +84,7 @@ impl Operation {
     }
 }
 
-/// A table of up to five routes: some of those there are, in other ranges, and new ones.
+/// Draws a table of up to five routes, with both existing and new ids.
 fn table(routes: &[Route], next: u64, rng: &mut ChaCha8Rng) -> Vec<Route> {
     let mut kept = routes.iter().map(|route| route.id);
     let mut new = next..;
@@ -105,7 +104,7 @@ fn table(routes: &[Route], next: u64, rng: &mut ChaCha8Rng) -> Vec<Route> {
     (0..count).map(&mut route).collect()
 }
 
-/// The database and its twin in memory, on which every operation is tried first.
+/// The database and an in-memory twin, on which every operation runs first.
 pub(crate) struct Life {
     store: MvccStore,
     engine: Engine,
@@ -115,7 +114,7 @@ pub(crate) struct Life {
 }
 
 impl Life {
-    /// A node that has just started.
+    /// Starts a node on `store`.
     pub(crate) fn new(store: MvccStore, settings: Settings) -> Result<Self, Error> {
         let engine = Engine::new(settings, true, 0);
         Ok(Self {
@@ -127,25 +126,25 @@ impl Life {
         })
     }
 
-    /// What to do next.
+    /// Draws the next operation.
     pub(crate) fn draw(&self, rng: &mut ChaCha8Rng) -> Operation {
         Operation::draw(&self.twin, &self.settings, rng)
     }
 
-    /// What the store will hold after it.
+    /// Runs an operation on the twin, and returns the expected store contents and result.
     pub(crate) fn foresee(&mut self, operation: &Operation) -> (String, Result<(), Error>) {
         let told = operation.run(&mut self.twin, &mut self.twin_engine, &self.settings);
         let picture = picture(&self.twin, &self.settings).expect("the value is sound");
         (picture, told)
     }
 
-    /// Carries it out.
+    /// Runs an operation on the database.
     pub(crate) fn run(&mut self, operation: &Operation) -> Result<(), Error> {
         operation.run(&mut self.store, &mut self.engine, &self.settings)
     }
 }
 
-/// A value that answers as the store does from now on.
+/// Returns an in-memory store that behaves like `store` from now on.
 fn twin(store: &MvccStore) -> Result<Memory, Error> {
     let mut twin = Memory::default();
     for Pair { key, value } in everything(store)? {
@@ -161,7 +160,7 @@ fn everything(store: &impl Store) -> Result<Vec<Pair>, Error> {
     store.scan_at(KeyRange::ALL, usize::MAX, u64::MAX)
 }
 
-/// All that a restart finds, as text without line ends.
+/// Returns all state that a restart reads, as one line of text.
 pub(crate) fn picture<S: Store>(store: &S, settings: &Settings) -> Result<String, Error> {
     let now = snapshot(store, settings)?;
     let next = next_route_id(store, settings)?;
@@ -173,12 +172,12 @@ pub(crate) fn picture<S: Store>(store: &S, settings: &Settings) -> Result<String
     ))
 }
 
-/// What was acknowledged, and what was not yet.
+/// The acknowledged state of the store, and the operation in flight.
 pub(crate) struct Ledger {
     settings: Settings,
-    /// As [`picture`] has it.
+    /// The acknowledged state, as formatted by [`picture`].
     acknowledged: String,
-    /// What the operation in flight makes of it.
+    /// The state after the operation in flight.
     in_flight: Option<String>,
     pub(crate) operations: u64,
     pub(crate) in_flight_kept: u64,
@@ -186,7 +185,7 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
-    /// Nothing was ever stored.
+    /// Returns the ledger of an empty store.
     pub(crate) fn new(level: Level) -> Self {
         let settings = Settings::strict(level);
         let empty = Memory::default();
@@ -214,7 +213,7 @@ impl Ledger {
         self.operations += 1;
     }
 
-    /// Compares with what is found after a crash, which is from then on what was acknowledged.
+    /// Checks the store after a crash, and adopts its state as the acknowledged one.
     pub(crate) fn check(&mut self, store: &MvccStore) -> Result<(), String> {
         let unreadable = |error: Error| format!("not readable: {error}");
         let found = picture(store, &self.settings).map_err(unreadable)?;
@@ -233,7 +232,7 @@ impl Ledger {
     }
 }
 
-/// Whether the table is one, its ids are below the next one, and a node comes up with it.
+/// Checks that the routes do not overlap, that their ids are below the next id, and that a node can bootstrap.
 fn sound(store: &MvccStore, settings: &Settings) -> Result<Result<(), String>, Error> {
     let now = snapshot(store, settings)?;
     if let Some((left, right)) = overlap(&now.routes) {
@@ -246,7 +245,7 @@ fn sound(store: &MvccStore, settings: &Settings) -> Result<Result<(), String>, E
             now.routes
         )));
     }
-    // The first bootstrap of all writes, so it is one of the operations.
+    // Bootstrapping an empty catalog writes, so it runs as an operation instead.
     if now.version > 0 {
         let mut engine = Engine::new(*settings, true, 0);
         let mut handle = store.clone();

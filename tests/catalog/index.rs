@@ -16,7 +16,7 @@ fn index(keys: &[Key]) -> Index {
     Index::new(keys.iter().map(Vec::as_slice))
 }
 
-/// The last of equal keys stands for all of them.
+/// Maps each key to the index of its last occurrence.
 fn places(keys: &[Key]) -> BTreeMap<&[u8], usize> {
     let places = keys.iter().enumerate();
     places.map(|(at, key)| (key.as_slice(), at)).collect()
@@ -26,7 +26,7 @@ fn expected(places: &BTreeMap<&[u8], usize>, key: &[u8]) -> Option<usize> {
     places.range(..=key).next_back().map(|(_, at)| *at)
 }
 
-/// The keys, and what is next to them: a little longer, shorter, smaller, larger.
+/// Returns the keys and their neighbours: slightly longer, shorter, smaller and larger keys.
 fn nearby(keys: &[Key]) -> impl Iterator<Item = Key> {
     keys.iter().flat_map(|key| {
         let with = |byte| [&key[..], &[byte]].concat();
@@ -59,12 +59,12 @@ fn assert_found_nearby(keys: &[Key]) {
     assert_found(keys.to_vec(), nearby(keys).chain([vec![], vec![0xff; 40]]));
 }
 
-/// Of few different bytes, the extreme ones among them: many prefixes of each other, many equal ones.
+/// Generates keys over few bytes, including 0 and 0xff, so that many are equal or prefixes of each other.
 fn narrow() -> impl Strategy<Value = Key> {
     prop::collection::vec(prop::sample::select(&[0, 1, b'a', 0xfe, 0xff][..]), 0..6)
 }
 
-/// Behind one of few long beginnings, which begin alike themselves.
+/// Generates keys with one of a few long prefixes, which are prefixes of each other.
 fn long() -> impl Strategy<Value = Key> {
     const BEGINNINGS: [&str; 4] = [
         "",
@@ -77,7 +77,7 @@ fn long() -> impl Strategy<Value = Key> {
         .prop_map(|(beginning, end)| [beginning.as_bytes(), &end].concat())
 }
 
-/// Zeros only: what differs is their number.
+/// Generates keys of only zero bytes, which differ in length.
 fn zeros() -> impl Strategy<Value = Key> {
     (0..40_usize).prop_map(|length| vec![0; length])
 }
@@ -129,8 +129,7 @@ fn of_equal_keys_the_last_is_found() {
     assert_found_nearby(&vec![b"the same".to_vec(); 100]);
 }
 
-/// As with a catalog, whose first route begins with the empty key: all others then differ from it at every
-/// position.
+/// In a catalog, the first route starts at the empty key, which shares no prefix with the other keys.
 #[test]
 fn one_key_that_is_unlike_all_others_does_no_harm() {
     let numbered = |at: u32| format!("/tenant/00042/user/{at:09}").into_bytes();
@@ -141,7 +140,7 @@ fn one_key_that_is_unlike_all_others_does_no_harm() {
     }
 }
 
-/// Ties below ties, past the last level that has heads.
+/// Nested ties continue past the last level that stores key heads.
 #[test]
 fn keys_that_agree_for_long_are_told_apart() {
     let mut keys: Vec<Key> = Vec::new();
@@ -167,7 +166,7 @@ fn sizes_around_those_of_nodes_are_searched_alike() {
     }
 }
 
-/// Heads of eight ff bytes are also what fills nodes.
+/// A head of eight 0xff bytes equals the padding of nodes.
 #[test]
 fn the_largest_heads_are_found() {
     for size in [1_usize, 3, 8, 9, 64, 65] {

@@ -13,15 +13,14 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::durability::{CACHE, Ledger, Life};
 
-/// Kills of one database. What the child tells of it grows with it, and must not take longer than what it does.
+/// The number of kills per database, limited because reporting a large database would take longer than changing it.
 const LIVES: u64 = 8;
 
-/// Tells the child its seed and its database.
+/// The environment variable that gives the child its seed and database.
 const ROLE: &str = "CONCORD_KILLED_CATALOG";
 
-/// Works until it is killed, and says so: `life`, then for each operation `begin NAME PICTURE`, with what the
-/// store holds after it, and `ack`. Line by line, so that the parent knows each before the next thing
-/// happens.
+/// Runs operations until killed. Prints `life`, then for each operation `begin NAME PICTURE` with the expected store
+/// contents, and `ack`. Each line is flushed before the next action.
 fn work_until_killed(role: &str, ledger: &Ledger) {
     let (seed, database) = role.split_once(' ').expect("the parent says both");
     let seed = seed.parse().expect("the parent counts");
@@ -39,7 +38,7 @@ fn work_until_killed(role: &str, ledger: &Ledger) {
     }
 }
 
-/// What one killed process said.
+/// The progress that one killed process reported.
 #[derive(Default)]
 struct Said {
     has_opened: bool,
@@ -68,7 +67,7 @@ impl Said {
                 self.acknowledged += 1;
                 self.open = None;
             }
-            // The test harness of the child talks too.
+            // Ignores the output of the child's test harness.
             _ => {}
         }
     }
@@ -86,7 +85,7 @@ fn a_killed_process_leaves_deltas_with_their_catalog() {
     kill_again_and_again(test, Level::Two);
 }
 
-/// `test` is the one that calls: it runs in the child as well, which is the process to be killed.
+/// Repeatedly kills a child process and checks its database. `test` names the calling test, which the child runs too.
 fn kill_again_and_again(test: &str, level: Level) {
     if let Ok(role) = env::var(ROLE) {
         return work_until_killed(&role, &Ledger::new(level));
@@ -98,9 +97,9 @@ fn kill_again_and_again(test: &str, level: Level) {
     let mut file = folder.path().join("killed.redb");
     let (mut kill, mut inside, mut elsewhere, mut opening) = (0, 0, 0, 0);
     let (mut operations, mut kept, mut gone) = (0, 0, 0);
-    // How long a save or split took last.
+    // The duration of the latest save or split.
     let mut takes = Duration::from_millis(1);
-    // Where a kill falls depends on how busy the machine is.
+    // The point at which a kill lands depends on machine load.
     while kill < kills || inside * 2 < kills {
         assert!(
             kill < kills * 8,
@@ -115,7 +114,7 @@ fn kill_again_and_again(test: &str, level: Level) {
         let (mut child, mut told) = again(test, ROLE, role);
         let mut said = Said::default();
         if rng.random_ratio(1, 8) {
-            // While it starts, makes or opens the database.
+            // Kills the child while it starts, or creates or opens the database.
             sleep(Duration::from_micros(rng.random_range(0..30_000)));
         } else {
             let operations = rng.random_range(1..15);
@@ -131,7 +130,7 @@ fn kill_again_and_again(test: &str, level: Level) {
                 }
             }
             let until = begun + takes.mul_f64(rng.random());
-            // No sleep is as short as a save on a disk of memory.
+            // Spins, because a save on a RAM disk is shorter than any sleep.
             while Instant::now() < until {}
         }
         child.kill().expect("it is ours");

@@ -22,7 +22,6 @@ use serde_json::Value;
 
 const SAMPLE: &str = include_str!("traces/catalog-sample.jsonl");
 
-/// The largest number.
 const MAX: u64 = u64::MAX;
 
 fn run(trace: &str) -> Replayed {
@@ -33,7 +32,7 @@ fn verdict(trace: &str) -> String {
     notation::verdict(run(trace))
 }
 
-/// What stands in traces for these bytes.
+/// Encodes bytes in hex, as traces do.
 fn hex(bytes: impl AsRef<[u8]>) -> String {
     data_encoding::HEXLOWER.encode(bytes.as_ref())
 }

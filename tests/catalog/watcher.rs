@@ -10,7 +10,7 @@ use concord::systems::catalog::{Level, Route, SavePlan, Settings, Store, keys};
 
 const CACHE: usize = 1 << 20;
 
-/// For what takes a moment, unless something is broken.
+/// A timeout that only a hang reaches.
 const PATIENCE: Duration = Duration::from_secs(240);
 
 fn save(store: &mut MvccStore, settings: &Settings, expected: u64, group: u64) {
@@ -69,7 +69,7 @@ fn a_sync_that_fails_is_reported_and_tried_again() {
     };
     let (tell, told) = mpsc::channel();
     let failed = move |error: &concord::systems::catalog::Error| {
-        // The test no longer listens once the record is sound.
+        // The test stops receiving once the record is repaired.
         let _ = tell.send(error.code());
     };
     let watcher = Watcher::start(store.clone(), engine.clone(), settings, options, failed);

@@ -18,21 +18,21 @@ fn nth(nth: u64) -> NonZeroU64 {
     NonZeroU64::new(nth).expect("deliveries are counted from 1")
 }
 
-/// A node after it crashed at `point`, with the bytes that recovery dropped.
+/// Returns the node after a crash at `point`, and the number of bytes that recovery discarded.
 fn crashed(node: &Replica, point: CrashPoint, input: &Input) -> (Replica, usize) {
     let mut node = node.clone();
     let discarded = node.crash(point, input.clone()).discarded;
     (node, discarded)
 }
 
-/// The node after an input without a crash.
+/// Returns the node after an input without a crash.
 fn after(node: &Replica, input: &Input) -> Replica {
     let mut node = node.clone();
     node.step(input.clone());
     node
 }
 
-/// Bytes that an input appends.
+/// Returns the bytes that an input appends to a log.
 fn appended(node: &Replica, input: &Input) -> Bytes {
     let outputs = node.clone().step(input.clone());
     let bytes = outputs.iter().find_map(|output| match output {
@@ -138,7 +138,7 @@ fn a_torn_transfer_leaves_its_complete_records() {
         let node = &nodes[1];
         let input = Input::Receive { wire };
         let bytes = appended(node, &input);
-        // Where records end in what is appended.
+        // The offsets at which the appended records end.
         let ends: Vec<usize> = match profile {
             Profile::Text => vec![bytes.len()],
             Profile::Framed => {
@@ -184,8 +184,7 @@ fn a_transfer_repeated_after_a_crash_consists_of_duplicates() {
     }
 }
 
-/// Node b with the log c1 (needs a1, a2), a1, a1, a2, a2, and how many removals lie before each
-/// delivery.
+/// Returns node b with the receive log c1 (which needs a1 and a2), a1, a1, a2, a2.
 fn full(profile: Profile) -> Replica {
     let mut nodes = busy(profile);
     let wires = nodes[0].flush(1).expect("b is a peer").wire;
@@ -207,7 +206,7 @@ fn a_crash_before_a_delivery_leaves_those_before_it_and_their_removals() {
         for count in 1..=3 {
             let before = CrashPoint::ApplyBeforeState { nth: nth(count) };
             let (found, _) = crashed(&node, before, &input);
-            // All that a run up to this delivery does, but for the delivery and its removal.
+            // Expects all writes of a run up to this delivery, except the delivery and its removal.
             let limited = Input::Apply {
                 limit: NonZeroU64::new(count),
             };
@@ -289,7 +288,7 @@ fn an_operation_that_ends_before_its_point_is_durable() {
             (CrashPoint::SendTorn { bytes: 1 }, failing.clone()),
             (CrashPoint::SendAfterLog, failing.clone()),
             (CrashPoint::SendAfterState, failing),
-            // Another peer has less, so nothing is cut.
+            // Another peer has confirmed less, so the log is not truncated.
             (CrashPoint::AckBeforeTruncate, ack),
         ];
         for (point, input) in rows {

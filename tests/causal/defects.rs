@@ -21,7 +21,7 @@ fn nodes(profile: Profile, strategies: Strategies) -> Vec<Replica> {
     group(profile, &["a", "b", "c"], strategies)
 }
 
-/// Nodes a and b that start with these clocks.
+/// Returns nodes a and b, both starting with the clock `initial`.
 fn started(profile: Profile, strategies: Strategies, initial: [u64; 2]) -> [Replica; 2] {
     [0, 1].map(|me| {
         Replica::new(Settings {
@@ -404,7 +404,7 @@ fn d10_a_cut_clock_file_sets_the_clock_back_or_cannot_be_parsed() {
         };
         let clocks_after = |theirs: u64, writes: usize| {
             let [mut a, _] = started(profile, strategies, [0, theirs]);
-            // The log, then the file with its last entry missing, then with its last digit missing.
+            // The writes are the log, the clock file without its last entry, and then without its last digit.
             a.crash_after(1 + writes, Input::Submit(create(profile, "M", "t")));
             (a.clock().to_vec(), a.state.halted())
         };

@@ -12,7 +12,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use quickcheck::{Arbitrary, Gen, TestResult, quickcheck};
 
-/// A message of which only sender and stamp count.
+/// A message of which only the sender and stamp matter.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct Stamped(Message);
 
@@ -78,7 +78,7 @@ enum Verdict {
     Wait,
 }
 
-/// Rule 4, or what upstream makes of it (2).
+/// Applies delivery rule 4 of spec 2, or upstream's version of it.
 fn verdict(rules: Rules, clock: &[u64], sender: usize, stamp: &[u64]) -> Verdict {
     let (own, delivered) = (stamp[sender], clock[sender]);
     let mut others = (0..clock.len()).filter(|other| *other != sender);
@@ -97,12 +97,12 @@ fn verdict(rules: Rules, clock: &[u64], sender: usize, stamp: &[u64]) -> Verdict
     }
 }
 
-/// The scan of 6.4, word by word.
+/// A literal implementation of the scan in spec 6.4.
 struct Scanned {
     rules: Rules,
     clock: Vec<u64>,
     log: Vec<(u64, Stamped)>,
-    /// The entry that the scan looks at next.
+    /// The index of the entry that the scan examines next.
     position: usize,
     /// Whether this pass removed or delivered something.
     acted: bool,
@@ -120,7 +120,7 @@ impl Scanned {
         self.acted = false;
     }
 
-    /// The entry that is looked at next, if there is one.
+    /// Returns the index of the entry to examine next, if any.
     fn looks_at(&self) -> Option<usize> {
         let next_pass = self.acted && !self.log.is_empty();
         let position = Some(self.position).filter(|position| *position < self.log.len());
@@ -151,7 +151,7 @@ impl Scanned {
     }
 }
 
-/// The index beside the oracle.
+/// The index and the oracle, run in lockstep.
 struct Both {
     pending: Pending<Stamped>,
     clock: Clock,
@@ -185,7 +185,7 @@ impl Both {
         self.agree();
     }
 
-    /// A message of this node itself.
+    /// Submits a message at the receiving node itself.
     fn submit(&mut self, me: usize) {
         self.oracle.clock[me] += 1;
         self.clock.set(node(me), self.oracle.clock[me]);
@@ -193,7 +193,7 @@ impl Both {
         self.pending.delivered(node(me), seq, &self.clock);
     }
 
-    /// A run with a limit.
+    /// Delivers at most `limit` messages, and compares the index with the oracle.
     fn run(&mut self, limit: usize) {
         let end = self.delivered.len().saturating_add(limit);
         self.pending.rewind();
@@ -297,8 +297,7 @@ fn a_duplicate_below_the_clock_stays_for_ever_if_only_equal_ones_are_purged() {
     }
 }
 
-/// What two members of three can send within two messages each, conflicting stamps included; the
-/// third one receives.
+/// Returns the first two messages that two of three members can send to the third, including conflicting stamps.
 fn small_messages() -> Vec<Stamped> {
     let mut messages = Vec::new();
     for own in [1, 2] {
@@ -346,7 +345,7 @@ enum Op {
     Submit,
 }
 
-/// Any messages, as only faulty members send them; the last member receives, and submits.
+/// Generates arbitrary messages, as faulty members would send them. The last member receives them and also submits.
 fn ops(members: usize) -> impl Strategy<Value = Vec<Op>> {
     let stamp = prop::collection::vec(0..4_u64, members);
     let message = (0..members - 1, stamp).prop_map(|(sender, stamp)| stamped(sender, &stamp));
@@ -359,8 +358,7 @@ fn ops(members: usize) -> impl Strategy<Value = Vec<Op>> {
     prop::collection::vec(op, 0..80)
 }
 
-/// Messages of a group in which everybody keeps to the rules, but for the last member, which only
-/// receives; each with all that its sender knew.
+/// Generates the messages of a correct group, stamped with their senders' clocks. The last member only receives.
 fn histories() -> impl Strategy<Value = Vec<Stamped>> {
     let step = (any::<prop::sample::Index>(), any::<prop::sample::Index>());
     let steps = prop::collection::vec((step, any::<bool>()), 0..60);
@@ -386,7 +384,7 @@ fn histories() -> impl Strategy<Value = Vec<Stamped>> {
     })
 }
 
-/// The messages of a history in any order, some of them again, with runs between them.
+/// Generates arrivals of a history's messages in any order, with duplicates and with delivery runs in between.
 fn arrivals() -> impl Strategy<Value = (Vec<Stamped>, Vec<(Stamped, Option<usize>)>)> {
     let repeated = histories().prop_flat_map(|sent| {
         let repeats = prop::collection::vec(any::<prop::sample::Index>(), 0..20);
@@ -526,7 +524,7 @@ fn long_logs_in_reverse_are_delivered_in_order() {
     const EACH: u64 = 700;
     for scan in SCANS {
         let mut both = Both::new(reference(scan), 4);
-        // Each message depends on the one before of another sender.
+        // Each message depends on the previous one, which has another sender.
         let sent = (0..3 * EACH).map(|number| {
             let place = (number % 3) as usize;
             let mut stamp = [0, 1, 2, 3].map(|member| (number + 3 - member) / 3);
@@ -566,7 +564,7 @@ impl Arbitrary for Three {
             *g.choose(&[any, any % 3, any % 3]).expect("not empty")
         };
         let first: Vec<u64> = (0..members).map(|_| entry(g)).collect();
-        // Some are close to each other, else hardly any two of many entries were comparable.
+        // Some clocks are kept close, because random clocks with many entries are rarely comparable.
         let near = |g: &mut Gen, from: &[u64]| {
             let changes = u8::arbitrary(g) % 3;
             let mut entries = from.to_vec();

@@ -13,7 +13,7 @@ use concord::systems::machine::Machine as _;
 
 pub(crate) const PROFILES: [Profile; 2] = [Profile::Text, Profile::Framed];
 
-/// A running node and the disk that its outputs make.
+/// A running node with the disk that its writes produce.
 #[derive(Clone, Debug)]
 pub(crate) struct Replica {
     pub(crate) settings: Arc<Settings>,
@@ -36,7 +36,7 @@ pub(crate) fn settings(profile: Profile, members: &[&str], me: u16) -> Settings 
     }
 }
 
-/// A group of nodes that were never started before.
+/// Returns a group of new nodes.
 pub(crate) fn group(profile: Profile, members: &[&str], strategies: Strategies) -> Vec<Replica> {
     let nodes = 0..members.len() as u16;
     nodes
@@ -49,7 +49,7 @@ pub(crate) fn group(profile: Profile, members: &[&str], strategies: Strategies) 
         .collect()
 }
 
-/// Reference nodes a, b, c.
+/// Returns the reference nodes a, b and c.
 pub(crate) fn abc(profile: Profile) -> Vec<Replica> {
     group(profile, &["a", "b", "c"], Strategies::CORRECT)
 }
@@ -74,7 +74,7 @@ impl Replica {
         (replica, recovered)
     }
 
-    /// Forgets all that is not on disk.
+    /// Discards the volatile state and recovers from the disk.
     pub(crate) fn restart(&mut self) -> Recovered {
         let (replica, recovered) = Self::recovered(Arc::clone(&self.settings), self.disk.clone());
         *self = replica;
@@ -105,7 +105,7 @@ impl Replica {
         self.restart()
     }
 
-    /// Crashes after so many writes of an input and recovers.
+    /// Crashes after the first `writes` writes of an input, and recovers.
     pub(crate) fn crash_after(&mut self, writes: usize, input: Input) -> Recovered {
         let mut outputs = Vec::new();
         self.state.step(input, &mut outputs);
@@ -149,7 +149,7 @@ impl Replica {
         received.expect("a receive is answered")
     }
 
-    /// A run of apply, if the node survives it.
+    /// Delivers up to `limit` messages. Returns `None` if the node halts.
     pub(crate) fn apply_up_to(&mut self, limit: u64) -> Option<Applied> {
         let limit = NonZeroU64::new(limit);
         match self.step(Input::Apply { limit }).pop() {
@@ -166,7 +166,7 @@ impl Replica {
         self.state.record().clock.entries()
     }
 
-    /// Whether the pair stands in the structure of user u.
+    /// Returns whether user u's structure set contains the mailbox.
     pub(crate) fn has(&self, mailbox: &str) -> bool {
         let sets = self.state.record().payload.user(&Name::new("u"));
         sets.is_some_and(|sets| sets.structure.has_value(mailbox))
@@ -184,7 +184,7 @@ pub(crate) fn transfer(nodes: &mut [Replica], from: usize, to: usize) {
         .expect("it was sent");
 }
 
-/// What each profile calls creating a mailbox of user u.
+/// Returns the profile's request to create a mailbox of user u.
 pub(crate) fn create(profile: Profile, mailbox: &str, tag: &str) -> Request {
     let (user, mailbox, tag) = (Name::new("u"), Name::new(mailbox), Name::new(tag));
     match profile {
@@ -193,7 +193,7 @@ pub(crate) fn create(profile: Profile, mailbox: &str, tag: &str) -> Request {
     }
 }
 
-/// What each profile calls deleting a mailbox of user u.
+/// Returns the profile's request to delete a mailbox of user u.
 pub(crate) fn delete(profile: Profile, mailbox: &str) -> Request {
     let (user, mailbox) = (Name::new("u"), Name::new(mailbox));
     match profile {
@@ -202,7 +202,7 @@ pub(crate) fn delete(profile: Profile, mailbox: &str) -> Request {
     }
 }
 
-/// What each profile calls adding a mail.
+/// Returns the profile's request to add a mail.
 pub(crate) fn append(profile: Profile, mailbox: &str, tag: &str, contents: &[u8]) -> Request {
     let (user, mailbox, tag) = (Name::new("u"), Name::new(mailbox), Name::new(tag));
     let contents = Bytes::copy_from_slice(contents);
@@ -223,7 +223,7 @@ pub(crate) fn append(profile: Profile, mailbox: &str, tag: &str, contents: &[u8]
     }
 }
 
-/// What is no well-formed operation in either profile.
+/// Returns a request whose payload is not a well-formed operation.
 pub(crate) fn opaque(profile: Profile) -> Request {
     match profile {
         Profile::Text => text_send("nonsense"),
@@ -236,13 +236,13 @@ pub(crate) fn text_send(payload: &str) -> Request {
     Request::Text(TextRequest::Send { payload })
 }
 
-/// A bulk of these messages.
+/// Encodes messages as a bulk.
 pub(crate) fn bulk(msgs: &[framed::Msg]) -> Vec<u8> {
     let frames = msgs.iter().map(|msg| framed::frame(&msg.encode()));
     frames.flatten().collect()
 }
 
-/// A framed message that says nothing.
+/// Returns a framed message without an operation.
 pub(crate) fn msg(replica: &str, clock: &[(&str, u32)]) -> framed::Msg {
     framed::Msg {
         replica: Name::new(replica),

@@ -54,7 +54,7 @@ fn append(mailbox: &str, tag: &str, content: &'static [u8]) -> Input {
     })
 }
 
-/// A node in memory.
+/// Returns a node without files.
 fn volatile(me: &str) -> State {
     let settings = settings(me);
     let disk = Disk::new(&settings);
@@ -68,7 +68,7 @@ fn outputs(state: &mut State, input: Input) -> Vec<Output> {
     outputs
 }
 
-/// Submits at a node in memory and gives the frame.
+/// Submits at an in-memory node and returns the frame.
 fn frame(state: &mut State, input: Input) -> Bytes {
     match outputs(state, input).pop() {
         Some(Output::Submitted(Ok(submitted))) => submitted.wire,
@@ -76,16 +76,16 @@ fn frame(state: &mut State, input: Input) -> Bytes {
     }
 }
 
-/// What happens at the node under test.
+/// An action at the node under test.
 enum Act {
     Step(Input),
     Checkpoint,
-    /// Another life on the same directory.
+    /// Restarts the node on the same directory.
     Reopen,
 }
 
-/// A life of a in which every write occurs: messages of b and c arrive out of order, twice and while
-/// others wait; peers confirm in turn; logs are compacted; two lives.
+/// Returns a script for node a that causes every kind of write. Messages of b and c arrive out of order, twice and
+/// while others wait; peers confirm in turn; logs are compacted; and the node restarts.
 fn script() -> Vec<Act> {
     let settings = settings("a");
     let [b_node, c_node] = ["b", "c"].map(|name| settings.group.node(name).expect("a member"));
@@ -135,7 +135,7 @@ fn script() -> Vec<Act> {
     ]
 }
 
-/// The images that 6.5 allows after a crash in a step with these outputs, on a node that held `disk`.
+/// Returns the disk images that spec 6.5 allows after a crash in a step that starts from `disk` and has these outputs.
 fn allowed(disk: &Disk, outputs: &[Output]) -> Vec<Disk> {
     let settings = settings("a");
     let nth = |nth| std::num::NonZeroU64::new(nth).expect("from 1");
@@ -167,14 +167,14 @@ fn allowed(disk: &Disk, outputs: &[Output]) -> Vec<Disk> {
     images
 }
 
-/// What a span of file operations may leave.
+/// A span of file operations, with the disk images that a crash in it may leave.
 struct Span {
-    /// Number of the first operation behind it.
+    /// The index of the first operation after the span.
     end: usize,
     images: Vec<Disk>,
 }
 
-/// Runs the script; gives the directory with its history, and what each of its spans may leave.
+/// Runs the script, and returns the directory with its history and the spans.
 fn run() -> (Sim, Vec<Span>) {
     let settings = settings("a");
     let sim = Sim::default();
@@ -217,7 +217,7 @@ fn whatever_a_crash_leaves_opens_as_a_state_of_the_spec() {
     let mut spans = spans.iter().peekable();
     let mut seen = 0;
     for at in 0..=operations.len() {
-        // What is torn belongs to the span that has not ended.
+        // A torn write belongs to the span in progress.
         while at < operations.len() && spans.next_if(|span| span.end <= at).is_some() {}
         let span = spans.peek().expect("the last span ends at the end");
         for image in sim::images(&operations, at) {
@@ -238,7 +238,7 @@ fn whatever_a_crash_leaves_opens_as_a_state_of_the_spec() {
     assert!(seen > 1000, "{seen} images");
 }
 
-/// What a node tells once it is up must survive the next power loss, too.
+/// Asserts that the state a node reports after recovery also survives the next power loss.
 #[track_caller]
 fn assert_told_is_durable(sim: &Sim, what: &str) {
     let open = |sim: &Sim| {
@@ -289,7 +289,7 @@ fn what_a_failed_sync_left_is_written_anew() {
     assert!(failures > 20, "{failures} syncs");
 }
 
-/// Where the last step of a trace begins.
+/// Returns the offset of a trace's last line.
 fn last_line(trace: &[u8]) -> usize {
     let before = &trace[..trace.len() - 1];
     before
@@ -305,7 +305,7 @@ pub(crate) fn assert_conforms(path: &Path, what: &str) {
     assert_eq!(replayed.outcome, Outcome::Conforms, "{what}:\n{text}");
 }
 
-/// What a process that is killed leaves: directory, trace and intent. Then it lives on.
+/// Restarts a node from each directory, trace and intent file that a kill can leave.
 #[test]
 fn a_trace_conforms_wherever_the_process_was_killed() {
     let settings = settings("a");
@@ -357,7 +357,7 @@ fn a_trace_conforms_wherever_the_process_was_killed() {
             }
         }
         let whole = || sim::killed(&operations, operations.len()).remove(0);
-        // The step is durable; its line is torn, or just written, or its successor's intent is torn.
+        // The step is durable, and its line is torn or just written, or the next step's intent is torn.
         let middle = step + (trace.len() - step) / 2;
         for len in [step + 1, middle, trace.len() - 1, trace.len()] {
             kill(
@@ -408,7 +408,7 @@ fn a_recovery_that_is_killed_is_recorded_once() {
     assert_conforms(&path, "recovered");
     let recovery = once.operations();
     assert!(!recovery.is_empty());
-    // Killed after each write of the recovery, with its line missing.
+    // Kills the node after each write of the recovery, before the recovery is traced.
     for at in 0..=recovery.len() {
         fs::write(&path, &recovered[..last_line(&recovered)]).expect("it can be written");
         let again = image();
@@ -418,7 +418,7 @@ fn a_recovery_that_is_killed_is_recorded_once() {
     }
 }
 
-/// A directory of a with one own message that nobody confirmed, and one received.
+/// Returns node a's directory with one unconfirmed message of its own and one received message.
 fn used() -> Sim {
     let sim = Sim::default();
     let mut node = Durable::open(sim.clone(), settings("a"), None).expect("it opens");
@@ -430,7 +430,7 @@ fn used() -> Sim {
     sim
 }
 
-/// The message with which a directory is refused, whose files must be as they were.
+/// Returns the error with which a directory is refused, and asserts that its files are unchanged.
 fn refusal(sim: &Sim, me: &str) -> String {
     let before = sim.operations().len();
     let refused = Durable::open(sim.clone(), settings(me), None);
@@ -530,7 +530,7 @@ fn a_stamp_beyond_32_bits_is_refused() {
 
 #[test]
 fn a_state_that_was_set_back_is_refused() {
-    // The files of an older checkpoint beside the clock file of a newer one.
+    // Combines the files of an older checkpoint with the clock file of a newer one.
     let older = used();
     let newer = used();
     let mut node = Durable::open(newer.clone(), settings("a"), None).expect("it opens");

@@ -14,16 +14,16 @@ use proptest::prelude::*;
 
 use crate::driver::{Replica, group, opaque, transfer};
 
-/// What happens next. Numbers are taken modulo what there is.
+/// An action in a history. Indices wrap around.
 #[derive(Clone, Debug)]
 pub(crate) enum Act {
     Do(Op),
     /// A node crashes in the middle of an operation and recovers.
     Crash {
         during: Op,
-        /// So many of its writes are durable.
+        /// The number of the operation's writes that are durable.
         writes: usize,
-        /// So many bytes of the next one are, if it is an append.
+        /// The number of durable bytes of the next write, if it is an append.
         bytes: usize,
     },
     Restart(usize),
@@ -37,18 +37,18 @@ pub(crate) enum Op {
         kind: u8,
         mailbox: u8,
     },
-    /// `to` stores something that `from` has not seen confirmed: a lost confirmation repeats it.
+    /// `to` stores a message that `from` has not seen confirmed, as after a lost confirmation.
     Receive {
         from: usize,
         to: usize,
         which: usize,
     },
-    /// `from` learns what `to` has.
+    /// `from` receives the confirmation of the messages that `to` has.
     Ack {
         from: usize,
         to: usize,
     },
-    /// `to` receives anything that ever travelled to it.
+    /// `to` again receives any message that was ever sent to it.
     Repeat {
         to: usize,
         which: usize,
@@ -59,13 +59,13 @@ pub(crate) enum Op {
     },
 }
 
-/// Words of a language; another prefix is another language, in the same order.
+/// The names that a history uses. Another prefix is an order-preserving renaming.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Words {
     pub(crate) members: [&'static str; 3],
     pub(crate) prefix: &'static str,
-    /// Whether bytes of torn writes are counted. They differ from language to language; if not, all
-    /// but one byte are durable, or none.
+    /// Whether writes are torn at byte offsets, which a renaming changes. If not, a torn write keeps either nothing or
+    /// all but one byte.
     pub(crate) counts_bytes: bool,
 }
 
@@ -81,13 +81,13 @@ pub(crate) struct History {
     profile: Profile,
     words: Words,
     pub(crate) nodes: Vec<Replica>,
-    /// What travelled, by receiver.
+    /// The messages sent so far, by receiver.
     travelled: [Vec<Bytes>; 3],
-    /// Clocks that follow from the deliveries that are durable.
+    /// The clocks implied by the durable deliveries.
     clocks: [[u64; 3]; 3],
     /// Records of the messages whose append was complete.
     stamped: BTreeMap<(Node, u64), Bytes>,
-    /// Everything that steps gave.
+    /// The outputs of all steps.
     pub(crate) outputs: Vec<Vec<Output>>,
     submits: u64,
 }
@@ -198,7 +198,7 @@ impl History {
         self.recover(node);
     }
 
-    /// Recovers a node, and shows that it may be interrupted after any write.
+    /// Recovers a node, and checks that the recovery may be interrupted after any write.
     fn recover(&mut self, node: usize) {
         let replica = &mut self.nodes[node];
         let left = replica.disk.clone();
@@ -234,7 +234,7 @@ impl History {
         self.outputs.push(outputs);
     }
 
-    /// The input of an operation, if there is something to do.
+    /// Returns an operation's node and input, if it is enabled.
     fn input(&mut self, op: &Op) -> Option<(usize, Input)> {
         match *op {
             Op::Submit {
@@ -273,7 +273,7 @@ impl History {
         }
     }
 
-    /// The last message of `from` up to which `to` has all.
+    /// Returns the highest sequence number up to which `to` has all messages of `from`.
     fn stored(&self, from: usize, to: usize) -> u64 {
         let state = &self.nodes[to].state;
         let mut stored = state.record().clock.entries()[from];
@@ -349,7 +349,7 @@ impl History {
         }
     }
 
-    /// Takes in what became durable: deliveries are causal, without gap and never repeated.
+    /// Records durable writes, and checks that deliveries are causal, gapless and never repeated.
     fn note(&mut self, node: usize, writes: &[Write]) {
         for write in writes {
             if let Write::Change(Change::Delivered(message)) = write {
@@ -358,7 +358,7 @@ impl History {
         }
     }
 
-    /// A stamp is given once.
+    /// Checks that no stamp is assigned twice.
     fn note_stamps(&mut self, node: usize) {
         let unconfirmed = self.nodes[node].state.unconfirmed();
         for entry in unconfirmed {
@@ -384,7 +384,7 @@ impl History {
         clock[sender] += 1;
     }
 
-    /// Lets everything arrive, and shows that all nodes agree and all logs are empty.
+    /// Delivers all messages, and checks that all nodes agree and all logs are empty.
     pub(crate) fn settle(&mut self) {
         for _ in 0..2 {
             for (from, to) in [(0, 1), (0, 2), (1, 0), (1, 2), (2, 0), (2, 1)] {
@@ -407,7 +407,7 @@ impl History {
 }
 
 impl History {
-    /// What happened and what is left of it, without the bytes of a language and its prefix.
+    /// Describes the outputs and final sets independently of the names used.
     pub(crate) fn told(&self) -> Vec<String> {
         let steps = self.outputs.iter().flatten().map(told);
         let sets = self.nodes.iter().flat_map(|node| self.sets(node));
@@ -449,7 +449,7 @@ fn told(output: &Output) -> String {
     }
 }
 
-/// Nothing is answered before every write is synced.
+/// Asserts that no response precedes the sync of a write.
 fn check_order(outputs: &[Output]) {
     let mut is_synced = true;
     for output in outputs {

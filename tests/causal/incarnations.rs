@@ -17,7 +17,7 @@ pub(crate) const A: Node = Node(0);
 pub(crate) const B: Node = Node(1);
 pub(crate) const C: Node = Node(2);
 
-/// A member whose directory is new.
+/// Returns a member with a new directory.
 pub(crate) fn fresh(name: &str, incarnation: u64) -> Member {
     let settings = settings(name);
     let disk = Disk::new(&settings);
@@ -43,14 +43,14 @@ fn node_of(member: &Member) -> Node {
     member.state().settings().me
 }
 
-/// `from` greets `to` and takes in the answer.
+/// Lets `from` greet `to` and process the reply.
 pub(crate) fn greet(from: &mut Member, to: &mut Member) -> Result<Vec<Save>, TakeOverError> {
     let peer = node_of(to);
     let (welcome, _) = to.greeted(&from.greeting(peer))?;
     from.welcomed(peer, Some(&welcome))
 }
 
-/// Everything that `from` has for `to` arrives there and is applied.
+/// Transfers all pending messages from `from` to `to`, and applies them.
 pub(crate) fn catch_up(from: &mut Member, to: &mut Member) {
     let peer = node_of(to);
     if from.must_greet(peer) {
@@ -120,14 +120,14 @@ fn who_misses_messages_that_only_the_lost_directory_had_is_handed_the_state() {
     assert_eq!(mailboxes(&c), ["before", "of b"]);
 }
 
-/// As nodes did that greeted nobody.
+/// Covers nodes of a release without greetings.
 #[test]
 fn a_directory_that_was_lost_before_anybody_greeted_is_noticed_too() {
     let [mut a, mut b, mut c] = [fresh("a", 1), fresh("b", 2), fresh("c", 3)];
     a.welcomed(B, None).expect("nothing is lost yet");
     ask(&mut a, create("before"));
     catch_up(&mut a, &mut b);
-    // What is intact is not taken for lost.
+    // An intact directory is not mistaken for a lost one.
     assert!(
         !b.greeted(&a.greeting(B))
             .expect("it is of the group")
@@ -156,7 +156,7 @@ fn a_node_that_already_gave_old_numbers_again_stops() {
     let [mut a, mut b, mut c] = [fresh("a", 1), fresh("b", 2), fresh("c", 3)];
     ask(&mut a, create("before"));
     catch_up(&mut a, &mut c);
-    // b never met the former life, so it cannot tell.
+    // b never met the previous incarnation, so it cannot detect the loss.
     let mut a = fresh("a", 4);
     ask(&mut a, create("after"));
     catch_up(&mut a, &mut b);
@@ -174,7 +174,7 @@ fn a_life_that_ended_is_not_heard_once_another_greeted() {
     let (welcome, _) = b.greeted(&later.greeting(B)).expect("it is of the group");
     assert!(welcome.behind && welcome.holdings.is_some());
     assert!(!b.is_speaking(A, 1) && !b.is_speaking(A, 4));
-    // Late words of the first life change nothing.
+    // Late messages of the first incarnation change nothing.
     b.greeted(&a.greeting(B)).expect("it is of the group");
     later
         .welcomed(B, Some(&welcome))
@@ -259,7 +259,7 @@ fn deliveries_after_a_join_remove_their_own_entries() {
 proptest! {
     #![proptest_config(cases(64))]
 
-    /// Whatever two nodes delivered, their sets joined are those of one that delivered the messages of both.
+    /// Joining the sets of two nodes gives the sets of a node that delivered the messages of both.
     #[test]
     fn joined_sets_are_those_of_all_messages(seed in any::<u64>(), steps in prop::collection::vec((0_u16..3, any::<bool>()), 0..60)) {
         for profile in [Profile::Text, Profile::Framed] {

@@ -53,8 +53,8 @@ fn on(mailbox: &str, action: Action) -> Operation {
     })
 }
 
-/// Mailbox M under the tags m1, m2 with x under t2, t1 and y under t3; mailbox E without mails; N not
-/// visible, with a mail.
+/// Returns sets with mailbox M (tags m1, m2) holding mails x (tags t2, t1) and y (tag t3), an empty mailbox E, and an
+/// invisible mailbox N with a mail.
 fn text_sets() -> Arc<Sets> {
     let create = |mailbox, tag| {
         let add = Pair::new(&name(mailbox), &name(tag));
@@ -347,7 +347,7 @@ fn a_tag_of_a_peer_that_no_payload_can_carry_is_refused_last() {
     assert_eq!(code("N"), Err("element_not_found"));
 }
 
-/// Mailbox M under the tags i without contents and x, w with contents.
+/// Returns sets with mailbox M, whose tag i has no contents and whose tags x and w do.
 fn framed_sets() -> Arc<Sets> {
     let append = |tag| {
         let append = framed::Append {

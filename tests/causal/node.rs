@@ -69,23 +69,23 @@ fn the_worked_sample_of_the_spec_is_what_nodes_do() {
 #[test]
 fn a_transfer_of_text_is_refused_for_the_first_thing_wrong_with_it() {
     let rows = [
-        // Check 1 comes before all others.
+        // Check 1, the syntax, comes before all others.
         (&b"\r\n"[..], "invalid_sync_message"),
         (b"b|a:1\r\n", "invalid_sync_message"),
         (b"\xff|a:1|x\r\n", "invalid_utf8"),
         (b"|x|\r\n", "missing_sender"),
         (b"x|x|y\r\n", "invalid_vclock_element"),
         (b"x|x:y|y\r\n", "invalid_vclock_number"),
-        // Check 2.
+        // Check 2: the sender is a member.
         (b"x|x:-1;y:1|y\r\n", "unknown_sender"),
-        // Check 3.
+        // Check 3: the sender is not this node.
         (b"a|a:-1;y:1|y\r\n", "from_self"),
-        // Check 4.
+        // Check 4: no clock value is negative.
         (b"b|b:0;c:-1;y:0|y\r\n", "negative_clock_value"),
-        // Check 5, even with value 0.
+        // Check 5: the clock names only members, even with value 0.
         (b"b|c:1;y:0|y\r\n", "unknown_clock_node"),
         (b"b|:0;b:1|y\r\n", "unknown_clock_node"),
-        // Check 6.
+        // Check 6: the clock has a positive entry for the sender.
         (b"b|c:1|y\r\n", "missing_own_entry"),
         (b"b|b:0;c:1|y\r\n", "missing_own_entry"),
     ];
@@ -355,7 +355,7 @@ fn cursors_start_at_the_own_entry_of_the_initial_clock() {
     }
 }
 
-/// b1 needs a1; then a1 and a2 arrive.
+/// Returns a node that received b1, which needs a1, before a1 and a2.
 fn crossed(profile: Profile) -> Replica {
     let mut nodes = abc(profile);
     nodes[0]

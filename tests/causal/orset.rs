@@ -39,7 +39,7 @@ fn message<const N: usize>(sender: Node, stamp: [u64; N], operation: Operation) 
     })
 }
 
-/// On mailbox M of user u.
+/// Returns a text message for mailbox M of user u.
 fn text<const N: usize>(sender: Node, stamp: [u64; N], action: Action) -> Arc<Message> {
     let operation = text::Operation {
         user: "u".into(),
@@ -69,7 +69,7 @@ fn expunge<const N: usize>(sender: Node, stamp: [u64; N], value: &str, tag: &str
     text(sender, stamp, Action::Expunge { remove })
 }
 
-/// On mailbox M of user u: removes one tag and adds another.
+/// Returns a `Store` message that replaces a tag in mailbox M of user u.
 fn store_flags(sender: Node, stamp: [u64; 2], from: &str, to: &str) -> Arc<Message> {
     let store = framed::Store {
         user: "u".into(),
@@ -85,7 +85,7 @@ fn store_flags(sender: Node, stamp: [u64; 2], from: &str, to: &str) -> Arc<Messa
     )
 }
 
-/// The same without contents.
+/// Returns an `Expunge` message that replaces a tag in mailbox M of user u, without contents.
 fn expunge_file(sender: Node, stamp: [u64; 2], from: &str, to: &str) -> Arc<Message> {
     let expunge = framed::Expunge {
         user: "u".into(),
@@ -114,7 +114,7 @@ fn append_file(sender: Node, stamp: [u64; 2], tag: &str) -> Arc<Message> {
     )
 }
 
-/// What these leave, in this order.
+/// Returns the sets after delivering the messages in order.
 fn delivered<'a>(
     strategies: &Strategies,
     messages: impl IntoIterator<Item = &'a Arc<Message>>,
@@ -146,7 +146,7 @@ fn tags(sets: &Sets) -> Vec<&str> {
     pairs.map(|(pair, _)| pair.tag.as_str()).collect()
 }
 
-/// The reference converges where nodes deliver in these two orders, and this choice does not.
+/// Asserts that the reference converges under both delivery orders and that `faulty` does not.
 fn diverges<const N: usize>(faulty: Strategies, orders: [[&Arc<Message>; N]; 2]) -> [Arc<Sets>; 2] {
     let of = |strategies| orders.map(|order| delivered(strategies, order));
     let [at_a, at_b] = of(&CORRECT);
@@ -165,8 +165,7 @@ fn shapes() -> impl Strategy<Value = Shape> {
     })
 }
 
-/// Every causal order of a history leaves the same sets, and after each message the sets hold what
-/// the definition says.
+/// Checks that causal orders of a history give equal sets, which match the definition after each message.
 fn converges(seed: u64, shape: Shape, orders: [u64; 2]) {
     let messages = history(seed, shape);
     let left = orders.map(|order| {

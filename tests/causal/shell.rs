@@ -13,7 +13,7 @@ use concord::systems::causal::shell::{
 
 const CALLERS: u64 = 4;
 
-/// Who asks, the how-manieth of its requests, and the answer.
+/// A request: the caller, its sequence number, and the handle for the answer.
 type Request = (u64, u64, Answer<u64>);
 
 fn node<R>(limit: usize, senders: usize) -> (Shell<R>, Owner<R>) {
@@ -21,7 +21,7 @@ fn node<R>(limit: usize, senders: usize) -> (Shell<R>, Owner<R>) {
     Shell::new(limit, senders, Strategies::CORRECT)
 }
 
-/// Serves everything and returns it.
+/// Serves requests until the shell closes, and returns them.
 fn served<R>(owner: Owner<R>) -> Vec<R> {
     let mut served = Vec::new();
     let Ok(()) = owner.serve(|_, request| {
@@ -68,7 +68,7 @@ fn every_request_is_served_once_and_those_of_a_caller_in_order() {
     }
 }
 
-/// When so many requests are taken, no more than that and the limit have been posted.
+/// The number of posted requests never exceeds the number taken plus the limit.
 #[test]
 fn a_full_desk_holds_callers_up() {
     const LIMIT: usize = 3;
@@ -145,7 +145,7 @@ fn a_step_that_fails_is_the_last() {
     assert_eq!(shell.ask(|answer| answer), Err(Unanswered::Refused));
 }
 
-/// D24, where the end is a panic.
+/// Covers defect D24 for an owner that ends by panicking.
 #[test]
 fn everyone_is_told_when_the_owner_panics() {
     let (shell, owner) = node::<Answer<()>>(1, 1);

@@ -225,7 +225,7 @@ fn last_64_incarnations_are_remembered() {
         a = Member::new(a.state().clone(), a.incarnations().clone(), life);
     }
     assert_eq!(a.incarnations().own, Vec::from_iter(7..=70));
-    // Peers name lives that the directory lost. Each is remembered once, and 0 stands for none.
+    // Peers name incarnations that the directory lost. Each is recorded once, and 0 means none.
     for met in [[99, 99], [0, 99], [8, 99]] {
         let mut a = a.clone();
         for (peer, met) in [B, C].into_iter().zip(met) {

@@ -25,7 +25,7 @@ use tempfile::TempDir;
 
 use crate::files::settings;
 
-/// Longer than anything takes that does not hang.
+/// A timeout that only a hang reaches.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Certificates and directories of the group a, b, c.
@@ -36,7 +36,7 @@ struct Bench {
     limits: Limits,
 }
 
-/// A node, and what it told.
+/// A running node with its reports of lost connections.
 struct Running {
     node: Node,
     requests: Requests,
@@ -114,7 +114,7 @@ impl Bench {
         dial(&self.identity(as_name), self.addresses[to], to)
     }
 
-    /// Whether the reference conforms to what a node recorded.
+    /// Asserts that a node's recorded trace conforms.
     fn assert_conforms(&self, name: &str) {
         let trace = File::open(self.path(&format!("{name}.jsonl"))).expect("it was recorded");
         let replayed = trace::replay(&mut BufReader::new(trace)).expect("it can be read");
@@ -139,7 +139,7 @@ fn start(config: Config) -> Running {
     let tell = Mutex::new(tell);
     let node = Node::start(config, move |event| {
         if let Event::Lost { peer, error } = event {
-            // Nobody may be interested.
+            // The test may have dropped the receiver.
             let _ = tell
                 .lock()
                 .expect("no panic")
@@ -202,7 +202,7 @@ fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     }
 }
 
-/// The frame of the first message of a member that is no process.
+/// Returns the frame of the first message of an in-memory member.
 fn frame_of(name: &str, mailbox: &str) -> Bytes {
     let settings = settings(name);
     let disk = Disk::new(&settings);
@@ -216,7 +216,7 @@ fn frame_of(name: &str, mailbox: &str) -> Bytes {
     }
 }
 
-/// What comes from a connection until the other side ends it.
+/// Reads from a connection until the peer closes it.
 fn rest(mut socket: TcpStream) -> Vec<u8> {
     socket.set_read_timeout(Some(PATIENCE)).expect("a timeout");
     let mut read = Vec::new();
@@ -254,7 +254,7 @@ fn whoever_has_no_certificate_of_the_group_is_refused_and_peers_are_served() {
     let address = bench.addresses["b"];
     let frame = frame_of("c", "M");
 
-    // Silent: held open until the node ends it.
+    // A silent connection stays open until the node closes it.
     let silent = TcpStream::connect(address).expect("it listens");
 
     let mut plain = TcpStream::connect(address).expect("it listens");
@@ -264,7 +264,7 @@ fn whoever_has_no_certificate_of_the_group_is_refused_and_peers_are_served() {
     let elsewhere = tempfile::tempdir().expect("a directory");
     let names = ["c".to_owned()];
     write_certificates(elsewhere.path(), &names).expect("certificates");
-    // It trusts the true root, but shows a certificate of another.
+    // This client trusts the group's root, but presents a certificate from another root.
     let root = bench.path("root.pem");
     std::fs::copy(root, elsewhere.path().join("root.pem")).expect("it is there");
     let stranger = identity(elsewhere.path(), "c");
@@ -282,7 +282,7 @@ fn whoever_has_no_certificate_of_the_group_is_refused_and_peers_are_served() {
     bench.assert_conforms("b");
 }
 
-/// A client that trusts the root and shows no certificate.
+/// Connects as a client that trusts the root but presents no certificate.
 fn nobody(bench: &Bench, address: SocketAddr) -> std::io::Result<()> {
     use rustls::pki_types::pem::PemObject;
     use rustls::pki_types::{CertificateDer, ServerName};
@@ -350,7 +350,7 @@ fn a_peer_with_another_name_is_never_acked() {
 #[test]
 fn a_dead_and_a_hanging_peer_delay_nobody() {
     let mut bench = Bench::new();
-    // b hangs: connections are taken by the system and nobody answers. c is alive. Then c dies.
+    // b hangs: the kernel accepts its connections but nothing replies. c runs at first and then dies.
     let hanging = bench.listeners.remove("b").expect("a listener");
     let (a, c) = (bench.start("a"), bench.start("c"));
     for mailbox in ["K", "L", "M"] {
@@ -432,7 +432,7 @@ fn large_bulks_are_split_at_the_borders_of_frames() {
     a.shutdown();
 }
 
-/// Open files of this process whose target has `part` in its name.
+/// Counts the open sockets of this process.
 #[cfg(target_os = "linux")]
 fn sockets() -> usize {
     let open = std::fs::read_dir("/proc/self/fd").expect("Linux has it");
@@ -442,7 +442,7 @@ fn sockets() -> usize {
         .count()
 }
 
-/// In a process of its own, since other tests open sockets, too.
+/// Runs in its own process, because other tests open sockets too.
 #[cfg(target_os = "linux")]
 #[test]
 fn connections_that_come_and_go_leave_no_descriptor() {

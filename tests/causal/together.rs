@@ -96,7 +96,7 @@ fn group() -> [Member; 3] {
     ["a", "b", "c"].map(Member::new)
 }
 
-/// The rule that logs break, of which each conforms.
+/// Asserts that each log conforms alone, and returns the rule that they break together, if any.
 fn broken(logs: &[String]) -> Option<Rule> {
     let histories = logs.iter().filter_map(|log| {
         let (replayed, history) =
@@ -202,7 +202,7 @@ fn a_log_that_is_cut_anywhere_is_at_worst_incomplete() {
     let whole = take_over(Member::lose_directory);
     let mut incomplete = 0;
     for (at, log) in whole.iter().enumerate() {
-        // A log that ends before the loss cannot tell that a number is given again.
+        // A log that ends before the loss cannot show that a sequence number is reused.
         let loss = log.find("lose_data").unwrap_or(0);
         for (end, _) in log.match_indices('\n').filter(|(end, _)| *end > loss) {
             let mut logs = whole.clone();
@@ -221,7 +221,7 @@ fn a_log_that_is_cut_anywhere_is_at_worst_incomplete() {
 
 #[test]
 fn a_backlog_is_given_up_without_receipts() {
-    // Its log takes 256 MiB, and cannot be smaller.
+    // Runs only in a soak, because the log needs 256 MiB.
     if soak(0, 1) == 0 {
         return;
     }

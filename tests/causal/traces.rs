@@ -23,13 +23,13 @@ fn verdict(trace: &str) -> String {
     notation::verdict(run(trace))
 }
 
-/// A trace of nodes a, b, c.
+/// Builds a trace of nodes a, b and c.
 fn trace(profile: &str, steps: &str) -> String {
     let config = json!({"profile": profile, "nodes": ["a", "b", "c"]});
     notation::trace("causal", &config, steps)
 }
 
-/// The trace is as the reference does it, to the last step.
+/// Asserts that all steps conform.
 #[track_caller]
 fn conforms(profile: &str, steps: &str) {
     conforms_to(
@@ -47,13 +47,13 @@ fn conforms_to(config: &Value, steps: &str) {
     assert_eq!(notation::verdict(replayed), expected, "{told}");
 }
 
-/// What stands in traces for these bytes.
+/// Encodes bytes in hex, as traces do.
 fn hex(bytes: impl AsRef<[u8]>) -> String {
     let bytes = bytes.as_ref().iter();
     bytes.map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// What a connection carries for this line.
+/// Returns, in hex, the bytes that a connection carries for this line.
 fn connection(line: &str) -> String {
     hex(format!("> ping <\r\n{line}\r\n"))
 }

@@ -78,20 +78,20 @@ pub fn assert_form_does_not_matter(
     }
 }
 
-/// A trace with another text in one line, counted from 1.
+/// Returns the trace with one line, numbered from 1, replaced by `text`.
 pub fn with(trace: &str, line: usize, text: &str) -> String {
     let mut lines: Vec<&str> = trace.lines().collect();
     lines[line - 1] = text;
     lines.join("\n") + "\n"
 }
 
-/// The steps of a trace with their lines.
+/// Returns the steps of a trace with their line numbers.
 pub fn steps(trace: &str) -> impl Iterator<Item = (usize, Value)> {
     let lines = (1..).zip(trace.lines()).skip(1);
     lines.map(|(line, text)| (line, serde_json::from_str(text).expect("a trace is JSON")))
 }
 
-/// Asserts that each altered result of a trace diverges at its line, and says how many there were.
+/// Asserts that each altered result of a trace diverges at its line, and returns the number of alterations.
 pub fn assert_each_altered_result_diverges(trace: &str, verdict: impl Fn(&str) -> String) -> usize {
     let mut alterations = 0;
     for (line, step) in steps(trace) {
@@ -110,8 +110,8 @@ pub fn assert_each_altered_result_diverges(trace: &str, verdict: impl Fn(&str) -
     alterations
 }
 
-/// Asserts that each step of a trace is unusable, and by which field, if that is missing or unknown, or if an
-/// argument is `wrong`, which is of no argument's type. The `optional` ones may be missing.
+/// Asserts that each step is reported as unusable, with the field's name, if a field is missing or unknown or if an
+/// argument is replaced by `wrong`, a value of no argument's type. The `optional` fields may be missing.
 pub fn assert_each_malformed_line_is_unusable(
     trace: &str,
     wrong: &Value,
@@ -153,7 +153,7 @@ pub fn assert_each_malformed_line_is_unusable(
 pub fn assert_each_cut_line_is_unusable(trace: &str, verdict: impl Fn(&str) -> String) {
     let last = trace.lines().count();
     for (line, text) in (1..).zip(trace.lines()) {
-        // Without any of its text, the last line is a blank one at the end, which says nothing.
+        // An empty last line is a trailing blank line, which is ignored.
         let least = usize::from(line == last);
         for kept in (least..text.len()).step_by(7) {
             let cut = with(trace, line, &text[..kept]);
@@ -162,7 +162,7 @@ pub fn assert_each_cut_line_is_unusable(trace: &str, verdict: impl Fn(&str) -> S
     }
 }
 
-/// Results that differ from that of a step in one number, string, flag, or by one element.
+/// Returns the results that differ from a step's result in one number, string, flag or element.
 pub fn altered_results(step: &Value) -> Vec<Map<String, Value>> {
     let results = match step["fails"].as_str() {
         Some(code) => vec![
@@ -183,7 +183,7 @@ pub fn altered_results(step: &Value) -> Vec<Map<String, Value>> {
         .collect()
 }
 
-/// Every value that differs from `value` in one number, string, flag, or by one element.
+/// Returns the values that differ from `value` in one number, string, flag or element.
 fn altered(value: &Value) -> Vec<Value> {
     match value {
         Value::Null => vec![json!(0), json!({})],

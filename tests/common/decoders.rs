@@ -21,49 +21,49 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::{seed, soak};
 
-/// Decoded, or the code of the error.
+/// The result of decoding: success or an error code.
 pub type Outcome = Result<(), &'static str>;
 
-/// A decoder with what it can answer.
+/// A decoder to fuzz, with its possible errors.
 pub struct Target {
-    /// Also of its folder in the corpus.
+    /// The name of the target and of its corpus folder.
     pub name: &'static str,
-    /// Panics if what the decoder says does not hold.
+    /// Decodes an input, and panics if the decoder's result is wrong.
     pub judge: fn(&[u8]) -> Outcome,
-    /// Every code it can give, in order.
+    /// All error codes of the decoder, sorted.
     pub codes: &'static [&'static str],
-    /// Characters of the format.
+    /// The characters that the format uses.
     pub alphabet: &'static [u8],
-    /// How much slower than others it is: it gets so many times fewer inputs. At least 1.
+    /// The decoder's relative cost, at least 1, by which its number of inputs is divided.
     pub cost: u64,
 }
 
 /// The decoders of one system.
 pub struct Suite {
     pub targets: &'static [Target],
-    /// Encodings of values of a target.
+    /// Returns a strategy for valid encodings of the named target.
     pub valid: fn(&str) -> BoxedStrategy<Vec<u8>>,
-    /// Every code of the spec that decoding can give, in order.
+    /// All of the spec's error codes that decoding can return, sorted.
     pub codes: &'static [&'static str],
-    /// Answers of targets that are no codes of the spec.
+    /// Errors that targets return but the spec does not define.
     pub answers: &'static [&'static str],
-    /// Of the corpus.
+    /// The corpus folder.
     pub folder: &'static str,
-    /// Valid encodings of a target that are spoilt, in a short run and in a soak.
+    /// The number of valid encodings to mutate per target, in a short run and in a soak.
     pub rounds: (u64, u64),
 }
 
-/// Inputs of one target by a seed: valid encodings, spoilt ones, and arbitrary bytes.
+/// A seeded generator of one target's inputs: valid encodings, mutated ones and arbitrary bytes.
 pub struct Inputs {
     valid: BoxedStrategy<Vec<u8>>,
     runner: TestRunner,
     mutator: Mutator,
 }
 
-/// Spoilt inputs that one valid encoding gives.
+/// The number of mutated inputs per valid encoding.
 const PER_VALID: u64 = 8;
 
-/// How inputs of a target were judged.
+/// The number of a target's inputs with each outcome.
 #[derive(Default)]
 struct Counts {
     decoded: u64,
@@ -71,8 +71,8 @@ struct Counts {
 }
 
 impl Suite {
-    /// Names are `valid` or the code of the error, then what the input is about. The corpus shows
-    /// every code.
+    /// Checks the corpus, which must cover every error code. A file's name is `valid` or the expected error code,
+    /// followed by a description.
     pub fn judge_corpus(&self) {
         if let Ok(name) = std::env::var("CONCORD_FUZZ") {
             let target = self.targets.iter().find(|target| target.name == name);
@@ -101,8 +101,8 @@ impl Suite {
         assert_eq!(seen, self.codes.iter().copied().collect());
     }
 
-    /// Half of the inputs are valid encodings that were spoilt, half are arbitrary. At least so many
-    /// inputs are judged, in a short run and in a soak, and every code occurs.
+    /// Checks generated inputs, half mutated and half arbitrary, and asserts that every error code occurs. `least` is
+    /// the minimum number of inputs in a short run and in a soak.
     pub fn judge_inputs(&self, least: (u64, u64)) {
         let rounds = soak(self.rounds.0, self.rounds.1);
         println!("CONCORD_SEED={}", seed());
@@ -123,7 +123,7 @@ impl Suite {
             );
             assert_eq!(spoilt.all(), rounds * PER_VALID, "{}", target.name);
             assert_eq!(arbitrary.all(), spoilt.all(), "{}", target.name);
-            // Shares below which the fuzzing of this target would say little.
+            // Below these shares, fuzzing this target would test little.
             assert!(spoilt.decoded >= spoilt.all() / 50, "{}", target.name);
             assert!(spoilt.refused() >= spoilt.all() / 50, "{}", target.name);
             assert!(
@@ -146,7 +146,7 @@ impl Suite {
         }
     }
 
-    /// Files of the corpus with their names.
+    /// Returns the name and contents of each of a target's corpus files.
     fn corpus(&self, target: &Target) -> Vec<(String, Vec<u8>)> {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("../..")
@@ -167,7 +167,7 @@ impl Suite {
         Inputs::new((self.valid)(target.name), target.alphabet, seed)
     }
 
-    /// Every valid encoding decodes; of the spoilt ones some do and some do not.
+    /// Asserts that valid encodings decode, and counts the outcomes of their mutations.
     fn spoilt(&self, target: &Target, rounds: u64, seed: u64) -> Counts {
         let mut inputs = self.inputs(target, seed);
         let mut files = self.corpus(target);
@@ -187,7 +187,7 @@ impl Suite {
         counts
     }
 
-    /// Judges valid encodings with huge numbers and deep nesting.
+    /// Checks encodings that are mutated to have huge numbers or deep nesting.
     fn extreme(&self, target: &Target, rounds: u64, seed: u64) {
         let mut inputs = self.inputs(target, seed);
         let valid = inputs.valid();
@@ -227,7 +227,7 @@ impl Inputs {
         }
     }
 
-    /// The encoding of a value.
+    /// Returns the encoding of a random value.
     pub fn valid(&mut self) -> Vec<u8> {
         let tree = self.valid.new_tree(&mut self.runner);
         tree.expect("nothing is filtered").current()

@@ -18,7 +18,7 @@ use proptest::test_runner::{Config, FileFailurePersistence, RngSeed};
 
 pub use fuzzer::{seed, soak};
 
-/// So many cases from [`seed`], a hundred times as many in a soak.
+/// Returns a proptest configuration with `short` cases from [`seed`], or 100 times as many in a soak.
 pub fn cases(short: u32) -> Config {
     let cases = soak(short.into(), 100 * u64::from(short));
     Config {

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-/// A trace whose every line has its members in descending order, with blanks between.
+/// Returns the trace with each line's members in descending order and separated by spaces.
 pub fn backwards(trace: &str) -> String {
     let lines = trace.lines().map(|line| {
         let line: Value = serde_json::from_str(line).expect("the trace is JSON");

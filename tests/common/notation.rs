@@ -5,7 +5,7 @@
 use concord_systems::replay::{Outcome, Replayed};
 use serde_json::{Map, Value, json};
 
-/// A trace of `system` with these steps.
+/// Builds a trace of `system` from steps in the short notation.
 pub fn trace(system: &str, config: &Value, steps: &str) -> String {
     let header = json!({"trace": "concord/1", "system": system, "config": config});
     let steps = steps.lines().map(str::trim).filter(|line| !line.is_empty());
@@ -42,7 +42,7 @@ fn step(line: &str) -> Value {
     step
 }
 
-/// The verdict in one line: `conforms 3`, `diverges 5 read`, `unusable 4 args.key`.
+/// Formats a verdict as one line: `conforms 3`, `diverges 5 read`, `unusable 4 args.key`.
 pub fn verdict(replayed: Replayed) -> String {
     match replayed.outcome {
         Outcome::Conforms => format!("conforms {}", replayed.steps),

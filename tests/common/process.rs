@@ -5,8 +5,8 @@ use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
-/// Runs `test` of this program in a new process, to which the variable `role` tells that it is not
-/// the first. What it says can be read line by line; the test harness talks in between.
+/// Runs `test` in a child process with the environment variable `role` set to `value`. Returns the child and its
+/// standard output, which also contains the test harness's lines.
 pub fn again(test: &str, role: &str, value: impl AsRef<OsStr>) -> (Child, BufReader<ChildStdout>) {
     let program = env::current_exe().expect("a test has a program");
     let mut child = Command::new(program)
@@ -19,14 +19,14 @@ pub fn again(test: &str, role: &str, value: impl AsRef<OsStr>) -> (Child, BufRea
     (child, BufReader::new(said))
 }
 
-/// The next whole line, unless the process is gone.
+/// Returns the next complete line, or `None` if the process has exited.
 pub fn next_line(said: &mut impl BufRead) -> Option<String> {
     let mut line = String::new();
     said.read_line(&mut line).expect("the pipe can be read");
     line.ends_with('\n').then_some(line)
 }
 
-/// Says a line to the process that started this one, which knows it before the next thing happens here.
+/// Writes a line to the parent process and flushes it before continuing.
 pub fn say(line: String) {
     let mut out = std::io::stdout().lock();
     out.write_all(line.as_bytes()).expect("the parent listens");

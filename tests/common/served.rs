@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 
 use crate::process::next_line;
 
-/// Nothing takes this long unless it never ends.
+/// A timeout that only a hang reaches.
 pub const PATIENCE: Duration = Duration::from_secs(240);
 
-/// A node that runs. It is killed when it is dropped.
+/// A running node process, killed on drop.
 pub struct Node {
     name: &'static str,
     child: Child,
@@ -28,7 +28,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// Runs `concord` with the arguments of `command`; what it complains about is appended to a file.
+    /// Spawns `command` and appends its standard error to the file `complaints`.
     pub fn start(name: &'static str, command: Command, complaints: PathBuf) -> Self {
         let stderr = append_to(&complaints);
         Self::spawn(name, command, stderr.into(), complaints)
@@ -52,7 +52,7 @@ impl Node {
         let mut output = BufReader::new(child.stdout.take().expect("it is piped"));
         let (sender, lines) = channel();
         thread::spawn(move || {
-            // What is not a whole line was cut by a kill.
+            // An incomplete line was truncated by a kill.
             while let Some(line) = next_line(&mut output) {
                 if sender.send(line).is_err() {
                     return;
@@ -73,12 +73,12 @@ impl Node {
         self.name
     }
 
-    /// Its id in the system.
+    /// Returns the process id.
     pub fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// What the node says once it listens.
+    /// Waits for the node's `ready` message and returns it.
     pub fn ready(&mut self) -> Value {
         let mut line = self.hear();
         let ready = line["ready"].take();
@@ -90,7 +90,7 @@ impl Node {
         ready
     }
 
-    /// Asks for an operation without waiting for the answer.
+    /// Sends a request without waiting for the response.
     pub fn tell(&mut self, op: &str, args: &Value) {
         self.say(&json!({"op": op, "args": args}).to_string());
     }
@@ -100,7 +100,7 @@ impl Node {
         self.try_say(&json!({"op": op, "args": args}).to_string())
     }
 
-    /// Writes a line to its input.
+    /// Writes a line to the node's standard input.
     pub fn say(&mut self, line: &str) {
         let told = self.try_say(line);
         told.unwrap_or_else(|error| panic!("{}: {error}: {}", self.name, self.complaints()));
@@ -114,7 +114,7 @@ impl Node {
         input.write_all(format!("{line}\n").as_bytes())
     }
 
-    /// The next line that it says.
+    /// Reads the node's next output line as JSON.
     pub fn hear(&mut self) -> Value {
         serde_json::from_str(&self.hear_line()).expect("every line is JSON")
     }
@@ -124,7 +124,7 @@ impl Node {
         Some(serde_json::from_str(&self.try_hear_line()?).expect("every line is JSON"))
     }
 
-    /// The next line that it says, as text without its end.
+    /// Reads the node's next output line, without its line ending.
     pub fn hear_line(&mut self) -> String {
         let line = self.try_hear_line();
         line.unwrap_or_else(|| panic!("{} is gone: {}", self.name, self.complaints()))
@@ -140,7 +140,7 @@ impl Node {
         }
     }
 
-    /// What an operation returns that cannot fail.
+    /// Runs an operation that must succeed, and returns its result.
     pub fn ask(&mut self, op: &str, args: &Value) -> Value {
         self.tell(op, args);
         let mut answer = self.hear();
@@ -148,7 +148,7 @@ impl Node {
         answer["returns"].take()
     }
 
-    /// Kills it: what it had said by then.
+    /// Kills the node and returns its unread responses.
     pub fn kill(mut self) -> Vec<Value> {
         self.child.kill().expect("it is ours");
         self.child.wait().expect("it is ours");
@@ -162,13 +162,13 @@ impl Node {
             .collect()
     }
 
-    /// Ends its input and waits until it has shut down.
+    /// Closes the node's standard input and waits for it to shut down.
     pub fn close(mut self) {
         drop(self.input.take());
         self.ended();
     }
 
-    /// Shuts it down by a signal, as `kill` names it, and returns the responses that were not yet read.
+    /// Shuts the node down with a signal such as `-TERM`, and returns its unread responses.
     #[cfg(unix)]
     pub fn signal(mut self, signal: &str) -> Vec<Value> {
         self.send(signal);
@@ -201,7 +201,7 @@ impl Node {
         });
     }
 
-    /// Sends a signal, as `kill` names it.
+    /// Sends a signal, given as an argument of `kill`.
     #[cfg(unix)]
     pub fn send(&self, signal: &str) {
         let sent = Command::new("kill")
@@ -210,7 +210,7 @@ impl Node {
         assert!(sent.expect("the command exists").success());
     }
 
-    /// Waits until it has ended by itself, with this exit code and this reason.
+    /// Waits for the node to exit, and asserts its exit code and that its standard error contains `reason`.
     pub fn ends_with(mut self, code: i32, reason: &str) {
         let complaints = self.ended_with(code);
         assert!(complaints.contains(reason), "{reason}: {complaints}");
@@ -253,7 +253,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        // Both fail only if it has ended and was waited for.
+        // Both calls fail only if the process has already been reaped.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -264,7 +264,7 @@ fn append_to(path: &Path) -> File {
     file.expect("a file in a new folder")
 }
 
-/// The metrics of a node that said where it serves them, when it was ready.
+/// Fetches a node's metrics from the address in its `ready` message.
 pub fn scrape(ready: &Value) -> String {
     let address = ready["metrics"].as_str().expect("it serves metrics");
     let mut stream = TcpStream::connect(address).expect("it listens");
@@ -276,7 +276,7 @@ pub fn scrape(ready: &Value) -> String {
     answer
 }
 
-/// Waits for something that happens; until then `happened` says what there is instead.
+/// Polls `happened` until it returns `Ok`. On timeout, panics with its last error.
 pub fn until<T>(mut happened: impl FnMut() -> Result<T, String>) -> T {
     let begun = Instant::now();
     loop {

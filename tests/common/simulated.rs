@@ -9,11 +9,11 @@ use concord_adapters::StorageBackend;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-/// What becomes of a flush.
+/// How the disk handles a flush.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Flush {
     Kept,
-    /// The disk lies: a mutant.
+    /// The disk reports success without flushing: a seeded bug.
     Ignored,
 }
 
@@ -24,11 +24,11 @@ pub struct Simulated(Arc<Mutex<Platter>>);
 #[derive(Debug)]
 struct Platter {
     flush: Flush,
-    /// What survives a crash for certain.
+    /// The contents that are certain to survive a crash.
     flushed: Vec<u8>,
-    /// What the database reads.
+    /// The contents that the database reads.
     current: Vec<u8>,
-    /// Not flushed yet, oldest first.
+    /// The unflushed changes, oldest first.
     pending: Vec<Pending>,
     /// Writes, length changes and flushes left until the crash.
     left: u64,
@@ -59,12 +59,12 @@ impl Simulated {
         self.crash_after(0);
     }
 
-    /// Nothing works any more after so many operations.
+    /// Makes the disk crash after this number of operations.
     pub fn crash_after(&self, operations: u64) {
         self.with(|platter| platter.left = operations);
     }
 
-    /// What was flushed.
+    /// Returns the flushed contents.
     pub fn flushed(&self) -> Vec<u8> {
         self.with(|platter| platter.flushed.clone())
     }
@@ -73,7 +73,7 @@ impl Simulated {
         self.with(|platter| platter.left == 0)
     }
 
-    /// What is on the disk after the crash: of every pending change all, nothing or a part.
+    /// Returns the contents after a crash, with each pending change applied fully, partly or not at all.
     pub fn survivor(&self, rng: &mut ChaCha8Rng) -> Vec<u8> {
         self.with(|platter| {
             let mut content = platter.flushed.clone();
@@ -87,7 +87,7 @@ impl Simulated {
                     Pending::Write(at, data) if rng.random_bool(0.5) => {
                         let from = rng.random_range(0..=data.len());
                         let to = rng.random_range(from..=data.len());
-                        // The middle, or all but the middle.
+                        // Keeps either the middle of the write or both ends.
                         if rng.random_bool(0.5) {
                             put(&mut content, at + from, &data[from..to]);
                         } else {
@@ -118,7 +118,7 @@ fn dead() -> io::Error {
 }
 
 impl Platter {
-    /// Whether the machine still runs after one more operation.
+    /// Counts one operation, and fails if the machine has crashed.
     fn survives(&mut self) -> io::Result<()> {
         self.left = self.left.saturating_sub(1);
         if self.left == 0 { Err(dead()) } else { Ok(()) }
@@ -179,15 +179,15 @@ impl StorageBackend for Simulated {
     }
 }
 
-/// How the lives on a disk ended.
+/// Crash counts of a disk.
 #[derive(Default, Debug)]
 pub struct Crashes {
     pub crashes: u64,
     pub while_opening: u64,
 }
 
-/// Four lives of a process on one disk, each ended by a crash of the machine after a number of operations
-/// of the disk; then what opens at the end. Says what is wrong, if anything.
+/// Runs four incarnations of a process on one disk, each ended by a machine crash after a random number of disk
+/// operations. Returns the reopened database, or a description of the failure.
 pub fn lives<T, E: Display>(
     rng: &mut ChaCha8Rng,
     flush: Flush,
@@ -204,13 +204,13 @@ pub fn lives<T, E: Display>(
         match open(simulated.clone()) {
             Ok(opened) => {
                 life(opened, rng)?;
-                // Few lives get this far without.
+                // Few incarnations get this far without a crash.
                 simulated.crash();
             }
             Err(_) if simulated.has_crashed() => {
                 crashes.while_opening += 1;
                 if content.is_empty() {
-                    // The file gets its name when it is whole.
+                    // The file is renamed into place only once it is complete.
                     continue;
                 }
             }

@@ -36,7 +36,7 @@ fn records_are_these() {
     assert_eq!(decode_delta(&raw, &two).unwrap(), delta);
 }
 
-/// What the original reports as end of input is cut within a route record only, which no cut of a delta is.
+/// Upstream reports end of input only for a truncated route record, never for a truncated delta.
 #[test]
 fn every_cut_is_an_invalid_record() {
     let changes = vec![
@@ -60,7 +60,7 @@ fn every_cut_is_an_invalid_record() {
     }
 }
 
-/// A route record that is cut within a delta that is not.
+/// Decodes a complete delta that contains a truncated route record.
 #[test]
 fn a_payload_too_short_for_its_route_fails_as_the_route_does() {
     let two = settings(Level::Two);
@@ -78,7 +78,7 @@ fn a_payload_too_short_for_its_route_fails_as_the_route_does() {
     }
 }
 
-/// Room is looked for before it is taken.
+/// The count is checked against the input length before any allocation.
 #[test]
 fn a_count_that_lies_takes_no_memory() {
     let mut raw = unhex("01000000000000000400000000000000050000000000000000");
@@ -89,12 +89,12 @@ fn a_count_that_lies_takes_no_memory() {
             let outcome = codes(decode_delta(&raw, &settings(Level::Two)));
             assert_eq!(outcome, Err("catalog_invalid_delta_record"));
         };
-        // The first call may prepare the way.
+        // The first call is a warm-up.
         read();
         let used = allocation_counter::measure(read);
         assert_eq!(used.count_total, 0, "{count}");
     }
-    // As many as there is room for: they are of no kind, but they are read.
+    // The largest count that fits: the changes are read, and fail on their invalid kind.
     raw[17..25].copy_from_slice(&10_u64.to_be_bytes());
     let outcome = codes(decode_delta(&raw, &settings(Level::Two)));
     assert_eq!(outcome, Err("catalog_invalid_delta_mutation"));
@@ -111,7 +111,7 @@ fn versions_follow_each_other() {
         (0, 2, false),
         (2, 1, false),
     ] {
-        // Looked at later.
+        // Changes are validated after the versions.
         let changes = vec![Change::delete(if is_valid { 1 } else { 0 })];
         let delta = Delta {
             version,
@@ -181,7 +181,7 @@ fn changes_do_not_contradict_themselves() {
     }
 }
 
-/// 13.3: ascending by id, whatever the order of the tables.
+/// Changes are sorted by id, regardless of the order of the tables (spec 13.3).
 #[test]
 fn a_save_deletes_and_upserts_by_id() {
     let fenced = Route {
@@ -211,7 +211,7 @@ fn a_save_deletes_and_upserts_by_id() {
     assert_eq!(delta.validate(), Ok(()));
 }
 
-/// Every field counts, `split_at` too (13.1).
+/// Every field is compared, including `split_at` (spec 13.1).
 #[test]
 fn a_route_that_differs_in_any_field_is_changed() {
     let same = sample();
@@ -260,14 +260,14 @@ fn a_route_that_differs_in_any_field_is_changed() {
     }
 }
 
-/// There is no version after the largest; what comes of it is refused.
+/// The maximum version has no successor, so a delta from it is invalid.
 #[test]
 fn nothing_follows_the_largest_version() {
     let delta = Delta::between(u64::MAX, &[], &[]);
     assert_eq!(codes(delta.validate()), Err("catalog_delta_version_gap"));
 }
 
-/// By id.
+/// Indexes routes by id.
 fn table(routes: &[Route]) -> BTreeMap<u64, Route> {
     let routes = routes.iter().cloned();
     routes.map(|route| (route.id, route)).collect()
@@ -312,7 +312,7 @@ proptest! {
         prop_assert_eq!(encoded.map(drop), expected);
     }
 
-    /// A delta takes one table into the other, is valid, and says no more than it must.
+    /// A delta transforms one table into the other, and is valid and minimal.
     #[test]
     fn a_delta_makes_the_desired_table(
         existing in prop::collection::btree_map(1..9_u64, route(Level::Two), 0..6),

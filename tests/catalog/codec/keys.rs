@@ -28,7 +28,7 @@ fn keys_are_these() {
     );
 }
 
-/// Any suffix makes a route key, only one of 8 bytes an id, and that may be 0.
+/// Any suffix forms a route key, but only an 8-byte suffix is an id. The id may be 0.
 #[test]
 fn suffixes_decide_about_ids() {
     let route = |suffix: &[u8]| [keys::ROUTE_PREFIX, suffix].concat();
@@ -59,7 +59,7 @@ fn suffixes_decide_about_ids() {
     }
 }
 
-/// 13.2.
+/// Covers the delta keys of spec 13.2.
 #[test]
 fn no_delta_makes_version_0() {
     let delta = |suffix: &[u8]| [keys::DELTA_PREFIX, suffix].concat();
@@ -101,8 +101,7 @@ fn a_scan_of_routes_ends_where_their_prefix_does() {
     assert!(!bounds.contains(&&keys::delta(1)[..]));
 }
 
-/// A key begins with a prefix just if it is in `[prefix, successor)`: all prefixes and keys of a few
-/// bytes.
+/// Checks, for all short prefixes and keys, that a key has a prefix exactly if it is in `[prefix, successor)`.
 #[test]
 fn a_successor_is_the_least_key_above() {
     let prefixes = strings(3);
@@ -121,13 +120,13 @@ fn a_successor_is_the_least_key_above() {
             );
         }
     }
-    // The empty one, and those of ff alone.
+    // Only the empty prefix and prefixes of only 0xff bytes have no successor.
     assert_eq!(endless, 4);
     assert_eq!(keys::successor(b"a\xff\xff").unwrap(), &b"b"[..]);
     assert_eq!(keys::successor(b"a\xff\0").unwrap(), &b"a\xff\x01"[..]);
 }
 
-/// All of at most so many bytes, of four values.
+/// Returns all strings of up to `longest` bytes over four byte values.
 fn strings(longest: usize) -> Vec<Vec<u8>> {
     let mut strings = vec![Vec::new()];
     let mut from = 0;

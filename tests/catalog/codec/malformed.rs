@@ -6,7 +6,7 @@ use concord::systems::catalog::{Change, Delta};
 
 use super::{sample, settings};
 
-/// What stands at an offset of a sound record instead, and what is said of it.
+/// An offset in a valid record, the bytes to write there, and the expected error code and message.
 type Case = (usize, &'static [u8], &'static str, &'static str);
 
 const RECORD: &str = "catalog_invalid_route_record";
@@ -73,7 +73,7 @@ fn altered_route_records_are_refused() {
             RECORD,
             "route record: byte 44, expected the end of the record",
         ),
-        // Sound, but not valid.
+        // Well-formed but invalid.
         (
             1,
             b"\0\0\0\0\0\0\0\0",
@@ -117,7 +117,7 @@ fn altered_route_records_are_refused() {
     }
 }
 
-/// Structure comes before validity, and id before group before state before range.
+/// Structure is checked first, then id, group, state and range, in that order.
 #[test]
 fn the_first_flaw_decides() {
     let raw = encode_route(&sample(), &settings(Level::One)).unwrap();
@@ -152,7 +152,7 @@ fn the_first_flaw_decides() {
     );
 }
 
-/// 3.2: an empty end is a bound below every key.
+/// An empty end is a bound below every key (spec 3.2).
 #[test]
 fn an_empty_end_is_no_range() {
     let raw = encode_route(&sample(), &settings(Level::One)).unwrap();
@@ -263,7 +263,7 @@ fn altered_delta_records_are_refused() {
         (51, b"\0\0\0\0\0\0\0\x36", DELTA, PAYLOAD),
         (51, b"\x80\0\0\0\0\0\0\0", DELTA, PAYLOAD),
         (51, MAX, DELTA, PAYLOAD),
-        // Truncation comes before the code.
+        // Truncation is reported before an invalid change code.
         (
             42,
             b"\x02\0\0\0\0\0\0\0\x07\0\0\0\0\0\0\0\x36",
@@ -279,7 +279,7 @@ fn altered_delta_records_are_refused() {
         (42, b"\x02", CHANGE, NO_UPSERT),
         (42, b"\0", CHANGE, NO_UPSERT),
         (42, b"\x03", CHANGE, NO_UPSERT),
-        // The route record fails as it does alone, with its own offsets.
+        // The nested route record reports its usual error, with offsets relative to itself.
         (
             25,
             b"\x01",
@@ -304,7 +304,7 @@ fn altered_delta_records_are_refused() {
             "catalog_route_id_required",
             "route id 0, expected at least 1",
         ),
-        // Sound, but not valid.
+        // Well-formed but invalid.
         (
             1,
             MAX,
@@ -350,7 +350,7 @@ fn altered_delta_records_are_refused() {
     }
 }
 
-/// The first broken change decides while reading; validity comes last.
+/// The first malformed change determines the error; validation runs after decoding.
 #[test]
 fn a_broken_route_record_decides_before_what_follows() {
     let delta = Delta::new(4, vec![Change::upsert(sample()), Change::delete(3)]);

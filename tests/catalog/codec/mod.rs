@@ -17,12 +17,12 @@ use proptest::prelude::*;
 
 const LEVELS: [Level; 2] = [Level::One, Level::Two];
 
-/// The reference.
+/// Returns the reference settings, with strict admission.
 pub(crate) const fn settings(level: Level) -> Settings {
     Settings::strict(level)
 }
 
-/// The original's report of truncation (D1).
+/// Returns settings that report truncation as upstream does (defect D1).
 pub(crate) const fn cutting(level: Level) -> Settings {
     Settings {
         level,
@@ -34,12 +34,12 @@ pub(crate) const fn cutting(level: Level) -> Settings {
     }
 }
 
-/// `None` is unbounded. Group 1, state and parent 0.
+/// Returns a route of group 1 with state and parent 0. An `end` of `None` is unbounded.
 fn ranging(id: u64, start: &'static str, end: Option<&'static str>) -> Route {
     Route::new(id, start.into(), end.map(Into::into), 1)
 }
 
-/// That of the sample: every field differs from every other.
+/// Returns the route of the spec's sample, whose fields all differ.
 fn sample() -> Route {
     Route {
         group: 3,
@@ -58,7 +58,7 @@ fn codes<T>(outcome: Result<T, Error>) -> Result<T, &'static str> {
     outcome.map_err(|error| error.code())
 }
 
-/// Of every length, often the least or the largest.
+/// Generates numbers of every bit length, often 0 or the maximum.
 pub(crate) fn number() -> impl Strategy<Value = u64> {
     prop_oneof![
         Just(0),
@@ -71,13 +71,13 @@ fn above_zero() -> impl Strategy<Value = u64> {
     number().prop_map(|number| number.max(1))
 }
 
-/// Short, so that many are equal and many begin alike.
+/// Generates short keys, so that many are equal or share a prefix.
 fn key() -> impl Strategy<Value = Bytes> {
     let byte = prop_oneof![Just(0), Just(u8::MAX), b'a'..=b'c', any::<u8>()];
     prop::collection::vec(byte, 0..5).prop_map(Bytes::from)
 }
 
-/// A range that holds a key.
+/// Generates a non-empty range.
 fn range() -> impl Strategy<Value = (Bytes, Option<Bytes>)> {
     (key(), key(), any::<bool>()).prop_map(|(one, other, is_bounded)| {
         let (start, end) = (one.clone().min(other.clone()), one.max(other));
@@ -86,7 +86,7 @@ fn range() -> impl Strategy<Value = (Bytes, Option<Bytes>)> {
     })
 }
 
-/// A valid route, as this level has them.
+/// Generates a route that is valid at `level`.
 pub(crate) fn route(level: Level) -> impl Strategy<Value = Route> {
     let numbers = (above_zero(), above_zero(), number(), number());
     (numbers, range(), 0..=3_u8).prop_map(
@@ -102,7 +102,7 @@ pub(crate) fn route(level: Level) -> impl Strategy<Value = Route> {
     )
 }
 
-/// A route of which nothing is known. Ids are few.
+/// Generates a possibly invalid route, with one of few ids.
 fn unchecked() -> impl Strategy<Value = Route> {
     let numbers = (0..12_u64, 0..8_u64, number());
     let ends = prop::option::of(key());
@@ -114,7 +114,7 @@ fn unchecked() -> impl Strategy<Value = Route> {
     })
 }
 
-/// A valid delta, its changes in any order.
+/// Generates a valid delta with its changes in any order.
 pub(crate) fn delta(level: Level) -> impl Strategy<Value = Delta> {
     let changes = prop::collection::btree_map(above_zero(), prop::option::of(route(level)), 0..4);
     let changes = changes.prop_map(|changes| {

@@ -35,7 +35,7 @@ quickcheck! {
     }
 }
 
-/// 0 is a version, but neither an id nor a floor.
+/// 0 is a valid version, but not a valid id or floor.
 #[test]
 fn only_versions_may_be_0() {
     let zero = encode_number(0);

@@ -7,7 +7,7 @@ use concord::systems::catalog::{Change, Delta, Route};
 
 type Code = &'static str;
 
-/// The route of a record, or the code of the error.
+/// Decodes a route record, or returns the error code.
 pub(crate) fn route(raw: &[u8], level: Level) -> Result<Route, Code> {
     let route = structure(raw, level).ok_or("catalog_invalid_route_record")?;
     match invalid(&route) {
@@ -16,7 +16,7 @@ pub(crate) fn route(raw: &[u8], level: Level) -> Result<Route, Code> {
     }
 }
 
-/// Why a route is not valid.
+/// Returns the error code if a route is invalid.
 pub(crate) fn invalid(route: &Route) -> Option<Code> {
     let is_inverted = match &route.end {
         None => false,
@@ -37,8 +37,8 @@ pub(crate) fn invalid(route: &Route) -> Option<Code> {
         .map(|(_, code)| *code)
 }
 
-/// The delta of a record and whether its route records are of the version that this level writes, or
-/// the code of the error.
+/// Decodes a delta record, or returns the error code. The flag says whether all its route records have the codec
+/// version that `level` writes.
 pub(crate) fn delta(raw: &[u8], level: Level) -> Result<(Delta, bool), Code> {
     const INVALID: Code = "catalog_invalid_delta_record";
     let header = |at| number_at(raw, at).ok_or(INVALID);
@@ -80,7 +80,7 @@ pub(crate) fn delta(raw: &[u8], level: Level) -> Result<(Delta, bool), Code> {
     }
 }
 
-/// Why a delta is not valid.
+/// Returns the error code if a delta is invalid.
 pub(crate) fn invalid_delta(delta: &Delta) -> Option<Code> {
     if u128::from(delta.version) != u128::from(delta.previous) + 1 {
         return Some("catalog_delta_version_gap");
@@ -104,7 +104,7 @@ pub(crate) fn invalid_delta(delta: &Delta) -> Option<Code> {
     None
 }
 
-/// A table in catalog order, or the code of the error.
+/// Sorts a table into catalog order, or returns the error code.
 pub(crate) fn normalised(routes: &[Route]) -> Result<Vec<Route>, Code> {
     for (place, route) in routes.iter().enumerate() {
         if let Some(code) = invalid(route) {
@@ -139,7 +139,7 @@ fn precedes(one: &Route, other: &Route) -> bool {
     }
 }
 
-/// What 3.2 and 13.1 say before a route is validated.
+/// Parses a route record without validating the route (spec 3.2, 13.1).
 fn structure(raw: &[u8], level: Level) -> Option<Route> {
     let codec = *raw.first()?;
     let is_known = match level {

@@ -39,12 +39,12 @@ fn records_are_these() {
         let one = settings(Level::One);
         assert_eq!(encode_route(&route, &one).unwrap(), raw);
         assert_eq!(decode_route(&raw, &one).unwrap(), route);
-        // Level 2 reads the same.
+        // Level 2 decodes the record to the same route.
         assert_eq!(decode_route(&raw, &settings(Level::Two)).unwrap(), route);
     }
 }
 
-/// 13.1: the timestamp of the split comes last.
+/// The split timestamp is the last field (spec 13.1).
 #[test]
 fn records_of_level_2_end_with_the_split() {
     let two = settings(Level::Two);
@@ -64,7 +64,7 @@ fn records_of_level_2_end_with_the_split() {
     }
 }
 
-/// H18.
+/// Level 1 cannot read the records of level 2 (hazard H18).
 #[test]
 fn level_1_knows_codec_version_1_only() {
     let raw = encode_route(&sample(), &settings(Level::Two)).unwrap();
@@ -75,7 +75,7 @@ fn level_1_knows_codec_version_1_only() {
     );
 }
 
-/// 13.1.
+/// Covers forward compatibility (spec 13.1).
 #[test]
 fn level_2_reads_what_it_can_of_later_versions() {
     let two = settings(Level::Two);
@@ -102,8 +102,8 @@ fn level_2_reads_what_it_can_of_later_versions() {
     }
 }
 
-/// 3.2 rule 2, D1: a cut is an invalid record, wherever it is. The original reports cuts within fields
-/// of fixed size, the end flag among them, as end of input.
+/// Truncation at any offset is an invalid record (spec 3.2, rule 2). Upstream reports truncation inside a fixed-size
+/// field, including the end flag, as end of input (defect D1).
 #[test]
 fn every_cut_is_an_invalid_record() {
     for level in LEVELS {
@@ -141,7 +141,7 @@ fn every_cut_is_an_invalid_record() {
     }
 }
 
-/// The scenario of D1.
+/// Reproduces the scenario of defect D1.
 #[test]
 fn a_codec_byte_alone_is_an_invalid_record() {
     let error = decode_route(b"\x01", &settings(Level::One)).unwrap_err();
@@ -179,7 +179,7 @@ proptest! {
         }
     }
 
-    /// Fields of a record, each of them anything.
+    /// Builds a record from arbitrary field values.
     #[test]
     fn records_are_judged_like_the_peer_judges_them(
         codec in 0..4_u8,
@@ -207,7 +207,7 @@ proptest! {
     }
 }
 
-/// The record of any route.
+/// Encodes a route without validating it.
 fn by_hand(route: &Route, level: Level) -> Vec<u8> {
     let mut raw = match level {
         Level::One => vec![1],

@@ -60,7 +60,7 @@ fn operations_on_records_return_what_the_sample_says() {
     assert_eq!(seen, expected.map(|op| (op.to_owned(), 1)).into());
 }
 
-/// What a save plans to write.
+/// Checks the mutations that the sample's `save_prepare` step plans.
 #[test]
 fn mutations_of_the_sample_hold_these_records() {
     let plan = steps().find(|step| step["op"] == "save_prepare").unwrap();

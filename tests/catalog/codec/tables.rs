@@ -11,7 +11,7 @@ use proptest::prelude::*;
 
 use super::{codes, peer, ranging, route, unchecked};
 
-/// Routes that differ a little.
+/// Returns a set of routes that differ only slightly.
 fn universe() -> Vec<Route> {
     let mut routes = Vec::new();
     for start in ["", "a", "a\0"] {
@@ -59,7 +59,7 @@ fn a_table_is_ordered_by_start_then_end_then_id() {
     assert_eq!(normalise(routes).unwrap(), table);
 }
 
-/// Each route is validated and then looked for among those before it.
+/// Each route is validated, then checked for a duplicate id among its predecessors.
 #[test]
 fn the_first_failing_route_decides() {
     let sound = |id| ranging(id, "a", None);
@@ -77,7 +77,7 @@ fn the_first_failing_route_decides() {
             vec![sound(1), groupless, sound(1)],
             "catalog_group_id_required",
         ),
-        // The same route: validity comes first.
+        // Within one route, validity is checked before uniqueness.
         (vec![sound(1), inverted(1)], "catalog_invalid_route_range"),
         (
             vec![sound(2), sound(1), sound(2), sound(0)],
@@ -90,7 +90,7 @@ fn the_first_failing_route_decides() {
     assert_eq!(normalise(Vec::new()), Ok(Vec::new()));
 }
 
-/// Engines refuse a repeated id under a code of their own (8).
+/// Engines reject a duplicate id with their own error code (spec 8).
 #[test]
 fn the_caller_says_what_a_repeated_id_is() {
     let routes = [ranging(1, "a", None), ranging(1, "b", None)];
@@ -107,7 +107,7 @@ fn neighbours_may_touch_but_not_overlap() {
         (vec![], None),
         (vec![ranging(1, "", None)], None),
         (vec![ranging(1, "", Some("g")), ranging(2, "g", None)], None),
-        // A gap.
+        // A gap is not an overlap.
         (vec![ranging(1, "", Some("b")), ranging(2, "g", None)], None),
         (
             vec![ranging(1, "", Some("h")), ranging(2, "g", None)],
@@ -121,7 +121,7 @@ fn neighbours_may_touch_but_not_overlap() {
             vec![ranging(1, "g", Some("h")), ranging(2, "g", None)],
             Some((1, 2)),
         ),
-        // The first pair counts.
+        // The first overlapping pair is reported.
         (
             vec![
                 ranging(1, "", Some("a")),
@@ -143,7 +143,7 @@ fn the_floor_is_above_every_id() {
         codes(floor(&routes))
     };
     assert_eq!(of(&[]), Ok(1));
-    // Nothing is validated.
+    // The routes are not validated.
     assert_eq!(of(&[0]), Ok(1));
     assert_eq!(of(&[4, 4]), Ok(5));
     assert_eq!(of(&[3, 9, 1]), Ok(10));
@@ -176,7 +176,7 @@ proptest! {
         let floor = floor(&table).unwrap();
         prop_assert!(table.iter().all(|route| route.id < floor));
         prop_assert!(floor == 1 || table.iter().any(|route| route.id == floor - 1));
-        // Ranges overlap just if one of them holds the start of another.
+        // Two ranges overlap exactly if one contains the other's start.
         let holds = |one: &Route, key: &[u8]| {
             one.start <= key && one.end.as_ref().is_none_or(|end| key < end)
         };

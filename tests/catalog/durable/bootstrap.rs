@@ -17,7 +17,7 @@ fn the_first_node_seeds_the_catalog() {
         );
         assert_eq!(world.durable(), (1, "1:[,~)->1".into()));
         assert_eq!(world.engine(A), (1, "1:[,~)->1".into()));
-        // The next one adopts it.
+        // The next node adopts the existing catalog.
         let found = world.bootstrap(B).unwrap();
         assert_eq!((found.version, world.engine(B)), (1, world.engine(A)));
         assert_eq!(world.durable().0, 1);
@@ -39,7 +39,7 @@ fn ids_follow_the_list_of_the_engine() {
 fn states_and_gaps_are_seeded_too() {
     let mut world = World::new(level_1(|_| ()));
     let mut engine = Engine::new(world.settings, false, 1);
-    // At version 1, with an empty store.
+    // The engine is at version 1 and the store is empty.
     engine
         .apply_snapshot(1, &routes("7:[a,c)->4*2^3 9:[x,~)->1"))
         .unwrap();
@@ -69,7 +69,7 @@ fn the_engine_is_read_when_the_catalog_is_seeded() {
     assert_eq!(world.durable(), (1, "1:[k,~)->6".into()));
 }
 
-/// Two nodes have found nothing; then one of them, or somebody else, is faster.
+/// Races two bootstraps of an empty catalog: B takes `steps_of_b` steps before A finishes.
 fn race(choice: LateBootstrap, steps_of_b: usize) -> (World, Result<Snapshot, Error>) {
     let mut world = World::new(level_1(|how| how.late_bootstrap = choice));
     world.engines[A] = Engine::new(world.settings, false, 0);
@@ -89,7 +89,7 @@ fn race(choice: LateBootstrap, steps_of_b: usize) -> (World, Result<Snapshot, Er
 
 #[test]
 fn whoever_is_late_adopts_what_the_other_saved() {
-    // Late before the version, between its reads, before preparing and before committing.
+    // B is overtaken before it reads the version, between its reads, before it prepares and before it commits.
     for steps in 0..4 {
         let (world, late) = race(LateBootstrap::Adopts, steps);
         let late = late.unwrap();
@@ -121,7 +121,7 @@ fn a_mismatch_with_nothing_to_adopt_is_returned() {
         panic!("it is prepared");
     };
     bootstrap = next;
-    // A conflict, and yet no catalog.
+    // The save conflicts although no catalog exists.
     world.put_number(keys::NEXT_ROUTE_ID, 9);
     let result = bootstrap.finish(&mut world.store, &mut world.engines[A], &settings);
     assert_eq!(result, Err(Error::VersionMismatch { expected: 0 }));
@@ -130,12 +130,12 @@ fn a_mismatch_with_nothing_to_adopt_is_returned() {
 
 #[test]
 fn other_failures_are_returned() {
-    // Of the first snapshot.
+    // An error in the first snapshot.
     let mut world = World::new(level_1(|_| ()));
     world.put(keys::VERSION, "broken");
     let broken = Error::InvalidVersionRecord { length: 6 };
     assert_eq!(world.bootstrap(A), Err(broken));
-    // Of the save.
+    // An error in the save.
     let mut world = World::new(level_1(|_| ()));
     world.put(keys::NEXT_ROUTE_ID, "broken");
     assert_eq!(
@@ -149,7 +149,7 @@ fn other_failures_are_returned() {
         next: 4,
     };
     assert_eq!(world.bootstrap(A), Err(retired));
-    // Of the engine.
+    // An error in the engine.
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     world.engines[A].apply_snapshot(5, &[]).unwrap();
     let stale = Error::SnapshotVersionStale {

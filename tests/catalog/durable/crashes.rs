@@ -43,7 +43,7 @@ fn start(state: &mut State, node: u8) {
     state.step(input, &mut Vec::new());
 }
 
-/// All steps of one call.
+/// Runs one call to completion.
 fn run(state: &mut State, node: u8, call: Call) -> Result<Returned, Error> {
     let mut outputs = Vec::new();
     state.step(
@@ -63,7 +63,7 @@ fn run(state: &mut State, node: u8, call: Call) -> Result<Returned, Error> {
     }
 }
 
-/// Every state between two steps of the script on one node.
+/// Runs the script on one node, and returns every intermediate state.
 fn states(settings: Settings) -> Vec<State> {
     let mut state = State::new(settings, 2);
     start(&mut state, 0);
@@ -118,7 +118,7 @@ fn a_crash_between_any_two_steps_leaves_a_readable_catalog() {
     }
 }
 
-/// A table without what engines do not hold.
+/// Formats a table without the fields that engines do not store.
 fn bare(routes: &[Route]) -> String {
     let routes = routes.iter().cloned().map(|route| Route {
         parent: 0,
@@ -172,7 +172,7 @@ fn a_watermark_before_its_write_lets_others_read_half_a_commit() {
         };
         state.step(begin, &mut Vec::new());
         let advance = |node| Input::Advance { node, task: 0 };
-        // Prepared, and all but written.
+        // Advances the save to just before its write.
         let mut outputs = Vec::new();
         state.step(advance(0), &mut outputs);
         if torn {
@@ -215,7 +215,7 @@ fn tasks_end_with_their_node_and_names_are_free_again() {
     };
     let advance = || Input::Advance { node: 0, task: 3 };
     let mut outputs = Vec::new();
-    // Down: ignored; so is a node that there is not.
+    // Inputs for a node that is down or does not exist are ignored.
     state.step(begin(), &mut outputs);
     let nowhere = Input::Start {
         node: 7,
@@ -229,7 +229,7 @@ fn tasks_end_with_their_node_and_names_are_free_again() {
     state.step(advance(), &mut outputs);
     assert_eq!(state, idle);
     state.step(begin(), &mut outputs);
-    // Taken: ignored.
+    // A call with a task id that is in use is ignored.
     let other = Input::Begin {
         node: 0,
         task: 3,

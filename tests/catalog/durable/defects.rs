@@ -26,11 +26,11 @@ fn d1_a_truncated_record_fails_the_snapshot_as_an_invalid_record() {
     }
 }
 
-/// Version and commit timestamp, or a code.
+/// The result of a save: version and commit timestamp, or an error code.
 type Told = Result<(u64, u64), &'static str>;
 
-/// Two nodes that save on version 1; somebody else writes between the one's choice of its timestamp, if that
-/// is a step, and its write. What both were told, and the durable group.
+/// Runs two saves on version 1, with a foreign write between the first save's choice of timestamp, if that is a
+/// separate step, and its write. Returns both results and the durable table.
 fn d2(timestamp: Timestamp) -> ([Told; 2], String) {
     let mut world = World::saved(level_1(|how| how.timestamp = timestamp), "1:[,~)->1");
     let settings = world.settings;
@@ -60,7 +60,7 @@ fn d2_an_early_timestamp_loses_a_save() {
     let (results, durable) = d2(Timestamp::WithWrite);
     assert_eq!(results, [Ok((2, 11)), Err("catalog_version_mismatch")]);
     assert_eq!(durable, "1:[,~)->2");
-    // Both make version 2, the one below what was committed before.
+    // Both saves create version 2, one of them at a timestamp below an earlier commit.
     let (results, durable) = d2(Timestamp::BeforeWrite);
     assert_eq!(results, [Ok((2, 2)), Ok((2, 11))]);
     assert_eq!(durable, "1:[,~)->3");
@@ -138,7 +138,7 @@ fn d4_an_overlapping_engine_does_not_spoil_the_catalog() {
         world.engines[A].update_route("m".into(), None, 2);
         assert_eq!(code(world.bootstrap(A)), expected);
         assert_eq!(world.durable().0, durable);
-        // Every later node fails, too, or none.
+        // A later node can bootstrap only if the table was not saved.
         assert_eq!(world.bootstrap(B).is_ok(), durable == 0);
     }
 }
@@ -248,12 +248,12 @@ fn d11_a_jump_of_the_version_deletes_no_more_than_a_bound() {
         let mut world = World::saved(level_2(|how| how.clean_up = clean_up), "1:[,~)->1");
         world.put_number(keys::VERSION, 9_000);
         let plan = world.prepare(9_000, "1:[,~)->1").unwrap();
-        // The delta and the floor, version and next id.
+        // Four mutations are not deletions: the delta, the floor, the version and the next id.
         plan.mutations().len() - 4
     };
     assert_eq!(deletions(CleanUp::Bounded), 1024);
     assert_eq!(deletions(CleanUp::Unbounded), 9_001 - 1023 - 1);
-    // What is left stays in the store, where nobody reads it.
+    // Deltas that are not cleaned up stay in the store but are never read.
     let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
     world.put_number(keys::VERSION, u64::MAX - 1);
     assert_eq!(
@@ -264,7 +264,7 @@ fn d11_a_jump_of_the_version_deletes_no_more_than_a_bound() {
     assert_eq!(world.engine(A), (u64::MAX, "1:[,~)->2".into()));
 }
 
-/// Two nodes save on one version, step by step in turn; how many were told that theirs is saved.
+/// Interleaves two saves on the same version step by step, and returns how many succeed.
 fn savers(settings: Settings) -> usize {
     let mut state = State::new(settings, 2);
     let mut outputs = Vec::new();
@@ -324,7 +324,7 @@ fn c5_a_conflict_is_reported_as_one() {
 
 #[test]
 fn what_admission_switches_is_no_defect() {
-    // Permissive admission accepts what D4 and D5 do, in whichever strategy.
+    // Permissive admission accepts the tables of D4 and D5 under every strategy.
     let settings = Settings::correct(Level::One, Admission::Permissive);
     let mut world = World::saved(settings, "1:[,n)->1 2:[m,~)->2");
     world.save(1, "").unwrap();

@@ -26,7 +26,7 @@ fn mutations(world: &World, delta: &Delta) -> Result<String, Error> {
     Ok(outline(&mutations))
 }
 
-/// A catalog that claims to be at this version, with a log that claims to begin there.
+/// Returns a catalog with only a version record and, optionally, a delta floor record.
 fn at_version(version: u64, floor: Option<u64>) -> World {
     let mut world = World::new(level_2(|_| ()));
     world.put_number(keys::VERSION, version);
@@ -73,7 +73,7 @@ fn a_delta_holds_deletions_and_changed_routes_by_id() {
 
 #[test]
 fn the_floor_is_where_the_log_begins() {
-    // The version before the delta, the floor before and after.
+    // Each case is the version before the delta, the old floor and the new floor.
     let window = DELTA_WINDOW;
     let cases = [
         (0, None, 1),
@@ -113,7 +113,7 @@ fn what_leaves_the_window_is_deleted() {
     );
     let expected = format!("delta/{} floor=5 -delta/2 -delta/3 -delta/4", window + 4);
     assert_eq!(of(window + 3, 2), expected);
-    // A log without beginning has nothing to delete.
+    // A log without a floor has nothing to delete.
     let world = at_version(3 * window, None);
     let mutations = mutations(&world, &delta(3 * window + 1, Vec::new())).unwrap();
     assert_eq!(mutations, format!("delta/{0} floor={0}", 3 * window + 1));
@@ -265,7 +265,7 @@ fn a_delta_must_fit_its_key() {
         since(&world, 5, 9),
         Err(Error::DeltaVersionGap { version: 7 })
     );
-    // Beyond the limit nothing is looked at.
+    // Deltas beyond the limit are not read.
     assert_eq!(versions(since(&world, 5, 1)), [6]);
     world.put(keys::delta(7), seventh.slice(1..));
     assert_eq!(code(since(&world, 5, 9)), "catalog_invalid_delta_record");
@@ -317,7 +317,7 @@ proptest! {
                 prop_assert!(!deltas.is_empty() && deltas.len() <= batch as usize);
                 for delta in deltas {
                     let expected = &tables[delta.version as usize];
-                    // Under permissive admission some tables are none that an engine takes.
+                    // Permissive admission allows tables that an engine rejects.
                     let mut other = Engine::new(settings, false, 0);
                     match other.apply_snapshot(delta.version, expected) {
                         Ok(()) => engine.apply_delta(&delta).unwrap(),

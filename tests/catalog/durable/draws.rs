@@ -7,7 +7,7 @@ use concord::systems::catalog::Route;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
-/// What is done to a catalog.
+/// A random operation on a catalog.
 #[derive(Clone, Debug)]
 pub(super) enum Draw {
     Save(Table),
@@ -15,23 +15,23 @@ pub(super) enum Draw {
     Foreign(Foreign),
 }
 
-/// What others write.
+/// A write by another user of the store.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Foreign {
-    /// A key of their own, so long after everything.
+    /// Writes a non-catalog key, this long after the last commit.
     User(u64),
-    /// A next id so far above what was given.
+    /// Writes a next id this far above the ids already assigned.
     NextId(u64),
 }
 
-/// A desired table, given the present one.
+/// A recipe for a desired table, relative to the current one.
 #[derive(Clone, Debug)]
 pub(super) struct Table {
     cuts: BTreeSet<String>,
     cells: Vec<Option<Cell>>,
-    /// It goes between the others, where it mostly does not belong.
+    /// An extra route, which usually overlaps the others.
     surplus: Option<(Cell, String, Option<String>)>,
-    /// Where the list begins.
+    /// The rotation of the route list.
     turn: Index,
 }
 
@@ -51,7 +51,7 @@ enum Id {
 }
 
 impl Table {
-    /// The desired table. `next` is the next free id.
+    /// Builds the desired table. `next` is the next free id.
     pub(super) fn table(&self, present: &[Route], next: u64) -> Vec<Route> {
         let mut left: Vec<u64> = present.iter().map(|route| route.id).collect();
         let mut next = next;
@@ -129,7 +129,7 @@ pub(super) fn table() -> impl Strategy<Value = Table> {
         })
 }
 
-/// A key: none to three letters of few.
+/// Generates a key of up to three letters from a small alphabet.
 pub(super) fn key() -> impl Strategy<Value = String> {
     "[a-c]{0,3}"
 }

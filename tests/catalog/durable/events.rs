@@ -9,14 +9,14 @@ use proptest::sample::Index;
 
 use super::draws::{Table, key, table};
 
-/// What happens next; tables depend on what is there by then.
+/// A random event. Its tables are resolved against the state in which it runs.
 #[derive(Clone, Debug)]
 pub(super) enum Event {
     Start(u8, bool),
     Crash(u8),
     Begin(u8, u8, Begun),
     Advance(u8, u8),
-    /// All steps that are left, at most so many.
+    /// Advances a node's task by five steps.
     Hurry(u8, u8),
     Put {
         key: String,
@@ -25,7 +25,7 @@ pub(super) enum Event {
     Wild(Wild),
 }
 
-/// What is begun.
+/// The operation that a `Begin` event starts.
 #[derive(Clone, Debug)]
 pub(super) enum Begun {
     Save { table: Table, ahead: u64 },
@@ -33,7 +33,7 @@ pub(super) enum Begun {
     Call(Call),
 }
 
-/// What the invariants of section 12 presuppose not to happen.
+/// An event that the invariants of spec 12 assume does not happen.
 #[derive(Clone, Debug)]
 pub(super) enum Wild {
     Register(u8, String, Option<String>, u64),
@@ -44,7 +44,7 @@ pub(super) enum Wild {
 }
 
 impl Event {
-    /// The inputs that it stands for.
+    /// Returns the inputs that this event expands to.
     pub(super) fn inputs(&self, state: &State) -> Vec<Input> {
         match self {
             Self::Start(node, default_route) => vec![Input::Start {
@@ -133,12 +133,12 @@ fn some_id(routes: &[Route], at: Index) -> u64 {
     route.map_or(1, |route| route.id)
 }
 
-/// Events on two nodes that run.
+/// Generates events for two running nodes.
 pub(super) fn events(most: usize) -> impl Strategy<Value = Vec<Event>> {
     prop::collection::vec(event(), 1..most)
 }
 
-/// With those among them that the invariants presuppose not to happen.
+/// Generates events that include [`Wild`] ones.
 pub(super) fn wild_events(most: usize) -> impl Strategy<Value = Vec<Event>> {
     let event = prop_oneof![5 => event(), 1 => wild().prop_map(Event::Wild)];
     prop::collection::vec(event, 1..most)

@@ -8,9 +8,9 @@ use concord::systems::catalog::{Error, Level, Settings, Task};
 use super::watched::{Watch, Watched};
 use super::world::{A, World, routes};
 
-/// Lets one call fail.
+/// Makes one store call fail.
 struct Fails {
-    /// Calls until then.
+    /// The number of calls before the failure.
     left: Cell<u32>,
 }
 
@@ -31,7 +31,7 @@ fn failure() -> Error {
     }
 }
 
-/// Operations on a catalog at version 2, and on an empty one.
+/// Returns operations, each with whether it runs on a catalog at version 2 or on an empty one.
 fn calls() -> Vec<(bool, Call)> {
     let save = Call::Save {
         expected: 2,
@@ -83,7 +83,7 @@ fn whichever_call_fails_the_operation_ends_with_it() {
                     break;
                 }
                 assert_eq!(result, Err(failure()));
-                // Either nothing is durable, or all of it (H15).
+                // The change is durable either completely or not at all (hazard H15).
                 assert!(store.store == world.store || store.store == done.store);
                 assert_eq!(engine, world.engines[A]);
                 failed += 1;

@@ -37,14 +37,14 @@ fn key(number: u64) -> Bytes {
     Bytes::copy_from_slice(&(2 * number).to_be_bytes())
 }
 
-/// A table of so many routes, which are saved.
+/// Returns a table of `count` adjacent routes.
 fn table(count: u64) -> Vec<Route> {
     let end = |id| (id < count).then(|| key(id + 1));
     let routes = (1..=count).map(|id| Route::new(id, key(id), end(id), 1));
     routes.collect()
 }
 
-/// Pairs that each of some splits reads, by two nodes in turn, from a table of so many routes.
+/// Returns the number of pairs that each split reads when two nodes alternately split a table of `count` routes.
 fn read_by_splits<S: Store>(store: S, count: u64, level: Level) -> Vec<usize> {
     let settings = Settings::strict(level);
     let watch = Read::default();
@@ -82,7 +82,7 @@ fn a_split_reads_as_much_of_a_large_table_as_of_a_small_one() {
             read_by_splits(MvccStore::open(file, 1 << 20).unwrap(), count, level)
         });
         for [small, large] in [in_memory, on_file] {
-            // The first split of each node takes over the whole table.
+            // Each node's first split loads the whole table.
             assert!(large[..2].iter().all(|read| *read > 500), "{large:?}");
             assert_eq!(small[2..], large[2..]);
             assert!(large[2..].iter().all(|read| *read < 12), "{large:?}");
@@ -159,7 +159,7 @@ fn history_after_splits_equals_history_after_snapshots() {
     let mut nodes = Splitter::new(50);
     let mut expected = nodes.engines[0].clone();
     for step in 0..90_u8 {
-        // Node 0 takes over one split or three at once, also of one route and of the unbounded one.
+        // Node 0 adopts one or three splits at once, including repeated splits of one route and of the unbounded route.
         let (node, number) = (
             usize::from(step % 5 > 2),
             [1, 50, 7][usize::from(step / 4 % 3)],
@@ -196,10 +196,10 @@ fn assert_alike(engine: &Engine, expected: &Engine) {
     assert_eq!(hasher.hash_one(engine), hasher.hash_one(expected));
 }
 
-/// What others do to the records of routes.
+/// A foreign write to the route records.
 #[derive(Clone, Debug)]
 enum Foreign {
-    /// A record that may be sound, under a key that may be that of its id, so long before or after everything.
+    /// Writes a possibly invalid record, under a key that may not match its id, at a shifted timestamp.
     Put {
         id: u64,
         record: u64,
@@ -207,10 +207,10 @@ enum Foreign {
         expires: bool,
         back: u64,
     },
-    /// A record that is none.
+    /// Writes a malformed record.
     Spoil(u64),
     Delete(Index),
-    /// What looks like a split of a route.
+    /// Writes records that look like a split of a route.
     Split(u64, u64, String),
 }
 
@@ -256,7 +256,7 @@ impl Foreign {
                 commit_ts: last + 1,
                 expire_at: 0,
             },
-            // Whatever is bad should not stay for long.
+            // Deletions keep bad records from staying long.
             Self::Delete(at) => {
                 let range = KeyRange::new(keys::ROUTE_PREFIX, Some(keys::ROUTE_END));
                 let routes = state.store().scan_at(range, usize::MAX, last).unwrap();
@@ -294,7 +294,7 @@ impl Foreign {
     }
 }
 
-/// Two nodes, and other keys in the store: enough for it to keep a summary, or none.
+/// Returns two nodes on a store with `others` unrelated keys. With enough keys, the store keeps a summary.
 fn state(settings: Settings, others: u8) -> State {
     let mut state = State::new(settings, 2);
     for other in 0..others {
@@ -325,7 +325,7 @@ fn steps() -> impl Strategy<Value = Steps> {
     prop::collection::vec((events, foreign), 1..12)
 }
 
-/// Splits in a row, under a name that no other event uses.
+/// Generates consecutive splits, with a task id that no other event uses.
 fn splits() -> impl Strategy<Value = Vec<Event>> {
     let split = (0..2_u8, any::<Index>(), "[a-c]{1,3}").prop_map(|(node, at, key)| {
         let split = Begun::Split { at, key };
@@ -334,8 +334,8 @@ fn splits() -> impl Strategy<Value = Vec<Event>> {
     prop::collection::vec(split, 1..6).prop_map(|splits| splits.into_iter().flatten().collect())
 }
 
-/// Takes the steps on a store that knows its routes, and on one that has them read. Tells how often an engine was
-/// about to put halves in place.
+/// Runs the steps on a store with a route summary and on one without, and compares them. Returns how often an engine
+/// was about to apply a split in place.
 fn compare(settings: Settings, steps: &Steps) -> Result<usize, TestCaseError> {
     let (mut knowing, mut reading) = (state(settings, 40), state(settings, 0));
     let mut in_place = 0;
@@ -354,7 +354,7 @@ fn compare(settings: Settings, steps: &Steps) -> Result<usize, TestCaseError> {
     Ok(in_place)
 }
 
-/// Only the debug text of a task tells.
+/// Returns whether a task is about to apply a split in place, which only its `Debug` text shows.
 fn is_in_place(state: &State) -> bool {
     let nodes = [0, 1].into_iter().filter_map(|node| state.node(node));
     let mut tasks = nodes.flat_map(|node| node.tasks.values());

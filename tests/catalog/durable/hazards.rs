@@ -150,7 +150,7 @@ fn h11_one_bad_record_disables_the_catalog() {
             record.clone(),
             true,
         ),
-        // This one can be read.
+        // This record is readable.
         (keys::route(u64::MAX), record, false),
     ];
     for (key, value, unreadable) in bad {
@@ -159,7 +159,7 @@ fn h11_one_bad_record_disables_the_catalog() {
         assert_eq!(world.snapshot().is_err(), unreadable);
         assert_eq!(world.sync(A).is_err(), unreadable);
         assert!(world.split(1, 1, "g").is_err());
-        // Not even a save without it gets through.
+        // Even a save that omits the bad record fails.
         assert!(world.save(1, "1:[,m)->1").is_err());
     }
 }
@@ -194,7 +194,7 @@ fn h14_identity_and_lineage_are_unchecked() {
 #[test]
 fn h15_a_durable_split_may_be_reported_as_failed() {
     let mut world = World::saved(level_1(|_| ()), "1:[,m)->1");
-    // A foreign record makes the table overlap, which a split does not look at.
+    // A foreign record makes the table overlap, which a split does not check.
     world.put_routes("2:[g,~)->1");
     assert_eq!(
         code(world.split(1, 1, "c")),
@@ -258,14 +258,14 @@ fn h20_an_engine_that_is_ahead_fails_each_sync_at_level_2() {
 fn h21_a_hole_in_the_log_stops_all_cursors_before_it() {
     let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
     world.save(1, "1:[,~)->2").unwrap();
-    // A writer that knows no deltas.
+    // Simulates a writer that does not write deltas.
     world.put_routes("1:[,~)->3");
     world.put_number(keys::VERSION, 3);
     let gap = || Err(Error::DeltaVersionGap { version: 3 });
     world.sync_by(A, 2).unwrap();
     assert_eq!((world.sync(A), world.sync(A)), (gap(), gap()));
     assert_eq!(world.sync(B), gap());
-    // A save on top of it does not help.
+    // A later save does not repair the gap.
     world.save(3, "1:[,~)->4").unwrap();
     assert_eq!(world.sync(A), gap());
     assert_eq!(world.engine(A).0, 2);

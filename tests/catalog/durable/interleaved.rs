@@ -21,19 +21,19 @@ use proptest::test_runner::TestRunner;
 use super::events::{Event, events};
 use super::world::{level_1, references};
 
-/// One commit, as the store shows it.
+/// A commit observed in the store.
 struct Commit {
     table: Vec<Route>,
     ts: u64,
 }
 
-/// A state, and what became durable in it.
+/// A state with the history of its commits.
 struct Observed {
     state: State,
     commits: Vec<Commit>,
-    /// Versions that somebody was told to have made.
+    /// The versions that successful operations reported.
     claimed: BTreeSet<u64>,
-    /// How operations ended.
+    /// The kinds of outcomes seen so far.
     outcomes: BTreeSet<&'static str>,
 }
 
@@ -91,12 +91,12 @@ impl Observed {
         self.engines()
     }
 
-    /// Of the engines of nodes that run.
+    /// Returns the engine version of each running node.
     fn versions(&self) -> [Option<u64>; 2] {
         [0, 1].map(|node| Some(self.state.node(node)?.engine.version()))
     }
 
-    /// What an operation reports is what was committed.
+    /// Checks that an operation's result matches what was committed.
     fn done(&mut self, result: Result<Returned, Error>) -> Result<(), TestCaseError> {
         match result {
             Ok(Returned::Snapshot(snapshot)) => {
@@ -129,7 +129,7 @@ impl Observed {
                 prop_assert_eq!(&found.routes, &self.commits[found.version as usize].table);
             }
             Ok(Returned::Synced | Returned::Accessed) => {}
-            // Nobody is turned away for a version that is there.
+            // No operation is rejected for expecting the current version.
             Err(Error::VersionMismatch { expected } | Error::CatalogConflict { expected }) => {
                 prop_assert_ne!(expected, self.version());
             }
@@ -138,7 +138,7 @@ impl Observed {
         Ok(())
     }
 
-    /// `ids_never_reused` and `counter_above_ids`.
+    /// Checks the invariants `ids_never_reused` and `counter_above_ids`.
     fn ids(&self, table: &[Route]) -> Result<(), TestCaseError> {
         let (store, settings) = (self.state.store(), self.state.settings());
         let ids = |table: &[Route]| table.iter().map(|route| route.id).collect::<BTreeSet<_>>();
@@ -163,7 +163,7 @@ impl Observed {
         Ok(())
     }
 
-    /// `engine_mirrors_snapshot`.
+    /// Checks the invariant `engine_mirrors_snapshot`.
     fn engines(&self) -> Result<(), TestCaseError> {
         for node in (0..2).filter_map(|node| self.state.node(node)) {
             let version = node.engine.version();
@@ -201,7 +201,7 @@ const fn outcome(result: &Result<Returned, Error>) -> &'static str {
 fn run(settings: Settings, events: &[Event]) -> Result<Observed, TestCaseError> {
     let mut observed = Observed::new(settings);
     for event in events {
-        // Hotspot splits are no matter of the catalog.
+        // Hotspot splits do not involve the catalog.
         let event = match event {
             Event::Start(_, default_route) => Event::Start(0, *default_route),
             event => event.clone(),
@@ -247,7 +247,7 @@ proptest! {
     }
 }
 
-/// What comes of many random runs, one after the other.
+/// Returns the results of `count` random runs.
 fn runs(settings: Settings, count: usize) -> impl Iterator<Item = Result<Observed, TestCaseError>> {
     let mut runner = TestRunner::deterministic();
     let strategy = events(100);

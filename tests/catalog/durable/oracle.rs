@@ -8,15 +8,15 @@ use concord::systems::catalog::{Admission, Level, Mutation, Op, Route, Settings}
 pub(super) struct Oracle {
     settings: Settings,
     pub(super) tables: Vec<Vec<Route>>,
-    /// What others wrote as the next id.
+    /// The next ids written by foreign writers.
     foreign: BTreeSet<u64>,
 }
 
-/// What is to be committed.
+/// The expected table and batch of a commit.
 #[derive(PartialEq, Eq, Debug)]
 pub(super) struct Planned {
     pub(super) table: Vec<Route>,
-    /// Keys with their values, none if deleted.
+    /// The keys with their values; `None` is a deletion.
     pub(super) batch: Vec<(Vec<u8>, Option<Vec<u8>>)>,
 }
 
@@ -37,7 +37,7 @@ impl Oracle {
         self.tables.last().expect("that of version 0")
     }
 
-    /// Larger than every id ever committed, and at least what others wrote.
+    /// Returns the next id: above every id ever committed, and no less than any foreign next id.
     pub(super) fn next_id(&self) -> u64 {
         let ids = self.tables.iter().flatten().map(|route| route.id + 1);
         ids.chain(self.foreign.iter().copied())
@@ -96,7 +96,7 @@ impl Oracle {
         Ok(Planned { table, batch })
     }
 
-    /// `commit_ts` is of level 2.
+    /// Plans a split. `commit_ts` is used only at level 2.
     pub(super) fn split(
         &self,
         expected: u64,
@@ -165,7 +165,7 @@ impl Oracle {
         record
     }
 
-    /// Of a log that is no longer than its window.
+    /// Returns the delta and floor writes, assuming that the log is no longer than its window.
     fn delta(&self, changes: BTreeMap<u64, Option<&Route>>) -> [(Vec<u8>, Option<Vec<u8>>); 2] {
         let version = self.version() + 1;
         let mut record = vec![1];
@@ -187,7 +187,7 @@ impl Oracle {
     }
 }
 
-/// A batch in the oracle's terms.
+/// Converts a batch to the oracle's representation.
 pub(super) fn plain(batch: &[Mutation]) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
     let batch = batch.iter().map(|mutation| {
         let value = match &mutation.op {
@@ -203,7 +203,7 @@ pub(super) fn plain(batch: &[Mutation]) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
     batch.collect()
 }
 
-/// The list in catalog order, or what is wrong with its first bad element.
+/// Sorts routes into catalog order, or returns the error code of the first invalid one.
 fn sorted(routes: &[Route]) -> Result<Vec<Route>, &'static str> {
     for (at, route) in routes.iter().enumerate() {
         if route.id == 0 {

@@ -51,7 +51,7 @@ fn routes_come_in_catalog_order() {
 
 #[test]
 fn as_many_routes_as_there_are_make_one_table() {
-    // The original reads pages of 256.
+    // Upstream reads in pages of 256.
     for count in [255, 256, 257, 512, 700] {
         let mut world = World::new(level_2(|_| ()));
         let key = |at: u64| Bytes::copy_from_slice(&at.to_be_bytes());
@@ -170,7 +170,7 @@ fn the_next_id_is_the_one_stored_else_the_floor() {
     world.put_routes("5:[,m)->1 3:[m,~)->1");
     let next = |world: &World| next_route_id(&world.store, &world.settings);
     assert_eq!(next(&world), Ok(6));
-    // As stored, even below ids in use.
+    // The stored value is returned even if it is below ids in use.
     world.put_number(keys::NEXT_ROUTE_ID, 2);
     assert_eq!(next(&world), Ok(2));
     world.put_number(keys::NEXT_ROUTE_ID, 0);
@@ -180,7 +180,7 @@ fn the_next_id_is_the_one_stored_else_the_floor() {
     assert_eq!(next(&world), Err(Error::RouteIdOverflow));
     world.put([keys::ROUTE_PREFIX, b"stray"].concat(), "");
     assert_eq!(code(next(&world)), "catalog_invalid_route_key");
-    // With a record the routes are not read.
+    // If the next-id record exists, the routes are not read.
     world.put_number(keys::NEXT_ROUTE_ID, 9);
     assert_eq!(next(&world), Ok(9));
     assert_eq!(next_route_id_at(&world.store, 2, &world.settings), Ok(6));
@@ -191,7 +191,7 @@ fn a_level_1_reader_rejects_what_a_level_2_writer_wrote() {
     let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
     world.settings = level_1(|_| ());
     assert_eq!(code(world.snapshot()), "catalog_invalid_route_record");
-    // The other way round it reads.
+    // Level 2 can read a catalog written at level 1.
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     world.settings = level_2(|_| ());
     assert_eq!(world.durable(), (1, "1:[,~)->1".into()));

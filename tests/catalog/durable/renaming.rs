@@ -13,7 +13,7 @@ use proptest::prelude::*;
 use super::events::{Event, wild_events};
 use super::world::references;
 
-/// Keeps the order of keys, prefixes, the empty key, and that a zero byte follows a key at once.
+/// Renames a key, preserving order, prefixes, the empty key and immediate successors (an appended zero byte).
 fn key_of(key: &Bytes) -> Bytes {
     let renamed = key.iter().flat_map(|byte| match byte {
         0 => vec![0],
@@ -122,7 +122,7 @@ fn snapshot_of(snapshot: Snapshot) -> Snapshot {
     }
 }
 
-/// What is left in a state once its keys are renamed.
+/// Returns the durable snapshot and the engines' tables, optionally with renamed keys.
 fn rest(state: &State, rename: bool) -> (Result<Snapshot, Error>, Vec<Vec<EngineRoute>>) {
     let durable = snapshot(state.store(), state.settings());
     let nodes = (0..2).filter_map(|node| state.node(node));

@@ -68,7 +68,7 @@ fn every_field_of_a_route_counts_as_a_difference() {
         let plan = world.prepare(1, before).unwrap();
         assert!(!outline(plan.mutations()).contains("route"));
     }
-    // The timestamp of a split is a field of level 2.
+    // Only level 2 stores the split timestamp.
     let plan = World::saved(level_2(|_| ()), before)
         .prepare(1, "1:[b,m)->1*1^2@5")
         .unwrap();
@@ -112,7 +112,7 @@ fn preparing_writes_nothing() {
     }
 }
 
-/// A fault of the table or the store, and how it shows. Each hides all that come after it.
+/// Each error in the table or the store hides all later ones.
 #[test]
 fn the_first_failing_check_of_a_save_decides() {
     let max = format!("{MAX}:[x,~)->1");
@@ -129,7 +129,7 @@ fn the_first_failing_check_of_a_save_decides() {
     world.put(keys::VERSION, "broken");
     world.put_at("user", "x", MAX);
     let fails = |world: &World, expected, table: &str| code(world.prepare(expected, table));
-    // Where the catalog is now.
+    // Sets the catalog's current version.
     let repair = |world: &mut World, version| {
         world.put_at(keys::VERSION, encode_number(version), MAX);
     };
@@ -147,7 +147,7 @@ fn the_first_failing_check_of_a_save_decides() {
     repair(&mut world, 5);
     assert_eq!(fails(&world, 5, &retired_max), "catalog_version_overflow");
 
-    // The same store before somebody wrote at the largest timestamp.
+    // The same store without the write at the maximum timestamp.
     let mut world = World::saved(level_2(|_| ()), "4:[,~)->1");
     world.put_number(keys::VERSION, 5);
     world.put_routes(&max);
@@ -221,7 +221,7 @@ fn ids_that_were_skipped_are_retired() {
         next: 6,
     };
     assert_eq!(world.save(1, "3:[,~)->1"), Err(retired));
-    // In the order of the desired table.
+    // Ids are checked in the order of the desired table.
     let retired = Error::RouteIdRetired {
         route_id: 4,
         next: 6,
@@ -282,7 +282,7 @@ fn a_save_commits_at_the_largest_of_what_was_picked() {
     assert_eq!(plan.pick_ts(&world.store), Ok(2));
     world.put_at("user", "x", 10);
     assert_eq!(plan.pick_ts(&world.store), Ok(11));
-    // As if the store had been rolled back: what was picked is not forgotten, nor does it show.
+    // As after a rollback of the store: the plan keeps its timestamp, although `pick_ts` does not report it.
     let mut old = World::saved(level_1(|_| ()), "1:[,~)->1");
     assert_eq!(plan.pick_ts(&old.store), Ok(2));
     assert_eq!(old.apply(plan.clone()).unwrap().commit_ts, 11);
@@ -296,11 +296,11 @@ fn without_a_timestamp_left_nothing_is_saved() {
     let mut plan = world.prepare(1, "1:[,~)->2").unwrap();
     assert_eq!(plan.pick_ts(&world.store), Ok(2));
     world.put_at("user", "x", MAX);
-    // Ahead of the conflict.
+    // The overflow is reported before the conflict.
     world.put_at(keys::VERSION, "x", MAX);
     assert_eq!(plan.pick_ts(&world.store), Err(Error::VersionOverflow));
     assert_eq!(world.apply(plan), Err(Error::VersionOverflow));
-    // The last timestamp itself can be used.
+    // The maximum timestamp itself is usable.
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     world.put_at("user", "x", MAX - 1);
     assert_eq!(world.save(1, "1:[,~)->2").unwrap().commit_ts, MAX);

@@ -9,22 +9,22 @@ use super::draws::{Draw, Foreign, Table, draw};
 use super::oracle::{Oracle, plain};
 use super::world::{World, references};
 
-/// What comes between planning and committing.
+/// An event between planning and committing.
 #[derive(Clone, Copy, Debug)]
 enum Between {
     Nothing,
-    /// The timestamp is picked, perhaps to no avail.
+    /// The plan picks its timestamp, which may become obsolete.
     Pick,
-    /// Somebody writes a key of their own.
+    /// Another writer writes a non-catalog key.
     User,
-    /// Somebody saves the present table once more.
+    /// Another node saves the current table again.
     Save,
 }
 
 struct Run {
     world: World,
     oracle: Oracle,
-    /// Of each version, where it was committed.
+    /// The commit timestamp of each version.
     commits: Vec<u64>,
 }
 
@@ -159,7 +159,7 @@ impl Run {
         Ok(())
     }
 
-    /// Whether the present operation has lost by it.
+    /// Runs the event, and returns whether it makes the planned operation conflict.
     fn between(&mut self, between: Between) -> Result<bool, TestCaseError> {
         match between {
             Between::Nothing | Between::Pick => Ok(false),
@@ -183,7 +183,7 @@ impl Run {
         }
     }
 
-    /// Every version can be read where it was committed, and until the next one was.
+    /// Checks that every version is readable from its commit timestamp until the next commit.
     fn check(&self) -> Result<(), TestCaseError> {
         let (store, settings) = (&self.world.store, &self.world.settings);
         let until = self.commits[1..].iter().map(|ts| ts - 1).chain([u64::MAX]);
@@ -244,7 +244,7 @@ fn the_draws_reach_every_outcome() {
                 outcomes.insert(planned.map_or_else(|code| code, |_| "saved"));
             }
             run.take(&draw, Between::Nothing, false).unwrap();
-            // Tables are compared with all before them.
+            // Restarts, because each table is compared with all earlier ones.
             if run.oracle.tables.len() > 60 {
                 run = Run::new(run.world.settings);
             }

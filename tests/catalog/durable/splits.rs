@@ -41,7 +41,7 @@ fn at_level_2_records_and_delta_hold_the_commit_timestamp() {
     let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
     let plan = world.plan(1, 1, "g").unwrap();
     assert!(plan.mutations().is_empty());
-    // Somebody writes in between: what counts is when the split commits.
+    // After an intervening write, the split records its actual commit timestamp.
     world.put_at("user", "x", 40);
     let split = world.commit(A, plan).unwrap();
     assert_eq!(split.commit_ts, 41);
@@ -208,7 +208,7 @@ fn the_first_failing_check_of_a_commit_decides() {
     let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
     let plan = world.plan(1, 1, "g").unwrap();
     let read_ts = plan.read_ts();
-    // Another table, an undecodable floor and another version, all as if they had been there before.
+    // Backdates writes of another table, an undecodable floor and another version.
     world.put_at(keys::DELTA_FLOOR, "broken", read_ts);
     world.put_at(keys::VERSION, encode_number(4), read_ts);
     world.put_at(keys::VERSION, encode_number(5), MAX);
@@ -285,7 +285,7 @@ fn a_node_that_is_ahead_ignores_its_split() {
     }
 }
 
-/// A table without overlap: cuts, with who owns what lies between two of them, if anybody.
+/// Generates a table without overlaps, from cut points and an optional owner for each interval.
 fn tables() -> impl Strategy<Value = Vec<Route>> {
     let cuts = prop::collection::btree_set("[a-d]{0,2}", 1..7);
     let owners = prop::collection::vec(prop::option::weighted(0.8, (1..4_u64, 0..4_u8)), 7);
@@ -304,7 +304,7 @@ fn tables() -> impl Strategy<Value = Vec<Route>> {
     })
 }
 
-/// Group and state of the only owner.
+/// Returns the group and state of the route that owns `key`, which must be unique.
 fn owner(table: &[Route], key: &[u8]) -> Option<(u64, u8)> {
     let owns =
         |route: &&Route| route.start <= key && route.end.as_ref().is_none_or(|end| key < end);

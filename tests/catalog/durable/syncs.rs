@@ -60,7 +60,7 @@ fn the_first_half_tells_what_it_read() {
         (late.read(), late.is_up_to_date()),
         (Some((1, true)), false)
     );
-    // What is newer by then wins, and that is no failure.
+    // A late sync keeps the newer table and does not fail.
     world.save(1, "1:[,~)->3").unwrap();
     world.sync(A).unwrap();
     assert_eq!(
@@ -112,7 +112,7 @@ fn failures_leave_the_engine_and_the_next_sync_tries_again() {
     assert_eq!(world.engine(A), (2, "1:[,~)->2".into()));
 }
 
-/// A world with that many saves, group after group, at level 2.
+/// Returns a level 2 world after `count` saves, each with a new group.
 fn saves(count: u64) -> World {
     let mut world = World::new(level_2(|_| ()));
     for version in 0..count {
@@ -161,7 +161,7 @@ fn a_cursor_before_the_log_is_reset() {
 #[test]
 fn deltas_before_the_bad_one_stay_applied() {
     let mut world = saves(3);
-    // One that decodes, and that the engine refuses.
+    // A delta that decodes but that the engine rejects.
     let overlapping = routes("1:[,m)->1 2:[,~)->1").into_iter();
     let overlapping = Delta::new(1, overlapping.map(Change::upsert).collect());
     let record = encode_delta(&overlapping, &world.settings).unwrap();

@@ -4,14 +4,14 @@ use bytes::Bytes;
 use concord::systems::catalog::store::summary::{TableId, TableInfo};
 use concord::systems::catalog::{CommitAt, Error, KeyRange, Level, Mutation, Pair, Store};
 
-/// Learns of every call before it is carried out.
+/// An observer that is notified before each store call.
 pub(super) trait Watch {
-    /// Whether the call may go on; else it fails and changes nothing.
+    /// Called before each store call. An error makes the call fail without effect.
     fn called(&self) -> Result<(), Error> {
         Ok(())
     }
 
-    /// So many pairs are read.
+    /// Called with the number of pairs that a call reads.
     fn reads(&self, _pairs: usize) {}
 }
 

@@ -12,17 +12,17 @@ use concord::systems::catalog::{
 
 pub(super) const MAX: u64 = u64::MAX;
 
-/// The reference with strict admission at level 1, but for these choices.
+/// Returns the strict level 1 reference settings, modified by `change`.
 pub(super) fn level_1(change: impl FnOnce(&mut Strategies)) -> Settings {
     but(Settings::strict(Level::One), change)
 }
 
-/// The same at level 2.
+/// Returns the strict level 2 reference settings, modified by `change`.
 pub(super) fn level_2(change: impl FnOnce(&mut Strategies)) -> Settings {
     but(Settings::strict(Level::Two), change)
 }
 
-/// All settings of the reference.
+/// Returns the reference settings for every level and admission mode.
 pub(super) fn references() -> [Settings; 4] {
     [Level::One, Level::Two]
         .map(|level| {
@@ -90,7 +90,7 @@ impl World {
         plan.apply(&mut self.store, &mut self.engines[node], &self.settings)
     }
 
-    /// On node A.
+    /// Plans and commits a split on node A.
     pub(super) fn split(&mut self, expected: u64, id: u64, key: &str) -> Result<Split, Error> {
         let plan = self.plan(expected, id, key)?;
         self.commit(A, plan)
@@ -119,13 +119,13 @@ impl World {
         (snapshot.version, text(&snapshot.routes))
     }
 
-    /// Version and table of a node.
+    /// Returns the version and table of a node's engine.
     pub(super) fn engine(&self, node: usize) -> (u64, String) {
         let engine = &self.engines[node];
         (engine.version(), stats(engine))
     }
 
-    /// Somebody else writes, just after everything.
+    /// Writes as a foreign writer, just after the last commit.
     pub(super) fn put(&mut self, key: impl Into<Bytes>, value: impl Into<Bytes>) {
         let ts = self.store.last_commit_ts().unwrap() + 1;
         self.put_at(key, value, ts);
@@ -139,7 +139,7 @@ impl World {
         self.put(key, encode_number(number));
     }
 
-    /// Somebody else writes the records of these routes.
+    /// Writes the records of these routes as a foreign writer.
     pub(super) fn put_routes(&mut self, table: &str) {
         for route in routes(table) {
             let record = encode_route(&route, &self.settings).unwrap();
@@ -153,8 +153,8 @@ impl World {
     }
 }
 
-/// Routes as `id:[start,end)->group`, separated by blanks. An unbounded end is `~`; what follows the group is
-/// `*state`, `^parent` and `@split_at`, each left out if 0.
+/// Parses space-separated routes of the form `id:[start,end)->group`. An unbounded end is `~`. The group may be
+/// followed by `*state`, `^parent` and `@split_at`, each omitted if 0.
 pub(super) fn routes(table: &str) -> Vec<Route> {
     table.split_whitespace().map(route).collect()
 }
@@ -203,7 +203,7 @@ pub(super) fn text(routes: &[Route]) -> String {
     routes.collect::<Vec<_>>().join(" ")
 }
 
-/// The table of an engine in the same notation.
+/// Formats an engine's table in the notation of [`routes`].
 pub(super) fn stats(engine: &Engine) -> String {
     let routes = engine.routes().iter().map(|route: &EngineRoute| Route {
         state: route.state,
@@ -225,7 +225,7 @@ fn range(start: &[u8], end: &Option<Bytes>) -> String {
     }
 }
 
-/// What a batch does, in order: `-key` for a deletion, else `key`; ids and versions as numbers.
+/// Summarizes a batch in order: `-key` for a deletion and `key` for a put, with ids and versions as numbers.
 pub(super) fn outline(mutations: &[Mutation]) -> String {
     let mutations = mutations.iter().map(|mutation| match &mutation.op {
         Op::Put { value, .. } => named(&mutation.key, value),
@@ -250,7 +250,7 @@ fn named(key: &[u8], value: &[u8]) -> String {
     }
 }
 
-/// The code of a failure.
+/// Returns the code of an expected error.
 pub(super) fn code<T: std::fmt::Debug>(result: Result<T, Error>) -> &'static str {
     result.expect_err("it fails").code()
 }

@@ -6,7 +6,7 @@ use concord::systems::catalog::{Change, Delta, Engine, Level, Settings, Strategi
 
 use super::{code, delta, empty, key, owner, register, stats, table};
 
-/// At version 1, with this table.
+/// Returns a level 2 engine at version 1 with this table.
 fn at_one(text: &str) -> Engine {
     let mut engine = empty(Level::Two);
     engine.apply_snapshot(1, &table(text)).unwrap();
@@ -47,7 +47,7 @@ fn later_deltas_leave_the_last_route_without_id() {
     assert_eq!(stats(&engine), "0:[e,g)→4 2:[x,∞)→5");
 }
 
-/// H19. At level 1 the next snapshot heals it.
+/// Covers hazard H19. At level 1, the next snapshot repairs the drift.
 #[test]
 fn drift_fails_every_delta_and_heals_with_a_snapshot() {
     let mut engine = at_one("1:[,∞)→1");
@@ -75,14 +75,14 @@ fn the_first_check_that_fails_decides_and_nothing_changes() {
     };
     let zero = vec![Change::delete(0)];
     let refused = [
-        // The delta itself, even if it is old or known.
+        // First the delta itself is validated, even if it is stale or already applied.
         (with(0, 0, zero.clone()), "catalog_delta_version_gap"),
         (with(3, 5, zero.clone()), "catalog_delta_version_gap"),
         (with(4, 5, zero.clone()), "catalog_invalid_delta_mutation"),
         (with(3, 4, zero), "catalog_invalid_delta_mutation"),
         (delta(5, "1:[c,a)→0", &[]), "catalog_group_id_required"),
         (delta(5, "", &[1, 1]), "catalog_invalid_delta_mutation"),
-        // Then its version.
+        // Then its version is checked.
         (
             delta(3, "2:[a,∞)→1 3:[b,∞)→1", &[]),
             "engine_snapshot_version_stale",
@@ -91,7 +91,7 @@ fn the_first_check_that_fails_decides_and_nothing_changes() {
             delta(6, "2:[a,∞)→1 3:[b,∞)→1", &[]),
             "engine_delta_version_gap",
         ),
-        // Then the table.
+        // Then the resulting table is checked.
         (delta(5, "2:[b,d)→1", &[]), "engine_snapshot_route_overlap"),
         (delta(5, "2:[a,d)→1", &[]), "engine_snapshot_route_order"),
         (delta(5, "2:[,∞)→1", &[]), "engine_snapshot_route_order"),
@@ -109,7 +109,7 @@ fn the_first_check_that_fails_decides_and_nothing_changes() {
     assert_eq!(engine, before);
 }
 
-/// The order of changes does not matter: what is in the way may go later.
+/// The order of changes does not matter: an overlapping route may be deleted later in the delta.
 #[test]
 fn only_the_final_table_is_checked() {
     let mut engine = at_one("1:[a,c)→1");
@@ -117,7 +117,7 @@ fn only_the_final_table_is_checked() {
     assert_eq!(stats(&engine), "2:[b,∞)→2");
 }
 
-/// Loads are 0 at level 2, unless somebody counts elsewhere.
+/// At level 2, loads are 0 unless they are set externally.
 #[test]
 fn a_put_keeps_the_load_of_its_id() {
     let mut engine = at_one("1:[a,c)→1 2:[c,e)→1 3:[e,∞)→1");

@@ -8,7 +8,7 @@ use super::{code, delta, empty, key, register, table};
 const VIOLATION: Result<(), &str> = Err("composed1_violation");
 const FORGOTTEN: Result<(), &str> = Err("composed1_version_gcd");
 
-/// Group 1 owns all, then group 2 has what begins at m.
+/// Returns an engine in which group 1 owned all keys, and then the keys from m moved to group 2.
 fn moved(guard: Guard) -> Engine {
     let settings = Settings {
         strategies: Strategies {
@@ -109,7 +109,7 @@ fn a_version_that_left_the_ring_is_unknown() {
     assert_eq!(verdict(&engine, 1, Some(1), &["a"]), Ok(()));
 }
 
-/// H22.
+/// Covers hazard H22 (spec 14.2).
 #[test]
 fn the_guard_judges_by_the_ring_and_routing_by_the_live_table() {
     let mut engine = moved(Guard::Both);

@@ -64,7 +64,7 @@ fn what_fails_or_changes_nothing_is_not_remembered() {
 #[test]
 fn of_more_than_32_versions_the_first_recorded_goes() {
     let mut engine = Engine::new(Settings::strict(Level::Two), true, 0);
-    // With version 0 these are 32 entries, with every other version left out.
+    // Skipping every other version, this makes 32 entries including version 0.
     for version in (2..=62).step_by(2) {
         engine.apply_snapshot(version, &[]).unwrap();
     }
@@ -79,7 +79,7 @@ fn of_more_than_32_versions_the_first_recorded_goes() {
     assert_eq!(current(&engine), Some(100));
 }
 
-/// H22.
+/// Covers hazard H22 (spec 14.2).
 #[test]
 fn registrations_are_not_remembered() {
     let mut engine = Engine::new(Settings::strict(Level::Two), true, 0);

@@ -5,7 +5,7 @@ use concord::systems::catalog::{Access, Engine, Level, Settings, Strategies};
 
 use super::{counting, faulty, register, stats, table};
 
-/// Of version 1, with this table.
+/// Returns an engine at version 1 with this hotspot threshold and table.
 fn hot(threshold: u64, text: &str) -> Engine {
     let mut engine = counting(threshold);
     engine.apply_snapshot(1, &table(text)).unwrap();
@@ -67,7 +67,7 @@ fn a_route_without_end_or_with_one_key_only_loses_its_load_instead() {
     assert_eq!(stats(&engine), "1:[a,a0)→1 2:[b,∞)→2*1");
 }
 
-/// A middle beyond the end is refused as well. Such a route owns no key: only a wrong second look gets there.
+/// A midpoint beyond the end is also rejected. Such a route owns no key, so only a faulty second phase reaches it.
 #[test]
 fn inverted_routes_are_not_split() {
     let mut engine = counting(1);
@@ -76,7 +76,7 @@ fn inverted_routes_are_not_split() {
     assert_eq!(stats(&engine), "0:[b,a)→1");
 }
 
-/// D8.
+/// The correct behavior for defect D8.
 #[test]
 fn halves_keep_group_and_state() {
     let mut engine = hot(2, "1:[a,c)→4/1");
@@ -85,7 +85,7 @@ fn halves_keep_group_and_state() {
     assert_eq!(stats(&engine), "0:[a,a0)→4/1 0:[a0,c)→4/1");
 }
 
-/// D8.
+/// Reproduces upstream defect D8.
 #[test]
 fn with_active_halves_a_fenced_route_is_opened() {
     let strategies = Strategies {
@@ -99,7 +99,7 @@ fn with_active_halves_a_fenced_route_is_opened() {
     assert_eq!(stats(&engine), "0:[a,a0)→4 0:[a0,c)→4");
 }
 
-/// H4.
+/// Covers hazard H4 (spec 14.2).
 #[test]
 fn accesses_between_the_phases_are_lost_and_cause_no_second_split() {
     let mut engine = hot(2, "1:[a,c)→1");
@@ -150,7 +150,7 @@ fn the_second_look_finds_the_table_that_replaced_the_first() {
     assert_eq!(stats(&engine), "1:[a,b)→1");
 }
 
-/// A, B, A: the condition holds for the route that is there now.
+/// An ABA case: the second phase evaluates the threshold on the current route.
 #[test]
 fn the_second_look_splits_a_new_route_that_is_hot_on_its_own() {
     let mut engine = hot(2, "1:[a,c)→1");
@@ -163,7 +163,7 @@ fn the_second_look_splits_a_new_route_that_is_hot_on_its_own() {
     assert!(!engine.access_finish(b"b"));
 }
 
-/// H2.
+/// Covers hazard H2 (spec 14.2).
 #[test]
 fn halves_and_loads_vanish_with_the_next_snapshot() {
     let mut engine = hot(1, "1:[a,c)→1 2:[c,∞)→1");
@@ -175,7 +175,7 @@ fn halves_and_loads_vanish_with_the_next_snapshot() {
     assert_eq!(stats(&engine), "1:[a,c)→1 2:[c,∞)→1");
 }
 
-/// H3.
+/// Covers hazard H3 (spec 14.2).
 #[test]
 fn a_hot_key_stays_in_the_right_half_and_the_table_grows() {
     let mut engine = hot(1, "1:[a,z)→1");

@@ -81,7 +81,7 @@ fn timestamps_begin_at_one() {
     assert_eq!(given, [1, 2, 3]);
 }
 
-/// H9.
+/// Covers hazard H9 (spec 14.2).
 #[test]
 fn timestamps_start_over_with_a_new_engine() {
     let [mut before, mut after] = [empty(Level::One), empty(Level::One)];

@@ -18,17 +18,17 @@ use concord::systems::catalog::{
     Change, Delta, Engine, EngineRoute, Error, Level, Route, Settings, Strategies,
 };
 
-/// Without routes; no route is ever hot.
+/// Returns an engine without routes and with hotspot splits disabled.
 fn empty(level: Level) -> Engine {
     Engine::new(Settings::strict(level), false, 0)
 }
 
-/// Of level 1 and this threshold.
+/// Returns an empty level 1 engine with this hotspot threshold.
 fn counting(threshold: u64) -> Engine {
     Engine::new(Settings::strict(Level::One), false, threshold)
 }
 
-/// Of level 1, this threshold and these choices.
+/// Returns an empty level 1 engine with this hotspot threshold and these strategies.
 fn faulty(threshold: u64, strategies: Strategies) -> Engine {
     let settings = Settings {
         strategies,
@@ -37,7 +37,7 @@ fn faulty(threshold: u64, strategies: Strategies) -> Engine {
     Engine::new(settings, false, threshold)
 }
 
-/// The routes of a text, in its order.
+/// Parses routes, keeping their order.
 fn table(text: &str) -> Vec<Route> {
     text.split_whitespace().map(route).collect()
 }
@@ -62,7 +62,7 @@ fn key(text: &str) -> Bytes {
         .collect()
 }
 
-/// All routes in list order.
+/// Formats an engine's routes in list order.
 fn stats(engine: &Engine) -> String {
     listed(engine.routes())
 }
@@ -87,7 +87,7 @@ fn text(route: &EngineRoute) -> String {
     format!("{id}:[{},{end})→{group}{state}{load}", name(&route.start))
 }
 
-/// Registers what the text says; ids and states in it are nobody's.
+/// Registers the routes in `text`, ignoring their ids and states.
 fn register(engine: &mut Engine, text: &str) {
     for Route {
         start, end, group, ..
@@ -105,7 +105,7 @@ fn code<T>(result: Result<T, Error>) -> Result<T, &'static str> {
     result.map_err(|error| error.code())
 }
 
-/// The delta that puts the routes of a text and deletes these ids.
+/// Returns a delta that upserts the routes in `puts` and deletes the ids in `deletes`.
 fn delta(previous: u64, puts: &str, deletes: &[u64]) -> Delta {
     let puts = table(puts).into_iter().map(Change::upsert);
     let deletes = deletes.iter().copied().map(Change::delete);

@@ -5,14 +5,14 @@ use concord::systems::catalog::{Delta, EngineRoute, Route};
 
 type Outcome = Result<(), &'static str>;
 
-/// An engine as a list, with every table that it ever had.
+/// A list-based engine that keeps every table it ever had.
 #[derive(Debug)]
 pub(super) struct Oracle {
     second_level: bool,
     threshold: u64,
     pub(super) routes: Vec<EngineRoute>,
     pub(super) version: u64,
-    /// All that were ever recorded, oldest first.
+    /// Every recorded version with its table, oldest first.
     recorded: Vec<(u64, Vec<EngineRoute>)>,
 }
 
@@ -73,7 +73,7 @@ impl Oracle {
         found
     }
 
-    /// Load, and whether the second phase is due.
+    /// Counts an access, and returns the load and whether the second phase is due.
     pub(super) fn begin(&mut self, key: &[u8]) -> Option<(u64, bool)> {
         if self.second_level {
             return None;
@@ -158,7 +158,7 @@ impl Oracle {
     }
 
     fn replace(&mut self, version: u64, next: Vec<EngineRoute>) -> Outcome {
-        // Of routes that begin together it does not matter which one comes first: none may.
+        // The order of routes with equal starts does not matter, because they are rejected.
         let mut sorted: Vec<EngineRoute> = Vec::new();
         for route in next {
             let place = sorted

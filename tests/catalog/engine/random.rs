@@ -15,7 +15,7 @@ use super::oracle::Oracle;
 
 type Key = Vec<u8>;
 
-/// What is done to an engine. Versions are relative to the engine's.
+/// An operation on an engine. Versions are relative to the engine's.
 #[derive(Clone, Debug)]
 enum Op {
     UpdateRoute(Key, Option<Key>, u64),
@@ -24,7 +24,7 @@ enum Op {
     Record(Key),
     Snapshot(i64, Vec<Route>),
     Delta(i64, i64, Vec<Change>),
-    /// To this table, with all changes that it takes.
+    /// Applies the delta that leads to this table.
     Move(Vec<Route>),
     Verify(u64, Option<u64>, Vec<Key>),
 }
@@ -33,7 +33,7 @@ fn key() -> impl Strategy<Value = Key> {
     prop::collection::vec(prop::sample::select(&[0, b'a', b'b', b'c'][..]), 0..3)
 }
 
-/// Any route, sound or not.
+/// Generates a possibly invalid route.
 fn any_route() -> impl Strategy<Value = Route> {
     (0u64..5, key(), prop::option::of(key()), 0u64..4, 0u8..5).prop_map(
         |(id, start, end, group, state)| Route {
@@ -43,7 +43,7 @@ fn any_route() -> impl Strategy<Value = Route> {
     )
 }
 
-/// A table without flaw: ranges between cuts, some left out, with ids in any order.
+/// Generates a valid table, with gaps and with ids in any order.
 fn sound_table() -> impl Strategy<Value = Vec<Route>> {
     let cuts = prop::collection::btree_set(key(), 0..6);
     let owners = prop::collection::vec((1u64..4, 0u8..4, any::<bool>()), 6);
@@ -107,7 +107,7 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// The delta from one table to another. Routes without id are nothing that it speaks of.
+/// Returns the changes from one table to another, ignoring routes without an id.
 fn changes(from: &[EngineRoute], to: &[Route]) -> Vec<Change> {
     let gone = from
         .iter()
@@ -116,7 +116,7 @@ fn changes(from: &[EngineRoute], to: &[Route]) -> Vec<Change> {
     gone.chain(to.iter().cloned().map(Change::upsert)).collect()
 }
 
-/// Does the same to both and compares what they say of it.
+/// Applies an operation to the engine and the oracle, and compares the results.
 fn step(engine: &mut Engine, oracle: &mut Oracle, op: Op) -> TestCaseResult {
     let version = |by: i64| oracle.version.saturating_add_signed(by);
     match op {
@@ -175,7 +175,7 @@ fn apply(engine: &mut Engine, oracle: &mut Oracle, delta: &Delta) -> TestCaseRes
     Ok(())
 }
 
-/// Asks both everything.
+/// Compares the engine and the oracle on every query.
 fn compare(engine: &Engine, oracle: &Oracle, keys: &[Key]) -> TestCaseResult {
     prop_assert_eq!(engine.routes(), &oracle.routes[..]);
     prop_assert_eq!(engine.version(), oracle.version);
@@ -200,7 +200,7 @@ fn compare(engine: &Engine, oracle: &Oracle, keys: &[Key]) -> TestCaseResult {
     Ok(())
 }
 
-/// How an engine begins, what is done to it, and for which keys it is asked.
+/// A test case: an engine's configuration, its operations and the keys to query.
 #[derive(Clone, Debug)]
 struct Life {
     level: Level,
@@ -280,7 +280,7 @@ proptest! {
         live(life, Strategies::CORRECT)?;
     }
 
-    /// Sequences of what the catalog would send: beyond what the ring holds, with registrations left out.
+    /// Applies more catalog updates than the ring holds, without registrations.
     #[test]
     fn rings_are_as_long_as_they_must_be(tables in prop::collection::vec((sound_table(), 0u64..3), 0..80)) {
         let mut engine = Engine::new(Settings::strict(Level::Two), true, 0);
@@ -297,7 +297,7 @@ proptest! {
         compare(&engine, &oracle, &[b"a".to_vec(), b"b".to_vec()])?;
     }
 
-    /// The owner group and state of every key stay, and of loads only that of the route that is split.
+    /// Splits preserve every key's group and state, and leave no overlap.
     #[test]
     fn splits_preserve_coverage(
         table in sound_table(),
@@ -321,7 +321,7 @@ proptest! {
         }
     }
 
-    /// Loads are the accesses that found a route, but for those of routes that became hot.
+    /// Loads add up to the accesses that found a route, except those of routes that became hot.
     #[test]
     fn loads_account_for_accesses(
         table in sound_table(),

@@ -33,7 +33,7 @@ fn a_registration_keeps_the_loads_of_others() {
     assert_eq!(stats(&engine), "0:[a,∞)→1*1 0:[a,∞)→2");
 }
 
-/// H1.
+/// Covers hazard H1 (spec 14.2).
 #[test]
 fn a_lookup_finds_nobody_where_a_wider_route_further_left_covers_the_key() {
     let mut engine = empty(Level::One);
@@ -43,7 +43,7 @@ fn a_lookup_finds_nobody_where_a_wider_route_further_left_covers_the_key() {
     assert_eq!(covering, "0:[a,z)→1");
 }
 
-/// H1, D10. More of them than upstream sorts stably.
+/// Covers hazard H1 and defect D10, with more routes than upstream sorts stably.
 #[test]
 fn of_equal_starts_the_newest_is_last_and_wins() {
     let mut engine = empty(Level::One);
@@ -55,7 +55,7 @@ fn of_equal_starts_the_newest_is_last_and_wins() {
     assert_eq!(owner(&engine, "b").as_deref(), Some("0:[a,∞)→20"));
 }
 
-/// D10.
+/// Reproduces upstream defect D10.
 #[test]
 fn with_equal_starts_reversed_the_oldest_wins() {
     let strategies = Strategies {

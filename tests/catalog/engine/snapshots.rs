@@ -28,7 +28,7 @@ fn an_empty_snapshot_empties_the_table() {
     assert_eq!((stats(&engine).as_str(), engine.version()), ("", 2));
 }
 
-/// What is wrong with a snapshot, if several things are; versions are 4 unless an engine at 5 is asked.
+/// Checks which error is reported for a snapshot with several. The engine is at version 5, so version 4 is stale.
 #[test]
 fn the_first_check_that_fails_decides_and_nothing_changes() {
     let mut engine = empty(Level::One);
@@ -38,14 +38,14 @@ fn the_first_check_that_fails_decides_and_nothing_changes() {
     let refused = [
         (4, "0:[a,c)→1", "engine_snapshot_version_stale"),
         (0, "", "engine_snapshot_version_stale"),
-        // Within one element the order of section 4.
+        // Within one route, checks follow the order of spec 4.
         (6, "0:[c,a)→0/4", "catalog_route_id_required"),
         (6, "1:[c,a)→0/4", "catalog_group_id_required"),
         (6, "1:[c,a)→1/4", "catalog_invalid_route_state"),
         (6, "1:[c,a)→1/3", "catalog_invalid_route_range"),
         (6, "1:[c,c)→1", "catalog_invalid_route_range"),
         (6, "1:[c,)→1", "catalog_invalid_route_range"),
-        // Then its id, and only then the next element.
+        // Then the route's id is checked, and only then the next route.
         (6, "1:[a,b)→1 1:[b,c)→0", "catalog_group_id_required"),
         (
             6,
@@ -62,7 +62,7 @@ fn the_first_check_that_fails_decides_and_nothing_changes() {
             "2:[a,b)→1 1:[b,c)→1 1:[d,e)→1 2:[e,f)→1",
             "engine_snapshot_duplicate_id",
         ),
-        // Elements before neighbours.
+        // Single routes are checked before neighbouring pairs.
         (
             6,
             "1:[a,c)→1 2:[b,d)→1 1:[x,z)→1",
@@ -73,7 +73,7 @@ fn the_first_check_that_fails_decides_and_nothing_changes() {
             "1:[a,c)→1 2:[b,d)→1 3:[x,z)→0",
             "catalog_group_id_required",
         ),
-        // Neighbours once sorted, from the left; of one pair the order before the overlap.
+        // Sorted neighbours are checked from the left, for order before overlap.
         (6, "2:[b,d)→1 1:[a,c)→1", "engine_snapshot_route_overlap"),
         (6, "2:[b,d)→1 1:[a,∞)→1", "engine_snapshot_route_order"),
         (6, "1:[a,c)→1 2:[a,c)→1", "engine_snapshot_route_order"),

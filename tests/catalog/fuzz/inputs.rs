@@ -13,7 +13,7 @@ const TRACES: [&str; 3] = [
     include_str!("../corpus/trace/valid-drawn_two_strict"),
 ];
 
-/// Encodings of values of a target.
+/// Generates valid encodings for a target.
 pub(crate) fn valid(target: &str) -> BoxedStrategy<Vec<u8>> {
     match target {
         "version" => number()
@@ -35,7 +35,7 @@ pub(crate) fn valid(target: &str) -> BoxedStrategy<Vec<u8>> {
     }
 }
 
-/// The header and the first steps of a trace, with blanks where they say nothing.
+/// Generates the header and first steps of a trace, with insignificant whitespace.
 fn trace() -> impl Strategy<Value = Vec<u8>> {
     let blanks = prop::collection::vec(0..16_usize, 8);
     let trace = prop::sample::select(&TRACES[..]);

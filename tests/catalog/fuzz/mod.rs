@@ -5,7 +5,7 @@ mod targets;
 
 use common::decoders::Suite;
 
-/// Codes of 3, 4 and 13.2 that decoding can give.
+/// The error codes of spec 3, 4 and 13.2 that decoding can return.
 const CODES: &[&str] = &[
     "catalog_delta_version_gap",
     "catalog_group_id_required",

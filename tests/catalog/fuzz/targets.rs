@@ -14,7 +14,7 @@ use concord::systems::replay::Outcome as Verdict;
 
 use super::super::codec::{cutting, peer, settings};
 
-/// Codec bytes, flags, codes, and bytes of small numbers.
+/// The mutation alphabet of records: codec bytes, flags, codes and small numbers.
 const RECORD: &[u8] = b"\0\0\0\0\0\0\x01\x01\x01\x02\x02\x03\x04a\xff";
 
 const ROUTE: &[&str] = &[
@@ -61,7 +61,7 @@ const fn key(
     }
 }
 
-/// One per decoder; those of routes and deltas at each level.
+/// One target per decoder, and one per level for routes and deltas.
 pub(crate) const TARGETS: &[Target] = &[
     target(
         "version",
@@ -91,7 +91,7 @@ pub(crate) const TARGETS: &[Target] = &[
     },
 ];
 
-/// Any number from `least`, and no other form of it.
+/// Checks that exactly the canonical encodings of numbers from `least` decode.
 fn number(raw: &[u8], decode: fn(&[u8]) -> Result<u64, Error>, least: u64) -> Outcome {
     let is_sound = raw.len() == 9 && raw[0] == 1 && raw[1..] >= least.to_be_bytes()[..];
     let number = decode(raw);
@@ -101,7 +101,7 @@ fn number(raw: &[u8], decode: fn(&[u8]) -> Result<u64, Error>, least: u64) -> Ou
     Ok(())
 }
 
-/// At level 2 only records of codec version 2 come back as they were.
+/// Checks the route decoder. At level 2, only records of codec version 2 round-trip exactly.
 fn route(raw: &[u8], level: Level) -> Outcome {
     let decoded = decode_route(raw, &settings(level));
     let codes = decoded.clone().map_err(|error| error.code());
@@ -117,7 +117,7 @@ fn route(raw: &[u8], level: Level) -> Outcome {
     Ok(())
 }
 
-/// The same, of all records in it.
+/// Checks the delta decoder. A delta round-trips exactly only if all its route records do.
 fn delta(raw: &[u8], level: Level) -> Outcome {
     let decoded = decode_delta(raw, &settings(level));
     let codes = decoded.clone().map_err(|error| error.code());
@@ -142,7 +142,7 @@ fn delta(raw: &[u8], level: Level) -> Outcome {
     Ok(())
 }
 
-/// The code; the place is within the input.
+/// Returns an error's code, and asserts that its offset is within the input.
 fn refused(raw: &[u8], error: &Error) -> &'static str {
     if let Error::InvalidRouteRecord { at, .. } | Error::InvalidDeltaRecord { at, .. } = error {
         assert!(*at <= raw.len(), "{error} of {} bytes", raw.len());
@@ -150,7 +150,7 @@ fn refused(raw: &[u8], error: &Error) -> &'static str {
     error.code()
 }
 
-/// What comes out of an input is no longer than it.
+/// Asserts that the decoded routes are no larger than the input.
 fn within<'a>(raw: &[u8], routes: impl IntoIterator<Item = &'a Route>) {
     let length = |route: &Route| 35 + route.start.len() + route.end.as_ref().map_or(0, Bytes::len);
     let total: usize = routes.into_iter().map(length).sum();
@@ -173,7 +173,7 @@ fn delta_key(raw: &[u8]) -> Outcome {
     Ok(())
 }
 
-/// A trace is unusable by its form alone, whatever it is replayed on (15.1).
+/// Checks that whether a trace is unusable depends only on its form, not on the implementation (spec 15.1).
 fn replayed(raw: &[u8]) -> Outcome {
     let lines = raw.split(|byte| *byte == b'\n').count() as u64;
     let replayed = trace::replay(Cursor::new(raw)).expect("bytes can be read");
@@ -182,7 +182,7 @@ fn replayed(raw: &[u8]) -> Outcome {
         ..Strategies::CORRECT
     };
     let other = trace::faulty::replay(Cursor::new(raw), cutting).expect("bytes can be read");
-    // What stands before a torn end is judged, and that depends on who performs it.
+    // The steps before a torn last line are replayed, so the verdict depends on the implementation.
     if replayed.is_incomplete() || other.is_incomplete() {
         return Err("unusable");
     }

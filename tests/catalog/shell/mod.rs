@@ -7,7 +7,7 @@ use bytes::Bytes;
 use concord::systems::catalog::shell::{Found, SharedEngine};
 use concord::systems::catalog::{Error, Level, Route, Settings};
 
-/// Of level 1, without routes.
+/// Returns an empty level 1 engine.
 fn engine(threshold: u64, stripes: usize) -> SharedEngine {
     SharedEngine::new(Settings::strict(Level::One), false, threshold, stripes)
 }
@@ -216,7 +216,7 @@ fn lookups_and_accesses_allocate_nothing() {
             accessor.record(cut.as_bytes());
         }
     };
-    // The first calls may prepare the way.
+    // The first calls are a warm-up.
     look_up();
     let info = allocation_counter::measure(look_up);
     assert_eq!(info.count_total, 0);

@@ -9,14 +9,14 @@ use proptest::test_runner::TestCaseResult;
 
 type Key = Vec<u8>;
 
-/// Versions are relative to the engine's.
+/// An operation on both engines. Versions are relative to the engine's.
 #[derive(Clone, Debug)]
 enum Op {
     UpdateRoute(Key, Option<Key>, u64),
-    /// By which accessor.
+    /// Records an access through the accessor with this index.
     Record(usize, Key),
     Snapshot(i64, Vec<Route>),
-    /// Of level 2.
+    /// Applies a delta (level 2 only).
     Delta(i64, Vec<Route>, Vec<u64>),
     Verify(u64, Option<u64>, Vec<Key>),
     Timestamp,
@@ -37,7 +37,7 @@ fn route(id: u64, start: Key, end: Option<Key>, (group, state): (u64, u8)) -> Ro
     }
 }
 
-/// Ranges between cuts, some left out.
+/// Generates a valid table with gaps.
 fn sound() -> impl Strategy<Value = Vec<Route>> {
     let cuts = prop::collection::btree_set(key(), 0..9);
     let kept = prop::collection::vec(prop::bool::weighted(0.8), 9);
@@ -75,7 +75,7 @@ fn op() -> impl Strategy<Value = Op> {
 
 const ACCESSORS: usize = 3;
 
-/// The two of them.
+/// The core and the shell, run in lockstep.
 struct Both {
     core: Engine,
     shell: SharedEngine,
@@ -191,7 +191,8 @@ proptest! {
         }
     }
 
-    /// Below 16 times the stripes accesses are looked at one by one; a stripe that counts alone misses none either.
+    /// Thresholds below 16 times the number of stripes are checked on every access. Larger ones are also exact if only
+    /// one stripe counts.
     #[test]
     fn any_threshold_is_met_by_one_accessor(table in sound(), stripes in 0..=ACCESSORS, threshold in 1u64..3_000, keys in prop::collection::vec(key(), 1..4)) {
         let mut both = Both::new(Settings::strict(Level::One), true, threshold, stripes);
@@ -215,7 +216,7 @@ proptest! {
         }
     }
 
-    /// Otherwise less than an eighth of the threshold goes unnoticed.
+    /// With several stripes, a split is late by less than an eighth of the threshold.
     #[test]
     fn large_thresholds_are_noticed_in_time(threshold in 16 * ACCESSORS as u64..500, by in prop::collection::vec((0..ACCESSORS, 1..100_u64), 200)) {
         let shell = SharedEngine::new(Settings::strict(Level::One), false, threshold, ACCESSORS - 1);

@@ -11,7 +11,7 @@ use concord::systems::catalog::shell::SharedEngine;
 
 use super::{engine, loads, route, starts};
 
-/// Of one version: groups, ids and cuts tell it.
+/// Returns a table whose groups, ids and cut point all identify `version`.
 fn table(version: u64) -> Vec<Route> {
     let cut = format!("k{:02}", version % 100);
     vec![
@@ -20,7 +20,7 @@ fn table(version: u64) -> Vec<Route> {
     ]
 }
 
-/// Looks around at least once, and until it is told to stop.
+/// Checks lookups at least once, and until `is_over` is set.
 fn read(engine: &SharedEngine, is_over: &AtomicBool) {
     let mut last = 0;
     loop {
@@ -45,7 +45,7 @@ fn read(engine: &SharedEngine, is_over: &AtomicBool) {
 
 #[test]
 fn readers_see_whole_tables_of_rising_versions() {
-    // Odd: the highest version of a round, which nothing can make stale, is each writer's in turn.
+    // Odd, so that the writers take turns at a round's highest version, which cannot become stale.
     const ROUND: u64 = 9;
     let rounds = soak(200, 20_000);
     let highest = 1 + rounds * ROUND;
@@ -115,13 +115,13 @@ fn no_access_is_lost_while_other_routes_come_and_split() {
     assert_eq!(loads(engine).iter().sum::<u64>(), 3 * (each / 2));
 }
 
-/// Two routes side by side: one is split again and again, the other must not lose anything by it.
+/// Repeatedly splits one route, and checks that its neighbour loses no accesses.
 #[test]
 fn a_split_costs_its_neighbours_nothing() {
     const THRESHOLD: u64 = 40;
     let each = soak(6_000, 600_000);
     let engine = &engine(THRESHOLD, 2);
-    // The neighbour has one key only, and its refused splits take the threshold or more each time.
+    // The neighbour's splits are refused, and each refusal resets its load from the threshold to 0.
     engine
         .apply_snapshot(1, &[route(1, "a", Some("b"), 1), route(2, "m", None, 2)])
         .unwrap();

@@ -54,7 +54,7 @@ fn the_reference_commits_in_one_step() {
     assert_eq!(code(later.advance(&mut store, &how)), "write_conflict");
 }
 
-/// D2.
+/// Reproduces upstream defect D2.
 #[test]
 fn a_timestamp_that_is_fixed_before_is_overtaken() {
     let how = strategies(|how| how.timestamp = Timestamp::BeforeWrite);
@@ -64,7 +64,7 @@ fn a_timestamp_that_is_fixed_before_is_overtaken() {
     store.put_at(key("user"), key("x"), 9, 0).unwrap();
     assert_eq!(done(fixed.advance(&mut store, &how)), Ok(2));
     assert_eq!(all(&store, 2).unwrap(), ["a=new"]);
-    // One that is given needs no step.
+    // An explicit timestamp needs no extra step.
     let given = Commit::new([put("b", "new")].into(), 1, CommitAt::Exactly(4));
     assert_eq!(done(given.advance(&mut store, &how)), Ok(4));
 }
@@ -78,7 +78,7 @@ fn no_timestamp_is_fixed_after_the_largest_one() {
     assert_eq!(done(step), Err(Error::VersionOverflow));
 }
 
-/// C3.
+/// Reproduces concurrency defect C3.
 #[test]
 fn a_check_before_the_write_lets_two_pass() {
     let how = strategies(|how| how.conflict_check = ConflictCheck::BeforeWrite);
@@ -92,7 +92,7 @@ fn a_check_before_the_write_lets_two_pass() {
     assert_eq!(code(late), "write_conflict");
 }
 
-/// C4.
+/// Reproduces concurrency defect C4.
 #[test]
 fn an_early_watermark_shows_a_commit_that_is_not_written() {
     let how = strategies(|how| how.watermark = Watermark::BeforeWrite);

@@ -56,7 +56,7 @@ fn a_failed_commit_stops_the_store() {
         };
         failed += 1;
         assert_eq!(store.failure(), Some(&error));
-        // The disk works again, but what it holds is not known.
+        // The disk works again, but its contents are unknown.
         disk.crash_after(u64::MAX);
         assert_eq!(store.get_at(b"a", 1), Err(error.clone()));
         assert_eq!(store.delete_at(key("a"), 3), Err(error.clone()));

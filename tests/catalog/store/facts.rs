@@ -182,7 +182,7 @@ fn an_inverted_range_is_empty(store: &mut impl Store) {
     }
 }
 
-/// Pairs of a scan with a limit, as their keys.
+/// Returns the keys of a scan with a limit.
 fn limited(store: &impl Store, limit: usize, is_reverse: bool) -> Vec<bytes::Bytes> {
     let range = KeyRange::new(b"", Some(b"d"));
     let pairs = match is_reverse {
@@ -226,7 +226,7 @@ fn the_empty_key_and_empty_values_are_like_others(store: &mut impl Store) {
 }
 
 fn versions_of_a_key_do_not_stand_among_those_of_longer_keys(store: &mut impl Store) {
-    // The longer ones look like the shorter one with a timestamp behind it.
+    // The longer keys look like the shorter key followed by a timestamp.
     let keys = ["a", "a\0", "a\0\0\0\0\0\0\0\x02", "a\x01", "ab", "b"];
     for name in keys {
         store.put_at(key(name), key("x"), 1, 0).unwrap();
@@ -338,7 +338,7 @@ fn conflicts_come_before_unknown_kinds(store: &mut impl Store) {
         exactly(store, &batch, 4, 9),
         Err(Error::UnknownOp { index: 0 })
     );
-    // Of an unknown kind, too, the key is looked at.
+    // The key of a mutation of unknown kind is also checked for conflicts.
     let error = exactly(store, &[unknown("b")], 1, 9).unwrap_err();
     assert_eq!(error.code(), "write_conflict");
 }
@@ -406,7 +406,7 @@ fn no_timestamp_follows_the_largest_one(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), u64::MAX - 1, 0).unwrap();
     let at = CommitAt::After(1);
     assert_eq!(store.apply(&batch, u64::MAX - 1, at), Ok(u64::MAX));
-    // It comes before the conflict, and even if there is nothing to write.
+    // The overflow is reported before the conflict, even for an empty batch.
     assert_eq!(store.apply(&batch, 0, at), Err(Error::VersionOverflow));
     assert_eq!(store.apply(&[], 0, at), Err(Error::VersionOverflow));
     assert_eq!(exactly(store, &[put("b", "x")], 0, 3), Ok(3));
@@ -415,7 +415,7 @@ fn no_timestamp_follows_the_largest_one(store: &mut impl Store) {
 fn a_batch_may_be_built_for_its_timestamp(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 4, 0).unwrap();
     let committed = store.apply_built(4, CommitAt::After(2), |store, ts| {
-        // It reads what is there before the batch.
+        // The callback reads the state before the batch.
         assert_eq!(all(store, ts).unwrap(), ["a=x"]);
         assert_eq!(store.last_commit_ts(), Ok(4));
         let value = ts.to_string().into_bytes().into();
@@ -450,7 +450,7 @@ fn compaction_keeps_the_newest_version_at_or_below_its_bound(store: &mut impl St
     assert_eq!(store.min_retained_ts(), Ok(4));
     assert_eq!(all(store, 4).unwrap(), ["a=x"]);
     assert_eq!(all(store, 9).unwrap(), ["a=x", "b=y"]);
-    // Nothing but the read guard keeps readers away from what is left.
+    // Only the read guard hides the remaining versions from readers.
     assert_eq!(
         store.get_at(b"a", 3),
         Err(Error::ReadTsCompacted { ts: 3, retained: 4 })
@@ -473,7 +473,7 @@ fn compaction_drops_what_is_shadowed(store: &mut impl Store) {
     store.compact(1).unwrap();
     assert_eq!(all(store, 0).unwrap(), ["a=x", "b=x"]);
     store.compact(2).unwrap();
-    // Reads at 0 are not guarded, so they show what is gone.
+    // Reads at timestamp 0 are not guarded, so they show what compaction removed.
     assert_eq!(all(store, 0).unwrap(), ["b=x"]);
     assert_eq!(all(store, 2).unwrap(), ["a=y", "b=x"]);
 }

@@ -13,7 +13,7 @@ use concord::adapters::catalog::MvccStore;
 use concord::systems::catalog::{CommitAt, Error, KeyRange, Memory, Mutation, Op, Store};
 use tempfile::TempDir;
 
-/// Enough for a few pages of the database.
+/// A cache size of a few database pages.
 const CACHE: usize = 1 << 16;
 
 /// A store under test.
@@ -24,11 +24,11 @@ trait Subject {
 
     fn store(&mut self) -> &mut Self::Store;
 
-    /// What it holds comes back from where it is kept.
+    /// Reloads the store from its backing storage.
     fn reopen(&mut self);
 }
 
-/// The plain value, which is kept nowhere else.
+/// The in-memory store, which has no backing storage.
 struct InMemory(Memory);
 
 impl Subject for InMemory {
@@ -76,7 +76,7 @@ impl Subject for OnFile {
     }
 }
 
-/// The database on a simulated disk, which loses what was not flushed whenever it is opened again.
+/// The database on a simulated disk that loses unflushed writes at each reopening.
 struct OnSimulated {
     store: Option<MvccStore>,
     disk: Simulated,
@@ -127,7 +127,7 @@ fn unknown(key_: &'static str) -> Mutation {
     Mutation::new(key(key_), Op::Unknown)
 }
 
-/// All keys and values visible at a timestamp, as text.
+/// Formats all keys and values visible at a timestamp.
 fn all(store: &impl Store, ts: u64) -> Result<Vec<String>, Error> {
     scan(store, "", None, ts)
 }
@@ -142,7 +142,7 @@ fn scan(store: &impl Store, start: &str, end: Option<&str>, ts: u64) -> Result<V
     Ok(pairs.iter().map(pair).collect())
 }
 
-/// Everything that can be asked of a store about these keys.
+/// Formats the results of every query on these keys.
 fn picture(store: &impl Store, keys: &[&'static str]) -> String {
     let mut picture = format!(
         "{:?} {:?}\n",

@@ -13,7 +13,7 @@ use proptest::sample::select;
 
 use super::{InMemory, OnFile, OnSimulated, Subject};
 
-/// Keys of which some are prefixes of others, and some look like another with a timestamp behind it.
+/// Keys that include prefixes of each other, and keys that look like another key followed by a timestamp.
 const KEYS: &[&[u8]] = &[
     b"",
     b"\0",
@@ -43,9 +43,9 @@ enum Call {
     Apply(Vec<Mutation>, u64, CommitAt),
     Compact(u64),
     Retain(u64),
-    /// Under a number.
+    /// Takes a checkpoint into this slot.
     Checkpoint(usize),
-    /// To it, if there is one.
+    /// Rolls back to the checkpoint in this slot, if any.
     Rollback(usize),
     Reopen,
 }
@@ -54,7 +54,7 @@ fn key() -> impl Strategy<Value = Bytes> {
     select(KEYS).prop_map(Bytes::from_static)
 }
 
-/// Mostly small, so that calls meet each other.
+/// Generates a timestamp, usually small so that calls collide.
 fn time() -> impl Strategy<Value = u64> {
     prop_oneof![9 => 0..7_u64, 1 => select(TIMES)]
 }
@@ -113,7 +113,7 @@ fn code<T>(answer: Result<T, Error>) -> Result<T, &'static str> {
     answer.map_err(|error| error.code())
 }
 
-/// A store beside what it must answer.
+/// A store with the history that predicts its results.
 struct Compared<S: Subject> {
     subject: S,
     history: History,
@@ -189,7 +189,7 @@ impl<S: Subject> Compared<S> {
         }
     }
 
-    /// All numbers, all keys, all that is visible.
+    /// Compares all timestamps, keys and visible values.
     fn whole(&mut self) -> Result<(), TestCaseError> {
         let (store, history) = (self.subject.store(), &self.history);
         same(store.last_commit_ts(), Ok(history.last_commit_ts()))?;

@@ -22,7 +22,7 @@ fn write(name: &'static str, value: u64) -> Mutation {
     Mutation::put(key(name), value.to_be_bytes().to_vec().into())
 }
 
-/// Reads a number, adds one, writes it back; how often that was refused.
+/// Increments a number `times` times by read-modify-write, and returns the number of rejected attempts.
 fn add(store: &mut MvccStore, times: u64) -> u64 {
     let mut refused = 0;
     let mut added = 0;

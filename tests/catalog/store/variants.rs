@@ -14,7 +14,7 @@ fn memory(change: impl FnOnce(&mut Strategies)) -> Memory {
     Memory::new(strategies)
 }
 
-/// D6.
+/// Reproduces upstream defect D6.
 #[test]
 fn half_a_batch_is_written_up_to_its_unknown_kind() {
     let mut store = memory(|how| how.batch = Batch::Half);
@@ -25,14 +25,14 @@ fn half_a_batch_is_written_up_to_its_unknown_kind() {
     );
     assert_eq!(all(&store, 7).unwrap(), ["a=x"]);
     assert_eq!(store.last_commit_ts(), Ok(7));
-    // Conflicts are looked for before anything is written.
+    // Conflicts are checked before anything is written.
     let batch = [put("d", "x"), put("a", "y")];
     let error = exactly(&mut store, &batch, 0, 9).unwrap_err();
     assert_eq!(error.code(), "write_conflict");
     assert_eq!(store.last_commit_ts(), Ok(7));
 }
 
-/// D7.
+/// Reproduces upstream defect D7.
 #[test]
 fn an_inclusive_scan_returns_its_end() {
     let mut store = memory(|how| how.scan_end = ScanEnd::Included);
@@ -44,7 +44,7 @@ fn an_inclusive_scan_returns_its_end() {
     assert_eq!(scan(&store, "c", Some("b"), 1).unwrap(), [""; 0]);
 }
 
-/// C4.
+/// Reproduces concurrency defect C4.
 #[test]
 fn a_lost_watermark_falls_and_never_rises() {
     let mut store = memory(|_| {});

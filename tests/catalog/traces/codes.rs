@@ -6,7 +6,7 @@ use concord::systems::catalog::Error;
 
 use super::scenario::{ONE, TWO};
 
-/// All codes that traces can tell.
+/// Returns all error codes that traces can contain.
 pub(super) fn all() -> impl Iterator<Item = &'static str> {
     CODES.split_whitespace()
 }
@@ -33,7 +33,7 @@ const CODES: &str = "
     engine_delta_version_gap composed1_violation composed1_version_gcd
 ";
 
-/// Codes of the harness, which no part of the catalog fails with.
+/// Error codes of the harness, which the catalog itself never returns.
 const OF_HARNESS: [&str; 5] = [
     "node_down",
     "node_running",
@@ -42,7 +42,7 @@ const OF_HARNESS: [&str; 5] = [
     "injected_fault",
 ];
 
-/// What only variants and stores on a disk fail with.
+/// Error codes that only variants and on-disk stores return.
 const UNHEARD: [&str; 2] = ["unexpected_eof", "backend"];
 
 const AT_1: &str = r#"

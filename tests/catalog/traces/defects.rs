@@ -50,15 +50,14 @@ const D11: Strategies = Strategies {
     ..Strategies::CORRECT
 };
 
-/// Two nodes that run, and table 1 durable.
+/// Steps that start two nodes and save version 1.
 const SAVED: &str = "
     a start default_route=true threshold=0 -> null
     b start default_route=true threshold=0 -> null
     a save expected_version=0 routes=[<1:..*=1>] -> {\"commit_ts\":1,\"routes\":[<1:..*=1>],\"version\":1}
 ";
 
-/// What two savers of the same version prepared; the first one has picked its timestamp, and somebody else
-/// has written since.
+/// Steps that prepare two saves of the same version. The first has picked its timestamp, and a foreign write follows.
 const TWO_SAVERS: &str = r#"
     a save_prepare plan=p1 expected_version=1 routes=[<1:..*=2>] -> {"min_commit_ts":2,"mutations":[{"key":~r1,"op":"put","value":%1:..*=2%},{"key":~v,"op":"put","value":~=2},{"key":~n,"op":"put","value":~=2}],"next_version":2,"read_ts":1}
     a save_pick_ts plan=p1 -> {"commit_ts":2}
@@ -91,7 +90,7 @@ fn d1_a_truncated_record_is_invalid() {
             hlc: 9,
         };
         let raw = encode_route(&route, config.level).expect("a valid route");
-        // Cuts inside start and end are told as what they are.
+        // Upstream reports truncation inside the start and end keys correctly.
         let cuts = (1..raw.len()).filter(|length| ![34, 35, 45].contains(length));
         for length in cuts {
             let raw = hex(&raw[..length]);

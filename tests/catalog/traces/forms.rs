@@ -5,7 +5,7 @@ use serde_json::json;
 use super::scenario::{Config, ONE, TWO};
 use super::{SAMPLE, verdict};
 
-/// The line after the header and a step that diverges.
+/// The line of the step under test, which follows the header and a diverging step.
 const LINE: usize = 3;
 
 fn file(config: Config, op: &str, args: &str) -> String {
@@ -16,21 +16,21 @@ fn file(config: Config, op: &str, args: &str) -> String {
     )
 }
 
-/// The step is of the wrong form in this field.
+/// Asserts that the step is malformed in `field`.
 #[track_caller]
 fn unusable(config: Config, op: &str, args: &str, field: &str) {
     let expected = format!("unusable {LINE} args.{field}");
     assert_eq!(verdict(&file(config, op, args)), expected, "{op} {args}");
 }
 
-/// The step is of the right form: an earlier one is what diverges.
+/// Asserts that the step is well-formed, so that the earlier divergence is reported.
 #[track_caller]
 fn usable(config: Config, op: &str, args: &str) {
     let expected = format!("diverges {} last_commit_ts", LINE - 1);
     assert_eq!(verdict(&file(config, op, args)), expected, "{op} {args}");
 }
 
-/// Operations of both levels: arguments with their types. `?` may be null, `??` left out, too.
+/// The operations of both levels with their argument types. `?` marks a nullable argument, `??` also an optional one.
 const COMMON: &str = "
     version_key
     next_route_id_key
@@ -115,7 +115,8 @@ const OF_2: &str = "
     verify_commit node:node group_id:u64 observed_version:u64? keys:hexes
 ";
 
-/// Objects within arguments: operation, arguments with `%` for the object, its path.
+/// Objects nested in arguments: the operation, its arguments with `%` for the object, the object's path and its
+/// members.
 const INNER: &[(&str, &str, &str, &str)] = &[
     ("encode_route", r#"{"route":%}"#, "route", ROUTE),
     (
@@ -161,14 +162,14 @@ const DELTAS: &[(&str, &str)] = &[
     ("apply_delta", r#"{"node":"a","delta":%}"#),
 ];
 
-/// Wrong for every number.
+/// Values that are invalid for every numeric type.
 const NO_NUMBER: &str =
     r#"1.5 1e-1 9007199254740992.0 1e19 18446744073709551616 true "1" "" [] {}"#;
-/// Wrong for everything but lists and objects.
+/// Values that are invalid for every string type.
 const NO_TEXT: &str = "1 1.0 true [] {} [[]]";
 const NO_HEX: &str = r#""6" "6d3" "6D" "0x" "é" "0x6d" "g0""#;
 
-/// Values of the right and of the wrong type.
+/// Returns valid and invalid values of a type.
 fn values(kind: &str, level: u8) -> (String, String) {
     if let Some(kind) = kind.strip_suffix('?') {
         let (right, wrong) = values(kind.trim_end_matches('?'), level);
@@ -216,7 +217,7 @@ const R: &str =
 const R2: &str = r#"{"end":"","group_id":0,"parent_route_id":0,"route_id":0,"split_at_hlc":0,"start":"","state":9}"#;
 const DELTA: &str = r#"{"mutations":[],"previous_version":0,"version":0}"#;
 
-/// Every operation of a level with its arguments: name, and their types.
+/// Returns every operation of a level with its arguments' names and types.
 fn forms(level: u8) -> Vec<(&'static str, Vec<(&'static str, &'static str)>)> {
     let own = if level == 1 { OF_1 } else { OF_2 };
     let lines = COMMON.lines().chain(own.lines()).map(str::trim);
@@ -233,7 +234,7 @@ fn members(line: &'static str) -> Vec<(&'static str, &'static str)> {
     members.collect()
 }
 
-/// Members of the right types but for the field `at`, which has this value, or is left out.
+/// Returns an object of valid members, except that the field `at` has `value` or is omitted.
 fn with(args: &[(&str, &str)], level: u8, at: &str, value: Option<&str>) -> String {
     let members = args.iter().filter_map(|(name, kind)| {
         let (right, _) = values(kind, level);
@@ -244,7 +245,7 @@ fn with(args: &[(&str, &str)], level: u8, at: &str, value: Option<&str>) -> Stri
     format!("{{{}}}", members.collect::<Vec<_>>().join(","))
 }
 
-/// Checks each member of an object: missing, of all right and wrong types, and one that is unknown.
+/// Checks each member of an object when it is missing, valid and invalid, and checks unknown members.
 #[track_caller]
 fn check_members(config: Config, op: &str, path: &str, members: &[(&str, &str)], around: &str) {
     let within = |object: String| around.replace('%', &object);
@@ -261,7 +262,7 @@ fn check_members(config: Config, op: &str, path: &str, members: &[(&str, &str)],
         for right in right.split_whitespace() {
             usable(config, op, &within(with(members, level, name, Some(right))));
         }
-        // A blank inside a value would split it.
+        // Values are separated by whitespace, so they must not contain any.
         for wrong in wrong.split_whitespace() {
             let wrong = within(with(members, level, name, Some(wrong)));
             unusable(config, op, &wrong, &field);

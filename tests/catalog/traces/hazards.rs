@@ -2,7 +2,7 @@
 
 use super::scenario::{Config, ONE, TWO};
 
-/// Level 1 with this threshold; at level 2 there is none.
+/// Prepends the starts of the nodes to `lines`. `threshold` applies only at level 1.
 fn started(config: Config, threshold: u64, lines: &str) -> String {
     let threshold = match config.level {
         1 => format!(" threshold={threshold}"),
@@ -12,7 +12,7 @@ fn started(config: Config, threshold: u64, lines: &str) -> String {
     start("a") + &start("b") + lines
 }
 
-/// One saved route of group 1 under version 1 at timestamp 1, which both engines have.
+/// Steps that bootstrap both engines with one route of group 1, saved as version 1 at timestamp 1.
 const SEEDED: &str = r#"
     a bootstrap -> {"routes":[<1:..*=1>],"version":1}
     b bootstrap -> {"routes":[<1:..*=1>],"version":1}
@@ -220,7 +220,7 @@ fn h11_one_bad_record_disables_the_catalog() {
             ("~r9", "\"\"", "catalog_invalid_route_record"),
             ("~r9", "%8:x..y=1%", "catalog_route_key_id_mismatch"),
         ] {
-            // A sync reads deltas and no route.
+            // At level 2, a sync reads only deltas and no routes.
             let sync = match config.level {
                 1 => format!("b sync_once ! {code}"),
                 _ => "b sync_once batch=0 -> null".into(),

@@ -32,7 +32,7 @@ fn the_ring_holds_32_tables() {
     TWO.conforms(&lines);
 }
 
-/// Saves of one route, from one version to another, the first one committed at a timestamp.
+/// Returns steps that save one route for each version from `from` to `to`, the first committed at `first_ts`.
 fn saves(from: u64, to: u64, first_ts: u64) -> String {
     let line = |(version, ts): (u64, u64)| {
         let route = format!("<1:..*={version}>");
@@ -112,7 +112,7 @@ fn a_sync_takes_128_deltas_unless_told_otherwise() {
 #[test]
 fn pages_of_a_large_table_do_not_show() {
     for config in [ONE, TWO] {
-        // Later ids first, so that catalog order is not that of the keys.
+        // Higher ids get lower ranges, so that catalog order differs from the order of the store keys.
         let key = |at: u32| char::from_u32(0x100 + at).expect("a letter");
         let route = |id: u32| format!("<{id}:{}..{}=1>", key(1000 - id), key(1001 - id));
         let given: Vec<String> = (1..=600).map(route).collect();

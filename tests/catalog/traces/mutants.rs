@@ -20,8 +20,7 @@ macro_rules! variants {
     };
 }
 
-/// Variants that differ when one operation runs after the other. Traces as long as these make the one of D11
-/// delete without end.
+/// The variants that sequential operations can detect. D11 is omitted: on traces this long, its cleanup never ends.
 const VARIANTS: &[Strategies] = variants! {
     truncation: Truncation::EndOfInput,
     late_bootstrap: LateBootstrap::Fails,

@@ -8,7 +8,7 @@ fn both(lines: &str) {
     TWO.conforms(&of_level_2(lines));
 }
 
-/// Steps of level 1 as level 2 writes them.
+/// Converts steps of level 1 to the form of level 2.
 fn of_level_2(lines: &str) -> String {
     let lines = lines.replace(" threshold=0", "");
     let lines = lines.replace("sync_once ", "sync_once batch=0 ");
@@ -74,7 +74,7 @@ fn a_node_that_is_down_does_nothing() {
     "#;
     ONE.conforms(&format!("{common}{of_1}"));
     TWO.conforms(&format!("{}{of_2}", of_level_2(common)));
-    // A fault is not used up by a node that is down.
+    // A node that is down does not consume an injected fault.
     both(&format!(
         r#"
         fail_version_reads count=1 -> null
@@ -108,7 +108,7 @@ fn a_node_starts_once_and_keeps_nothing() {
     );
 }
 
-/// What `bootstrap_read` tells of the empty store.
+/// The result of `bootstrap_read` on an empty store.
 const EMPTY: &str = r#"{"read_ts":0,"routes":[],"version":0,"will_seed":true}"#;
 
 #[test]
@@ -398,7 +398,7 @@ fn a_long_watch_ends_once_nothing_can_change() {
     ));
 }
 
-/// Both levels have the same configuration but for what a step says.
+/// Checks that permissive admission disables only two checks, at both levels.
 #[test]
 fn admission_decides_two_checks_only() {
     for config in [ONE, TWO] {

@@ -18,7 +18,7 @@ use super::{run, verdict};
 /// Levels, and whether admission is strict.
 pub(super) const CONFIGS: [(u8, bool); 4] = [(1, true), (1, false), (2, true), (2, false)];
 
-/// Header, and lines.
+/// Returns the header and lines of a random trace.
 pub(super) fn record(seed: u64, (level, strict): (u8, bool), steps: usize) -> (Value, Vec<Line>) {
     let mut recorder = Recorder::new(seed, level, strict);
     let lines = (0..steps).map(|_| recorder.draw()).collect();
@@ -49,7 +49,7 @@ fn a_long_trace_of_the_oracle_conforms() {
     }
 }
 
-/// Longer than what is kept in memory at once.
+/// The trace is longer than the replay's in-memory buffer.
 #[test]
 fn a_long_file_of_the_oracle_conforms() {
     let steps = soak(2_000, 1_000_000);
@@ -74,7 +74,7 @@ fn replay_file(file: File) -> (u64, Outcome) {
     (replayed.steps, replayed.outcome)
 }
 
-/// What is compared is what is drawn.
+/// Checks that the random traces cover every result.
 #[test]
 fn every_result_is_drawn() {
     let mut results = BTreeMap::<&str, BTreeSet<&str>>::new();

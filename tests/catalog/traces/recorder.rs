@@ -30,20 +30,20 @@ impl Line {
     }
 }
 
-/// The oracle, and who draws.
+/// An oracle with a generator of random steps.
 #[derive(Debug)]
 pub(super) struct Recorder {
     rng: ChaCha8Rng,
     oracle: Oracle,
-    /// For how many steps most operations have been failing.
+    /// The number of steps for which most operations have been failing.
     wedged: u32,
-    /// What comes next, whatever is drawn.
+    /// Steps that run before any further random ones.
     next: VecDeque<Step>,
 }
 
 const NODES: [&str; 3] = ["n0", "n1", "n2"];
 
-/// Operation with its arguments.
+/// An operation with its arguments.
 type Step = (&'static str, Value);
 
 impl Recorder {
@@ -66,7 +66,7 @@ impl Recorder {
         json!({"trace": "concord/1", "system": "catalog", "config": config})
     }
 
-    /// The next line.
+    /// Draws and performs the next step.
     pub(super) fn draw(&mut self) -> Line {
         let (op, args) = match self.next.pop_front() {
             Some(step) => step,
@@ -77,7 +77,7 @@ impl Recorder {
         Line { op, args, result }
     }
 
-    /// Often the second half of an operation comes just after the first.
+    /// Often schedules the second half of an operation right after the first.
     fn follow(&mut self, op: &str, args: &Value) {
         const HALVES: [(&str, &str); 5] = [
             ("save_prepare", "save_apply"),
@@ -98,7 +98,7 @@ impl Recorder {
         self.rng.random_range(0..limit)
     }
 
-    /// True once in so many times.
+    /// Returns true with probability `1 / times`.
     fn once_in(&mut self, times: u64) -> bool {
         self.below(times) == 0
     }
@@ -112,7 +112,7 @@ impl Recorder {
         self.oracle.level
     }
 
-    /// Mostly a small number.
+    /// Draws a number, usually a small one.
     fn number(&mut self) -> u64 {
         match self.below(12) {
             0 => MAX - self.below(3),
@@ -121,7 +121,7 @@ impl Recorder {
         }
     }
 
-    /// A short key.
+    /// Draws a short key.
     fn key(&mut self) -> Vec<u8> {
         let length = self.one_of(&[0, 1, 1, 1, 1, 2, 2, 3]);
         let byte = |this: &mut Self| this.one_of(b"abcdefgh\x00\xff");
@@ -132,7 +132,7 @@ impl Recorder {
         (!self.once_in(4)).then(|| self.key())
     }
 
-    /// Mostly a timestamp at which something may be seen.
+    /// Draws a read timestamp, usually a recent one.
     fn ts(&mut self) -> u64 {
         let last = self.oracle.store.last;
         match self.below(8) {
@@ -142,7 +142,7 @@ impl Recorder {
         }
     }
 
-    /// Mostly a timestamp at which something may be written.
+    /// Draws a commit timestamp, usually the next one.
     fn commit_ts(&mut self) -> u64 {
         let last = self.oracle.store.last;
         match self.below(8) {
@@ -156,7 +156,7 @@ impl Recorder {
         format!("p{}", self.below(4))
     }
 
-    /// Mostly the name of a plan that there is, of the kind if it is one of those.
+    /// Draws a plan name, usually of an existing plan of this kind.
     fn plan_of(&mut self, node: &str, kind: fn(&Plan) -> bool) -> String {
         let plans = self.oracle.nodes.get(node).into_iter();
         let plans = plans.flat_map(|node| &node.plans);
@@ -188,7 +188,7 @@ impl Recorder {
         }
     }
 
-    /// After a while the store leaves a state in which most operations fail.
+    /// Returns a step that saves a healthy store, or eventually repairs one in which most operations fail.
     fn mend(&mut self) -> Option<Step> {
         if !self.oracle.checkpoints.contains_key("good") {
             return Some(("store_checkpoint", json!({"name": "good"})));
@@ -219,7 +219,7 @@ impl Recorder {
         Some(("store_rollback", json!({"name": "good"})))
     }
 
-    /// The durable version, if the store is not in a state in which most operations fail.
+    /// Returns the durable version, or `None` if the store is in a state in which most operations fail.
     fn well(&self) -> Option<u64> {
         let store = &self.oracle.store;
         let found = store.snapshot(self.level()).ok()?;
@@ -256,7 +256,7 @@ impl Recorder {
         }
     }
 
-    /// The durable table, or an empty one.
+    /// Returns the durable snapshot, or an empty one if it is unreadable.
     fn durable(&self) -> Snapshot {
         let store = &self.oracle.store;
         let empty = Snapshot {
@@ -275,7 +275,7 @@ impl Recorder {
         next.unwrap_or(1).max(floor.saturating_add(1))
     }
 
-    /// Any route, mostly a valid one.
+    /// Draws a route, usually a valid one.
     fn route(&mut self) -> Route {
         let wild = self.once_in(6);
         let number = |this: &mut Self| match wild {
@@ -302,7 +302,7 @@ impl Recorder {
         }
     }
 
-    /// The durable table with a few changes.
+    /// Draws a desired table: the durable one with a few changes.
     fn desired(&mut self) -> Vec<Route> {
         let mut routes = self.durable().routes;
         let mut next = self.next_id();
@@ -369,7 +369,7 @@ impl Recorder {
         }
     }
 
-    /// Something that saves may refuse.
+    /// Changes a table in a way that a save may reject.
     fn spoil(&mut self, routes: &mut Vec<Route>) {
         let Some(last) = routes.len().checked_sub(1) else {
             return routes.push(self.route());
@@ -388,7 +388,7 @@ impl Recorder {
         }
     }
 
-    /// Mostly the durable version.
+    /// Draws an expected version, usually the durable one.
     fn expected(&mut self) -> u64 {
         let version = self.durable().version;
         match self.below(14) {
@@ -459,7 +459,7 @@ impl Recorder {
         self.spoilt(key)
     }
 
-    /// Now and then cut, lengthened or changed in a byte.
+    /// Sometimes truncates or extends a record, or changes one byte.
     fn spoilt(&mut self, mut raw: Vec<u8>) -> Vec<u8> {
         match self.below(8) {
             0 => raw.truncate(self.rng.random_range(0..=raw.len())),
@@ -480,7 +480,7 @@ impl Recorder {
 
     fn raw_route(&mut self) -> Vec<u8> {
         let route = self.route();
-        // Now and then of the other level, or of a codec to come.
+        // Sometimes uses the other level's codec, or a future one.
         let level = if self.once_in(8) {
             3 - self.level()
         } else {
@@ -494,7 +494,7 @@ impl Recorder {
         self.spoilt(raw)
     }
 
-    /// A delta, mostly a valid one, often one that fits.
+    /// Draws a delta, usually valid and often applicable.
     fn delta(&mut self) -> Delta {
         let previous = match self.below(5) {
             0 => self.number(),
@@ -542,14 +542,14 @@ impl Recorder {
         }
     }
 
-    /// A delta that follows what the engine has.
+    /// Draws a delta from the current version of a node's engine.
     fn delta_for(&mut self, node: &str) -> Delta {
         let engine = self.oracle.nodes.get(node).map(|node| node.engine.clone());
         let (previous, entries) =
             engine.map_or((0, Vec::new()), |found| (found.version, found.routes));
         let mut changes = Vec::new();
         for (at, entry) in entries.into_iter().enumerate() {
-            // One without an id gives way to one with an id.
+            // A route without an id is replaced by one with an id.
             let id = match entry.id {
                 0 => 50 + at as u64,
                 id => id,
@@ -597,7 +597,7 @@ impl Recorder {
         node.map_or(0, |node| node.engine.version)
     }
 
-    /// Mostly the key of a user.
+    /// Draws a key, usually a non-catalog one.
     fn user_key(&mut self) -> Vec<u8> {
         match self.below(10) {
             0 => self.key(),
@@ -698,7 +698,7 @@ impl Recorder {
         ("apply_mutations", args)
     }
 
-    /// A foreign write into the reserved keys.
+    /// Draws a foreign write to a reserved key.
     fn reserved(&mut self) -> Step {
         let id = 1 + self.below(12);
         let version = self.durable().version;
@@ -815,7 +815,7 @@ impl Recorder {
                 ("bootstrap_apply", json!({"node": node, "plan": plan}))
             }
             36 => {
-                // A new beginning, so that bootstraps have something to seed.
+                // Returns to the initial store, so that a bootstrap has to seed it.
                 let name = "begin";
                 if !self.oracle.checkpoints.contains_key(name) {
                     return ("store_checkpoint", json!({"name": name}));
@@ -854,7 +854,7 @@ impl Recorder {
         json!({"node": node, "expected_version": expected, "route_id": id, "split_key": hex(key)})
     }
 
-    /// A key of the route but its first, if one is soon found.
+    /// Tries a few times to draw a key inside the route, other than its start.
     fn key_within(&mut self, route: &Route) -> Vec<u8> {
         let mut key = Vec::new();
         for _ in 0..6 {

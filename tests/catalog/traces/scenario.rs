@@ -21,7 +21,7 @@ use super::oracle::{
 };
 use super::{hex, notation, run, verdict};
 
-/// A level, and how saves admit.
+/// A level and an admission mode.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Config {
     pub(super) level: u8,
@@ -50,7 +50,7 @@ impl Config {
         notation::trace("catalog", &config, &expanded(steps, self.level))
     }
 
-    /// The reference does it so, to the last step, and so does the oracle.
+    /// Asserts that all steps conform to both the reference and the oracle.
     #[track_caller]
     pub(super) fn conforms(self, steps: &str) {
         let trace = self.trace(steps);
@@ -77,7 +77,7 @@ impl Config {
         }
     }
 
-    /// As [`Config::original_diverges`]; and the variant does it as the original.
+    /// Like [`Config::original_diverges`], and also asserts that `variant` reproduces upstream's results.
     #[track_caller]
     pub(super) fn variant_conforms(self, variant: Strategies, steps: &str) {
         self.original_diverges(steps);
@@ -89,7 +89,7 @@ impl Config {
         assert_eq!(replayed.verdict(), "conforms", "{told}");
     }
 
-    /// The reference does it so; what the original recorded diverges at the first line where it differs.
+    /// Asserts that the reference's results conform, and that upstream's diverge at the first line where they differ.
     #[track_caller]
     pub(super) fn original_diverges(self, steps: &str) {
         let lines = || steps.lines().map(str::trim).filter(|line| !line.is_empty());
@@ -106,7 +106,7 @@ impl Config {
     }
 }
 
-/// A line with the result of the reference, or of the original.
+/// Returns a line with either the reference's result or upstream's.
 fn chosen(line: &str, original: bool) -> String {
     let Some((reference, other)) = line.split_once(" ?? ") else {
         return line.to_owned();
@@ -119,7 +119,7 @@ fn chosen(line: &str, original: bool) -> String {
     format!("{call} {other}")
 }
 
-/// Steps with JSON for the signs of this module.
+/// Expands this module's shorthand to JSON.
 fn expanded(steps: &str, level: u8) -> String {
     let mut expanded = String::new();
     let mut rest = steps;
@@ -127,7 +127,7 @@ fn expanded(steps: &str, level: u8) -> String {
         let (before, sign) = rest.split_at(at);
         expanded += before;
         let (kind, sign) = sign.split_at(1);
-        // An arrow and a comparison are no signs.
+        // Arrows and comparisons are not shorthand.
         let length = match kind {
             "~" => 1 + sign[1..].chars().take_while(char::is_ascii_digit).count(),
             _ => {
@@ -184,7 +184,7 @@ fn key(text: &str) -> Vec<u8> {
     text.replace('0', "\0").into_bytes()
 }
 
-/// `1:a..c=5@1^2#3`
+/// Parses a route of the form `1:a..c=5@1^2#3`: id, range, group, state, parent and split timestamp.
 fn route(sign: &str) -> Route {
     let (sign, hlc) = sign.split_once('#').unwrap_or((sign, "0"));
     let (sign, parent) = sign.split_once('^').unwrap_or((sign, "0"));

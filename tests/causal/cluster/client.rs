@@ -1,4 +1,4 @@
-//! Who asks nodes for operations, and kills them.
+//! A client that sends random operations to one node, and kills and restarts the node.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -13,59 +13,59 @@ use super::Cluster;
 use super::evidence::Evidence;
 use super::group::Node;
 
-/// Users are `u0` and so on.
+/// The number of users, named `u0`, `u1` and so on.
 pub(super) const USERS: u64 = 3;
 
-/// Tags that may be removed.
+/// The maximum number of tags kept as candidates for removal.
 const TAGS: usize = 32;
 
-/// Kills beyond the plan that may all hit a node that does nothing.
+/// The maximum number of extra kills, beyond the plan, that may all find the node idle.
 const MISSES: u64 = 60;
 
-/// Operations that keep a node at work for longer than it takes to tell them.
+/// The size of a batch of operations that takes the node longer to run than the client to send.
 const MUCH: u64 = 200;
 
-/// How much one client does.
+/// The workload of one client.
 #[derive(Clone, Copy)]
 pub(super) struct Plan {
     pub(super) operations: u64,
     pub(super) kills: u64,
-    /// Kills in the midst of something, by the trace.
+    /// The required number of kills that interrupt an operation, according to the trace.
     pub(super) hits: u64,
 }
 
-/// What became of the operations of one client.
+/// The outcomes of one client's operations.
 #[derive(Default)]
 pub(super) struct Told {
-    /// Number and frame of each that was answered.
+    /// The sequence number and frame of each acknowledged operation.
     pub(super) acknowledged: Vec<(u64, String)>,
     pub(super) refused: u64,
-    /// Killed before the answer.
+    /// The number of operations whose node was killed before it responded.
     pub(super) unknown: u64,
-    /// Kills of a node that was ready.
+    /// The number of kills of a ready node.
     pub(super) kills: u64,
-    /// Those among them that left an operation without an answer.
+    /// The number of `kills` that left an operation without a response.
     pub(super) kills_within: u64,
-    /// Kills of a node that was not ready yet.
+    /// The number of kills during startup.
     pub(super) kills_starting: u64,
 }
 
-/// Has one node to itself.
+/// The only client of one node.
 pub(super) struct Client<'a> {
     cluster: &'a Cluster,
     name: &'static str,
     plan: Plan,
     rng: ChaCha8Rng,
-    /// Of all clients.
+    /// The tags that may be removed, shared by all clients.
     tags: &'a Mutex<Vec<Tag>>,
-    /// How many tags it made.
+    /// The number of tags that this client has created.
     made: u64,
-    /// Operations without an answer, oldest first, and what each adds.
+    /// The tag that each pending operation adds, oldest first.
     open: VecDeque<Option<Tag>>,
     told: Told,
 }
 
-/// Where a tag of some node is, or may be.
+/// A tag that some node may have added, with its user and mailbox.
 #[derive(Clone)]
 pub(super) struct Tag {
     user: String,
@@ -78,7 +78,7 @@ impl Told {
         self.acknowledged.len() as u64 + self.refused + self.unknown
     }
 
-    /// Whether the operation was carried out.
+    /// Records a response, and returns whether the operation succeeded.
     fn hear(&mut self, answer: &Value) -> bool {
         let returned = &answer["returns"];
         if let (Some(seq), Some(wire)) = (returned["seq"].as_u64(), returned["wire"].as_str()) {
@@ -95,7 +95,7 @@ impl Told {
 }
 
 impl<'a> Client<'a> {
-    /// Its node is not running.
+    /// Creates the client of a node that is not running yet.
     pub(super) fn new(
         cluster: &'a Cluster,
         name: &'static str,
@@ -166,8 +166,8 @@ impl<'a> Client<'a> {
         }
     }
 
-    /// While it works for this client, or for its peers, or idles; if there were kills enough but too few hit
-    /// something, in the midst of work.
+    /// Kills the node while it serves this client, serves its peers or is idle. Kills beyond the plan are aimed at a
+    /// busy node.
     fn kill(&mut self, mut node: Node) {
         if self.told.kills < self.plan.kills {
             let open = self.rng.random_range(0..5);
@@ -186,7 +186,7 @@ impl<'a> Client<'a> {
         self.told.kills_within += u64::from(unknown > 0);
     }
 
-    /// At once or after a while, perhaps killed again while it recovers.
+    /// Restarts the node, sometimes after a delay, and sometimes kills it again during recovery.
     fn restart(&mut self) -> Node {
         if self.rng.random_ratio(1, 4) {
             self.sleep(200_000);
@@ -200,7 +200,7 @@ impl<'a> Client<'a> {
         self.cluster.ready(self.name)
     }
 
-    /// Draws an operation, and notes which tag is there once it is answered.
+    /// Draws an operation, and records the tag that it adds if it succeeds.
     fn operation(&mut self) -> (&'static str, Value) {
         let rng = &mut self.rng;
         self.made += 1;
@@ -224,7 +224,7 @@ impl<'a> Client<'a> {
             6 => ("delete", json!({"user": user, "mailbox": mailbox}), None),
             25.. if !tags.is_empty() => {
                 let place = rng.random_range(0..tags.len());
-                // Now and then two nodes remove the same one.
+                // Two nodes occasionally remove the same tag.
                 let old = match rng.random_ratio(3, 4) {
                     true => tags.swap_remove(place),
                     false => tags[place].clone(),
@@ -254,7 +254,7 @@ impl<'a> Client<'a> {
         (op, args)
     }
 
-    /// Hears the answer to the oldest operation that has none.
+    /// Processes the response to the oldest pending operation.
     fn hear(&mut self, answer: &Value) {
         let tag = self.open.pop_front().expect("only operations are answered");
         if let (true, Some(tag)) = (self.told.hear(answer), tag) {

@@ -15,23 +15,23 @@ use serde_json::Value;
 
 use super::group::{Home, concord, text};
 
-/// A message: name of the sender, number among its messages.
+/// A message id: the sender's name and its sequence number.
 pub(super) type Id = (String, u64);
 
-/// The trace of one node.
+/// The facts extracted from one node's trace.
 #[derive(Default)]
 pub(super) struct Evidence {
     pub(super) steps: u64,
     pub(super) shutdowns: u64,
-    /// How often it crashed at each point.
+    /// The number of crashes at each crash point.
     pub(super) crashes: BTreeMap<String, u64>,
-    /// How often each message was delivered, by the results.
+    /// The number of deliveries of each message, according to the results.
     pub(super) delivered: BTreeMap<Id, u64>,
     /// Deliveries by snapshots and by interrupted updates, which no result lists.
     pub(super) delivered_unseen: u64,
     /// The number of updates that carried a snapshot.
     pub(super) snapshots: u64,
-    /// Bodies of all frames that it submitted or received.
+    /// The bodies of all frames that the node submitted or received.
     pub(super) frames: Vec<Bytes>,
     /// Whether the latest update was interrupted or had a snapshot.
     may_hide: bool,
@@ -44,7 +44,7 @@ impl Evidence {
         let mut last = Value::Null;
         for line in BufReader::new(trace).lines().skip(1) {
             let line = line.expect("it can be read");
-            // The node may be writing the last one.
+            // The node may still be writing the last line.
             let Ok(step) = serde_json::from_str::<Value>(&line) else {
                 break;
             };
@@ -83,7 +83,7 @@ impl Evidence {
         self
     }
 
-    /// Crashes in the midst of an operation.
+    /// Returns the number of crashes that interrupted an operation.
     pub(super) fn crashes_within(&self) -> u64 {
         let points = self.crashes.iter();
         let within = points.filter(|(point, _)| *point != "idle");
@@ -147,26 +147,26 @@ impl Evidence {
 
     fn add_frames(&mut self, wire: &Value) {
         let frames = unframe(&bytes(wire)).expect("nodes send frames");
-        // Slices would keep all of a bulk in memory.
+        // A slice would keep the whole bulk in memory.
         let frames = frames.iter().map(|frame| Bytes::copy_from_slice(frame));
         self.frames.extend(frames);
     }
 }
 
-/// What hexadecimal digits stand for.
+/// Decodes a JSON string of hexadecimal digits.
 pub(super) fn bytes(hex: &Value) -> Bytes {
     let hex = hex.as_str().expect("hexadecimal digits");
     let bytes = HEXLOWER.decode(hex.as_bytes());
     bytes.expect("hexadecimal digits").into()
 }
 
-/// The document of a replay.
+/// Replays a trace and returns the JSON report.
 pub(super) fn replayed(trace: &Path) -> Value {
     let ran = concord(&["replay", "causal", "--format", "json", text(trace)]);
     serde_json::from_slice(&ran.stdout).unwrap_or_else(|error| panic!("{error}: {ran:?}"))
 }
 
-/// Copies a trace, but for one number of a result somewhere in the middle: the line.
+/// Copies a trace with one number altered in a result near the middle, and returns the altered line's number.
 pub(super) fn altered(trace: &Path, copy: &Path, rng: &mut ChaCha8Rng) -> u64 {
     let trace = fs::read_to_string(trace).expect("the node made it");
     let mut lines: Vec<String> = trace.lines().map(str::to_owned).collect();

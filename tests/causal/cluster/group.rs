@@ -1,4 +1,4 @@
-//! A group of nodes as processes.
+//! Runs a group of causal nodes as processes.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -10,10 +10,10 @@ use tempfile::TempDir;
 
 pub(super) use common::served::{Node, until};
 
-/// The members of each group here.
+/// The names of the members of every test group.
 pub(super) const NAMES: [&str; 3] = ["a", "b", "c"];
 
-/// Runs the command to its end.
+/// Runs `concord` to completion.
 pub(super) fn concord(arguments: &[&str]) -> std::process::Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
     command.args(arguments).stdin(Stdio::null());
@@ -24,7 +24,7 @@ pub(super) fn concord(arguments: &[&str]) -> std::process::Output {
 pub(super) struct Home(TempDir);
 
 impl Home {
-    /// With a root and a certificate for every member.
+    /// Creates a directory with a root certificate and a certificate for every member.
     pub(super) fn new() -> Self {
         let home = Self(tempfile::tempdir().expect("a folder"));
         let out = home.path("certificates");
@@ -39,7 +39,7 @@ impl Home {
         self.0.path().join(file)
     }
 
-    /// The folder of a node.
+    /// Returns a node's data directory.
     pub(super) fn node(&self, name: &str) -> PathBuf {
         self.path(&format!("node-{name}"))
     }
@@ -48,14 +48,14 @@ impl Home {
         self.path(&format!("{name}.jsonl"))
     }
 
-    /// In PEM: the root's certificate, and that of a member with its key.
+    /// Returns the PEM files of the root certificate, and of a member's certificate and key.
     pub(super) fn certificates(&self, name: &str) -> [PathBuf; 3] {
         let file = |file: &str| self.path("certificates").join(file);
         let own = |extension: &str| file(&format!("{name}.{extension}"));
         [file("root.pem"), own("pem"), own("key")]
     }
 
-    /// Starts the node `name`; `peers` are arguments `--peer`.
+    /// Starts the node `name`; `peers` are the values of `--peer`.
     pub(super) fn start(&self, name: &'static str, listen: &str, peers: &[String]) -> Node {
         self.start_binary(env!("CARGO_BIN_EXE_concord").as_ref(), name, listen, peers)
     }
@@ -88,15 +88,14 @@ impl Home {
     }
 }
 
-/// Where a node listens, once it does.
+/// Waits until a node is ready, and returns its address.
 pub(super) fn listening(node: &mut Node) -> String {
     let ready = node.ready();
     assert_eq!(ready["name"], node.name(), "{ready}");
     ready["listen"].as_str().expect("an address").to_owned()
 }
 
-/// Waits until every node has everything and knows that the others have: their clock, and how long it
-/// took.
+/// Waits until every node has all messages and knows that its peers do. Returns the clock and the elapsed time.
 pub(super) fn converged(nodes: &mut [Node]) -> (Value, Duration) {
     let begun = Instant::now();
     let clock = until(|| {
@@ -116,7 +115,6 @@ pub(super) fn converged(nodes: &mut [Node]) -> (Value, Duration) {
     (clock, begun.elapsed())
 }
 
-/// Paths here are text.
 pub(super) fn text(path: &Path) -> &str {
     path.to_str()
         .expect("the folder for temporary files has a name in UTF-8")

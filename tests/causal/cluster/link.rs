@@ -21,21 +21,21 @@ use rustls::{
 
 use super::group::Home;
 
-/// Bulks that are kept to be repeated later.
+/// The maximum number of bulks kept to be repeated later.
 const KEPT: usize = 16;
 
-/// What was done to connections and bulks.
+/// Counters of the faults injected into connections and bulks.
 #[derive(Default, Debug)]
 pub(super) struct Mischief {
-    /// Connections that were not welcomed.
+    /// Connections that were refused.
     pub(super) refused: AtomicU64,
-    /// Connections that ended before all of a bulk had passed.
+    /// Connections cut in the middle of a bulk.
     pub(super) cut_within: AtomicU64,
-    /// Connections that ended when a bulk had passed, but its confirmation had not.
+    /// Connections cut after a bulk but before its confirmation.
     pub(super) cut_unconfirmed: AtomicU64,
-    /// Bulks that were held.
+    /// Bulks that were delayed.
     pub(super) delayed: AtomicU64,
-    /// Bulks that the receiver confirmed once more, those of long ago included.
+    /// Repeated bulks that the receiver confirmed again, including old ones.
     pub(super) repeated: AtomicU64,
 }
 
@@ -46,25 +46,25 @@ pub(super) struct Link {
 }
 
 struct Shared {
-    /// Who stands for the receiver.
+    /// The TLS configuration with which the link acts as the receiver.
     server: Arc<ServerConfig>,
-    /// Who stands for the sender.
+    /// The TLS configuration with which the link acts as the sender.
     client: Arc<ClientConfig>,
     receiver: ServerName<'static>,
-    /// Where the receiver listens.
+    /// The receiver's address.
     target: Mutex<Option<SocketAddr>>,
     faults: Arc<Faults>,
     passed: Mutex<Vec<Vec<u8>>>,
     mischief: Arc<Mischief>,
 }
 
-/// What becomes of a bulk.
+/// The fault, if any, that is injected into a bulk.
 enum Fate {
     Passes,
     CutWithin,
     CutUnconfirmed,
     Repeated,
-    /// And one from before is repeated.
+    /// The bulk passes, and an earlier bulk is repeated.
     Late,
 }
 
@@ -95,12 +95,12 @@ impl Link {
         Self { proxy, shared }
     }
 
-    /// Where the sender finds the receiver.
+    /// Returns the address that the sender connects to.
     pub(super) fn address(&self) -> SocketAddr {
         self.proxy.address()
     }
 
-    /// The receiver listens there now.
+    /// Sets the receiver's address.
     pub(super) fn lead_to(&self, target: SocketAddr) {
         *lock(&self.shared.target) = Some(target);
     }
@@ -143,7 +143,7 @@ impl Shared {
         Ok(Frames::new(StreamOwned::new(client, socket)))
     }
 
-    /// An error ends the connection on both sides.
+    /// Forwards one bulk, possibly with a fault. An error closes the connection on both sides.
     fn pass(
         &self,
         bulk: &[u8],
@@ -228,7 +228,7 @@ impl<S: Read + Write> Frames<S> {
         Self { stream, read }
     }
 
-    /// The next one with its head; none once the other side is done.
+    /// Returns the next frame, including its header, or `None` at the end of the stream.
     fn next(&mut self) -> io::Result<Option<Vec<u8>>> {
         loop {
             match first_frame(&self.read) {
@@ -265,7 +265,7 @@ where
 {
     fn close(mut self) {
         self.stream.conn.send_close_notify();
-        // The other side may be gone.
+        // The peer may have closed the connection.
         let _ = self.stream.conn.complete_io(&mut self.stream.sock);
     }
 }
@@ -278,12 +278,12 @@ fn count(times: &AtomicU64) {
     times.fetch_add(1, Ordering::SeqCst);
 }
 
-/// A thread that panicked has failed the test.
+/// Locks a mutex and ignores poisoning, because a panicked thread has already failed the test.
 fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The root, and who this is.
+/// A member's TLS credentials and trusted root.
 struct Papers {
     roots: Arc<RootCertStore>,
     chain: Vec<CertificateDer<'static>>,

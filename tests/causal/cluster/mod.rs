@@ -1,4 +1,4 @@
-//! Three nodes as processes that speak TLS over loopback.
+//! Tests three causal nodes that run as processes and communicate by TLS over loopback.
 
 mod client;
 mod evidence;
@@ -29,10 +29,10 @@ use together::{check_swapped, check_together};
 
 use crate::files::settings;
 
-/// Nodes that meet only through links.
+/// Nodes that communicate only through fault-injecting links.
 struct Cluster {
     home: Home,
-    /// By sender and receiver.
+    /// The links, keyed by sender and receiver.
     links: BTreeMap<(&'static str, &'static str), Link>,
     mischief: Arc<Mischief>,
 }
@@ -63,7 +63,7 @@ impl Cluster {
         self.home.start(name, "127.0.0.1:0", &peers)
     }
 
-    /// Starts a node and leads all links to it.
+    /// Starts a node and points its incoming links at it.
     fn ready(&self, name: &'static str) -> Node {
         let mut node = self.start(name);
         let address = listening(&mut node).parse().expect("an address");
@@ -73,7 +73,8 @@ impl Cluster {
     }
 }
 
-/// Also: the traces conform, apart and together, and altered ones do not; a shutdown leaves nothing to recover.
+/// Also checks that the traces conform separately and together, that altered traces do not, and that a shutdown leaves
+/// nothing to recover.
 #[test]
 fn what_was_answered_is_everywhere_exactly_once_whatever_nodes_and_links_do() {
     let seed = seed();
@@ -168,7 +169,7 @@ fn what_was_answered_is_everywhere_exactly_once_whatever_nodes_and_links_do() {
     );
 }
 
-/// Starts a node that reaches the others without links in between.
+/// Starts a node that connects to its peers directly.
 fn start_at(home: &Home, addresses: &[String; 3], name: &'static str) -> Node {
     let members = NAMES.iter().zip(addresses);
     let peers = members.clone().filter(|(peer, _)| **peer != name);
@@ -180,7 +181,7 @@ fn start_at(home: &Home, addresses: &[String; 3], name: &'static str) -> Node {
     node
 }
 
-/// As the help of the command has it: no links in between.
+/// The nodes connect directly, as in the command's help.
 #[test]
 fn a_dead_peer_delays_nobody_and_gets_everything_later() {
     let home = Home::new();
@@ -198,7 +199,7 @@ fn a_dead_peer_delays_nobody_and_gets_everything_later() {
             let append = json!({"user": "u", "mailbox": "m", "tag": tag, "content": "00ff"});
             assert_eq!(a.ask("append", &append)["seq"], seq);
         }
-        // The next message is not sent before: none can hide behind another.
+        // Waits before the next message, so that a later message cannot mask a delayed one.
         until(|| has(&mut b, "a", seq));
         until(|| {
             let log = a.ask("send_log", &json!({}));
@@ -248,7 +249,7 @@ fn a_dead_peer_delays_nobody_and_gets_everything_later() {
     check_together(&home);
 }
 
-/// Its directory is lost while it is down, and it goes on under its name; so does its trace.
+/// A node loses its directory while it is down, then continues with the same name and trace.
 #[test]
 fn a_node_that_lost_its_directory_gets_back_what_others_hold() {
     let home = Home::new();
@@ -435,7 +436,7 @@ fn metrics_say_how_far_each_peer_is() {
     node.close();
 }
 
-/// One client for each node, all at once.
+/// Runs one client per node concurrently.
 fn let_clients_run(cluster: &Cluster, plan: Plan, seed: u64) -> (Vec<Node>, Vec<Told>) {
     let tags = Mutex::default();
     thread::scope(|scope| {
@@ -452,20 +453,20 @@ fn let_clients_run(cluster: &Cluster, plan: Plan, seed: u64) -> (Vec<Node>, Vec<
     })
 }
 
-/// Whether a node has the messages of a peer up to a number.
+/// Checks that a node's clock entry for `peer` is `seq`.
 fn has(node: &mut Node, peer: &str, seq: u64) -> Result<(), String> {
     let clock = node.ask("clock", &json!({}));
     let has = clock[peer] == seq;
     has.then_some(()).ok_or_else(|| clock.to_string())
 }
 
-/// Addresses that nobody used just now.
+/// Returns three loopback addresses that were free at the time of the call.
 fn free_addresses() -> [String; 3] {
     let listeners = NAMES.map(|_| TcpListener::bind("127.0.0.1:0").expect("a port is free"));
     listeners.map(|listener| listener.local_addr().expect("it is bound").to_string())
 }
 
-/// All sets of a node.
+/// Returns the elements of all users' sets at a node.
 fn sets(node: &mut Node) -> Elements {
     let users = (0..USERS).map(|user| format!("u{user}"));
     let of_user = users.flat_map(|user| {
@@ -494,13 +495,13 @@ fn element(user: &str, pair: &Value) -> (Place, Element) {
     (place, element)
 }
 
-/// Place of a node in the group.
+/// Returns a node's index in the group.
 fn place(name: &Value) -> usize {
     let place = NAMES.iter().position(|member| name == member);
     place.expect("a member")
 }
 
-/// Every message that some trace shows, with its bytes. None is shown in two ways.
+/// Returns every message in the traces with its bytes, and asserts that the traces agree on each.
 fn messages(evidence: &[Evidence]) -> BTreeMap<(usize, u64), (Bytes, Message)> {
     let settings = settings(NAMES[0]);
     let mut messages = BTreeMap::new();
@@ -515,8 +516,8 @@ fn messages(evidence: &[Evidence]) -> BTreeMap<(usize, u64), (Bytes, Message)> {
     messages
 }
 
-/// Each node has submitted messages 1, 2 and so on up to its clock entry: what was answered, and some of
-/// what was not.
+/// Checks that each node's messages are numbered from 1 to its clock entry, and include all acknowledged operations and
+/// possibly some unacknowledged ones.
 fn check_numbers(
     clock: &Value,
     told: &[Told],
@@ -543,7 +544,7 @@ fn check_numbers(
     }
 }
 
-/// At each node the deliveries add up to its clock.
+/// Checks that each node's deliveries add up to its clock.
 fn check_deliveries(clock: &Value, evidence: &[Evidence]) {
     for (name, evidence) in NAMES.iter().zip(evidence) {
         let peers = NAMES.iter().filter(|peer| *peer != name);
@@ -557,7 +558,7 @@ fn check_deliveries(clock: &Value, evidence: &[Evidence]) {
     }
 }
 
-/// Messages that were answered, and that some node has not delivered or has no effect of.
+/// Counts the acknowledged messages that some node has not delivered or applied.
 fn lost(clock: &Value, told: &[Told], expected: &Elements, sets: &[Elements]) -> usize {
     let dots = |elements: &Elements| -> BTreeSet<(usize, u64)> {
         elements
@@ -581,7 +582,7 @@ fn lost(clock: &Value, told: &[Told], expected: &Elements, sets: &[Elements]) ->
     sets.iter().map(missing).sum()
 }
 
-/// Deliveries beyond the first, over all nodes.
+/// Counts duplicate deliveries over all nodes.
 fn duplicated(evidence: &[Evidence]) -> u64 {
     let times = evidence
         .iter()
@@ -608,7 +609,7 @@ fn check_traces(home: &Home, evidence: &[Evidence], seed: u64) {
     }
 }
 
-/// The journal is empty, and no other generation is left.
+/// Asserts that the journal is empty and that no other generation remains.
 fn has_nothing_to_recover(home: &Home, name: &str) {
     let files = std::fs::read_dir(home.node(name))
         .expect("the node made it")
@@ -621,7 +622,7 @@ fn has_nothing_to_recover(home: &Home, name: &str) {
     assert_eq!(lengths, [0], "{name}");
 }
 
-/// How often each node crashed where.
+/// Formats a table of crash counts by crash point and node.
 fn table(evidence: &[Evidence]) -> String {
     let mut points: BTreeMap<&str, [u64; 3]> = BTreeMap::new();
     for (node, evidence) in evidence.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! The traces of a group, judged together.
+//! Checks a group's traces jointly with `replay --together`.
 
 use std::fs;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use super::Cluster;
 use super::evidence::replayed;
 use super::group::{Home, NAMES, Node, concord, text, until};
 
-/// The document on the whole.
+/// Replays the traces together and returns the final JSON report.
 fn judged(traces: &[PathBuf]) -> Value {
     let mut arguments = vec!["replay", "causal", "--together", "--format", "json"];
     arguments.extend(traces.iter().map(|trace| text(trace)));
@@ -19,7 +19,7 @@ fn judged(traces: &[PathBuf]) -> Value {
     serde_json::from_str(last).unwrap_or_else(|error| panic!("{error}: {ran:?}"))
 }
 
-/// All traces conform together, and so do any two.
+/// Checks that all three traces conform together, and that each pair does.
 pub(super) fn check_together(home: &Home) {
     for names in [&NAMES[..], &["a", "b"], &["b", "c"], &["c", "a"]] {
         let traces: Vec<PathBuf> = names.iter().map(|name| home.trace(name)).collect();
@@ -28,7 +28,7 @@ pub(super) fn check_together(home: &Home) {
     }
 }
 
-/// With two steps swapped, `a` receives an answer before it asks. Its trace alone does not show that.
+/// Swaps two steps so that `a` receives an answer before it asks, and checks that only the joint replay detects it.
 pub(super) fn check_swapped(cluster: &Cluster) {
     let home = &cluster.home;
     ask_and_answer(cluster);
@@ -48,7 +48,7 @@ pub(super) fn check_swapped(cluster: &Cluster) {
     };
     let question = find(r#""op":"create""#).expect("a asked");
     let answer = find(r#""applied":[["b""#).expect("b answered");
-    // Before the question, the answer waits for it.
+    // An answer that arrives before the question is buffered.
     let mut answer: Value = serde_json::from_str(answer).expect("every step is JSON");
     let mut clock = answer["returns"]["clock"].take();
     for name in ["a", "b"] {
@@ -69,7 +69,7 @@ pub(super) fn check_swapped(cluster: &Cluster) {
     assert!(places.iter().any(is_moved), "{found}");
 }
 
-/// Continues the traces: `a` looks and submits, then `b` submits what depends on that.
+/// Extends the traces: `a` reads and submits a question, then `b` submits a causally dependent answer.
 fn ask_and_answer(cluster: &Cluster) {
     let [mut a, mut b, c] = NAMES.map(|name| cluster.ready(name));
     a.ask("values", &json!({"user": "nobody"}));

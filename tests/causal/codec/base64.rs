@@ -4,7 +4,7 @@ use common::{cases, soak};
 use concord::systems::causal::base64::{decode, encode, encoded_len};
 use proptest::prelude::*;
 
-/// As 3.3 puts it, bit by bit.
+/// Decodes Base64 bit by bit, as spec 3.3 defines it.
 fn by_the_rules(text: &str) -> Option<Vec<u8>> {
     let text: Vec<u8> = text
         .bytes()

@@ -6,7 +6,7 @@ use concord::systems::causal::text::{
 
 use super::{WORDS, clock, operation, pair, triple};
 
-/// The code, after a look at the message.
+/// Returns the code of an expected error, after checking its message.
 fn code<T: std::fmt::Debug>(result: Result<T, Error>) -> &'static str {
     let error = result.expect_err("it is refused");
     let message = error.to_string();
@@ -48,7 +48,7 @@ fn messages_fail_by_the_first_check() {
         (b"a|a:1\n|x", "invalid_vclock_number"),
         (b"a|a:9223372036854775808|x", "invalid_vclock_number"),
         (b"a|a:-9223372036854775809|x", "invalid_vclock_number"),
-        // The first bad entry decides.
+        // The first invalid entry determines the error.
         (b"a|a:x;b|x", "invalid_vclock_number"),
         (b"a|b;a:x|x", "invalid_vclock_element"),
     ];
@@ -126,7 +126,7 @@ fn operations_fail_by_the_first_check() {
         ("copy", "u|TQ==|;;!;!;t;", "contents_base64"),
         ("rename", "u|TQ==|TQ==;t|TQ==;t|;;!", "contents_base64"),
         ("rename", "u|TQ==|TQ==;t|TQ==;t|!;;!", "value_base64"),
-        // Decoded texts are looked at last.
+        // Decoded strings are validated last.
         ("create", "u|///4|TQ==;t", "invalid_utf8"),
         ("create", "u|TQ==|///4;t", "invalid_utf8"),
         ("delete expunge", "u|TQ==|TQ==;t;///4;t", "invalid_utf8"),

@@ -37,7 +37,7 @@ fn message_lines_of_the_sample_and_their_parts() {
         assert_eq!(parse_message(raw.as_bytes()), Ok(line));
     }
 
-    // In another order than that of the names.
+    // The clock entries are not sorted by name.
     let raw = "worker-1|worker-1:3;storage:10|hello";
     assert!(SAMPLE.contains(&hex(raw)));
     let line = parse_message(raw.as_bytes()).expect("it is a message");

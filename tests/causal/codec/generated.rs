@@ -7,7 +7,7 @@ use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 
-/// Any text, often with what separates.
+/// Generates any string, often with separator characters.
 pub(super) fn anything() -> impl Strategy<Value = Name> {
     prop_oneof![
         3 => "(?s).{0,30}",
@@ -17,12 +17,12 @@ pub(super) fn anything() -> impl Strategy<Value = Name> {
     .prop_map(Name::from)
 }
 
-/// A legal user or tag.
+/// Generates a valid user or tag.
 pub(super) fn field() -> impl Strategy<Value = Name> {
     without("|;\r\n")
 }
 
-/// A legal node name.
+/// Generates a valid node name.
 pub(super) fn name() -> impl Strategy<Value = Name> {
     without("|;:\r\n").prop_map(|name| if name.is_empty() { "n".into() } else { name })
 }
@@ -36,13 +36,13 @@ fn without(separators: &'static str) -> impl Strategy<Value = Name> {
     anything().prop_map(keep)
 }
 
-/// A message that can be formatted.
+/// Generates a message that can be formatted.
 pub(super) fn line() -> impl Strategy<Value = Line> {
     let payload = "(?s).{0,40}".prop_map(|text| Bytes::from(text.replace(['\r', '\n'], "|")));
     parts(name(), name(), payload, 1)
 }
 
-/// A message of any parts.
+/// Generates a message with arbitrary, possibly invalid parts.
 pub(super) fn any_line() -> impl Strategy<Value = Line> {
     let bytes = prop_oneof![
         anything().prop_map(|text| Bytes::from(text.to_string())),
@@ -67,8 +67,7 @@ fn parts(
     })
 }
 
-/// An operation of any of the seven kinds, with such users and tags, and lists of at least so many
-/// elements.
+/// Generates any of the seven operations, with users and tags from `fields` and lists of at least `shortest` elements.
 pub(super) fn operation<F>(fields: fn() -> F, shortest: usize) -> impl Strategy<Value = Operation>
 where
     F: Strategy<Value = Name> + 'static,
@@ -104,7 +103,7 @@ where
     })
 }
 
-/// Choices of a writer.
+/// Random choices among equivalent spellings.
 #[derive(Clone, Debug)]
 pub(super) struct Noise(Vec<Index>, usize);
 
@@ -122,8 +121,7 @@ impl Noise {
         texts[self.below(texts.len())]
     }
 
-    /// A message line that says the same: entries in any order, some twice, numbers with signs and
-    /// zeros, further sub-pieces.
+    /// Writes an equivalent message line with shuffled and repeated entries, signs, leading zeros and extra sub-pieces.
     pub(super) fn line(&mut self, line: &Line) -> Vec<u8> {
         let mut last: Vec<String> = Vec::new();
         let mut overwritten: Vec<String> = Vec::new();
@@ -147,7 +145,7 @@ impl Noise {
         text
     }
 
-    /// What follows the operation word of a payload, with other base64 of the same.
+    /// Writes the payload after the operation word, with non-canonical Base64.
     pub(super) fn rest(&mut self, operation: &Operation) -> String {
         let widths: &[usize] = match operation.action {
             Action::Create { .. } | Action::Delete { .. } | Action::Expunge { .. } => &[2],
@@ -175,7 +173,7 @@ impl Noise {
         out.join("|")
     }
 
-    /// Line ends anywhere, and unused bits set.
+    /// Inserts line breaks into Base64 text and sets its unused bits.
     fn base64(&mut self, text: &str) -> String {
         let unused = match (text.ends_with("=="), text.ends_with('=')) {
             (true, _) => 4,
@@ -199,7 +197,7 @@ impl Noise {
     }
 }
 
-/// What encodes to the 64 symbols in order.
+/// Returns the bytes whose encoding is the 64 symbols in order.
 fn every_symbol() -> Vec<u8> {
     let bits = (0..64_u8).flat_map(|symbol| (0..6).rev().map(move |bit| symbol >> bit & 1));
     let bits: Vec<u8> = bits.collect();
@@ -209,7 +207,7 @@ fn every_symbol() -> Vec<u8> {
     bytes.collect()
 }
 
-/// Changes text here and there: cuts, repeats, drops, and puts in what separates.
+/// Mutates inputs by truncating, repeating or dropping bytes, and by inserting separators.
 pub(super) fn mutated(valid: impl Strategy<Value = Vec<u8>>) -> impl Strategy<Value = Vec<u8>> {
     let mutation = (0..5_u8, any::<Index>(), any::<Index>(), any::<u8>());
     (valid, vec(mutation, 1..6)).prop_map(|(mut bytes, mutations)| {

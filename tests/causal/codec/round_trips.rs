@@ -123,7 +123,7 @@ fn formatted(result: Result<Bytes, concord::systems::causal::text::Error>) -> Ve
     result.expect("it is representable").into()
 }
 
-/// No parser panics, and what one takes can be written and read again unless that is refused.
+/// Checks that no parser panics, and that a parsed value round-trips unless the formatter rejects it.
 fn answered(raw: &[u8]) -> Result<(), TestCaseError> {
     if let Ok(line) = parse_message(raw)
         && let Ok(canonical) = format_message(&line)

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use concord::adapters::causal::Directory;
 
-/// One operation of a file system that changes something.
+/// A mutating file system operation.
 #[derive(Clone, Debug)]
 pub(crate) enum Operation {
     Create(String, Vec<u8>),
@@ -19,18 +19,18 @@ pub(crate) enum Operation {
     SyncNames,
 }
 
-/// What a crash takes back.
+/// The data that a crash loses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Loss {
-    /// Nothing that was done: the process was killed.
+    /// The process was killed; nothing is lost.
     Process,
-    /// What was not synced: the machine lost its power.
+    /// The machine lost power; unsynced changes are lost.
     Power,
-    /// Likewise, but files are as long as they were, with zeros in place of what was lost.
+    /// Like `Power`, but files keep their length, with zeros in place of the lost data.
     PowerOfGrownFiles,
 }
 
-/// A directory; clones are the same one.
+/// A simulated directory, shared by its clones.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sim(Arc<Mutex<State>>);
 
@@ -38,11 +38,11 @@ pub(crate) struct Sim(Arc<Mutex<State>>);
 struct State {
     content: Content,
     operations: Vec<Operation>,
-    /// How many syncs succeed before one fails, if one does.
+    /// The number of syncs that succeed before one fails, if any.
     syncs: Option<usize>,
 }
 
-/// Files have numbers, since a name may move from one to another.
+/// The directory's contents. Names map to file numbers, because a rename moves a name to another file.
 #[derive(Clone, Debug, Default)]
 struct Content {
     names: BTreeMap<String, usize>,
@@ -54,11 +54,11 @@ struct Content {
 struct File {
     bytes: Vec<u8>,
     durable: Vec<u8>,
-    /// A sync failed: the system takes the content for written, and no later sync writes it.
+    /// Whether a sync failed, after which the kernel considers the data written and no later sync writes it.
     is_forgotten: bool,
 }
 
-/// The directory after each crash at operation `at`: of the machine before it, and of the process.
+/// Returns the directories that a kill or a power loss at operation `at` can leave.
 pub(crate) fn images(operations: &[Operation], at: usize) -> Vec<Sim> {
     let mut images = killed(operations, at);
     for loss in [Loss::Power, Loss::PowerOfGrownFiles] {
@@ -67,8 +67,7 @@ pub(crate) fn images(operations: &[Operation], at: usize) -> Vec<Sim> {
     images
 }
 
-/// The directory after each end of the process at operation `at`: before it, and in the middle of
-/// what it writes, byte by byte.
+/// Returns the directories that a kill can leave before operation `at` and after each byte that it writes.
 pub(crate) fn killed(operations: &[Operation], at: usize) -> Vec<Sim> {
     let content = content_at(operations, at);
     let mut images = vec![content.after(Loss::Process)];
@@ -97,34 +96,33 @@ fn content_at(operations: &[Operation], at: usize) -> Content {
 }
 
 impl Sim {
-    /// Everything that was done so far.
+    /// Returns all operations so far.
     pub(crate) fn operations(&self) -> Vec<Operation> {
         self.0.lock().expect("no panic").operations.clone()
     }
 
-    /// The content of a file.
     pub(crate) fn content(&self, file: &str) -> Option<Vec<u8>> {
         self.clone().read(file).expect("memory does not fail")
     }
 
-    /// Replaces the content of a file behind the back of its user.
+    /// Replaces a file's contents without recording an operation.
     pub(crate) fn put(&self, file: &str, bytes: &[u8]) {
         let content = &mut self.0.lock().expect("no panic").content;
         content.create(file);
         content.append(file, bytes).expect("it was just made");
     }
 
-    /// The directory after the machine lost its power.
+    /// Returns the directory after a crash with this loss.
     pub(crate) fn after(&self, loss: Loss) -> Self {
         self.0.lock().expect("no panic").content.after(loss)
     }
 
-    /// Lets the sync after so many others fail.
+    /// Makes a sync fail after `syncs` successful ones.
     pub(crate) fn fail_after(&self, syncs: usize) {
         self.0.lock().expect("no panic").syncs = Some(syncs);
     }
 
-    /// Performs operations that were performed elsewhere.
+    /// Replays operations recorded in another directory.
     pub(crate) fn perform(&self, operations: &[Operation]) -> io::Result<()> {
         let mut operations = operations.iter().cloned();
         operations.try_for_each(|operation| self.one(operation))
@@ -198,10 +196,10 @@ impl Content {
         Ok(&mut self.files[*number])
     }
 
-    /// What is there once somebody looks again.
+    /// Returns the directory that a restart finds after this loss.
     fn after(&self, loss: Loss) -> Sim {
         let mut content = self.clone();
-        // A killed process leaves the system what it wrote: it is there to be read, and still not durable.
+        // After a kill, written data is readable but still not durable.
         if loss != Loss::Process {
             content.names.clone_from(&self.durable_names);
             for file in &mut content.files {

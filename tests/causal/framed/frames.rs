@@ -22,7 +22,7 @@ proptest! {
         prop_assert_eq!(read(&raw).unwrap(), bodies);
     }
 
-    /// A torn frame is told from a wrong one.
+    /// A torn frame is distinguished from a malformed one.
     #[test]
     fn what_is_cut_within_a_frame_is_truncated(
         first in prop::collection::vec(any::<u8>(), 0..20),
@@ -95,9 +95,9 @@ fn each_broken_rule_is_named_with_its_place() {
         (b"9223372036854775808;", LengthTooLarge, 0),
         (b"18446744073709551617;a", LengthTooLarge, 0),
         (b"99999999999999999999999999999999999;", LengthTooLarge, 0),
-        // The end of the input is seen before the number is.
+        // The end of the input is detected before the number is parsed.
         (b"99999999999999999999999999999999999", UnfinishedLength, 0),
-        // So is a byte that is not ';'.
+        // A byte other than ';' is also detected before the number is parsed.
         (b"99999999999999999999999999999999999x", NoLength, 0),
     ];
     for &(raw, reason, offset) in cases {

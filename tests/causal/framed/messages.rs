@@ -33,7 +33,7 @@ proptest! {
         prop_assert_eq!(Msg::decode(&raw), Ok(msg));
     }
 
-    /// Prost leaves out what is empty or 0 in map entries; all else is the same to the byte.
+    /// Prost omits empty and zero fields in map entries; otherwise the encodings are identical.
     #[test]
     fn prost_reads_and_writes_the_same(msg in msg()) {
         let raw = msg.encode();
@@ -45,7 +45,7 @@ proptest! {
         }
     }
 
-    /// What was sent in pieces is merged: two encodings after one another are one message.
+    /// The concatenation of two encodings decodes to the merged message.
     #[test]
     fn messages_after_one_another_merge(first in msg(), second in msg()) {
         let raw = [first.encode(), second.encode()].concat();
@@ -54,7 +54,7 @@ proptest! {
         prop_assert_eq!(peer::Msg::from(&decoded(&raw)), peer);
     }
 
-    /// No proper prefix reads past its end; one that decodes ends after a field.
+    /// Decoding a prefix never reads past its end, and succeeds only at a field boundary.
     #[test]
     fn prefixes_are_judged_like_prost_judges_them(msg in msg(), cut in any::<prop::sample::Index>()) {
         let raw = msg.encode();
@@ -143,7 +143,7 @@ fn lengths_from_128_take_two_bytes() {
     assert_eq!(decoded(&raw), msg);
 }
 
-/// Other encodings with their meaning as the canonical one.
+/// Each case has a description, a non-canonical encoding and its canonical form.
 #[test]
 fn encodings_that_are_not_canonical_decode() {
     let cases: &[(&str, &[u8], &[u8])] = &[
@@ -283,7 +283,7 @@ fn contents_are_slices_of_the_input() {
     }
 }
 
-/// The recorded encoding of another implementation.
+/// Compares with an encoding recorded from another implementation.
 #[test]
 fn the_sample_has_the_same_bytes() {
     let sample = include_str!("../traces/causal-sample.jsonl");

@@ -12,7 +12,7 @@ use concord::systems::causal::Name;
 use concord::systems::causal::framed::{Append, Create, Delete, Expunge, Msg, Store};
 use proptest::prelude::*;
 
-/// Messages of every shape, also with sub-messages that their operation does not name.
+/// Generates messages of every shape, including sub-messages that their operation does not use.
 pub(crate) fn msg() -> impl Strategy<Value = Msg> {
     let subs = (
         prop::option::of(create()),
@@ -90,7 +90,7 @@ fn store() -> impl Strategy<Value = Store> {
     )
 }
 
-/// Often empty, sometimes longer than a varint of one byte says.
+/// Generates a name that is often empty and sometimes needs a two-byte length.
 fn name() -> impl Strategy<Value = Name> {
     prop_oneof![
         2 => Just(Name::default()),

@@ -88,14 +88,14 @@ pub(crate) struct Store {
     add_content: Bytes,
 }
 
-/// `BinMsgs`.
+/// The protobuf message `BinMsgs`.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Bulk {
     #[prost(bytes = "bytes", tag = "1")]
     pub(crate) data: Bytes,
 }
 
-/// `Conf`.
+/// The protobuf message `Conf`.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Confirmation {
     #[prost(uint32, tag = "1")]

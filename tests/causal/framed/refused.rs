@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use concord::systems::causal::framed::{Error, Msg, Reason};
 
-/// What is wrong, the bytes, and how the error names it: rule, field and offset.
+/// A description, the malformed bytes, and the expected rule, field and offset of the error.
 type Case = (&'static str, &'static [u8], Reason, Option<u32>, usize);
 
-/// Every rule, with bytes that break it, the field that was being read and where.
+/// Breaks every rule, and checks the field and offset that the error reports.
 #[test]
 fn each_broken_rule_is_named_with_its_place() {
     use Reason::*;
@@ -239,7 +239,7 @@ fn an_error_says_what_where_and_what_was_expected() {
     );
 }
 
-/// Contents are bytes: they are not looked into.
+/// Contents are opaque bytes and are not validated.
 #[test]
 fn contents_may_be_anything() {
     let raw = Bytes::from_static(b"\x32\x04\x22\x02\xff\x00");

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use super::super::framed::msg;
 
-/// Encodings of values of a target.
+/// Generates valid encodings for a target.
 pub(crate) fn valid(target: &str) -> BoxedStrategy<Vec<u8>> {
     match target {
         "line" => connection().boxed(),
@@ -30,12 +30,12 @@ pub(crate) fn valid(target: &str) -> BoxedStrategy<Vec<u8>> {
     }
 }
 
-/// Legal in every place: names of nodes, users, tags.
+/// Generates a string that is valid as a node name, user or tag.
 fn name() -> impl Strategy<Value = Name> {
     prop::sample::select(&["a", "b", "node-1", "é", "t1"][..]).prop_map(Name::new)
 }
 
-/// Encoded before it is written, so it may hold anything.
+/// Generates a value, which may contain separators because it is written in Base64.
 fn value() -> impl Strategy<Value = Name> {
     prop::sample::select(&["", "M", "|;\r\n", "Über", "INBOX.x"][..]).prop_map(Name::new)
 }
@@ -99,7 +99,7 @@ fn formatted(operation: &Operation) -> Vec<u8> {
         .into()
 }
 
-/// What follows the word of this operation.
+/// Generates the payload after the operation word.
 fn rest(word: &str) -> impl Strategy<Value = Vec<u8>> + use<> {
     let start = word.len() + 1;
     operation(word).prop_map(move |operation| formatted(&operation)[start..].to_vec())

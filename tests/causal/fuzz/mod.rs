@@ -5,7 +5,7 @@ mod targets;
 
 use common::decoders::Suite;
 
-/// Codes of 3.1, 3.3, 4.1, 4.2 and 5 that decoding can give.
+/// The error codes of spec 3.1, 3.3, 4.1, 4.2 and 5 that decoding can return.
 const CODES: &[&str] = &[
     "contents_base64",
     "element_semicolons",

@@ -13,7 +13,7 @@ use super::super::framed::peer;
 
 const OPERATION: &[u8] = b"||;;==ATQgaGk=/+!ut\r\n\xc3\xa9";
 
-/// One per decoder; those of the operations take what follows the operation word.
+/// One target per decoder. The targets for operations take the payload after the operation word.
 pub(crate) const TARGETS: &[Target] = &[
     Target {
         name: "line",
@@ -210,7 +210,7 @@ const CLOCK: &[&str] = &[
     "invalid_vclock_number",
 ];
 
-/// What comes out of an input is no longer than it.
+/// Asserts that the decoded parts are no larger than the input.
 fn within<'a>(raw: &[u8], parts: impl IntoIterator<Item = &'a [u8]>) {
     let total: usize = parts.into_iter().map(<[u8]>::len).sum();
     assert!(total <= raw.len(), "{total} of {} bytes", raw.len());
@@ -240,7 +240,7 @@ fn payload(raw: &[u8]) -> Outcome {
     assert_eq!([word, rest].join("|").as_bytes(), raw);
     assert!(!word.contains('|'));
     if Operation::parse(word, rest.as_bytes()).is_some() {
-        // Its error is an outcome of the target of that operation.
+        // Errors are counted by the operation's own target.
         let _ = operation(word, rest.as_bytes());
     }
     Ok(())
@@ -309,7 +309,7 @@ fn parts(msg: &Msg) -> Vec<&[u8]> {
     parts
 }
 
-/// Prost refuses it as well, but for what it does not check.
+/// Asserts that prost rejects the input too, unless it breaks a rule that prost does not check.
 fn refused(raw: &[u8], error: &framed::Error, by_prost: bool) -> Outcome {
     placed(raw, error);
     let unchecked = match error.reason {
@@ -385,7 +385,7 @@ fn clock(profile: Profile, raw: &[u8]) -> Outcome {
     Ok(())
 }
 
-/// Formatting merges neighbours, so the bytes come back, not the ranges.
+/// Checks that the covered bytes round-trip. The ranges need not, because formatting merges neighbours.
 fn ranges(raw: &[u8]) -> Outcome {
     let ranges = areas::parse(raw).map_err(|error| error.code())?;
     assert!(2 * ranges.len() <= raw.len() + 1);

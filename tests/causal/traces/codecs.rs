@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{conforms, hex};
 
-/// In both profiles, whose clock values are the same here.
+/// Asserts an operation's result in both profiles, for clock values that both support.
 #[track_caller]
 fn answers(op: &str, args: &Value, returns: &Value) {
     let step = json!({"op": op, "args": args, "returns": returns}).to_string();
@@ -218,7 +218,7 @@ fn deliverability() {
         (json!({}), "a", json!({"a": -1}), "duplicate"),
         (json!({"a": -1}), "a", json!({}), "apply"),
         (json!({"a": -1, "b": -1}), "a", json!({"b": -1}), "apply"),
-        // What is absent is 0, also where the clock is below.
+        // A missing entry counts as 0, even if the clock is negative.
         (json!({"b": -1}), "a", json!({"a": 1}), "wait"),
         (json!({}), "a", json!({"a": 1, "b": -1}), "apply"),
         (json!({"a": -2}), "a", json!({}), "wait"),
@@ -258,7 +258,7 @@ fn merging() {
             json!({"a": -1, "b": i64::MAX}),
             json!({"a": -1, "b": i64::MAX}),
         ),
-        // What is absent is 0.
+        // A missing entry counts as 0.
         (json!({"a": -2}), json!({}), json!({"a": 0})),
     ] {
         for args in [json!({"a": a, "b": b}), json!({"a": b, "b": a})] {

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{SAMPLE, trace, verdict};
 
-/// After a step that would diverge, the file is unusable at its last line, by this field.
+/// Asserts that the step is malformed in `field`, which takes precedence over an earlier divergence.
 #[track_caller]
 fn unusable(profile: &str, step: &str, field: &str) {
     let trace = trace(profile, &format!("converged -> 1\n{step}"));
@@ -15,7 +15,7 @@ fn unusable(profile: &str, step: &str, field: &str) {
     );
 }
 
-/// The last step is of the right form: the first one is what diverges.
+/// Asserts that the step is well-formed, so that the earlier divergence is reported.
 #[track_caller]
 fn usable(profile: &str, step: &str) {
     let trace = trace(profile, &format!("converged -> 1\n{step}"));
@@ -165,12 +165,12 @@ fn operations_of_the_other_profile_are_unknown() {
     unusable("text", append, "args.value");
 }
 
-/// A right step with the names of its required arguments.
+/// An operation, valid arguments for it, and the names of the required ones.
 type Form = (&'static str, &'static str, &'static str);
 
 const BOTH: &[&str] = &["text", "framed"];
 
-/// Every operation with one right step, and its required arguments.
+/// A valid step for every operation, by profile.
 const FORMS: &[(&[&str], &[Form])] = &[
     (
         BOTH,
@@ -336,7 +336,7 @@ pub(super) fn step(op: &str, args: &Value) -> String {
     json!({"op": op, "args": args, "returns": null}).to_string()
 }
 
-/// Every operation of each profile with right arguments, and the names of the required ones.
+/// Returns every operation of each profile with valid arguments and the names of the required ones.
 pub(super) fn forms() -> impl Iterator<Item = (&'static str, &'static str, Value, Vec<&'static str>)>
 {
     FORMS.iter().flat_map(|(profiles, forms)| {
@@ -430,7 +430,7 @@ fn results_are_present_once() {
     }
 }
 
-/// `in` what the values stand, and its field.
+/// Checks the values in `rows` as the number in `field`. `place` embeds a value in the arguments.
 #[track_caller]
 fn numbers(op: &str, place: impl Fn(&str) -> String, field: &str, rows: &[(&str, &str)]) {
     for (profiles, values) in rows {
@@ -446,7 +446,7 @@ fn numbers(op: &str, place: impl Fn(&str) -> String, field: &str, rows: &[(&str,
     }
 }
 
-/// Wrong for every number.
+/// Values that are invalid for every numeric type.
 const NEVER: &str =
     r#"1.5 1e-1 9007199254740992.0 -9223372036854775809 18446744073709551616 null true "1" [] {}"#;
 
@@ -689,7 +689,7 @@ fn sub_messages_are_null_absent_or_whole() {
     }
 }
 
-/// The crash points with what they interrupt.
+/// The crash points with the operations that they interrupt.
 const POINTS: &[(&str, &str)] = &[
     ("send_torn", "submit"),
     ("send_after_log", "submit"),
@@ -782,7 +782,7 @@ fn what_a_crash_interrupts_has_the_form_of_a_step_of_the_same_node() {
             "args.point",
         );
     }
-    // An unknown node is no question of form, here neither.
+    // An unknown node does not make this step malformed either.
     let during = json!({"op": "apply_ready", "args": {"node": "z"}});
     let crash = json!({"node": "z", "point": "apply_after_state", "during": during});
     usable("text", &step("crash", &crash));

@@ -9,7 +9,7 @@ const NODES: usize = 3;
 
 #[derive(Clone, Debug)]
 pub struct Gossip {
-    /// How far each node counts.
+    /// The maximum count of each node.
     pub most: u8,
 }
 

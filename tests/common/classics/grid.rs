@@ -7,7 +7,7 @@ use stateright::{Model, Property};
 
 #[derive(Clone, Debug)]
 pub struct Grid {
-    /// Points along each side.
+    /// The number of points along each side.
     pub side: u32,
 }
 

@@ -15,7 +15,7 @@ use stateright::semantics::register::Register;
 
 const SERVERS: usize = 3;
 
-/// What a register holds before anything is written.
+/// The register's initial value.
 const NOTHING: char = '?';
 
 /// Rounds are ordered by number, then by the server that leads them.
@@ -29,10 +29,10 @@ pub struct Write {
     value: char,
 }
 
-/// A server accepted a write in a round.
+/// A write that a server accepted, with its round.
 type Vote = (Ballot, Write);
 
-/// What servers say to each other.
+/// A message between servers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Internal {
     Prepare(Ballot),
@@ -44,14 +44,14 @@ pub enum Internal {
 
 type Message = RegisterMsg<u64, char, Internal>;
 
-/// What a server knows.
+/// A server's state.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Knowledge {
-    /// The latest round it takes part in.
+    /// The latest round that the server has joined.
     ballot: Ballot,
     vote: Option<Vote>,
     is_decided: bool,
-    /// What it proposes, as the leader of a round.
+    /// The write that the server proposes as the leader of a round.
     proposal: Option<Write>,
     promises: BTreeMap<Id, Option<Vote>>,
     accepted_by: BTreeSet<Id>,
@@ -95,7 +95,7 @@ impl Actor for Server {
         out: &mut Out<Self>,
     ) {
         if state.is_decided {
-            // Only then can a read be answered without asking others.
+            // Only after the decision can a server answer a read locally.
             if let (RegisterMsg::Get(request), Some((_, write))) = (message, &state.vote) {
                 out.send(from, RegisterMsg::GetOk(request, write.value));
             }
@@ -128,7 +128,7 @@ impl Actor for Server {
                 if state.promises.len() != majority(SERVERS) {
                     return;
                 }
-                // What may have been decided in an earlier round must be proposed again.
+                // A write that may have been decided in an earlier round must be proposed again.
                 if let Some((_, write)) = state.promises.values().flatten().max() {
                     state.proposal = Some(write.clone());
                 }

@@ -7,14 +7,15 @@ use std::process::{Command, Output, Stdio};
 
 use tempfile::TempDir;
 
-/// How to get what [`Pan::of_two_phase`] may miss.
+/// The hint to print if [`Pan::of_two_phase`] does not find Spin.
 pub const INSTALL: &str = "Spin is not installed: `apt-get install spin`";
 
-/// The verifier that Spin writes for one model, compiled.
+/// The compiled verifier that Spin generates for one model.
 pub struct Pan(TempDir);
 
 impl Pan {
-    /// Without reductions, so that it stores every state that can be reached. None without Spin.
+    /// Builds a verifier without reductions, so that it stores every reachable state. Returns `None` if Spin is
+    /// missing.
     pub fn of_two_phase(managers: u32) -> Option<Self> {
         let directory = TempDir::new().expect("there is room for temporary files");
         let path = directory.path();
@@ -33,10 +34,10 @@ impl Pan {
         Some(Pan(directory))
     }
 
-    /// Searches, and gives the number of states it stored.
+    /// Runs the search and returns the number of stored states.
     pub fn states(&self) -> usize {
         let program = self.0.path().join("pan");
-        // States in which nothing can happen are no errors, and paths may be long.
+        // Deadlocks are not errors, and paths may be long.
         let output = run(self.0.path(), program, &["-E", "-m1000000"]);
         let report = String::from_utf8_lossy(&output.stdout);
         let is_whole =
@@ -58,7 +59,7 @@ fn run(directory: &Path, program: impl AsRef<std::ffi::OsStr>, arguments: &[&str
     output
 }
 
-/// One process that takes every step of the system, each of them at once.
+/// Returns the Promela model: one process that takes each step of the system atomically.
 fn two_phase(managers: u32) -> String {
     let all_heard: String = (0..managers).map(|at| format!(" && heard[{at}]")).collect();
     let mut steps = format!(

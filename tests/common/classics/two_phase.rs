@@ -13,8 +13,8 @@ pub struct TwoPhase {
     uses_symmetry: bool,
 }
 
-/// Four bits for each manager from the lowest on: its phase, `SAID` and `HEARD`. The decision of
-/// the coordinator stands above them; it is also the message that tells it, which stays in reach.
+/// A packed state with four bits per manager, from the lowest bit: its phase, `SAID` and `HEARD`. The top bits hold the
+/// coordinator's decision, which doubles as the decision message and stays deliverable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 pub struct State(u64);
 
@@ -24,15 +24,15 @@ const WORKING: u64 = 0;
 const PREPARED: u64 = 1;
 const COMMITTED: u64 = 2;
 const ABORTED: u64 = 3;
-/// The manager has said that it is prepared.
+/// Set once the manager has sent its "prepared" message.
 const SAID: u64 = 0b0100;
-/// The coordinator has heard it.
+/// Set once the coordinator has received the manager's "prepared" message.
 const HEARD: u64 = 0b1000;
 
 const COMMIT: u64 = 1 << 60;
 const ABORT: u64 = 1 << 61;
 
-/// As many managers as fit below the decision.
+/// The maximum number of managers that fit below the decision bits.
 const MOST_MANAGERS: u32 = 15;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,7 +56,7 @@ impl TwoPhase {
         }
     }
 
-    /// These bits of every manager.
+    /// Returns a mask with `bits` set for every manager.
     fn each(&self, bits: u64) -> u64 {
         let ones = 0x0111_1111_1111_1111 & ((1 << (BITS * self.managers)) - 1);
         ones * bits
@@ -88,7 +88,7 @@ impl State {
     }
 }
 
-/// Managers are interchangeable. Sorted in descending order, those that are not there stay last.
+/// Managers are interchangeable. Sorting in descending order keeps the unused slots last.
 impl Representative for State {
     fn representative(&self) -> Self {
         let mut managers: [u64; MOST_MANAGERS as usize] =

@@ -15,7 +15,7 @@ pub(in super::super) struct Snapshot {
     pub(in super::super) read_ts: u64,
 }
 
-/// A key with the value that is put, or none if it is deleted.
+/// A key with its new value; `None` is a deletion.
 pub(super) type Mutation = (Bytes, Option<Bytes>);
 
 #[derive(Clone, Debug)]
@@ -47,7 +47,7 @@ impl Store {
 
     pub(super) fn routes_at(&self, ts: u64, level: u8) -> Result<Vec<Route>, Code> {
         let mut routes = Vec::new();
-        // The last byte of the prefix raised by one.
+        // The end is the prefix with its last byte incremented.
         for (key, raw) in self.scan(ROUTES, Some(b"!dist|route}"), ts)? {
             let id = records::number_below(ROUTES, &key).ok_or("catalog_invalid_route_key")?;
             let route = records::decode_route(&raw, level)?;
@@ -85,7 +85,7 @@ impl Store {
         }
     }
 
-    /// Conflict check and write in one.
+    /// Checks for conflicts and writes, atomically.
     fn commit(&mut self, mutations: &[Mutation], start: u64, commit: u64) -> Result<(), Code> {
         self.check(mutations.iter().map(|(key, _)| key), start)?;
         for (key, value) in mutations {
@@ -96,7 +96,7 @@ impl Store {
 }
 
 impl SavePlan {
-    /// What step 13 would choose now.
+    /// Returns the commit timestamp that step 13 of a save would choose now.
     fn choice(&self, store: &Store) -> Result<u64, Code> {
         match store.last {
             MAX => Err("catalog_version_overflow"),
@@ -174,7 +174,7 @@ impl Oracle {
         })
     }
 
-    /// The snapshot that the save made, at its commit timestamp.
+    /// Commits a save, and returns the snapshot at its commit timestamp.
     fn apply_save(&mut self, plan: SavePlan) -> Result<Snapshot, Code> {
         let mut commit_ts = plan.choice(&self.store)?;
         for picked in plan.picked {

@@ -23,7 +23,7 @@ pub(in super::super) struct Engine {
     pub(in super::super) version: u64,
     clock: u64,
     threshold: u64,
-    /// Tables with their versions, all that ever were.
+    /// Every past version with its table.
     history: Vec<(u64, Vec<Entry>)>,
 }
 
@@ -55,7 +55,7 @@ fn told(entries: &[Entry]) -> Value {
     entries.iter().map(Entry::told).collect()
 }
 
-/// Neighbours of a table that is sorted by start.
+/// Checks each pair of neighbours in a table that is sorted by start.
 fn check(routes: &[Entry]) -> Result<(), Code> {
     for two in routes.windows(2) {
         let (p, q) = (&two[0], &two[1]);
@@ -111,7 +111,7 @@ impl Engine {
             state: 0,
             load: 0,
         };
-        // Behind all that start at or before it.
+        // Inserts after all routes that start at or before the new one.
         let before = self
             .routes
             .iter()
@@ -216,7 +216,7 @@ impl Engine {
         self.install(delta.version, next)
     }
 
-    /// None if the version is unknown, then none if nobody owns the key.
+    /// Returns the owner of `key` at `version`: `None` if the version is unknown, `Some(None)` if the key has no owner.
     fn owner(&self, version: u64, key: &[u8]) -> Option<Option<u64>> {
         let routes = self.at(version)?.iter();
         let mut routes = routes.take_while(|route| route.start.as_slice() <= key);

@@ -101,7 +101,7 @@ pub(in super::super) fn told_delta(delta: &Delta) -> Value {
     json!({"mutations": changes, "previous_version": delta.previous, "version": delta.version})
 }
 
-/// A put has a value.
+/// Converts mutations to JSON; a mutation with a value is a put.
 pub(super) fn told_mutations(mutations: &[(Bytes, Option<Bytes>)]) -> Value {
     let told = |(key, value): &(Bytes, Option<Bytes>)| match value {
         Some(value) => json!({"op": "put", "key": hex(key), "value": hex(value)}),

@@ -33,7 +33,7 @@ pub(super) const FLOOR_KEY: &[u8] = b"!dist|meta|delta_floor";
 pub(super) const ROUTES: &[u8] = b"!dist|route|";
 pub(super) const DELTAS: &[u8] = b"!dist|delta|";
 
-/// A store and nodes.
+/// The oracle's store and nodes.
 #[derive(Clone, Debug)]
 pub(super) struct Oracle {
     pub(super) level: u8,
@@ -41,7 +41,7 @@ pub(super) struct Oracle {
     pub(super) store: Store,
     pub(super) checkpoints: BTreeMap<String, Store>,
     faults: u64,
-    /// Those that run.
+    /// The running nodes.
     pub(super) nodes: BTreeMap<String, Node>,
 }
 
@@ -57,7 +57,7 @@ pub(super) enum Plan {
     Split(SplitPlan),
     Bootstrap(Snapshot),
     Access(Bytes),
-    /// None if there was nothing newer.
+    /// The snapshot that a watcher read, or `None` if there was no newer version.
     Watch(Option<Snapshot>),
 }
 
@@ -73,7 +73,7 @@ impl Oracle {
         }
     }
 
-    /// Performs a step of the right form.
+    /// Performs a well-formed step.
     pub(super) fn perform(&mut self, op: &str, args: &Value) -> Result<Value, Code> {
         if let Some(told) = records::perform(op, args, self.level) {
             return told;
@@ -126,7 +126,7 @@ impl Oracle {
         told.unwrap_or_else(|| panic!("{op} is an operation"))
     }
 
-    /// A version read that may be made to fail.
+    /// Consumes an injected version-read fault, if one is pending.
     fn version_read(&mut self) -> Result<(), Code> {
         if self.faults == 0 {
             return Ok(());
@@ -150,7 +150,7 @@ impl Oracle {
                     let failed = self.sync(node, args).err();
                     errors.extend(failed);
                     if failed.is_none() && node.engine == before {
-                        // Nothing can change any more.
+                        // Further ticks cannot change anything.
                         break;
                     }
                 }
@@ -174,7 +174,7 @@ impl Oracle {
         })
     }
 
-    /// The durable version, and what is newer than the engine.
+    /// Returns the durable version, and the snapshot if it is newer than the engine.
     fn watch_read(&mut self, node: &Node) -> Result<(u64, Option<Snapshot>), Code> {
         self.version_read()?;
         let ts = self.store.last;
@@ -251,7 +251,7 @@ fn on_access(node: &mut Node, op: &str, args: &Value) -> Option<Result<Value, Co
 }
 
 impl Node {
-    /// Takes the plan away if it is of the kind.
+    /// Removes and returns the named plan if it is of the expected kind.
     fn take(&mut self, args: &Value, of_kind: fn(&Plan) -> bool) -> Result<Plan, Code> {
         let name = json::text(args, "plan");
         match self.plans.get(&name) {

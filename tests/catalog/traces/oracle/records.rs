@@ -19,7 +19,7 @@ pub(in super::super) struct Route {
 
 #[derive(Clone, PartialEq, Debug)]
 pub(in super::super) struct Change {
-    /// 1 upsert, 2 delete.
+    /// The kind of change: 1 for upsert, 2 for delete.
     pub(in super::super) code: u8,
     pub(in super::super) id: u64,
     pub(in super::super) route: Option<Route>,
@@ -69,7 +69,7 @@ pub(in super::super) fn delta_key(version: u64) -> Bytes {
     [DELTAS, &version.to_be_bytes()].concat()
 }
 
-/// The number behind a prefix, if 8 bytes follow it.
+/// Returns the number after `prefix`, if exactly 8 bytes follow it.
 pub(super) fn number_below(prefix: &[u8], key: &[u8]) -> Option<u64> {
     let suffix = key.strip_prefix(prefix)?;
     let suffix: [u8; 8] = suffix.try_into().ok()?;
@@ -124,7 +124,7 @@ pub(super) fn validate(route: &Route) -> Result<(), Code> {
     Ok(())
 }
 
-/// Catalog order as a sort key: unbounded last.
+/// Sorts routes into catalog order, with unbounded ends last.
 pub(super) fn in_catalog_order(mut routes: Vec<Route>) -> Vec<Route> {
     routes.sort_by_key(|route| {
         let end = (route.end.is_none(), route.end.clone());
@@ -178,7 +178,7 @@ pub(in super::super) fn encode_route(route: &Route, level: u8) -> Result<Bytes, 
     .concat())
 }
 
-/// Takes bytes from the front.
+/// A cursor over the unread bytes.
 struct Rest<'a>(&'a [u8]);
 
 impl Rest<'_> {
@@ -262,7 +262,7 @@ pub(in super::super) fn encode_delta(delta: &Delta) -> Result<Bytes, Code> {
     Ok(encode_delta_unchecked(delta))
 }
 
-/// Also of deltas that are not valid, but for routes that are not.
+/// Encodes a delta that may be invalid, provided that its routes are valid.
 pub(in super::super) fn encode_delta_unchecked(delta: &Delta) -> Bytes {
     let numbers = [delta.previous, delta.version, delta.changes.len() as u64];
     let mut raw = vec![1];

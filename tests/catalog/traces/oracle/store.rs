@@ -8,7 +8,7 @@ use super::super::hex;
 use super::json as form;
 use super::{Bytes, Code, MAX};
 
-/// Every version by key and timestamp: its value unless it is a tombstone, and when it expires.
+/// A store of versions by key and timestamp, each with its value (`None` for a tombstone) and expiry time.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(in super::super) struct Store {
     pub(in super::super) versions: BTreeMap<Bytes, BTreeMap<u64, (Option<Bytes>, u64)>>,
@@ -130,7 +130,7 @@ impl Store {
         self.retained = self.retained.max(ts);
     }
 
-    /// Whether none of the keys was written after `start`.
+    /// Fails with a conflict if any key was written after `start`.
     pub(super) fn check<'a>(
         &self,
         mut keys: impl Iterator<Item = &'a Bytes>,
