@@ -42,7 +42,7 @@ fn appended(node: &Replica, input: &Input) -> Bytes {
     bytes.expect("it appends")
 }
 
-/// Node b with a message that waits for a1, a duplicate of an own transfer and an unconfirmed one.
+/// Returns a group in which node b has a message that waits for a1, and an unconfirmed message of its own.
 fn busy(profile: Profile) -> Vec<Replica> {
     let mut nodes = abc(profile);
     nodes[0]

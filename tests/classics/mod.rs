@@ -17,7 +17,7 @@ use concord::models::checker::{Checkable, Job, Judgement, Limits, Outcome, check
 use concord::stateright::{Checker as _, Model};
 use concord::{Check, Disk, Verdict};
 
-/// Checks `model` on two threads, whose results are to be those of one.
+/// Checks `model` on two threads, which must give the results of one thread.
 fn checked<M: Checkable>(model: &M) -> Outcome {
     let job = Job {
         model: "classics/model",
@@ -30,14 +30,14 @@ fn checked<M: Checkable>(model: &M) -> Outcome {
     check(model, job, &limits, &())
 }
 
-/// Asserts that concord and stateright find so many states up to this depth, and judge them alike.
+/// Asserts that concord and stateright find this number of states and this depth, and agree on the verdicts.
 #[track_caller]
 fn assert_space<M: Checkable>(model: M, states: usize, depth: usize) {
     let run = checked(&model).run;
     assert_eq!((run.states, run.depth), (states, depth));
     assert_eq!(run.judgement(), Judgement::Pass);
 
-    // Stateright counts the initial state as generated, and the states of a path.
+    // Stateright counts the initial state as generated, and measures depth in states.
     let peer = peer(model);
     assert_eq!((peer.states, peer.depth), (states, depth + 1));
     assert_eq!(peer.generated, run.transitions as usize + 1);
@@ -54,7 +54,7 @@ fn two_phase_commit() {
     let spaces = [(3, 288), (5, 8_832), (7, 296_448), (9, 10_340_352)];
     let sizes = soak(3, 4) as usize;
     for (managers, states) in spaces.into_iter().take(sizes) {
-        // Each manager prepares, is heard and commits, after the coordinator did.
+        // Each manager prepares, is heard and commits, and the coordinator commits once.
         let depth = 3 * managers as usize + 1;
         assert_space(TwoPhase::new(managers), states, depth);
     }
@@ -101,7 +101,7 @@ fn grid() {
     assert_space(model, side * side, 2 * (side - 1));
 }
 
-/// What a program says that has a model and wants it checked.
+/// Checks a model through the public API, and asserts that it passes with this number of states.
 fn assert_holds<M>(check: impl Into<Check<M>>, states: usize)
 where
     M: Model + Send + Sync + 'static,

@@ -71,7 +71,7 @@ fn a_limit_of_time_is_for_all_runs_together() {
     let document = ran.document();
     assert_eq!(document["verdict"], "inconclusive");
     assert!(document["seconds"].as_f64().unwrap() < 30.0);
-    // The toys before the big one in the registry have had their time.
+    // The toys that precede `big` in the registry have had their share of the time.
     let runs = document["runs"].as_array().unwrap();
     let big = runs.iter().find(|run| run["system"] == "big").unwrap();
     assert_eq!(big["complete"], false);
@@ -120,7 +120,7 @@ fn parts_have_every_run_once() {
     parts.sort();
     all.sort();
     assert_eq!((parts, all.len()), (all.clone(), 7));
-    // Another job has what there is.
+    // An empty partition is not an error.
     assert_eq!(toys("check pair --partition 3/3").code, 0);
 }
 

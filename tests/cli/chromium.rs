@@ -40,7 +40,7 @@ impl Page {
         };
         let profile = tempfile::tempdir().unwrap();
         let mut command = Command::new("sh");
-        // It reads requests from descriptor 3 and answers to 4.
+        // Chromium reads requests from descriptor 3 and writes responses to descriptor 4.
         let script = r#"exec "$0" "$@" 3<&0 4>&1 </dev/null >/dev/null 2>&1"#;
         command.args(["-c", script, &name, "--headless", "--remote-debugging-pipe"]);
         command.args([
@@ -91,7 +91,7 @@ impl Page {
             self.answers.read_until(0, &mut answer).unwrap();
             assert_eq!(answer.pop(), Some(0), "Chromium ended");
             let mut answer: Value = serde_json::from_slice(&answer).unwrap();
-            // Events are not waited for.
+            // Ignores events.
             if answer["id"] == id {
                 assert!(answer["error"].is_null(), "{method}: {answer}");
                 return answer["result"].take();
@@ -180,7 +180,7 @@ impl Page {
 
 impl Drop for Page {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The browser may have exited already.
         let _ = self.browser.kill();
         let _ = self.browser.wait();
     }

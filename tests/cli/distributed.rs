@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::support::{Ran, command, concord, toys};
 
-/// Writes a file of so many free addresses, as an editor on Windows would.
+/// Writes a hosts file of `count` free addresses, as an editor on Windows would save it.
 fn write_hosts(folder: &Path, count: usize) {
     let listeners: Vec<_> = (0..count)
         .map(|_| TcpListener::bind("127.0.0.1:0").unwrap())

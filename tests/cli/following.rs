@@ -98,7 +98,7 @@ fn following_ends_with_standard_input() {
 fn following_ends_with_an_interrupt() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("log");
-    // The writer is in the midst of a line.
+    // The writer is in the middle of a line.
     fs::write(&path, format!("{HEADER}\n{START}\n{READ}")).unwrap();
     let (child, _errors) = follow(path.to_str().unwrap());
     let id = child.id().to_string();

@@ -121,7 +121,7 @@ fn a_counterexample_is_drawn_as_a_sequence() {
     assert_eq!(itf["states"][4]["#meta"]["index"], 4, "{itf}");
     assert_eq!(toys("graph tank --format itf").code, 2);
 
-    // What was saved says enough without the model.
+    // A saved counterexample can be drawn without its model.
     let text = fs::read_to_string(&file)
         .unwrap()
         .replace("odd/tank", "gone/tank");

@@ -10,7 +10,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::Value;
 
-/// Every system with its sample.
+/// Returns every system with its sample trace.
 fn samples() -> impl Iterator<Item = (&'static System, String)> {
     SYSTEMS.iter().map(|system| {
         let root = env!("CARGO_MANIFEST_DIR");
@@ -28,7 +28,7 @@ fn replay(system: &System, log: impl AsRef<[u8]>) -> Replayed {
     (system.replay)(&mut Cursor::new(log)).unwrap()
 }
 
-/// Verdict, number of steps, and line and message of what cannot be used.
+/// Returns the verdict, the number of steps, and the line and message of a parse error.
 fn told(replayed: &Replayed) -> (&'static str, u64, u64, String) {
     let (line, message) = match &replayed.outcome {
         Outcome::Unusable { line, flaw } => (*line, flaw.to_string()),
@@ -47,7 +47,7 @@ fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
     text.encode_utf16().flat_map(bytes).collect()
 }
 
-/// With every number written as floating-point ones are, where that is exact.
+/// Converts every integer to floating point, where that is exact.
 fn with_points(value: &mut Value) {
     match value {
         Value::Number(number) => {
@@ -158,7 +158,7 @@ fn what_cannot_be_read_is_refused_with_the_cause() {
     }
 }
 
-/// What a killed writer leaves: its text up to any byte, and perhaps zeros behind it.
+/// A killed writer leaves a log that is truncated at any byte, possibly followed by zeros.
 #[test]
 fn whole_steps_are_judged_wherever_the_log_was_cut() {
     for (system, sample) in samples() {
@@ -229,7 +229,7 @@ fn a_growing_log_is_judged_as_it_comes() {
         let all = steps(&sample);
         assert_eq!(follow(&sample), ("conforms", all, 0, String::new()));
         assert_eq!(follow(&sample[..sample.len() - 5]).0, "incomplete");
-        // What stands behind a divergence is not there yet when that is told.
+        // A divergence is reported before the lines after it are written.
         let (before, last) = sample.trim_end().rsplit_once('\n').unwrap();
         let mut wrong: Value = serde_json::from_str(last).unwrap();
         wrong.as_object_mut().unwrap().remove("fails");
@@ -269,7 +269,7 @@ fn a_line_has_a_greatest_length_and_depth() {
     assert_eq!((verdict, line), ("unusable", 2));
     assert!(message.contains("longer than 64 MiB"), "{message}");
 
-    // A small file that unpacks to a line without end.
+    // A small file that decompresses to an overlong line.
     let part = gzip(&vec![b'x'; 1 << 20]);
     let (verdict, _, line, message) = told(&replay(system, part.repeat(65)));
     assert_eq!((verdict, line), ("unusable", 1));

@@ -32,7 +32,7 @@ fn one_variant_alone_is_explained() {
     assert!(ran.output.contains(told), "{ran:?}");
 }
 
-/// Times differ from run to run: `0.1 s` becomes `0.0 s`.
+/// Normalizes times, which differ from run to run: `0.1 s` becomes `0.0 s`.
 fn without_times(text: &str) -> String {
     let mut words: Vec<_> = text.split(' ').map(str::to_owned).collect();
     for index in 1..words.len() {

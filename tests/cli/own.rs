@@ -10,7 +10,7 @@ use crate::support::{Ran, with_console};
 
 /// Two processes that want the same lock.
 struct Lock {
-    /// Whether a process looks whether the lock is free before it takes it.
+    /// Whether a process checks that the lock is free before it takes it.
     looks: bool,
 }
 
@@ -99,7 +99,7 @@ fn own_models_are_listed_checked_and_executed_again() {
     assert_eq!(rerun.code, 0, "{rerun:?}");
     assert!(rerun.output.contains("2  Enter(1)"), "{rerun:?}");
 
-    // Nothing is fair, so a process may stop inside.
+    // Without fairness, a process may stop while it holds the lock.
     let stops = command(&format!("check lock@correct --may-stop --out {out}"));
     assert_eq!(stops.code, 1, "{stops:?}");
     let rerun = command(&format!("rerun {out}/lock-correct-release.json"));

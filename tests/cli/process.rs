@@ -136,7 +136,7 @@ fn a_closed_output_is_no_error() {
     for (arguments, code) in [
         (&["--help"][..], 0),
         (&["replay", "counter", path(&good), path(&good)], 0),
-        // Nobody reads the verdict, but the exit code still tells it.
+        // Standard output is closed, but the exit code still reports the verdict.
         (&["replay", "counter", path(&good), path(&bad)], 1),
     ] {
         let (reader, writer) = std::io::pipe().unwrap();
@@ -200,7 +200,7 @@ fn a_signal_ends_a_run_with_130_and_what_is_known() {
     assert!(last.starts_with("INCONCLUSIVE"), "{last}");
 }
 
-/// As `nohup` starts it.
+/// Starts the command with SIGHUP ignored, as `nohup` does.
 #[test]
 #[cfg(unix)]
 fn a_hangup_that_is_ignored_ends_nothing() {
@@ -284,7 +284,7 @@ fn github_is_told_of_failures() {
         check(&["check", "pullsync/intervals"]),
         (Some(0), String::new())
     );
-    // A limit leaves open what there is to say.
+    // A limit makes the result inconclusive.
     let (code, errors) = check(&["check", "counter/reads@correct", "--max-states", "9"]);
     assert_eq!(code, Some(3));
     let annotation =
@@ -294,7 +294,7 @@ fn github_is_told_of_failures() {
     assert!(text.starts_with("## concord: PASS\n"), "{text}");
     assert!(text.contains("\n## concord: INCONCLUSIVE\n"), "{text}");
 
-    // GitHub shows ten annotations of a level, and a summary of 1 MiB.
+    // GitHub shows at most ten annotations per level, and at most 1 MiB of summary.
     for (free, is_written) in [(300, true), (10, false)] {
         let earlier = "x".repeat((1 << 20) - free);
         fs::write(&summary, &earlier).unwrap();

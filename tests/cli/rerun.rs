@@ -8,7 +8,7 @@ use tempfile::{TempDir, tempdir};
 
 use crate::support::{Ran, concord, toys, with_console};
 
-/// The counterexamples of `tank`, changed by `change`, executed again.
+/// Saves a counterexample of `tank`, edits it with `change`, and reruns it.
 fn rerun(property: &str, change: impl FnOnce(&mut Value)) -> Ran {
     let (_directory, file) = saved(property);
     let mut document: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
@@ -57,7 +57,7 @@ fn a_step_that_is_not_enabled_is_named() {
 
 #[test]
 fn what_leads_to_other_states_is_still_violated() {
-    // As if a field had been added to the state since.
+    // Simulates a field that was added to the state after saving.
     let change = |saved: &mut Value| {
         saved["steps"][2]["state"] = json!("0123456789abcdef");
         saved["explanation"]["steps"][2]["change"] = json!([9, 0]);
@@ -96,7 +96,7 @@ fn a_folder_is_a_regression_test() {
     let repaired = toys(&format!("rerun --expect holds {out}"));
     assert_eq!(repaired.code, 1, "{repaired:?}");
 
-    // Of what was repaired, the steps are no longer possible.
+    // In the fixed model, the saved steps are no longer enabled.
     let text = fs::read_to_string(&file)
         .unwrap()
         .replace("no_guard", "correct");
@@ -234,7 +234,8 @@ fn the_worst_of_several_files_decides() {
     );
 }
 
-/// `tests/cli/saved/counterexamples` has some of the first release, whose models have had other states since.
+/// `tests/cli/saved/counterexamples` holds counterexamples of the first release, whose models' states have changed
+/// since.
 #[test]
 fn what_the_first_release_saved_is_still_violated() {
     let folder = concat!(

@@ -93,7 +93,7 @@ fn a_check_that_is_killed_again_and_again_ends_with_the_same_report() {
 
 #[test]
 fn liveness_that_does_not_fit_is_given_up_and_safety_goes_on() {
-    // The limit counts what the other tests of a process have, too.
+    // Runs in its own process, because the memory limit also counts the other tests.
     const ALONE: &str = "CONCORD_TEST_ALONE";
     if env::var_os(ALONE).is_none() {
         let mut again = Command::new(env::current_exe().unwrap());

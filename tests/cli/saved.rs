@@ -33,10 +33,10 @@ use crate::support::concord;
 
 const SAVED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/saved");
 
-/// Enough for a page of a database.
+/// A cache size of at least one database page.
 const CACHE: usize = 1 << 16;
 
-/// A copy of a folder, unpacked, since opening writes; and what is expected of it, by name.
+/// Returns an unpacked copy of a saved folder, because opening writes to it, and the expected values by name.
 fn copied(folder: &str) -> (TempDir, Map<String, Value>) {
     let copy = tempdir().unwrap();
     copy_into(&Path::new(SAVED).join(folder), copy.path());
@@ -74,7 +74,7 @@ fn member(me: &str) -> Arc<causal::Settings> {
     })
 }
 
-/// An operation of a node that changes nothing, perhaps with a user.
+/// Parses a read-only query, optionally followed by a user.
 fn look(question: &str) -> Look {
     match question.split_once(' ').unwrap_or((question, "")) {
         ("clock", _) => Look::Clock,

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::support::{Ran, concord, toys};
 
-/// The schema of a document, by the name that it has itself.
+/// Returns the validator for the schema that a document names.
 pub(crate) fn schema(name: &str) -> Validator {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/schemas");
     let file = folder.join(format!("{}.json", name.replace('/', "-")));

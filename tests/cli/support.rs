@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::toy;
 
-/// What a command gave.
+/// The exit code and output of a command.
 #[derive(Debug)]
 pub(crate) struct Ran {
     pub(crate) code: i32,
@@ -22,12 +22,12 @@ pub(crate) struct Ran {
 }
 
 impl Ran {
-    /// The one document on standard output.
+    /// Parses standard output as one JSON document.
     pub(crate) fn document(&self) -> Value {
         serde_json::from_str(&self.output).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
 
-    /// The runs of a report, without what differs from time to time.
+    /// Returns the runs of a report without their nondeterministic fields.
     pub(crate) fn runs(&self) -> Value {
         let mut runs = self.document()["runs"].take();
         for run in runs.as_array_mut().unwrap() {
@@ -38,7 +38,7 @@ impl Ran {
         runs
     }
 
-    /// The documents on standard output, one per line.
+    /// Parses standard output as one JSON document per line.
     pub(crate) fn documents(&self) -> Vec<Value> {
         let lines = self.output.lines();
         lines
@@ -58,7 +58,7 @@ pub(crate) fn run(systems: &'static [System], arguments: &str, interrupt: &Arc<A
     })
 }
 
-/// Runs a command on streams of its own.
+/// Runs a command with in-memory streams.
 pub(crate) fn with_console(
     arguments: &str,
     interrupt: &Arc<AtomicBool>,
@@ -83,14 +83,14 @@ pub(crate) fn with_console(
     }
 }
 
-/// The command that ships.
+/// Returns a `Command` for the real binary.
 pub(crate) fn command(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
     command.args(arguments);
     command
 }
 
-/// Runs the command that ships, with `input` as its standard input.
+/// Runs the real binary with `input` as its standard input.
 pub(crate) fn concord(arguments: &[&str], input: &[u8]) -> Ran {
     let mut command = command(arguments);
     command
@@ -103,7 +103,7 @@ pub(crate) fn concord(arguments: &[&str], input: &[u8]) -> Ran {
     Ran::from(child)
 }
 
-/// Waits for its end.
+/// Waits for the child to exit.
 impl From<Child> for Ran {
     fn from(child: Child) -> Self {
         let output = child.wait_with_output().unwrap();

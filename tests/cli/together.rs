@@ -10,7 +10,7 @@ use crate::support::concord;
 const A: &str = "tests/causal/traces/causal-apart-a.jsonl";
 const B: &str = "tests/causal/traces/causal-apart-b.jsonl";
 
-/// Exit code and last document for the log of `a` with another.
+/// Replays the log of `a` together with `other`, and returns the exit code and the final report.
 fn with_a(other: &str) -> (i32, Value) {
     let [apart, together] = [&[][..], &["--together"]].map(|flag| {
         let arguments = [&["replay", "causal", "--format", "json", A, "-"], flag];

@@ -8,35 +8,34 @@ use concord::systems::replay::{Outcome, Replayed};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
-/// Passes: holds, and its faults are caught.
+/// Passes: its properties hold and its variants are caught.
 const TANK: System = system("tank", || vec![Box::new(guarded())]);
-/// Fails: a fault escapes.
+/// Fails: a variant is not caught.
 const LEAKY: System = system("leaky", || vec![Box::new(leaky())]);
-/// Fails: the correct model is violated.
+/// Fails: the correct model violates a property.
 const BROKEN: System = system("broken", || vec![Box::new(broken())]);
 /// Fails: an action never fires, and a state is never reached.
 const SILENT: System = system("silent", || vec![Box::new(silent())]);
-/// Has more states than anybody waits for.
+/// Has too many states to finish.
 const BIG: System = system("big", || vec![Box::new(big())]);
-/// Has a defect in the model's own code.
-/// A registry that cannot even be listed.
+/// A registry that panics when its models are listed.
 pub(crate) const IMPOSSIBLE: &[System] = &[system("impossible", || panic!("no models on purpose"))];
 const PANICKING: System = system("panicking", || vec![Box::new(panicking())]);
 /// Has two models.
 const PAIR: System = system("pair", || {
     vec![Box::new(pair_of("pair/a")), Box::new(pair_of("pair/b"))]
 });
-/// Says what is no plain text.
+/// Has descriptions with markup and control characters.
 const ODD: System = system("odd", || vec![Box::new(odd())]);
-/// Has none.
+/// Has no models.
 const BARE: System = system("bare", Vec::new);
 
 pub(crate) const SYSTEMS: &[System] =
     &[TANK, LEAKY, BROKEN, SILENT, BIG, PANICKING, PAIR, ODD, BARE];
 
-/// Only what passes, for reports.
+/// The passing systems, for reports.
 pub(crate) const PASSING: &[System] = &[TANK, PAIR];
-/// As [`PASSING`], with one fault less and larger tanks.
+/// Like [`PASSING`], with one variant fewer and larger tanks.
 pub(crate) const CHANGED: &[System] = &[system("tank", || vec![Box::new(changed())]), PAIR];
 
 const fn system(name: &'static str, models: fn() -> Vec<Box<dyn Subject>>) -> System {
@@ -239,7 +238,7 @@ struct Tanks {
     is_fair: bool,
     steams: bool,
     panics: bool,
-    /// Whether actions are described by what a page or terminal might obey.
+    /// Whether action descriptions contain text that a browser or terminal could interpret.
     is_odd: bool,
 }
 

@@ -13,7 +13,7 @@ use crate::toy;
 
 const FILL: &str = "{\"kind\":\"fill\",\"args\":0}\n";
 
-/// Stands for `~` in arguments.
+/// A temporary folder that replaces `~` in arguments.
 pub(crate) struct Folder(TempDir);
 
 impl Folder {

@@ -117,7 +117,7 @@ fn a_block_peer_converges_across_pruning_and_the_loss_of_its_disk() {
     let old_address = (NAME, listener.local_addr().unwrap());
     let a = start(folder.path(), "a", &[old_address]);
     let b = start(folder.path(), "b", &[old_address, ("a", a.address())]);
-    // Its counts reach the block peer only as blocks that others make for them.
+    // The counts of c reach the block peer only in blocks that other nodes create for them.
     let c = start(folder.path(), "c", &[("b", b.address())]);
     let nodes = [("a", a.address()), ("b", b.address())];
 

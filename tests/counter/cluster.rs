@@ -28,7 +28,7 @@ use tempfile::TempDir;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
-/// The file of a node's trace.
+/// Returns the file name of a node's trace.
 fn trace(name: &str) -> String {
     format!("{name}.jsonl")
 }
@@ -47,7 +47,7 @@ struct Cluster {
     rng: ChaCha8Rng,
     previous: Option<OsString>,
     folder: TempDir,
-    /// By the numbers of sender and receiver.
+    /// The links, keyed by the indices of sender and receiver.
     links: BTreeMap<(usize, usize), Link>,
     nodes: Vec<Node>,
     listening: Vec<SocketAddr>,
@@ -105,7 +105,7 @@ impl Cluster {
         (started, address.unwrap())
     }
 
-    /// Leads all links to and from a node where they should.
+    /// Points all links to and from a node at their receivers.
     fn join(&self, node: usize) {
         for ((from, to), link) in &self.links {
             if *from == node || *to == node {
@@ -153,7 +153,7 @@ impl Cluster {
             .collect()
     }
 
-    /// Makes this many increments, in bursts on all nodes at once.
+    /// Performs `increments` increments, in concurrent bursts on all nodes.
     fn work(&mut self, mut increments: u64) {
         while increments > 0 {
             let asked = [0; 3].map(|_| {
@@ -177,7 +177,7 @@ impl Cluster {
         }
     }
 
-    /// Strikes a node with a fault, around this many increments.
+    /// Injects a fault into a node, and performs `increments` increments around it.
     fn strike(&mut self, node: usize, fault: Fault, increments: u64) {
         let asked = self.draw_keys(20);
         match fault {
@@ -209,7 +209,7 @@ impl Cluster {
                 }
             }
             Fault::LoseStore | Fault::Restore => {
-                // What no peer has heard of would be gone with the store.
+                // Counts that no peer has received would be lost with the store.
                 self.converge();
                 self.nodes.remove(node).close();
                 match fault {
@@ -228,7 +228,7 @@ impl Cluster {
         self.join(node);
     }
 
-    /// Waits until all read the same under every key, and checks the history so far.
+    /// Waits until all nodes read equal values for every key, and checks the history so far.
     fn converge(&mut self) {
         let keys = self.keys;
         let read = |node: &mut Node| -> Vec<u64> {
@@ -250,7 +250,7 @@ impl Cluster {
                 }
             }
             if !agree {
-                // Every read stands in the traces.
+                // Polls slowly, because every read is recorded in the traces.
                 thread::sleep(Duration::from_millis(500));
                 return Err("nodes read different counts".to_owned());
             }
@@ -301,7 +301,7 @@ fn every_answered_increment_is_in_every_sum_once() {
                 .iter_mut()
                 .map(|node| node.ask("status", &json!({}))),
         );
-        // In a mixed cluster, blocks that went with a store stay missing, though their counts do not.
+        // In a mixed cluster, blocks that were lost with a store stay missing, although their counts are restored.
         match cluster.previous.is_some() || status.iter().all(|status| status["complete"] == true) {
             true => Ok(status),
             false => Err(format!("{status:?}")),

@@ -13,7 +13,7 @@ use crate::durability::{KEYS, Ledger, NODE, sub_counter};
 
 type Tables = MerkleTables<Ids>;
 
-/// A mutant: acknowledges without making durable.
+/// A seeded bug: a backend that acknowledges writes without making them durable.
 struct Forgetful(Database<Tables>);
 
 impl Backend<Disk<Ids>, Write<Ids>> for Forgetful {
@@ -40,14 +40,13 @@ impl Backend<Disk<Ids>, Write<Ids>> for Forgetful {
 struct Figures {
     crashes: Crashes,
     inside_a_call: u64,
-    /// Acknowledged and found at the end.
+    /// The number of acknowledged bumps, all of which survived.
     acknowledged: u64,
     in_doubt_kept: u64,
     in_doubt_gone: u64,
 }
 
-/// Several process lives on one disk, each ended by a crash of the machine. Says what was found
-/// missing, if anything.
+/// Runs several incarnations on one disk, each ended by a machine crash. Returns a description of any data loss.
 fn lives<B>(
     rng: &mut ChaCha8Rng,
     flush: Flush,
@@ -74,7 +73,7 @@ where
     ledger.check(&disk)
 }
 
-/// Bumps until the machine crashes, or for a while.
+/// Bumps counters until the machine crashes or a limit is reached.
 fn life<B>(
     mut disk: B,
     generation: Generation,
@@ -141,7 +140,7 @@ fn no_acknowledged_bump_is_lost_by_a_crash_of_the_machine() {
     let seeds = soak(100, 2_000);
     let (figures, losses) = run(seeds, Flush::Kept, |database| database);
     assert!(losses.is_empty(), "{losses:#?}");
-    // The hard cases were met.
+    // The run covered the hard cases.
     assert!(figures.crashes.while_opening > 0, "{figures:?}");
     assert!(figures.inside_a_call > 0, "{figures:?}");
     assert!(figures.in_doubt_kept > 0, "{figures:?}");

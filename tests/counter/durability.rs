@@ -10,19 +10,19 @@ use concord::systems::merkle::Disk;
 pub(crate) const NODE: &str = "a";
 pub(crate) const KEYS: [&str; 3] = ["/LIKES/INCR/t1", "/LIKES/INCR/t2", "/TWEETS/VIEWS/t1"];
 
-/// What every sub-counter may hold.
+/// The bounds on the value of every sub-counter.
 #[derive(Default, Debug)]
 pub(crate) struct Ledger {
-    /// By full key: bumps acknowledged, and attempted.
+    /// The numbers of acknowledged and attempted bumps, by full key.
     own: BTreeMap<Arc<str>, (u64, u64)>,
-    /// Bumps that had not returned at a crash and turned out applied, or not.
+    /// The numbers of bumps in flight at a crash that were applied, and that were not.
     pub(crate) in_doubt_kept: u64,
     pub(crate) in_doubt_gone: u64,
     /// Whether the counter keeps no blocks.
     pub(crate) is_pruned: bool,
 }
 
-/// A bump of one process life, by sub-counter.
+/// Returns the full key of one incarnation's sub-counter.
 pub(crate) fn sub_counter(direction: Direction, key: &str, generation: Generation) -> Arc<str> {
     Ids::full(direction, &DataKey::new(key), &NODE.into(), &generation)
 }
@@ -38,7 +38,7 @@ impl Ledger {
         own.expect("it was begun").0 += 1;
     }
 
-    /// Compares with a disk image found after a crash, which is from then on what was acknowledged.
+    /// Checks a disk image after a crash, and adopts its values as the acknowledged ones.
     pub(crate) fn check(&mut self, disk: &Disk<Ids>) -> Result<(), String> {
         for (key, (acknowledged, attempted)) in &mut self.own {
             let stored = disk.entries.get(key);
@@ -62,14 +62,14 @@ impl Ledger {
         }
     }
 
-    /// Bumps acknowledged and found again.
+    /// Returns the number of acknowledged bumps that survived.
     pub(crate) fn acknowledged(&self) -> u64 {
         let found: u64 = self.own.values().map(|(found, _)| found).sum();
         found - self.in_doubt_kept
     }
 }
 
-/// Whole-disk invariants: no hole, heads over everything, consistent heights, right entries.
+/// Checks the disk invariants: no holes, heads that cover all blocks, consistent heights and correct entries.
 fn sound(disk: &Disk<Ids>) -> Result<(), String> {
     if !disk.heads_cover_processed() {
         return Err("a processed block is below no head (CTR-S12)".into());

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 /// A node whose files cannot grow beyond 1 MB, as on a full disk.
 fn confined(folder: &Path, arguments: &[&str]) -> Node {
     let mut command = Command::new("sh");
-    // Without that signal, writing beyond the limit fails.
+    // With SIGXFSZ ignored, a write beyond the limit returns an error.
     let limited = "trap '' XFSZ; ulimit -f 2100; exec \"$0\" \"$@\"";
     command.args(["-c", limited, env!("CARGO_BIN_EXE_concord")]);
     start(command, folder, arguments)
@@ -24,12 +24,12 @@ fn start(mut command: Command, folder: &Path, arguments: &[&str]) -> Node {
     node
 }
 
-/// One of many keys, of which some dozens fill the disk.
+/// Returns a key so long that a few dozen fill the disk.
 fn key(number: usize) -> Value {
     json!({"key": format!("/{number}/{}", "k".repeat(30_000))})
 }
 
-/// Asks for one key after the other until that fails: how many were answered, and the failure.
+/// Runs `op` on new keys until it fails, and returns the number of successes and the failure.
 fn fill(node: &mut Node, op: &str) -> (usize, Value) {
     let answers = (0..1000).map(|number| {
         node.tell(op, &key(number));

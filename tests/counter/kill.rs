@@ -16,13 +16,11 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::durability::{KEYS, Ledger, NODE, sub_counter};
 
-/// Tells the child how many threads share the counter, none if one thread has it to itself, and its
-/// database.
+/// The environment variable that gives the child its number of threads (0 for an unshared counter) and its database.
 const ROLE: &str = "CONCORD_KILLED_COUNTER";
 
-/// Bumps until it is killed, and says so: `life GENERATION`, then for each call `begin THREAD
-/// DIRECTION KEY` and `ack THREAD`. Line by line, so that the parent knows each before the next thing
-/// happens.
+/// Bumps counters until killed. Prints `life GENERATION`, then for each call `begin THREAD DIRECTION KEY` and `ack
+/// THREAD`. Each line is flushed before the next action.
 fn bump_until_killed(role: &str) {
     let (threads, database) = role.split_once(' ').expect("the parent says both");
     let threads: usize = threads.parse().expect("the parent counts");
@@ -64,7 +62,7 @@ fn bump_forever(thread: usize, mut bump: impl FnMut(Direction, &str) -> bool) {
     }
 }
 
-/// What one killed process said.
+/// The progress that one killed process reported.
 #[derive(Default)]
 struct Life {
     generation: Option<Generation>,
@@ -93,7 +91,7 @@ impl Life {
                 let call = self.open.remove(*thread);
                 ledger.acknowledge(&call.expect("an ack follows a begin"));
             }
-            // The test harness of the child talks too.
+            // Ignores the output of the child's test harness.
             _ => {}
         }
     }
@@ -104,14 +102,14 @@ fn a_killed_process_loses_nothing_acknowledged() {
     kill_again_and_again("kill::a_killed_process_loses_nothing_acknowledged", 0);
 }
 
-/// Increments that share a commit included.
+/// Also covers increments that share a commit.
 #[test]
 fn a_killed_process_loses_nothing_that_its_threads_were_told_is_durable() {
     let test = "kill::a_killed_process_loses_nothing_that_its_threads_were_told_is_durable";
     kill_again_and_again(test, 3);
 }
 
-/// `test` is the one that calls: it runs in the child as well, which is the process to be killed.
+/// Repeatedly kills a child process and checks its database. `test` names the calling test, which the child runs too.
 fn kill_again_and_again(test: &str, threads: usize) {
     if let Ok(role) = env::var(ROLE) {
         return bump_until_killed(&role);
@@ -128,7 +126,7 @@ fn kill_again_and_again(test: &str, threads: usize) {
         let (mut child, mut said) = again(test, ROLE, role);
         let mut life = Life::default();
         if rng.random_ratio(1, 8) {
-            // While it starts, makes or opens the database.
+            // Kills the child while it starts, or creates or opens the database.
             sleep(Duration::from_micros(rng.random_range(0..30_000)));
         } else {
             let calls = rng.random_range(1..40);

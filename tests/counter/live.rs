@@ -12,15 +12,15 @@ use proptest::prelude::*;
 
 type Ids = Text<u32>;
 
-/// What happens to both.
+/// An operation on both the live counts and the core.
 #[derive(Clone, Debug)]
 enum Op {
-    /// The key is spelled in another way.
+    /// Bumps a key. The flag selects an alternative spelling of the key.
     Bump(usize, Direction, bool),
-    /// A peer's sub-counter is heard of.
+    /// Merges a peer's sub-counter.
     Merge(usize, Direction, u8, u64),
     Read(usize),
-    /// Well or not.
+    /// Flushes; the flag selects success or failure.
     Flush(bool),
 }
 
@@ -40,7 +40,7 @@ fn op() -> impl proptest::strategy::Strategy<Value = Op> {
     ]
 }
 
-/// The core, with an outside world that answers at once.
+/// The core, with an environment that responds immediately.
 struct Core {
     state: State<Ids>,
     calls: u32,
@@ -71,7 +71,7 @@ impl Core {
         });
     }
 
-    /// Writes it here in the peer's name, as its block would be merged. Peers never go back.
+    /// Writes a peer's sub-counter as if its block were merged. A peer's totals never decrease.
     fn merge(&mut self, direction: Direction, key: &DataKey, peer: u8, total: u64) {
         let node = format!("peer{peer}").into();
         let key = Ids::full(direction, key, &node, &Generation([1; 16]));
@@ -151,7 +151,7 @@ proptest! {
     }
 }
 
-/// More threads than slots, some of which end before others begin.
+/// Uses more threads than slots; some threads end before others begin.
 #[test]
 fn threads_lose_nothing() {
     const THREADS: u64 = 8;

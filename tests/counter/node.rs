@@ -18,7 +18,7 @@ use tempfile::TempDir;
 const NAMES: [&str; 3] = ["a", "b", "c"];
 pub(crate) const KEY: &str = "/LIKES/INCR/t1";
 
-/// Nodes with their stores, of which some run.
+/// Nodes with their stores; a node may be stopped.
 struct Cluster {
     folder: TempDir,
     addresses: Vec<SocketAddr>,
@@ -94,7 +94,7 @@ impl Cluster {
         self.nodes[node].as_ref().unwrap()
     }
 
-    /// Waits until every node that runs reads this.
+    /// Waits until every running node reads `expected`.
     #[track_caller]
     fn agrees_on(&self, expected: u64) {
         let begun = Instant::now();
@@ -201,7 +201,7 @@ fn nodes_that_count_apart_agree_once_they_meet() {
     cluster.agrees_on(9);
 }
 
-/// It hears of what the first counted from the one between, whoever was there first.
+/// The last node learns the first node's counts through the middle one, regardless of start order.
 #[test]
 fn nodes_that_are_not_connected_learn_of_each_other() {
     let folder = TempDir::new().unwrap();
@@ -217,7 +217,7 @@ fn nodes_that_are_not_connected_learn_of_each_other() {
     }
 }
 
-/// It reads what it is told first, and then nothing.
+/// The peer reads its first message and then stops reading.
 #[test]
 fn a_peer_that_does_not_read_delays_nobody() {
     let cluster = Cluster::new();
@@ -236,7 +236,7 @@ fn a_peer_that_vanished_without_a_word_is_dialled_again() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let folder = TempDir::new().unwrap();
     let node = start(folder.path(), "a", &[("b", listener.local_addr().unwrap())]);
-    // Each is accepted, answered, and never hears from again.
+    // Accepts and answers each connection, then stays silent.
     let mut silent = Vec::new();
     for _ in 0..6 {
         let (mut socket, _) = listener.accept().unwrap();

@@ -73,7 +73,7 @@ fn a_life_counts_on_what_its_store_holds_and_what_others_counted() {
     );
 }
 
-/// Two increments, a crash within a third, and a store that holds so many.
+/// Returns a trace of two increments, a crash during a third, and a restart on a store whose total is `held`.
 fn after_a_crash(durable: bool, held: u64) -> String {
     let mut steps = vec![start(A, durable, &[])];
     steps.extend(count(2));

@@ -75,7 +75,7 @@ fn a_post_has_the_statistics_that_all_nodes_count() {
         });
     }
 
-    // Who did what outlives a kill.
+    // The record of each user's actions survives a kill.
     pair.nodes.remove(0).kill();
     let (node, _) = pair.start("a", None);
     pair.nodes.insert(0, node);

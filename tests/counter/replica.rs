@@ -20,7 +20,7 @@ impl Network for Peer<'_> {
     }
 }
 
-/// Announcements fail, and what is fetched is not what was asked for.
+/// A network whose announcements fail and whose fetches return the wrong block.
 struct Broken;
 
 impl Network for Broken {
@@ -67,7 +67,7 @@ fn two_counters_exchange_blocks_and_outlive_their_processes() {
     assert_eq!(b.read("/LIKES/INCR/t1").expect("a sum"), 1);
 }
 
-/// CTR-14: a lost disk comes back as far as some peer has it, and the new generation adds to it.
+/// A lost disk is restored as far as peers have its blocks, and the new generation adds to it (CTR-14).
 #[test]
 fn what_a_peer_fetched_survives_a_total_loss() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -99,7 +99,7 @@ fn a_missing_block_is_fetched_by_the_repair() {
     let middle = a.heads();
     a.increment("/k", &mut Offline).expect("applied");
 
-    /// Has all but one block.
+    /// A peer that lacks one block.
     struct Without<'a>(Peer<'a>, Address);
     impl Network for Without<'_> {
         fn announce(&mut self, _: &[Address]) -> Result<(), Unreachable> {
@@ -154,7 +154,7 @@ fn a_node_id_must_be_one_segment() {
     }
 }
 
-/// Fails from its `left`th write or sync on.
+/// A backend that fails from the given write or sync onwards.
 struct Failing(Memory<Disk<Ids>>, u32);
 
 impl Failing {
@@ -192,7 +192,7 @@ impl Backend<Disk<Ids>, Write<Ids>> for Failing {
 
 #[test]
 fn a_database_error_stops_the_counter_and_says_what_was_applied() {
-    // All steps as one write, then the flush.
+    // The first operation is the combined write, and the second is the flush.
     for (at, expected) in [(1, Applied::No), (2, Applied::Unknown)] {
         let disk = Failing(Memory::default(), at);
         let mut counter = Counter::on(disk, "a", Generation([1; 16])).expect("a node id");

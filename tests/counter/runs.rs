@@ -34,7 +34,7 @@ fn on(store: Store, rng: &mut ChaCha8Rng) -> Counter {
     Counter::on(store, NODE, generation, Offline, Durability::OnDemand).expect("it has been read")
 }
 
-/// Counts each key once, and says whether that is durable.
+/// Increments each key once, and returns whether the commit succeeded.
 fn commit(counter: &Counter, keys: impl IntoIterator<Item = usize>) -> bool {
     for key in keys {
         counter.handle(&name(key), Direction::Incr).add_one();
@@ -161,7 +161,7 @@ fn what_commits_write_does_not_grow_with_the_keys_of_the_file() {
     );
 }
 
-/// A release that knows no runs would take the file for one with fewer counts.
+/// A release without runs would silently miss the counts stored in them.
 #[test]
 fn the_format_says_when_a_file_has_runs() {
     let folder = tempfile::tempdir().expect("a folder");

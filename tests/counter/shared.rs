@@ -15,7 +15,7 @@ use concord::systems::merkle::{Disk, Image, Write};
 
 const KEY: &str = "/LIKES/INCR/t1";
 
-/// A disk in memory that can be looked at from outside: what is synced, and how often it was.
+/// An in-memory disk that exposes its synced contents and its number of syncs.
 #[derive(Clone, Default)]
 struct Watched(Arc<Mutex<Contents>>);
 
@@ -56,7 +56,7 @@ impl Watched {
         self.0.lock().expect("nothing panics while it is looked at")
     }
 
-    /// The sum of all synced sub-counters, and the number of syncs.
+    /// Returns the sum of all synced sub-counters, and the number of syncs.
     fn durable(&self) -> (u64, u64) {
         let contents = self.contents();
         let entries = contents.synced.entries.values();
@@ -126,7 +126,7 @@ fn a_timer_commits_what_was_counted() {
     assert_eq!(disk.durable().0, 1);
 }
 
-/// CTR-13: a new life starts from what was synced, and adds a sub-counter of its own.
+/// A new incarnation starts from the synced state and adds its own sub-counter (CTR-13).
 #[test]
 fn a_new_life_reads_what_the_former_committed() {
     let disk = Watched::default();
@@ -135,7 +135,7 @@ fn a_new_life_reads_what_the_former_committed() {
     handle.add_one();
     counter.commit().expect("memory takes it");
     handle.add_one();
-    // A crash: what is open commits no more into the disk that is found.
+    // Simulates a crash by copying the synced contents to a disk that the open counter cannot write.
     let found = Watched::default();
     {
         let mut contents = found.contents();
@@ -160,7 +160,7 @@ fn dropping_commits() {
     assert_eq!(disk.durable().0, 1);
 }
 
-/// The blocks of one peer, as they were when it was asked.
+/// A snapshot of one peer's blocks.
 struct Peer(BTreeMap<Address, Vec<u8>>);
 
 impl Network for Peer {
@@ -173,8 +173,7 @@ impl Network for Peer {
     }
 }
 
-/// Merged counts are read at once, beside those counted here; that nothing could be announced costs
-/// no durability.
+/// Merged counts are immediately readable along with local ones. A failed announcement does not affect durability.
 #[test]
 fn what_a_peer_counted_is_read_once_it_is_merged() {
     let disk = Watched::default();
@@ -225,7 +224,7 @@ fn a_file_is_opened_again_by_a_new_life() {
     assert_eq!(counter.read(KEY), 1);
 }
 
-/// CTR-21.
+/// Checks spec requirement CTR-21.
 #[test]
 fn a_store_that_is_resumed_does_not_grow_with_restarts() {
     let folder = tempfile::tempdir().expect("a folder");

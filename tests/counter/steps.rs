@@ -42,7 +42,7 @@ fn live_value_is_the_value_if_every_bump_commits() {
     let mut state = open(CORRECT);
     step(&mut state, increment(0));
     assert_eq!((state.live_value(&0), state.value(&0)), (Ok(1), Ok(1)));
-    // A later life that reuses the generation remembers no total, but still has the entry.
+    // A later incarnation that reuses the generation has no total in memory, but still has the entry.
     let state = State::open(0, 0, state.store().disk().clone(), CORRECT);
     assert_eq!(state.live_value(&0), Ok(1));
 }

@@ -51,7 +51,7 @@ fn conforms(trace: &str) {
     assert_eq!(replayed.outcome, Outcome::Conforms);
 }
 
-/// One increment, a second one with `fault`, a start if that was a crash, and a third.
+/// Replays an increment, a second one with `fault`, a restart if that crashed, and a third increment.
 fn after_fault(fault: &str, code: &str, read: u64, heads: &str, last_read: u64) {
     let restart = match code {
         "crashed" => {
@@ -84,7 +84,7 @@ fn each_step_of_a_write_leaves_what_the_table_says() {
     after_fault("crash_merge", "crashed", 2, "B1", 3);
     after_fault("crash_mark", "crashed", 2, "B1", 3);
     after_fault("crash_head", "crashed", 2, "B2", 3);
-    // C-1: the third writes the same total again.
+    // The third increment writes the same total again (defect C-1).
     after_fault("publish", "publish_failed", 2, "B2", 2);
 }
 
@@ -128,7 +128,7 @@ fn the_dirty_flag_and_a_wiped_disk_survive_a_crash() {
     ));
 }
 
-/// Writes as a store makes them: heads and marks name stored blocks.
+/// Generates writes like a store's, whose heads and marks refer to stored blocks.
 fn writes() -> impl Strategy<Value = Vec<Write<Ids>>> {
     let block = |address: u32| {
         Arc::new(Block {

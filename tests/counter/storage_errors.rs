@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 type Tables = MerkleTables<Ids>;
 
-/// A database with a few bumps, and its content. Closed in good order, or not.
+/// Returns a database with a few bumps, and its contents. `closed` selects a clean shutdown.
 fn sample(closed: bool) -> (TempDir, PathBuf, Vec<u8>, Disk<Ids>) {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("counter.redb");
@@ -42,7 +42,7 @@ fn open(file: &Path) -> Result<Database<Tables>, Error> {
     Database::open(file)
 }
 
-/// The message of a refusal, after checking that the file is named and untouched.
+/// Returns the error of opening a file, after checking that it names the file and leaves it unchanged.
 fn refusal(file: &Path) -> String {
     let before = fs::read(file).ok();
     let error = open(file).expect_err("not an intact database").to_string();
@@ -131,7 +131,7 @@ fn a_flipped_byte_is_reported_or_harmless() {
         let (_folder, file, content, disk) = sample(closed);
         for seed in seed()..seed() + seeds {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
-            // A third each in the header, where data is, and anywhere.
+            // A third of the corruptions hit the header, a third hit data, and a third hit any byte.
             let at = match seed % 3 {
                 0 => rng.random_range(0..320),
                 1 => {
@@ -165,7 +165,7 @@ fn a_flipped_byte_is_reported_or_harmless() {
     assert!(refused > 0 && harmless > 0);
 }
 
-/// Counts are committed in one phase, after which redb alone would take this damage for a torn write.
+/// Counts are committed in one phase, so redb alone would mistake this damage for a torn write.
 #[test]
 fn damage_to_the_last_commit_of_a_killed_counter_is_reported() {
     const LAST: &str = "/only in the last commit";

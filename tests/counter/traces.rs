@@ -118,7 +118,7 @@ fn each_crash_point_leaves_what_the_table_says() {
     }
 }
 
-/// C-4 with the repair in between that clears the flag.
+/// Reproduces defect C-4 with an intervening repair that clears the flag.
 #[test]
 fn a_missing_ancestor_becomes_a_permanent_hole() {
     conforms(&format!(
@@ -139,7 +139,7 @@ fn a_missing_ancestor_becomes_a_permanent_hole() {
     ));
 }
 
-/// C-4 without the repair: the flag stays, and the repair after B4 heals.
+/// Runs the scenario of C-4 without the intervening repair: the flag stays set, and the repair after B4 fills the hole.
 #[test]
 fn a_repair_after_contact_heals() {
     conforms(&format!(
@@ -157,7 +157,7 @@ fn a_repair_after_contact_heals() {
     ));
 }
 
-/// C-5.
+/// Reproduces upstream defect C-5.
 #[test]
 fn a_crash_while_waiting_sets_no_flag() {
     conforms(&format!(
@@ -348,7 +348,7 @@ fn unusable_lines_are_named_with_their_field() {
         ),
     ];
     for (line, expected) in cases {
-        // A form error outranks the divergence of an earlier line.
+        // A malformed line takes precedence over an earlier divergence.
         let wrong = b1.replace("null}", "5}");
         let file = format!("{HEADER}\n{start}\n{line}\n{wrong}\n");
         assert_eq!(verdict(&file), *expected, "{line}");

@@ -15,7 +15,7 @@ fn a_divergence_shows_values_histories_and_healing() {
 
 #[test]
 fn every_sync_mechanism_can_heal() {
-    // Loses an operation that arrives second, but no state with several items.
+    // Loses an operation that arrives second, but not a state with several items.
     let check = || {
         Bag::check(|bag, items| {
             if bag.receipts == 2 && items.len() == 1 {

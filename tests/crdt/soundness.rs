@@ -186,7 +186,7 @@ fn random_identifiers_are_an_error_and_no_divergence() {
     assert!(report.error().is_some());
 }
 
-/// A value whose `Hash` and `Debug` tell nothing apart.
+/// A value whose `Hash` and `Debug` output are constant.
 #[derive(Clone, PartialEq, Eq)]
 struct Opaque(Rc<str>);
 

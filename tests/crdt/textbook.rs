@@ -247,7 +247,7 @@ impl Replicated for Node<Orswot> {
         None
     }
 
-    /// The bug takes a dot that this replica removed for a new one.
+    /// The bug mistakes a dot that this replica removed for a new one.
     fn receive(&mut self, other: &Orswot) {
         let Orswot { dots, clock } = &mut self.data;
         let is_new = |clock: &Clock, (_, (replica, n)): (u8, Dot)| n > clock[replica];

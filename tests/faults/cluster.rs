@@ -44,7 +44,7 @@ struct Host {
     writes: BTreeSet<WriteId>,
     /// The value of `writes` when the backup was taken.
     backup: BTreeSet<WriteId>,
-    /// The number of unprovoked exits since the last acknowledged write. Two are a durable refusal.
+    /// The number of unprovoked exits since the last acknowledged write. Two count as a permanent refusal to run.
     exits: usize,
     starts: usize,
 }
@@ -52,7 +52,7 @@ struct Host {
 pub(crate) struct Cluster<S> {
     // Declared first, so that the processes end before their links and files.
     hosts: [Host; HOSTS],
-    /// By dialing and dialed member. A clone uses the links of its original.
+    /// The links, keyed by dialing and dialed member. A clone uses the links of its original.
     links: BTreeMap<(usize, usize), Link>,
     folder: TempDir,
     system: S,
@@ -96,7 +96,7 @@ impl<S: System> Cluster<S> {
             self.injected.extend(step.fault());
             self.apply(step)?;
         }
-        // First without new writes, which could set a stalled node going again.
+        // Converges first without new writes, which could unblock a stalled node.
         self.converge()?;
         for host in 0..HOSTS {
             self.write(host, 1)?;

@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 pub use mutator::Mutator;
 
-/// How often a long test repeats: `long` with `CONCORD_SOAK=1`, else `short`.
+/// Returns `long` if `CONCORD_SOAK=1`, and `short` otherwise.
 pub fn soak(short: u64, long: u64) -> u64 {
     if env::var("CONCORD_SOAK").is_ok_and(|soak| soak == "1") {
         long
@@ -16,7 +16,7 @@ pub fn soak(short: u64, long: u64) -> u64 {
     }
 }
 
-/// The seed from which a long test draws: `CONCORD_SEED`, else always the same.
+/// Returns the seed of random tests: `CONCORD_SEED`, or 1 by default.
 pub fn seed() -> u64 {
     let seed = env::var("CONCORD_SEED").ok();
     seed.map_or(1, |seed| seed.parse().expect("CONCORD_SEED is a number"))

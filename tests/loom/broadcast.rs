@@ -3,7 +3,7 @@
 
 pub use concord::systems::broadcast::*;
 
-// These take the place of those that ship, here and inside the shell.
+// These instrumented types replace the production ones, here and inside the shell.
 #[allow(unused_imports, reason = "tests take what they need")]
 pub use shell::{Broadcaster, Inbox, NextMessage, PubSub, Signal};
 

@@ -9,12 +9,11 @@ use std::time::Instant;
 
 use loom::model::Builder;
 
-/// Runs every interleaving of `case`, up to so many preemptions if there is a bound, and returns how
-/// many there were.
+/// Runs every interleaving of `case` within the optional preemption bound, and returns their number.
 ///
 /// # Panics
-/// If the case does, or if there are fewer than `minimum` interleavings: then the case has lost
-/// something it was to show, or the search was cut short.
+/// If the case panics, or if there are fewer than `minimum` interleavings, which means that the case lost its
+/// concurrency or the search was cut short.
 pub(crate) fn explore(
     name: &str,
     minimum: u64,
@@ -38,10 +37,10 @@ pub(crate) fn explore(
     iterations
 }
 
-/// As [`explore`], for a case that returns whether it met what it is about.
+/// Like [`explore`], for a case that returns whether it reached its target situation.
 ///
 /// # Panics
-/// As [`explore`], and if no interleaving met it.
+/// Like [`explore`], and if no interleaving reaches the target.
 pub(crate) fn reach(
     name: &str,
     minimum: u64,
@@ -57,10 +56,10 @@ pub(crate) fn reach(
     iterations
 }
 
-/// As [`explore`], for a case that tells something that is true in some interleavings and false in some.
+/// Like [`explore`], for a case that must return true in some interleavings and false in others.
 ///
 /// # Panics
-/// As [`explore`], and if it is always the same.
+/// Like [`explore`], and if the result never varies.
 #[track_caller]
 pub(crate) fn both_ways(
     name: &str,
@@ -77,10 +76,10 @@ pub(crate) fn both_ways(
     assert!(seen, "{name}: always the same");
 }
 
-/// The message with which some interleaving of `case` fails. Those of few preemptions are tried.
+/// Returns the panic message of a failing interleaving of `case`, among those with at most three preemptions.
 ///
 /// # Panics
-/// If none of them does.
+/// If no such interleaving fails.
 pub(crate) fn fails<T>(case: impl Fn() -> T + Send + Sync + 'static) -> String {
     silence_this_thread(true);
     let search = || builder(Some(3)).check(move || drop(case()));
@@ -90,8 +89,7 @@ pub(crate) fn fails<T>(case: impl Fn() -> T + Send + Sync + 'static) -> String {
     message(failure.as_ref())
 }
 
-/// Without the limits that the environment may set: a search that one of them ends returns as if it
-/// had seen everything.
+/// Returns a builder that ignores limits from the environment, because a search that hits one looks complete.
 fn builder(preemption_bound: Option<usize>) -> Builder {
     let mut builder = Builder::new();
     builder.max_branches = 10_000;
@@ -106,8 +104,7 @@ thread_local! {
     static SILENT: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether panics of this thread go unprinted. Loom runs the threads of a case on that which checks
-/// it.
+/// Sets whether this thread's panics are printed. Loom runs all threads of a case on the calling thread.
 fn silence_this_thread(silent: bool) {
     static INSTALL: Once = Once::new();
     INSTALL.call_once(|| {

@@ -10,25 +10,25 @@ use crate::primitives::atomic::{AtomicBool, AtomicUsize};
 pub use crate::primitives::atomic::{AtomicU8, AtomicU64, Ordering};
 pub use crate::primitives::{Mutex, MutexGuard};
 
-/// As `concord_systems::sync::SmallMutex`.
+/// Replaces `concord_systems::sync::SmallMutex`.
 pub type SmallMutex<T> = Mutex<T>;
 
-/// As `concord_systems::sync::lock_small`.
+/// Replaces `concord_systems::sync::lock_small`.
 pub fn lock_small<T>(mutex: &SmallMutex<T>) -> MutexGuard<'_, T> {
     lock(mutex)
 }
 
-/// As `std::sync::Arc`, but left alone once a panic has ended the execution.
+/// Like `std::sync::Arc`, but leaked once a panic has ended the execution.
 #[derive(Debug)]
 pub struct Arc<T>(Option<crate::primitives::Arc<T>>);
 
 impl<T> Arc<T> {
-    /// The first of its kind.
+    /// Creates the first reference to `value`.
     pub fn new(value: T) -> Self {
         Self(Some(crate::primitives::Arc::new(value)))
     }
 
-    /// How many there are.
+    /// Returns the number of references.
     pub fn strong_count(this: &Self) -> usize {
         crate::primitives::Arc::strong_count(this.inner())
     }
@@ -61,18 +61,18 @@ impl<T> Drop for Arc<T> {
     }
 }
 
-/// As `concord_systems::sync::SeqCstU64`. Loom treats such accesses as acquiring and releasing ones,
-/// but knows fences: one after every access gives these and no other accesses one total order.
+/// Replaces `concord_systems::sync::SeqCstU64`. Loom treats `SeqCst` accesses as acquire and release but supports
+/// fences, so a fence after every access puts exactly these accesses in one total order.
 #[derive(Debug, Default)]
 pub struct SeqCstU64(AtomicU64);
 
 impl SeqCstU64 {
-    /// Holds `value`.
+    /// Creates the atomic with an initial value.
     pub fn new(value: u64) -> Self {
         Self(AtomicU64::new(value))
     }
 
-    /// The number.
+    /// Returns the value.
     pub fn load(&self) -> u64 {
         ordered(self.0.load(Ordering::Acquire))
     }
@@ -82,23 +82,23 @@ impl SeqCstU64 {
         ordered(self.0.fetch_add(1, Ordering::AcqRel));
     }
 
-    /// Adds 1 and returns what it is then.
+    /// Adds 1 and returns the new value.
     pub fn increment(&self) -> u64 {
         ordered(self.0.fetch_add(1, Ordering::AcqRel)) + 1
     }
 
-    /// Makes it `value`.
+    /// Sets the value.
     pub fn store(&self, value: u64) {
         self.0.store(value, Ordering::Release);
         ordered(());
     }
 }
 
-/// As `concord_systems::sync::SingleWriterU64`.
+/// Replaces `concord_systems::sync::SingleWriterU64`.
 #[derive(Debug)]
 pub struct SingleWriterU64 {
     number: AtomicU64,
-    /// See [`Count`].
+    /// The writer's copy of the value, as in [`Count`].
     alone: Cell<u64>,
 }
 
@@ -112,12 +112,12 @@ impl Default for SingleWriterU64 {
 }
 
 impl SingleWriterU64 {
-    /// The number.
+    /// Returns the value.
     pub fn load(&self) -> u64 {
         ordered(self.number.load(Ordering::Acquire))
     }
 
-    /// Adds 1, for the one thread that changes it.
+    /// Adds 1. Only the single writer may call this.
     pub fn add_one(&self) {
         let sum = self.alone.get() + 1;
         self.alone.set(sum);
@@ -125,13 +125,13 @@ impl SingleWriterU64 {
     }
 }
 
-/// As `concord_systems::sync::Count`.
+/// Replaces `concord_systems::sync::Count`.
 #[derive(Debug)]
 pub struct Count {
     number: AtomicU64,
-    /// Kept by the thread that adds alone, so that it need not load what it stored: loom compares an access
-    /// only with the last one, and that load would hide from the search whoever loaded before. Loom fails
-    /// the case if two threads have it that nothing orders.
+    /// The single writer's copy of the value, which saves it a load. Loom compares an access only with the previous
+    /// one, so that load would hide earlier loads from the search. Loom fails the case if two threads use this cell
+    /// without synchronization.
     alone: Cell<u64>,
 }
 
@@ -145,17 +145,17 @@ impl Default for Count {
 }
 
 impl Count {
-    /// The number.
+    /// Returns the value.
     pub fn load(&self) -> u64 {
         self.number.load(Ordering::Acquire)
     }
 
-    /// Adds to it, and returns what it is then.
+    /// Adds `number` and returns the new value.
     pub fn add(&self, number: u64) -> u64 {
         self.number.fetch_add(number, Ordering::AcqRel) + number
     }
 
-    /// As [`Self::add`], for the one thread that changes it.
+    /// Like [`Self::add`], for a single writer.
     pub fn add_alone(&self, number: u64) -> u64 {
         let sum = self.alone.get() + number;
         self.alone.set(sum);
@@ -163,13 +163,13 @@ impl Count {
         sum
     }
 
-    /// Makes it `value`.
+    /// Sets the value.
     pub fn store(&self, value: u64) {
         self.number.store(value, Ordering::Release);
     }
 }
 
-/// As `concord_systems::sync::fence`.
+/// Replaces `concord_systems::sync::fence`.
 pub fn fence() {
     ordered(());
 }
@@ -185,8 +185,8 @@ thread_local! {
     static WEAKENED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
 }
 
-/// Runs `case` with accesses that acquire and release and have no total order, of [`SeqCstU64`] nor by
-/// [`fence`]: a mutant of the primitives.
+/// Runs `case` with a seeded bug in the primitives: [`SeqCstU64`] and [`fence`] give no total order, only acquire and
+/// release.
 pub fn weakened(case: impl FnOnce()) {
     struct Restore;
     impl Drop for Restore {
@@ -199,7 +199,7 @@ pub fn weakened(case: impl FnOnce()) {
     case();
 }
 
-/// As `concord_systems::sync::Identity`. Nothing is ordered by it.
+/// Replaces `concord_systems::sync::Identity`. It does not synchronize.
 #[derive(Clone, Debug, Default)]
 pub struct Identity(std::sync::Arc<()>);
 
@@ -209,24 +209,22 @@ impl PartialEq for Identity {
     }
 }
 
-/// As `concord_systems::sync::Published`: a number that says which of all values stored so far is the last.
-/// The checker orders accesses of that number only as far as they acquire and release, so a thread
-/// may be handed any value that it has no reason to know replaced.
+/// Replaces `concord_systems::sync::Published` with an atomic index into all values stored so far. The index has only
+/// acquire and release ordering, so a thread may load a stale value unless it has synchronized with the store.
 #[derive(Debug)]
 pub struct Published<T>(std::sync::Arc<Stored<T>>);
 
 #[derive(Debug)]
 struct Stored<T> {
     last: AtomicUsize,
-    /// Touched before every access, so that the checker tries these in all orders. Loom compares an access
-    /// only with the last one to the same number: a writer who looks before it stores hides from the
-    /// search whoever looked before.
+    /// Modified before every access, so that the checker tries all orders of accesses. Loom compares an access only
+    /// with the previous one, so a writer's load before its store would hide earlier loads from the search.
     turn: AtomicUsize,
     values: std::sync::Mutex<Vec<std::sync::Arc<T>>>,
 }
 
 impl<T> Published<T> {
-    /// Holds `value`.
+    /// Publishes an initial value.
     pub fn new(value: T) -> Self {
         Self(std::sync::Arc::new(Stored {
             last: AtomicUsize::new(0),
@@ -235,12 +233,12 @@ impl<T> Published<T> {
         }))
     }
 
-    /// The value, for as long as it is held.
+    /// Returns a guard for the current value.
     pub fn load(&self) -> Loaded<T> {
         Loaded(self.0.load())
     }
 
-    /// To load it often.
+    /// Returns a handle for frequent loads.
     pub fn cached(&self) -> Cached<T> {
         Cached {
             of: std::sync::Arc::clone(&self.0),
@@ -278,7 +276,7 @@ impl<T> Drop for Stored<T> {
     }
 }
 
-/// As `concord_systems::sync::Cached`.
+/// Replaces `concord_systems::sync::Cached`.
 #[derive(Debug)]
 pub struct Cached<T> {
     of: std::sync::Arc<Stored<T>>,
@@ -286,13 +284,13 @@ pub struct Cached<T> {
 }
 
 impl<T> Cached<T> {
-    /// The value.
+    /// Returns the current value.
     pub fn load(&mut self) -> &T {
         self.held.insert(self.of.load())
     }
 }
 
-/// What a [`Published`] held.
+/// A value loaded from a [`Published`].
 #[derive(Debug)]
 pub struct Loaded<T>(std::sync::Arc<T>);
 
@@ -304,7 +302,7 @@ impl<T> Deref for Loaded<T> {
     }
 }
 
-/// As `std::sync::OnceLock`.
+/// Replaces `std::sync::OnceLock`.
 #[derive(Debug)]
 pub struct OnceLock<T> {
     full: AtomicBool,
@@ -312,7 +310,7 @@ pub struct OnceLock<T> {
 }
 
 impl<T> OnceLock<T> {
-    /// Holds nothing.
+    /// Creates an empty cell.
     pub fn new() -> Self {
         Self {
             full: AtomicBool::new(false),
@@ -320,7 +318,7 @@ impl<T> OnceLock<T> {
         }
     }
 
-    /// The value, if this thread can see it.
+    /// Returns the value, if it is visible to this thread.
     pub fn get(&self) -> Option<&T> {
         let full = self.full.load(Ordering::Acquire);
         full.then(|| self.value.get().expect("it was set before"))
@@ -334,29 +332,29 @@ impl<T> OnceLock<T> {
     }
 }
 
-/// As `concord_systems::sync::Condvar`.
+/// Replaces `concord_systems::sync::Condvar`.
 #[derive(Debug)]
 pub struct Condvar(crate::primitives::Condvar);
 
 impl Condvar {
-    /// Nobody waits yet.
+    /// Creates a condition variable.
     pub fn new() -> Self {
         Self(crate::primitives::Condvar::new())
     }
 
-    /// Gives the lock up, waits for a notification and takes it again.
+    /// Releases the lock, waits for a notification and reacquires the lock.
     pub fn wait<'a, T>(&self, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
         self.0.wait(guard).expect("a panic ends the execution")
     }
 
-    /// Wakes everyone who waits.
+    /// Wakes all waiting threads.
     pub fn notify_all(&self) {
         self.0.notify_all();
     }
 }
 
-/// As `concord_systems::sync::Hint`, but never gives one: anyone may have the lock before a wait is over,
-/// and that is all that whoever waits can count on.
+/// Replaces `concord_systems::sync::Hint`, but never signals. A waiter may rely only on other threads being able to
+/// take the lock during the wait.
 #[derive(Debug, Default)]
 pub struct Hint(());
 
@@ -364,7 +362,7 @@ impl Hint {
     /// Does nothing.
     pub fn give(&self) {}
 
-    /// Gives the lock up and takes it again.
+    /// Releases and reacquires the lock.
     pub fn wait<'a, T>(&self, mutex: &'a Mutex<T>, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
         let_in(mutex, guard)
     }
@@ -375,18 +373,18 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("a panic ends the execution")
 }
 
-/// Anyone may be about to ask for it.
+/// Returns true, because any thread may be about to request the lock.
 pub fn is_awaited<T>(_: &Mutex<T>) -> bool {
     true
 }
 
-/// Gives the lock up and takes it again: anyone may have it in between, waiting or not.
+/// Releases and reacquires the lock, so that any thread may take it in between.
 pub fn let_in<'a, T>(mutex: &'a Mutex<T>, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
     drop(guard);
     lock(mutex)
 }
 
-/// Does what a value owes others when it is dropped, unless a panic has ended the execution.
+/// Runs a destructor's action, unless a panic has ended the execution.
 pub fn on_drop(act: impl FnOnce()) {
     if !std::thread::panicking() {
         act();

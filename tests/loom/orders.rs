@@ -6,16 +6,16 @@ use concord::systems::counter::Direction;
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Call {
     Add(Direction),
-    /// Raises the sum of the others to this.
+    /// Raises the sum of the other nodes to this value.
     Merged(Direction, u64),
     Read(u64),
 }
 
-/// Incremented, decremented; each own and others'.
+/// The local and remote sums of the increments, then of the decrements.
 type Sums = [[u64; 2]; 2];
 
-/// Whether calls that threads made, each one after the other and all after those `before`, can be put
-/// into one order in which every read returns the clamped difference as it then is. Tries them all.
+/// Returns whether some interleaving of the threads' calls, after the calls `before`, makes every read return the
+/// current clamped difference. Tries all interleavings.
 pub(crate) fn explained(before: &[Call], threads: &[&[Call]]) -> bool {
     let start = before
         .iter()

@@ -4,41 +4,41 @@ use std::convert::Infallible;
 
 use crate::causal::shell::{Answer, Owner, Shell};
 
-/// What a caller can ask for, with who waits for it.
+/// A caller's request, with the handle for its answer.
 #[derive(Debug)]
 pub(crate) enum Request {
-    /// Submits a message: its number.
+    /// Submits a message, and returns its sequence number.
     Submit(Answer<u64>),
-    /// What a peer has not confirmed: up to which message.
+    /// Returns the sequence number up to which messages should be sent to a peer.
     Flush(Answer<u64>),
-    /// A peer has all messages up to this one.
+    /// Records that a peer has all messages up to this sequence number.
     Ack(usize, u64, Answer<()>),
-    /// Stores so many messages.
+    /// Stores this number of messages.
     Receive(u64, Answer<()>),
     Apply(Answer<Applied>),
 }
 
-/// What a run did.
+/// The result of a delivery run.
 pub(crate) struct Applied {
-    /// Messages not yet delivered.
+    /// The number of undelivered messages.
     pub(crate) log: u64,
-    /// Delivered by now.
+    /// The total number of delivered messages.
     pub(crate) delivered: u64,
 }
 
-/// Counts of messages.
+/// A core that only counts messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Core {
     pub(crate) submitted: u64,
-    /// Confirmed by each peer.
+    /// The number of messages that each peer has confirmed.
     pub(crate) cursors: [u64; 2],
-    /// Received and not delivered.
+    /// The number of received but undelivered messages.
     pub(crate) log: u64,
     pub(crate) delivered: u64,
 }
 
 impl Core {
-    /// Answers one request and wakes whom it concerns.
+    /// Answers one request and wakes the affected routines.
     pub(crate) fn step(&mut self, owner: &Owner<Request>, request: Request) {
         match request {
             Request::Submit(answer) => {
@@ -68,7 +68,7 @@ impl Core {
     }
 }
 
-/// The owner, until the node is closed: what its core has come to.
+/// Runs the owner until the node closes, and returns the final core.
 pub(crate) fn own(owner: Owner<Request>) -> Core {
     let mut core = Core::default();
     let served = owner.serve(|owner, request| {
@@ -79,7 +79,7 @@ pub(crate) fn own(owner: Owner<Request>) -> Core {
     core
 }
 
-/// The applier, until so many messages are delivered or the node is closed.
+/// Runs the applier until `until` messages are delivered or the node closes.
 pub(crate) fn apply(shell: &Shell<Request>, until: u64) {
     while shell.applier().wait() {
         let Ok(applied) = shell.ask(Request::Apply) else {
@@ -94,8 +94,7 @@ pub(crate) fn apply(shell: &Shell<Request>, until: u64) {
     }
 }
 
-/// The sender of a peer which confirms at once, until so many messages are confirmed or the node is
-/// closed.
+/// Runs the sender for a peer that confirms immediately, until `until` messages are confirmed or the node closes.
 pub(crate) fn send(shell: &Shell<Request>, peer: usize, until: u64) {
     while shell.sender(peer).wait() {
         let Ok(upto) = shell.ask(Request::Flush) else {

@@ -10,7 +10,7 @@ use crate::pullsync::strategy::Strategies;
 use crate::pullsync::{Chunk, Disk, Message, Mode, Node, Protocol, Settings, SmallData, Storage};
 use crate::tasks::finish;
 
-/// Bin 0, which is never synced, and the bin in question.
+/// A space with two bins: bin 0, which is never synced, and the bin under test.
 pub(crate) type SmallSpace = crate::pullsync::Small<2>;
 pub(crate) type SmallShell = Shell<SmallSpace, Disk<SmallSpace>>;
 pub(crate) type SmallReader = Reader<SmallSpace, Disk<SmallSpace>>;
@@ -21,7 +21,7 @@ pub(crate) type SmallAction = Action<SmallSpace>;
 pub(crate) const BIN: u8 = 1;
 pub(crate) const LIVE: u64 = u64::MAX;
 
-/// A node that holds the first so many chunks of a bin.
+/// Returns a node that holds the first `chunks` chunks of the bin.
 pub(crate) fn node(
     max_page: usize,
     chunks: u8,
@@ -56,7 +56,7 @@ pub(crate) fn range(from: u64, to: u64) -> Message<SmallSpace> {
     Message::GetRange { bin, from, to }
 }
 
-/// Wants the first of an offer.
+/// Returns a `Want` for the first chunk of an offer.
 pub(crate) fn want() -> Message<SmallSpace> {
     let bit_vector = Bytes::from_static(&[1]);
     Message::Want { bit_vector }
@@ -66,7 +66,7 @@ pub(crate) fn give(reader: &mut SmallReader, message: Message<SmallSpace>) -> Re
     finish(pin!(reader.message(message))).0
 }
 
-/// A peer opens a handler and asks for a range.
+/// Acts as a peer that opens a handler and requests a range.
 pub(crate) fn open(
     reader: &mut SmallReader,
     ruid: u32,
@@ -76,19 +76,19 @@ pub(crate) fn open(
     give(reader, range)
 }
 
-/// A stream of a peer for a cancel.
+/// Accepts a cancel stream from `peer`.
 pub(crate) fn canceler(shell: &SmallShell, peer: u8, stream: u32) -> (SmallReader, SmallWriter) {
     let accepted = shell.accepted(peer, (peer, stream), Protocol::Cancel);
     accepted.expect("the node is open")
 }
 
-/// A peer cancels a ruid.
+/// Acts as a peer that cancels a ruid.
 pub(crate) fn cancel((mut reader, mut writer): (SmallReader, SmallWriter), ruid: u32) {
     give(&mut reader, Message::Cancel { ruid }).expect("the stream is open");
     assert_eq!(actions(&mut writer), [Action::Finish]);
 }
 
-/// Does what the core wants done with a stream, to the last action.
+/// Collects a stream's actions up to the final one.
 pub(crate) fn actions(writer: &mut SmallWriter) -> Vec<SmallAction> {
     let mut actions = Vec::new();
     while let (Some(action), _) = finish(writer.action()) {

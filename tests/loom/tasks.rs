@@ -8,9 +8,9 @@ use std::task::{Context, Poll, Wake, Waker};
 
 use crate::sync::{Condvar, Mutex, lock};
 
-/// Runs a future to its end on this thread, and tells whether it had to be woken.
+/// Runs a future to completion on this thread, and also returns whether it had to be woken.
 pub(crate) fn finish<F: Future + Unpin>(future: F) -> (F::Output, bool) {
-    // Not dropped where a deadlock ends the execution: what that does is not for then.
+    // The future is leaked if a deadlock ends the execution, when its destructor must not run.
     let mut future = ManuallyDrop::new(future);
     let mut poll = |context: &mut Context<'_>| Pin::new(&mut *future).poll(context);
     let notice = Notice::new();
@@ -28,7 +28,7 @@ pub(crate) fn finish<F: Future + Unpin>(future: F) -> (F::Output, bool) {
     (output, woken)
 }
 
-/// What a future has ready; it is dropped even if that is nothing.
+/// Polls a future once and drops it.
 pub(crate) fn poll_once<F: Future + Unpin>(mut future: F) -> Option<F::Output> {
     let waker = Waker::from(Notice::new());
     match Pin::new(&mut future).poll(&mut Context::from_waker(&waker)) {

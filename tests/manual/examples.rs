@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::page::{Page, root};
 use crate::session::{Session, on_free_ports};
 
-/// Includes the pages whose programs are tests of the library.
+/// The file that includes pages as doctests.
 const PROGRAMS: &str = "src/lib.rs";
 
 #[test]

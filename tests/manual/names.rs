@@ -7,7 +7,7 @@ use std::process::Command;
 use crate::page::{Page, root};
 use crate::session::Session;
 
-/// All pages but specifications and reports.
+/// Returns all pages except specifications and reports.
 fn pages() -> Vec<Page> {
     let names = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md"];
     let mut pages: Vec<Page> = names.map(Page::read).into();
@@ -16,7 +16,7 @@ fn pages() -> Vec<Page> {
     pages
 }
 
-/// The fragment by which a heading is reached.
+/// Returns the URL fragment of a heading.
 fn fragment(heading: &str) -> String {
     let kept = |c: char| match c {
         ' ' => Some('-'),
@@ -66,7 +66,7 @@ fn files_that_are_named_exist() {
     let mut seen = 0;
     for page in pages() {
         let prose = page.prose();
-        // What stands between two backticks of a line.
+        // Iterates over inline code spans.
         for name in prose
             .lines()
             .flat_map(|line| line.split('`').skip(1).step_by(2))
@@ -158,7 +158,7 @@ fn every_dependency_has_its_line() {
     assert_eq!(BTreeSet::from_iter(names), used);
 }
 
-/// The drawing in the README is what the commands beside it give.
+/// The README's diagram must match the output of the commands beside it.
 #[test]
 fn the_picture_is_that_of_its_counterexample() {
     let session = Session::new();

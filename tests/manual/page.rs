@@ -3,23 +3,23 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Stands above a block that is not run, and goes on with the reason. Readers do not see it.
+/// The start of the hidden comment that precedes a block that is not run, and gives the reason.
 const MARK: &str = "<!-- not run: ";
 
 /// A page of this repository.
 pub(crate) struct Page {
-    /// From the root of the repository.
+    /// The path relative to the repository root.
     pub(crate) name: String,
     pub(crate) text: String,
 }
 
-/// What stands between two fences.
+/// A fenced code block.
 pub(crate) struct Block {
-    /// Line of the first fence, from 1.
+    /// The line of the opening fence, numbered from 1.
     pub(crate) line: usize,
     pub(crate) language: String,
     pub(crate) text: String,
-    /// Whether the page says that it is not run.
+    /// Whether the block is marked as not run.
     pub(crate) is_marked: bool,
 }
 
@@ -36,7 +36,7 @@ impl Page {
         }
     }
 
-    /// The pages of a folder, by name.
+    /// Returns the pages in a folder, sorted by name.
     pub(crate) fn of(folder: &str) -> Vec<Self> {
         let entries = fs::read_dir(root().join(folder)).expect("the folder exists");
         let mut names: Vec<PathBuf> = entries
@@ -49,12 +49,12 @@ impl Page {
         names.map(|name| Self::read(&name)).collect()
     }
 
-    /// Blocks in their order.
+    /// Returns the code blocks in order.
     pub(crate) fn blocks(&self) -> Vec<Block> {
         self.parts().1
     }
 
-    /// Everything between the blocks.
+    /// Returns the text outside code blocks.
     pub(crate) fn prose(&self) -> String {
         self.parts().0
     }

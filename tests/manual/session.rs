@@ -28,18 +28,18 @@ const NODES: [&str; 3] = [
 /// The command that runs until it is killed.
 const EXPLORER: &str = "concord explore ";
 
-/// Requests that may be repeated until what they wait for has come.
+/// Read-only requests, which may be repeated until they give the expected response.
 const LOOKS: [&str; 3] = [r#"{"op":"status"#, r#"{"op":"values"#, r#"{"op":"read"#];
 
-/// A folder, and what runs in it.
+/// A temporary folder with the processes that run in it.
 pub(crate) struct Session {
-    // Dropped, and so killed, before their folder goes.
+    // Declared first, so that the processes are killed before their folder is removed.
     nodes: Vec<Node>,
     explorers: Vec<Node>,
     folder: TempDir,
 }
 
-/// What stands behind a prompt, and everything up to the next one.
+/// A command after a prompt, with the output shown for it.
 struct Typed {
     command: String,
     shown: String,
@@ -60,7 +60,7 @@ impl Session {
         }
     }
 
-    /// Types the commands of a block, and compares what is printed where the page shows something.
+    /// Runs the commands of a block, and compares their output wherever the page shows some.
     pub(crate) fn type_in(&mut self, place: &str, block: &str) {
         for Typed { command, shown } in typed(place, block) {
             let place = format!("{place}: {command}");
@@ -86,7 +86,7 @@ impl Session {
         }
     }
 
-    /// Runs a script to its good end, and gives what it prints, complaints included.
+    /// Runs a script that must succeed, and returns its combined standard output and error.
     pub(crate) fn run(&self, place: &str, script: &str) -> String {
         let mut shell = self.shell(&format!("exec 2>&1\n{script}"));
         let output = shell
@@ -102,12 +102,12 @@ impl Session {
         printed
     }
 
-    /// Ends the input of all nodes and waits until they have stopped in order.
+    /// Closes the input of all nodes and waits for their graceful shutdown.
     pub(crate) fn end(self) {
         self.nodes.into_iter().for_each(Node::close);
     }
 
-    /// A shell in the folder that knows the command.
+    /// Returns a shell command that runs in the folder with `concord` on its `PATH`.
     fn shell(&self, script: &str) -> Command {
         let concord = std::path::Path::new(env!("CARGO_BIN_EXE_concord"));
         let own = concord.parent().expect("it is in a folder").to_owned();
@@ -146,7 +146,7 @@ fn typed(place: &str, block: &str) -> Vec<Typed> {
     all
 }
 
-/// Reads what the page shows of a node: requests, each before its answer, and what it says of itself.
+/// Replays the dialogue that the page shows for a node: requests, their responses and unsolicited lines.
 fn talk(place: &str, node: &mut Node, shown: &str) {
     let mut request = None;
     for line in shown.lines() {
@@ -170,8 +170,7 @@ fn talk(place: &str, node: &mut Node, shown: &str) {
     }
 }
 
-/// Whether a page that shows the one is right about the other: `...` stands for anything, and times may
-/// differ.
+/// Returns whether the printed output matches the shown one. `...` matches anything, and times may differ.
 fn agrees(shown: &str, printed: &str) -> bool {
     let (shown, printed) = (timeless(shown), timeless(printed));
     let mut pieces: Vec<&str> = shown.split("...").collect();
@@ -186,7 +185,7 @@ fn agrees(shown: &str, printed: &str) -> bool {
     rest.is_some_and(|rest| rest.ends_with(last))
 }
 
-/// Leaves out the number in `0.2 s`, and the blanks before it.
+/// Removes the number in `0.2 s`, and the spaces before it.
 fn timeless(text: &str) -> String {
     let mut pieces = text.split(" s").peekable();
     let mut kept = String::new();
@@ -207,10 +206,10 @@ fn timeless(text: &str) -> String {
     kept
 }
 
-/// The text with a free port in place of each that it names.
+/// Replaces each loopback port in the text with a free one.
 pub(crate) fn on_free_ports(text: &str) -> String {
     const HOST: &str = "127.0.0.1:";
-    // Held until all are chosen, so that they differ.
+    // The listeners stay open until all ports are chosen, so that the ports differ.
     let mut free = BTreeMap::new();
     let mut pieces = text.split(HOST);
     let mut changed = pieces.next().unwrap_or_default().to_owned();

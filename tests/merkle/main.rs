@@ -20,12 +20,12 @@ type Addresses = BTreeSet<SmallAddress>;
 
 const REPLICAS: usize = 3;
 
-/// What happens to a replica. Blocks are drawn from those that some replica has.
+/// An action on a replica. Blocks are drawn from those that some replica has.
 #[derive(Clone, Debug)]
 enum Step {
-    /// So many writes as one group.
+    /// Commits this number of writes as one group.
     Write(usize),
-    /// An announcement of these; blocks drawn by the second list cannot be fetched.
+    /// Announces the blocks of the first list; those of the second cannot be fetched.
     Hear(Vec<prop::sample::Index>, Vec<prop::sample::Index>),
     Repair,
     Reannounce,
@@ -42,7 +42,7 @@ fn steps() -> impl Strategy<Value = Vec<(usize, Step)>> {
     prop::collection::vec((0..REPLICAS, step), 1..24)
 }
 
-/// The blocks that were drawn.
+/// Resolves drawn indices to blocks.
 fn drawn(drawn: &[prop::sample::Index], all: &Blocks) -> Vec<SmallAddress> {
     let blocks: Vec<SmallAddress> = all.keys().copied().collect();
     match blocks.is_empty() {
@@ -51,7 +51,7 @@ fn drawn(drawn: &[prop::sample::Index], all: &Blocks) -> Vec<SmallAddress> {
     }
 }
 
-/// So many writes of a replica.
+/// Returns `count` writes of a replica.
 fn writes(replica: usize, count: usize, total: u64) -> Vec<(SmallKey, u64)> {
     let key = |key| SmallKey {
         direction: Direction::Incr,
@@ -62,10 +62,10 @@ fn writes(replica: usize, count: usize, total: u64) -> Vec<(SmallKey, u64)> {
     (0..count as u8).map(|at| (key(at), total)).collect()
 }
 
-/// What a replica must know.
+/// The expected state of a replica.
 #[derive(Clone, Default)]
 struct Expected {
-    /// Fetched or written here: they need not be fetched again.
+    /// The blocks that were fetched or written here, and need not be fetched again.
     stored: Addresses,
     processed: Addresses,
     heads: Addresses,
@@ -110,7 +110,7 @@ impl Expected {
         self.stored.contains(&block) || !missing.contains(&block) && self.stored.insert(block)
     }
 
-    /// Processes a block and all below it, up to what cannot be fetched. What others were written on is no head.
+    /// Processes a block and its ancestors, stopping at unavailable blocks. A parent is no longer a head.
     fn process(&mut self, block: SmallAddress, all: &Blocks, missing: &Addresses) {
         let mut next = vec![block];
         while let Some(block) = next.pop() {
@@ -129,7 +129,7 @@ impl Expected {
     }
 }
 
-/// Carries out what a store asks for. Gives the blocks of a write, or what it announces.
+/// Runs an input and its effects, and returns the blocks that were written or announced.
 fn run(
     store: &mut Store<Small>,
     input: Input<Small>,
@@ -162,7 +162,7 @@ fn run(
     said
 }
 
-/// Checks a write: one block on the heads, and each other on the one before.
+/// Checks that a write's first block has the heads as parents, and that the others form a chain.
 fn check_write(written: &[SmallAddress], heads: &Addresses, all: &Blocks) {
     let first = &all[&written[0]];
     assert!(first.parents.iter().eq(heads), "{written:?} on {heads:?}");
@@ -220,7 +220,7 @@ proptest! {
                 prop_assert_eq!(*height, all[head].height);
             }
             prop_assert_eq!(disk.dirty, expected.dirty);
-            // One of them keeps no more than it needs, and nothing else may come of that.
+            // Replica 0 releases the blocks that it does not need, which must have no other effect.
             if replica == 0 {
                 store.release();
                 let kept = store.disk().blocks.len();

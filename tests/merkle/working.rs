@@ -14,7 +14,7 @@ use proptest::test_runner::TestRunner;
 
 use crate::{Addresses, Blocks, REPLICAS, Step, drawn, steps, writes};
 
-/// A store, and the disk on which it finds what it let go of.
+/// A store, and the disk from which it reloads released data.
 struct Working {
     store: Store<Small>,
     disk: Disk<Small>,
@@ -55,8 +55,8 @@ fn find(disk: &Disk<Small>, lookups: &Lookups<Small>) -> Records<Small> {
     }
 }
 
-/// Gives both stores the same until neither asks for anything. Whether they said the same; the second one need not be
-/// given what it let go of.
+/// Runs an input and its effects on both stores, and returns whether their outputs agree. `supplied` says whether the
+/// working store gets its released data back.
 fn agree(
     whole: &mut Store<Small>,
     working: &mut Working,
@@ -76,7 +76,7 @@ fn agree(
             match output {
                 Output::Store(block) => {
                     let address = SmallAddress::of(&block);
-                    // As a driver does.
+                    // Stores the block, as a driver does.
                     working.disk.blocks.insert(address, Arc::clone(&block));
                     all.insert(address, block);
                     inputs.push_back(Input::Stored(Some(address)));
@@ -93,7 +93,7 @@ fn agree(
     true
 }
 
-/// Runs the steps on both kinds of each replica. Whether they always said the same.
+/// Runs the steps on both kinds of store for each replica, and returns whether their outputs always agree.
 fn run(steps: Vec<(usize, Step)>, supplied: bool) -> bool {
     let mut all = Blocks::new();
     let mut wholes = vec![Store::new(Disk::default()); REPLICAS];
@@ -119,7 +119,7 @@ fn run(steps: Vec<(usize, Step)>, supplied: bool) -> bool {
         let disk = working.store.disk();
         assert!(!released || disk.entries.is_empty());
         if total % 5 == 0 && released {
-            // As after opening it again.
+            // Rebuilds the disk image as after reopening the store.
             let mut disk = Disk {
                 entries: Default::default(),
                 processed: Default::default(),

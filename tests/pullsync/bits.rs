@@ -113,7 +113,7 @@ proptest! {
         }
         let ones = list.iter().enumerate().filter(|(_, bit)| **bit);
         prop_assert!(bits.ones().eq(ones.map(|(index, _)| index)));
-        // Nothing but the bits themselves was written.
+        // No other bits were set.
         let set: u32 = bits.bytes().iter().map(|byte| byte.count_ones()).sum();
         prop_assert_eq!(set as usize, bits.ones().count());
         prop_assert_eq!(BitVector::from_bytes(bits.bytes(), length), Ok(bits));

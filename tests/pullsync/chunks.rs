@@ -26,7 +26,7 @@ fn with_span(span: u64, payload: &[u8]) -> Vec<u8> {
     [&span.to_le_bytes(), payload].concat()
 }
 
-/// Bytes without a zero among them.
+/// Returns `length` non-zero bytes.
 fn filled(length: usize) -> Vec<u8> {
     (0..length).map(|at| (at % 251) as u8 + 1).collect()
 }
@@ -115,7 +115,7 @@ fn the_span_is_not_compared_with_the_payload() {
     assert_eq!(distinct.len(), spans.len());
 }
 
-/// Every number of blocks, and so every tree of zeros beside them.
+/// Covers every number of blocks, and thus every size of zero-filled subtree.
 #[test]
 fn addresses_are_those_of_the_whole_tree() {
     for block in 0..=64 {
@@ -227,7 +227,7 @@ fn v_is_27_to_34_and_its_flag_for_compressed_keys_is_ignored() {
         let parsed = Soc::parse(&altered);
         match v {
             27..=34 if v % 4 == data[96] % 4 => assert_eq!(parsed, Ok(soc.clone())),
-            // The other parity: another key. This r has no point whose x was reduced.
+            // The other parity recovers another key. This r has no point with a reduced x.
             27..=34 if v % 4 == (data[96] ^ 7) % 4 => {
                 assert_ne!(parsed.expect("a key").owner, soc.owner);
             }
@@ -290,7 +290,7 @@ fn a_single_owner_chunk_has_105_to_4201_bytes() {
         assert_eq!(data.len(), 105 + length);
         assert_eq!(kind(&soc.address.0, &data), Kind::Soc);
     }
-    // Neither has a signature, which is looked at last.
+    // These chunks have no valid signature either, but the signature is checked last.
     for length in [0, 31, 32, 97, 104] {
         let short = SocError::WrongChunkSize(length);
         assert_eq!(Soc::parse(&vec![0; length]), Err(short));
@@ -372,7 +372,7 @@ fn only_zeros_are_the_zero_address() {
     }
 }
 
-/// Pieces of noise and of zeros, at most 4096 bytes in all.
+/// Generates payloads of random and zero-filled pieces, at most 4096 bytes in total.
 fn payloads() -> impl Strategy<Value = Vec<u8>> {
     let piece = prop_oneof![
         prop::collection::vec(any::<u8>(), 0..700),

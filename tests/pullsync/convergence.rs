@@ -15,7 +15,7 @@ const PAIR: [(u8, u8); 1] = [(0, 1)];
 const CHAIN: [(u8, u8); 2] = [(0, 1), (1, 2)];
 const RING: [(u8, u8); 3] = [(0, 1), (0, 2), (1, 2)];
 
-/// Does all that, lets the network come to rest, and closes it.
+/// Applies the actions, lets the network settle, and closes it.
 fn run(plan: &[(u8, u8)], how: Strategies, acts: &[Act], seed: u64) -> Verdict {
     let mut network = Network::new(plan, how);
     acts.iter().try_for_each(|act| network.act(act))?;
@@ -46,7 +46,7 @@ proptest! {
     }
 }
 
-/// Whether some run of a chain shows that these strategies are wrong.
+/// Returns whether some random run on a chain of nodes fails with these strategies.
 fn is_found_out(how: Strategies) -> bool {
     let mut runner = TestRunner::deterministic();
     (0..2000).any(|seed| {

@@ -23,7 +23,7 @@ use concord::systems::pullsync::{
 
 use crate::small::{CORRECT, chunk, delivery, holding, invalid, unstamped};
 
-/// An exchange of a bin that has nothing of it.
+/// Opens an exchange and gives it an offer of chunks that the node does not have.
 fn offer(
     (from, to): (u64, u64),
     topmost: u64,
@@ -35,7 +35,7 @@ fn offer(
     (exchange, offered)
 }
 
-/// What becomes of a page of which these chunks are delivered: those kept.
+/// Delivers a page of these chunks, and returns the addresses that are kept.
 fn deliver(chunks: &[Chunk<Small>], how: &Strategies) -> Result<Vec<u8>, ExchangeError> {
     let hashes: Vec<u8> = chunks.iter().map(|chunk| chunk.address).collect();
     let (mut exchange, _) = offer((1, 9), 9, &hashes, how);
@@ -86,9 +86,9 @@ fn is_running(server: &Server<Small>, stream: (u8, u32)) -> bool {
     server.handler(&stream).unwrap().is_running()
 }
 
-/// Peer of the node that pulls.
+/// The peer that the node pulls from.
 const PEER: u8 = 2;
-/// Stream of its exchange.
+/// The stream of the exchange.
 const STREAM: (u8, u32) = (1, 2);
 const HIST: Purpose = Purpose::Pull {
     bin: 1,
@@ -100,7 +100,7 @@ const HIST: Purpose = Purpose::Pull {
 struct Pulling(State<Small>);
 
 impl Pulling {
-    /// One that knows the cursors and wants its streams opened.
+    /// Returns a node that knows the peer's cursors and has requested its streams.
     fn known(how: Strategies) -> Self {
         let settings = Settings {
             overlay: 1,
@@ -129,7 +129,7 @@ impl Pulling {
         node
     }
 
-    /// One to which two chunks were offered, with ruid 9, and the first was delivered.
+    /// Returns a node that was offered two chunks under ruid 9 and has received the first.
     fn halfway(how: Strategies) -> (Self, Vec<Output<Small>>) {
         let mut node = Self::known(how);
         node.open(HIST, STREAM, 9);
@@ -167,7 +167,7 @@ impl Pulling {
     }
 }
 
-/// What the exchange came to.
+/// Returns the failure that ended the exchange.
 fn failure(outputs: &[Output<Small>]) -> Failure {
     let mut ends = outputs.iter().filter_map(|output| match output {
         Output::Exchanged(exchanged) => exchanged.result.clone().err(),
@@ -176,7 +176,7 @@ fn failure(outputs: &[Output<Small>]) -> Failure {
     ends.next().expect("the exchange failed")
 }
 
-/// Ruids that are to be cancelled.
+/// Returns the ruids that the outputs cancel.
 fn canceled(outputs: &[Output<Small>]) -> Vec<u32> {
     let cancels = outputs.iter().filter_map(|output| match output {
         Output::Open {

@@ -19,17 +19,17 @@ type Net = Small<2>;
 const SERVER: u8 = 0;
 const BIN: u8 = 1;
 
-/// What happens to the store of a server, and when its peer is there.
+/// An action on a server's store, or a visit of its peer.
 #[derive(Clone, Copy, Debug)]
 enum Act {
     Put,
     Delete,
-    /// Stopped and started again.
+    /// Restarts the server.
     Restart,
     Copy,
     /// The store is replaced by a copy, or by an empty one.
     SetBack(Option<usize>),
-    /// The peer connects and seals so much of what is missing.
+    /// The peer connects and seals this many of the missing numbers.
     Connect(u64),
 }
 
@@ -52,9 +52,9 @@ struct Pair {
     puller: Puller<Net>,
     own: Disk<Net>,
     how: Strategies,
-    /// What stood under each number when it was sealed.
+    /// The chunk that each number had when it was sealed.
     sealed: BTreeMap<u64, Option<u8>>,
-    /// Nothing was lost since the peer was last there.
+    /// Whether nothing was lost since the peer last connected.
     is_intact: bool,
 }
 
@@ -80,7 +80,7 @@ impl Pair {
         self.server.begin_epoch(self.lives);
     }
 
-    /// What stands under a number; chunks that were deleted are not missed.
+    /// Returns the chunk with this number, unless it was deleted.
     fn entry(&self, number: u64) -> Option<u8> {
         let found = self.server.entries(BIN).find(|(id, _)| *id == number);
         found.map(|(_, address)| address)
@@ -198,7 +198,7 @@ fn epoch(id: u64, cursor: u64) -> Epoch {
     Epoch { id, cursors }
 }
 
-/// A peer that sealed 1..=5 meets a store with these epochs and 9 numbers; whether its set goes.
+/// Returns whether a peer that sealed 1..=5 resets its set on meeting a store with these epochs and 9 numbers.
 fn resets(met: Option<u64>, epochs: &[Epoch]) -> bool {
     let mut puller = Puller::<Net>::with_bins(2);
     let mut disk = Disk::of(1);
@@ -249,7 +249,7 @@ fn a_store_keeps_its_latest_epochs() {
     assert!(kept.into_iter().eq(4..=most + 3));
 }
 
-/// What an earlier release sends and reads, byte by byte, and what follows for it.
+/// Checks the exact bytes that an earlier release sends and reads.
 #[test]
 fn an_earlier_release_skips_epochs_and_names_none() {
     let cursors = vec![3, 0, 300];
@@ -272,7 +272,7 @@ fn an_earlier_release_skips_epochs_and_names_none() {
     );
     let typed = with.clone().typed().expect("it has no addresses");
     assert_eq!(Message::untyped(typed), with);
-    // Something else in the field of the epochs is no epoch.
+    // A malformed value in the epochs field is ignored.
     for other in [
         b"\x7a\x00".as_slice(),
         b"\x78\x05",

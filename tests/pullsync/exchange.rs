@@ -24,7 +24,7 @@ fn has_none(_: &u8) -> Result<bool, StoreError> {
     Ok(false)
 }
 
-/// One that was offered these hashes, none of which it has.
+/// Returns an exchange that was offered these hashes and has none of them.
 fn offered(hashes: &[u8]) -> Exchange<Small> {
     let mut exchange = open(1, 9);
     let answer = exchange.offer(9, hashes, has_none, &CORRECT).unwrap();
@@ -39,7 +39,7 @@ fn take(
     exchange.delivery(delivery(chunk), &(), &CORRECT)
 }
 
-/// Bits that are set in a want.
+/// Returns the indices of the bits set in the `Want`.
 fn ones(offered: &Offered) -> Vec<usize> {
     offered.want.as_ref().unwrap().ones().collect()
 }
@@ -348,10 +348,10 @@ fn real_chunks_are_known_by_their_bytes() {
     assert_eq!(answer, Err(ExchangeError::ZeroAddress(1)));
 }
 
-/// What comes as a delivery: which of the hashes wanted, or something strange; data and stamp.
+/// A delivery: the wanted hash (`None` for an unsolicited one), the data and the stamp.
 type Coming = (Option<u8>, SmallData, bool);
 
-/// What an exchange comes to, by the rules read one after the other.
+/// The expected result of an exchange, from applying the spec's rules in order.
 #[derive(Debug, PartialEq)]
 enum Fate {
     Complete(Vec<u8>, Vec<u8>),
@@ -410,7 +410,7 @@ fn some_hashes() -> impl Strategy<Value = Vec<u8>> {
     prop::collection::vec(1u8..10, 1..8)
 }
 
-/// Mostly good deliveries of what may be wanted.
+/// Generates deliveries, most of them valid and wanted.
 fn some_coming() -> impl Strategy<Value = Vec<Coming>> {
     let address = prop_oneof![9 => (1u8..10).prop_map(Some), 1 => Just(None)];
     let data = prop_oneof![9 => Just(SmallData::Valid), 1 => Just(SmallData::Invalid)];
@@ -446,7 +446,7 @@ proptest! {
         let mut exchange = open(1, 9);
         exchange.offer(9, &hashes, has_none, &CORRECT).unwrap();
         let wanted: BTreeSet<u8> = hashes.iter().copied().collect();
-        // Every wanted chunk comes, but for what the strange ones take the place of.
+        // Every wanted chunk is delivered, except those that a random delivery replaces.
         let mut all: Vec<Coming> = wanted.iter().map(|hash| (Some(*hash), SmallData::Valid, true)).collect();
         if order {
             all.reverse();

@@ -30,5 +30,5 @@ mod small_streams;
 #[allow(dead_code, reason = "tests take what they need")]
 mod tasks;
 
-// Under these names what is shared with other test crates takes them.
+// Modules shared with other test crates import these paths from the crate root.
 use concord::systems::{pullsync, sync};

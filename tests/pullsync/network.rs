@@ -15,7 +15,7 @@ use rand_chacha::ChaCha8Rng;
 
 /// Three bins, of which two are synced.
 pub(crate) type Net = Small<3>;
-/// The opener, and a number that is never used again.
+/// A stream id: the opener and a unique number.
 pub(crate) type Stream = (u8, u32);
 
 /// Whether a chunk's stamp is verifiable everywhere.
@@ -42,7 +42,7 @@ pub(crate) fn settings(overlay: u8, strategies: Strategies) -> Arc<Settings<Net>
     })
 }
 
-/// What travels on one direction of a stream.
+/// An item in flight in one direction of a stream.
 #[derive(Clone, PartialEq, Debug)]
 enum Item {
     Accept(Protocol),
@@ -53,26 +53,26 @@ enum Item {
 /// A stream between two nodes.
 struct Wire {
     acceptor: u8,
-    /// To the acceptor, and back.
+    /// The queues to the acceptor and back.
     ways: [VecDeque<Item>; 2],
     cut: bool,
 }
 
-/// A node, and what of its disk a crash leaves.
+/// A node with its durable disk and its unsynced writes.
 struct Computer {
     state: State<Net>,
     durable: Disk<Net>,
     unsynced: Vec<Write<Net>>,
     depth: u8,
-    /// A change failed.
+    /// Whether a failed peer change must be retried.
     retry: bool,
-    /// What was deleted and not evicted; nobody brings it back.
+    /// The chunks that were deleted rather than evicted, and are not expected to return.
     deleted: BTreeSet<u8>,
-    /// What was deleted or evicted at some time.
+    /// The chunks that were ever deleted or evicted.
     gone: BTreeSet<u8>,
 }
 
-/// What happens next by itself.
+/// An internal event of the network.
 #[derive(Clone, Copy, Debug)]
 enum Event {
     Open(usize),
@@ -81,20 +81,21 @@ enum Event {
     Retry(u8),
 }
 
-/// What is done to the network. Numbers are taken modulo what there is.
+/// An external action on the network. Indices wrap around.
 #[derive(Clone, Debug)]
 pub(crate) enum Act {
-    /// So much happens by itself.
+    /// Runs this number of internal events, with this seed.
     Run(u8, u64),
     Refuse(usize),
-    /// Both ways lose what is not among the first few items. The opener learns of it, the other perhaps.
+    /// Cuts a stream after the first `kept` items of each direction. The opener is notified, and the acceptor if
+    /// `told`.
     Cut {
         stream: usize,
         kept: [usize; 2],
         reason: Reason,
         told: bool,
     },
-    /// So many unsynced writes survive.
+    /// Restarts a node, keeping this number of unsynced writes.
     Restart(u8, usize),
     Unlink(usize),
     Link(usize),
@@ -108,7 +109,7 @@ pub(crate) enum Act {
 pub(crate) struct Network {
     computers: Vec<Computer>,
     how: Strategies,
-    /// Who is to be connected with whom, and who is.
+    /// The planned links, and the links that are up.
     plan: Vec<(u8, u8)>,
     links: BTreeSet<(u8, u8)>,
     opens: Vec<(u8, u8, Purpose)>,
@@ -117,14 +118,14 @@ pub(crate) struct Network {
     active: BTreeSet<Stream>,
     timers: BTreeSet<(u8, Stream)>,
     opened: u32,
-    /// From so many different numbers exchanges take theirs.
+    /// The number of distinct ruids that exchanges use.
     ruids: u32,
-    /// What stood under which number: node, bin, number.
+    /// The address assigned to each node, bin and number.
     assigned: BTreeMap<(u8, u8, u64), u8>,
     pub(crate) exchanged: Vec<(u8, Exchanged<Net>)>,
 }
 
-/// What was found to be wrong.
+/// `Err` describes a violation.
 pub(crate) type Verdict = Result<(), String>;
 
 macro_rules! ensure {
@@ -228,7 +229,7 @@ impl Network {
         }
     }
 
-    /// Nothing breaks any more: everything comes to rest, and everybody has everything.
+    /// Runs without further faults until quiescence, and checks that all chunks are replicated.
     pub(crate) fn settle(&mut self, seed: u64) -> Verdict {
         self.ruids = u32::MAX;
         let mut random = ChaCha8Rng::seed_from_u64(seed);
@@ -247,7 +248,7 @@ impl Network {
         Err("it does not come to rest".into())
     }
 
-    /// After a close nothing runs, and a second one does no harm.
+    /// Closes every node twice, and checks that nothing keeps running.
     pub(crate) fn close(&mut self) -> Verdict {
         for node in 0..self.computers.len() as u8 {
             self.step(node, Input::Close)?;
@@ -264,7 +265,7 @@ impl Network {
         &mut self.computers[usize::from(node)]
     }
 
-    /// Lets one thing happen by itself; whether there was any.
+    /// Runs one random internal event, and returns whether there was any.
     fn run_one(&mut self, random: &mut ChaCha8Rng) -> Result<bool, String> {
         let events = self.events();
         if events.is_empty() {
@@ -424,7 +425,7 @@ impl Network {
         self.step(node, Input::Change { depth, peers })
     }
 
-    /// One step of a node, and what it wants done.
+    /// Steps a node, performs its outputs and checks the invariants.
     fn step(&mut self, node: u8, input: Input<Net>) -> Verdict {
         let mut outputs = Vec::new();
         self.computer(node).state.step(input, &mut outputs);
@@ -494,7 +495,7 @@ impl Network {
         Ok(())
     }
 
-    /// What holds at any time.
+    /// Checks a node's invariants.
     fn check(&mut self, node: u8) -> Verdict {
         let computer = &self.computers[usize::from(node)];
         let mut image = computer.durable.clone();
@@ -530,7 +531,7 @@ impl Network {
         Ok(())
     }
 
-    /// What holds at rest (10: `eventual_replication`).
+    /// Checks `eventual_replication` at quiescence (spec 10).
     fn check_converged(&self) -> Verdict {
         for (node, peer) in self
             .plan
@@ -547,7 +548,7 @@ impl Network {
                 );
             }
             for bin in 1..3 {
-                // A number whose entry went while it was waited for is covered together with the next.
+                // A number whose entry was deleted while a handler waited is sealed only together with the next number.
                 let survives = theirs.entries(bin).last().map_or(0, |(id, _)| id);
                 let mut tracked = computer.state.node().puller().tracked();
                 let known = tracked.find(|(other, _)| **other == peer);
@@ -565,7 +566,7 @@ impl Network {
     }
 }
 
-/// Whether a link is the one between these two.
+/// Returns whether a link connects these two nodes.
 const fn joins(link: (u8, u8), one: u8, other: u8) -> bool {
     (one == link.0 && other == link.1) || (one == link.1 && other == link.0)
 }
@@ -574,7 +575,7 @@ fn is_indexed(disk: &Disk<Net>, address: u8) -> bool {
     entries(disk).any(|(.., other)| other == address)
 }
 
-/// Bin, number and address of all entries of the pull index.
+/// Returns the bin, number and address of every entry of the pull index.
 fn entries(disk: &Disk<Net>) -> impl Iterator<Item = (u8, u64, u8)> + '_ {
     (0..3).flat_map(|bin| {
         disk.entries(bin)
@@ -582,7 +583,7 @@ fn entries(disk: &Disk<Net>) -> impl Iterator<Item = (u8, u64, u8)> + '_ {
     })
 }
 
-/// Anything that may happen to a network.
+/// Generates any action on a network.
 pub(crate) fn act() -> impl Strategy<Value = Act> {
     let address = || prop_oneof![1 => 0x01_u8..0x03, 4 => 0x11_u8..0x1a, 3 => 0x21_u8..0x26];
     let node = 0..3_u8;

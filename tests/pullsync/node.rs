@@ -39,7 +39,7 @@ impl Rig {
         }
     }
 
-    /// One that knows the cursor of peer 1 in bin 2, and waits for the streams of its workers.
+    /// Returns a node that knows peer 1's cursor in bin 2, and waits for its workers' streams.
     fn knowing(cursor: u64, how: Strategies) -> Self {
         let mut rig = Self::new(how);
         rig.change(2, &[1]);
@@ -47,14 +47,14 @@ impl Rig {
         rig
     }
 
-    /// One whose hist worker asked peer 1 for 1..=3, with ruid 7.
+    /// Returns a node whose hist worker has requested 1..=3 from peer 1, with ruid 7.
     fn pulling(how: Strategies) -> (Self, Stream) {
         let mut rig = Self::knowing(3, how);
         let (stream, _) = rig.opened(1, hist(1, 3));
         (rig, stream)
     }
 
-    /// One which wants three chunks, of which one came.
+    /// Returns a node that wants three chunks and has received one.
     fn delivering(how: Strategies) -> (Self, Stream) {
         let (mut rig, stream) = Self::pulling(how);
         rig.message(stream, offer(3, &[0x21, 0x22, 0x23]));
@@ -62,7 +62,7 @@ impl Rig {
         (rig, stream)
     }
 
-    /// One at which a handler of peer 1 with ruid 7 waits for bin 2.
+    /// Returns a node with a handler for peer 1 and ruid 7 that waits for bin 2.
     fn waiting(how: Strategies) -> (Self, Stream) {
         let mut rig = Self::new(how);
         let stream = rig.accepted(Protocol::Pullsync);
@@ -95,7 +95,7 @@ impl Rig {
         self.step(Input::Change { depth, peers })
     }
 
-    /// The cursors of a peer are fetched.
+    /// Completes the fetch of a peer's cursors.
     fn cursor(&mut self, peer: u8, cursor: u64) -> Outputs {
         let (stream, outputs) = self.opened(peer, Purpose::Fetch);
         assert_eq!(outputs, [send(stream, Message::Syn)]);
@@ -115,7 +115,7 @@ impl Rig {
         (stream, outputs)
     }
 
-    /// Peer 1 opens a stream.
+    /// Accepts a stream from peer 1.
     fn accepted(&mut self, protocol: Protocol) -> Stream {
         self.streams += 1;
         let stream = (1, self.streams);

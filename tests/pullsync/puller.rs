@@ -29,7 +29,7 @@ impl Rig {
         }
     }
 
-    /// One that tracks peer 7 at depth 2, with cursors 5 and 9 in bins 2 and 3.
+    /// Returns a puller that tracks peer 7 at depth 2, with cursors 5 and 9 in bins 2 and 3.
     fn tracking(how: Strategies) -> (Self, Vec<Start<Net>>) {
         let mut rig = Self::new(how);
         rig.change(2, &[(7, 2)]);
@@ -48,7 +48,7 @@ impl Rig {
         changed
     }
 
-    /// What is started when cursors arrive that reset nothing.
+    /// Delivers cursors that must reset nothing, and returns the workers to start.
     fn cursors(&mut self, peer: u8, cursors: &[u64]) -> Vec<Start<Net>> {
         let arrived = self.puller.cursors(&mut self.disk, peer, Some(cursors));
         let arrived = arrived.unwrap();

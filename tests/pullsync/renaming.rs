@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::network::{Net, Stream, chunk, settings};
 
-/// The numbers of [`Net`], spread out.
+/// A space whose ids are those of [`Net`], spread over a wider range.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
 struct Wide;
 
@@ -222,12 +222,12 @@ fn output_of(output: Output<Net>) -> Output<Wide> {
     }
 }
 
-/// What is drawn for a node: mostly what its last outputs call for, else anything.
+/// A random input for a node, usually one that its last outputs call for.
 #[derive(Clone, Debug)]
 enum Draw {
-    /// A stream that was asked for is opened, or not.
+    /// Opens a requested stream, or fails to.
     Open(usize, bool),
-    /// An own exchange or fetch, or a handler, gets what it expects.
+    /// Gives an exchange, a fetch or a handler the message that it expects.
     Expected(usize, Vec<u8>, u64),
     Input(Input<Net>),
     Fail(Failing),
@@ -282,7 +282,7 @@ fn draw() -> impl Strategy<Value = Draw> {
     ]
 }
 
-/// A node, what it waits for, and the same node under other names.
+/// A node and its renamed twin, with their pending and open streams.
 struct Twins {
     one: State<Net>,
     other: State<Wide>,
@@ -395,7 +395,7 @@ impl Twins {
         })
     }
 
-    /// The same input to both, and to a copy of the first: the outputs are the same.
+    /// Gives an input to both nodes and to a copy of the first, and compares the outputs.
     fn step(&mut self, input: Input<Net>) -> Result<(), TestCaseError> {
         let mut copy = self.one.clone();
         let (mut ours, mut theirs, mut again) = (Vec::new(), Vec::new(), Vec::new());

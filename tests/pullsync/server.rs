@@ -53,7 +53,7 @@ fn registered(server: &Server<Small>) -> Vec<(u8, u32, Name)> {
         .collect()
 }
 
-/// A server with one handler at each step: A open, B waiting, C offered.
+/// Returns a server with one handler in each state: A open, B waiting and C offered.
 fn busy(disk: &Disk<Small>) -> Server<Small> {
     let mut server = server();
     for (name, ruid) in [(A, 1), (B, 2), (C, 1)] {
@@ -202,7 +202,7 @@ fn what_vanished_since_the_offer_is_left_out() {
     assert_eq!(ending, Ok(expected));
 }
 
-/// A disk of which nothing can be read.
+/// A disk whose reads all fail.
 pub(crate) struct Unreadable;
 
 fn unreadable<T>() -> Result<T, StoreError> {
@@ -464,7 +464,7 @@ fn a_want_is_early_while_waiting_too() {
     );
 }
 
-/// What happens to a server. Handlers are named in the order in which they were opened.
+/// An action on a server. Handlers are numbered in the order of opening.
 #[derive(Clone, Debug)]
 enum Act {
     Put(u8),
@@ -500,12 +500,12 @@ fn some_act() -> impl Strategy<Value = Act> {
     ]
 }
 
-/// A server with what must be known of its past.
+/// A server with the history needed to check it.
 struct Watched {
     server: Server<Small>,
     disk: Disk<Small>,
     opened: Vec<Name>,
-    /// Keys under which a cancel found nothing, oldest first, by peer.
+    /// The ruids of cancels that found no handler, oldest first, by peer.
     pending: BTreeMap<u8, Vec<u32>>,
 }
 
@@ -603,7 +603,7 @@ impl Watched {
                 }
             }
         }
-        // Nothing of another peer, and nothing of this key runs any more.
+        // The other peer's handlers are unaffected, and no handler runs under this key.
         assert_eq!(self.running(Some(15 - peer)), others);
         let left = self.running(Some(peer));
         assert!(left.iter().all(|(_, other, _)| *other != ruid));
@@ -627,7 +627,7 @@ impl Watched {
         assert_eq!(ending.missing, gone);
     }
 
-    /// Every surviving entry up to the topmost is in the offer, ascending, and no more than a page.
+    /// Checks that an offer lists every surviving entry up to its topmost, in ascending order and within one page.
     fn check_offer(&self, from: u64, to: u64, ranged: Result<Ranged<Small>, HandlerError>) {
         let (topmost, hashes) = match ranged {
             Ok(Ranged::Offered { topmost, hashes }) => (topmost, hashes),

@@ -23,13 +23,13 @@ const SHELL: shell::Strategies = shell::Strategies::CORRECT;
 const PEERS: u8 = 4;
 const CHUNKS: u8 = 15;
 
-/// Serves a handler as a peer that wants the first chunk of each offer, to its end.
+/// Runs a handler to its end, acting as a peer that wants the first chunk of each offer.
 fn serve(
     (mut reader, mut writer): (SmallReader, SmallWriter),
     ruid: u32,
     asked: Message<SmallSpace>,
 ) {
-    // A handler that is stopped has a last action too.
+    // A stopped handler also has a final action.
     let _ = open(&mut reader, ruid, asked);
     while let (Some(action), _) = finish(writer.action()) {
         match action {
@@ -87,7 +87,7 @@ fn a_close_ends_all_routines_and_lets_none_in() {
                 let stream = shell.accepted(peer, (peer, number), Protocol::Pullsync);
                 let (mut reader, mut writer) = stream.expect("the node is open");
                 scope.spawn(move || {
-                    // Some have asked, some have said nothing yet, when the node is closed.
+                    // When the node closes, some peers have sent a request and some have not.
                     if number % 2 == 0 {
                         let _ = open(&mut reader, number, range(1, LIVE));
                     }
@@ -100,7 +100,7 @@ fn a_close_ends_all_routines_and_lets_none_in() {
             }
             let shell = &shell;
             scope.spawn(move || {
-                // Until the node lets nobody in.
+                // Opens streams until the node refuses them.
                 for number in each.. {
                     let stream = (peer, number);
                     match shell.accepted(peer, stream, Protocol::Pullsync) {
@@ -127,7 +127,7 @@ fn a_close_ends_all_routines_and_lets_none_in() {
     shell.inspect(|node, _| assert_eq!(node.server().handlers().count(), 0));
 }
 
-/// Its writer is done, and only the end of the other side is awaited.
+/// The stream's writer is done, and its reader only waits for the peer to close.
 #[test]
 fn an_end_stops_the_reader_of_a_finished_stream() {
     let (shell, _driver) = node(1, 0, CORE, SHELL);
@@ -146,13 +146,13 @@ fn an_end_stops_the_reader_of_a_finished_stream() {
     assert!(Pin::new(&mut stopped).poll(&mut context).is_ready());
 }
 
-/// A handler whose range is refused, unless the node ends before.
+/// Runs a handler whose range is refused, unless the node closes first.
 fn fail_or_end((mut reader, mut writer): (SmallReader, SmallWriter), ruid: u32) {
     let _ = open(&mut reader, ruid, range(0, 0));
     assert!(matches!(actions(&mut writer)[..], [] | [Action::Reset]));
 }
 
-/// Passes on what one side says on a stream to the other.
+/// Forwards one direction of a stream.
 fn pump(mut from: SmallWriter, mut to: SmallReader) {
     while let (Some(action), _) = finish(from.action()) {
         match action {
@@ -168,7 +168,7 @@ fn pump(mut from: SmallWriter, mut to: SmallReader) {
     }
 }
 
-/// Opens streams from one node to the other until it has sealed everything.
+/// Opens the puller's streams to the server until it has sealed everything.
 fn drive(
     mut driver: SmallDriver,
     puller: &Arc<SmallShell>,

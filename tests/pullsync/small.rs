@@ -14,7 +14,7 @@ pub(crate) fn chunk(address: u8) -> Chunk<Small> {
     }
 }
 
-/// A chunk that is not what its address says.
+/// Returns a chunk whose data does not match its address.
 pub(crate) fn invalid(address: u8) -> Chunk<Small> {
     Chunk {
         data: SmallData::Invalid,

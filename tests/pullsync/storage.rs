@@ -21,10 +21,10 @@ use redb::TableHandle as _;
 
 const OVERLAY: Address = Address([0x5a; 32]);
 
-/// Enough for a page of the database.
+/// A cache size of at least one database page.
 const CACHE: usize = 1 << 16;
 
-/// One call of the contract, or a way to end a life of the store.
+/// A call of the storage contract, or a restart of the store.
 #[derive(Clone, Debug)]
 enum Call {
     Has(Address),
@@ -43,7 +43,7 @@ enum Call {
     Reopen,
 }
 
-/// What a storage answers, as text.
+/// Performs a call and formats its result.
 fn answer(storage: &mut impl Storage<Real>, call: &Call) -> String {
     fn told(answer: impl Debug) -> String {
         format!("{answer:?}")
@@ -76,7 +76,7 @@ fn set(ranges: &[(u64, u64)]) -> IntervalSet {
     set
 }
 
-/// Addresses of few bins, so that calls meet each other.
+/// Generates addresses in few bins, so that calls collide.
 fn address() -> impl Strategy<Value = Address> {
     (0..4_u8, 0..4_u8).prop_map(|(bin, last)| {
         let mut address = OVERLAY;
@@ -103,7 +103,7 @@ fn mode() -> impl Strategy<Value = Mode> {
     prop_oneof![Just(Mode::Upload), Just(Mode::Sync), Just(Mode::Cache)]
 }
 
-/// Bins whose numbers begin alike (D45) among them.
+/// Generates bins, including those whose decimal numbers share a prefix (defect D45).
 fn bin() -> impl Strategy<Value = u8> {
     prop_oneof![0..4_u8, Just(10), Just(31)]
 }
@@ -206,7 +206,7 @@ fn a_crash_takes_no_put_and_at_most_the_seals_after_the_last_one() {
     store
         .set_intervals(&peer, 7, &set(&[(1, 2)]))
         .expect("it is kept");
-    // What a killed process leaves.
+    // Copies the file as a killed process would leave it.
     std::fs::copy(&file, &left).expect("the file is there");
     drop(store);
 
@@ -220,7 +220,7 @@ fn a_crash_takes_no_put_and_at_most_the_seals_after_the_last_one() {
     );
     let synced = Synced { new: 2, again: 1 };
     assert_eq!(found.synced(), Ok(synced), "as durable as the puts");
-    // A removal is at once, so it cannot be forgotten after what it forbids to vouch for.
+    // A removal is durable immediately, so that a crash cannot bring back an invalidated set.
     assert_eq!(found.reset_intervals(None, None), Ok(1));
     let again = folder.path().join("again");
     std::fs::copy(&left, &again).expect("the file is there");
@@ -228,7 +228,7 @@ fn a_crash_takes_no_put_and_at_most_the_seals_after_the_last_one() {
     assert_eq!(open(&again).intervals(&peer, 7), Ok(None));
 }
 
-/// Without the tables that came later, the file is one of the first release.
+/// Removing the tables that were added later gives a file of the first release.
 #[test]
 fn a_store_of_the_first_release_is_opened_whole_and_has_epochs_from_then_on() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -263,7 +263,7 @@ fn a_store_of_the_first_release_is_opened_whole_and_has_epochs_from_then_on() {
     let epochs = store.epochs().expect("readable");
     assert_eq!((epochs.len(), epochs[0].cursors[7]), (1, 3));
     assert_eq!(store.epoch_met(&peer), Ok(None));
-    // Nobody knows which batches it accepted.
+    // The old store does not record which batches it accepted.
     store.accept(&batches(&[1])).expect("it is noted");
     assert_eq!(store.intervals(&peer, 7), Ok(Some(sealed)));
 }
@@ -337,7 +337,7 @@ mod failing {
     use redb::StorageBackend;
     use redb::backends::InMemoryBackend;
 
-    /// A storage in memory whose writes fail from some moment on.
+    /// An in-memory backend whose writes can be made to fail.
     #[derive(Clone, Debug, Default)]
     pub(super) struct Memory(Arc<(InMemoryBackend, AtomicBool)>);
 

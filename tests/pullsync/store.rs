@@ -301,7 +301,7 @@ fn an_open_range_waits_for_entries_and_then_for_the_timer() {
     }
 }
 
-/// A disk with its recording.
+/// A disk, and a copy that is built from its recorded writes.
 struct Recorder {
     disk: Disk<Small>,
     copy: Disk<Small>,
@@ -318,7 +318,7 @@ impl Recorder {
         }
     }
 
-    /// Acts, carries the writes out on the copy, and says how many there were.
+    /// Runs `act`, applies its writes to the copy, and returns its result and the number of writes.
     fn act<T>(&mut self, act: impl FnOnce(&mut Recording<'_, Small>) -> T) -> (T, usize) {
         let mut writes = Vec::new();
         let answer = act(&mut Recording {
@@ -376,7 +376,7 @@ fn a_failure_on_demand_comes_once_and_changes_nothing() {
     assert_eq!(recorder.act(live), (Ok(complete(1, &[0x11])), 0));
 }
 
-/// What happens to a storage.
+/// An operation on a storage.
 #[derive(Clone, Debug)]
 enum Act {
     Put(Mode, Vec<Chunk<Small>>),
@@ -387,7 +387,7 @@ enum Act {
     Fail(Failing),
 }
 
-/// Few addresses in two bins, so that they meet again.
+/// Generates few addresses in two bins, so that they repeat.
 fn some_address() -> impl Strategy<Value = u8> {
     select(vec![0x11, 0x12, 0x13, 0x14, 0x21, 0x22, 0x23])
 }
@@ -415,10 +415,10 @@ fn some_act() -> impl Strategy<Value = Act> {
     ]
 }
 
-/// A storage by its definition: everything that ever happened, looked through for each answer.
+/// The oracle for a storage, which scans its full history for each answer.
 #[derive(Default)]
 struct Slow {
-    /// Who got the numbers of a bin: the first got 1.
+    /// The addresses of each bin in order of numbering, from 1.
     assigned: BTreeMap<u8, Vec<u8>>,
     held: BTreeMap<u8, Chunk<Small>>,
     numbers: BTreeMap<u8, u64>,
@@ -462,7 +462,7 @@ impl Slow {
     }
 }
 
-/// Runs the acts on a recorded disk and by definition, and compares all there is to ask after each.
+/// Runs the actions on a recorded disk and on the oracle, and compares every query after each.
 fn agrees_with_the_definition(acts: &[Act]) -> (Disk<Small>, Slow) {
     let (mut recorder, mut slow) = (Recorder::new(), Slow::default());
     for act in acts {
@@ -535,7 +535,7 @@ proptest! {
         mode in select(vec![Mode::Upload, Mode::Sync]),
         chunks in prop::collection::vec(some_chunk(), 1..6),
     ) {
-        // None is given two stamps.
+        // No chunk gets two different stamps.
         let mut chunks = chunks;
         chunks.sort_by_key(|chunk| chunk.address);
         chunks.dedup_by_key(|chunk| chunk.address);

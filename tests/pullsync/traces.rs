@@ -20,7 +20,6 @@ use serde_json::{Value, json};
 
 const SAMPLE: &str = include_str!("traces/pullsync-sample.jsonl");
 
-/// The largest number, as traces write it.
 const MAX: u64 = u64::MAX;
 
 fn run(trace: &str) -> Replayed {
@@ -100,7 +99,7 @@ fn meaning(sign: &str) -> String {
     }
 }
 
-/// The trace is as the reference does it, to the last step.
+/// Asserts that all steps conform.
 #[track_caller]
 fn conforms(steps: &str) {
     conforms_to(&config(), steps);
@@ -115,7 +114,7 @@ fn conforms_to(config: &Value, steps: &str) {
     assert_eq!(notation::verdict(replayed), expected, "{told}");
 }
 
-/// What stands in traces for these bytes.
+/// Encodes bytes in hex, as traces do.
 fn hex(bytes: impl AsRef<[u8]>) -> String {
     data_encoding::HEXLOWER.encode(bytes.as_ref())
 }

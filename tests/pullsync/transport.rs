@@ -18,7 +18,7 @@ use tokio::time::timeout;
 const ONE: Address = Address([1; 32]);
 const OTHER: Address = Address([2; 32]);
 
-/// Nothing takes this long unless it never ends.
+/// A timeout that only a hang reaches.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 fn run<T>(test: impl Future<Output = T>) -> T {
@@ -50,7 +50,7 @@ async fn connected(bounds: Bounds) -> (Connection, Connection) {
     (dialler, listener)
 }
 
-/// A stream that the first opens, at both ends.
+/// Opens a stream from `from` to `to`, and returns both ends.
 async fn stream(from: &Connection, to: &mut Connection, protocol: Protocol) -> (Stream, Stream) {
     let opened = from.opener().open(protocol).await.expect("a stream");
     let mut accepted = to.accept().await.expect("it comes");
@@ -91,7 +91,7 @@ fn a_reset_is_told_from_a_close_and_what_came_before_is_read_first() {
                         true => drop(opened),
                         false => {
                             opened.shutdown().await.expect("it is open");
-                            // The other direction is open still.
+                            // The other direction is still open.
                             let mut answer = Vec::new();
                             opened
                                 .read_to_end(&mut answer)
@@ -182,7 +182,7 @@ fn a_lost_connection_resets_its_streams_and_opens_no_more() {
     });
 }
 
-/// The other side has more to write than anybody takes in.
+/// The peer writes more than the buffers hold.
 #[test]
 fn a_stream_that_is_dropped_holds_nobody_up() {
     run(async {
@@ -239,7 +239,7 @@ fn a_connection_that_the_own_side_ends_resets_its_streams() {
 
 #[test]
 fn every_address_has_its_turn() {
-    // One whose queue is full answers nobody.
+    // A listener with a full backlog does not answer connections.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let silent = (silent.local_addr().expect("it is bound"), silent);
     let mut queue = Vec::new();
@@ -358,7 +358,7 @@ fn strangers_are_turned_away() {
             let greeting = [b"/concord/pullsync/1\n".as_slice(), &OTHER.0].concat();
             dialled.write_all(&greeting).await.expect("it is open");
             let one = Connection::establish(accepted, Side::Listener, ONE, bounds).await;
-            // The first bytes on stream 1 as yamux has them: data, opening the stream.
+            // A yamux data frame that opens stream 1.
             let length = u8::try_from(line.len()).expect("it is short");
             let data = [&[0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, length], line.as_bytes()].concat();
             dialled.write_all(&data).await.expect("it is open");

@@ -12,7 +12,7 @@ use concord::models::broadcast::cases::{
 
 const CORRECT: Strategies = Strategies::CORRECT;
 
-/// As the shell prefers them.
+/// The select cases in the shell's order of preference.
 const SHELL: [Choice; 5] = [
     Choice::Reject,
     Choice::Queue,
@@ -52,7 +52,7 @@ fn message_of_the_later_receive_is_never_lost() {
                 _ => None,
             });
             let kept: BTreeSet<u8> = taken.chain(outcome.pending.iter().copied()).collect();
-            // Of three messages the first alone may go, or the first two in either order.
+            // Of three messages, only the first is dropped, or the first two in either order.
             assert!(kept.contains(&2) || kept.contains(&3), "{outcome}");
             assert_eq!(outcome.dropped as usize + kept.len(), 3, "{outcome}");
         }

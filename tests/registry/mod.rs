@@ -38,7 +38,7 @@ fn limits(threads: usize) -> Limits {
     }
 }
 
-/// Every model and variant.
+/// Returns every model with each of its variants.
 fn targets() -> Vec<(Box<dyn Subject>, Option<&'static str>)> {
     let mut targets = Vec::new();
     for system in SYSTEMS {
@@ -189,7 +189,7 @@ fn counterexamples_can_be_explained() {
     assert!(silent * 50 < steps, "{silent} of {steps} steps");
 }
 
-/// A bound that can be changed is the one that is printed.
+/// Changing a bound changes the reported value of that bound.
 #[test]
 fn bounds_change_as_they_are_told() {
     let mut changed = 0;
@@ -227,8 +227,7 @@ fn counterexamples_survive_a_round_trip_through_json() {
     }
 }
 
-/// What makes a counterexample is the fault: the same actions on the correct model violate nothing,
-/// or are not possible there.
+/// The seeded bug causes each counterexample: on the correct model, its actions are disabled or violate nothing.
 #[test]
 fn counterexamples_are_harmless_on_the_correct_model() {
     for (checked, found) in counterexamples() {
@@ -311,7 +310,7 @@ fn every_property_is_claimed_documented_and_can_fail() {
     }
 }
 
-/// Fairness matters: without it there is a cycle, not merely a path that ends.
+/// Without fairness, the counterexample must be a cycle rather than a finite path.
 #[test]
 fn unfair_variants_are_violated_by_cycles() {
     let unfair = counterexamples().filter(|(checked, _)| checked.variant == Some("unfair"));
@@ -323,8 +322,8 @@ fn unfair_variants_are_violated_by_cycles() {
     assert!(seen > 0);
 }
 
-/// Ids of defects are the first cells of the tables and the bold heads of the paragraphs in the
-/// sections of a spec that treat known defects.
+/// Returns the defect ids in a spec's sections on known defects: the first cells of tables and the bold paragraph
+/// heads.
 fn defect_ids(system: &str) -> BTreeSet<String> {
     let spec = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("../docs/spec/{system}.md"));
     let text = fs::read_to_string(&spec).expect("every system has its spec");
@@ -398,7 +397,7 @@ fn stateright_finds_the_same() {
     }
 }
 
-/// A change of what a model means shows here: its steps, their order, or where they lead.
+/// Detects any change of a model's semantics: its steps, their order or their successors.
 #[test]
 fn graphs_stay_the_same() {
     let shapes: BTreeMap<&str, String> = correct()
@@ -423,7 +422,7 @@ fn threads_change_nothing() {
     }
 }
 
-/// The runs that slower searches repeat.
+/// Returns the runs that are small enough to repeat with slower searches.
 fn small() -> Vec<&'static Checked> {
     let is_small =
         |checked: &&Checked| checked.outcome.run.states as u64 <= common::soak(6_000, u64::MAX);
@@ -482,7 +481,7 @@ fn several_processes_change_nothing() {
     });
 }
 
-/// This fails where states or actions that look alike are not, or the reverse.
+/// Fails if distinct states or actions serialize alike, or equal ones differently.
 #[test]
 fn walks_through_every_model_are_logs_that_conform() {
     let seed = 1;

@@ -27,7 +27,7 @@ fn converges(core: Core, scenario: Scenario) -> bool {
     matches!(run(core, scenario).verdict, Verdict::Converged { .. })
 }
 
-/// It takes both the defect and the faults to fail.
+/// Asserts that a defective core diverges with faults, but not without them.
 fn assert_caught(faulty: Core) {
     assert!(converges(faulty, CALM));
     assert!(!converges(faulty, ROUGH));
@@ -112,7 +112,7 @@ fn delivery_out_of_causal_order_is_caught() {
 fn a_puller_that_seals_partial_pages_is_caught() {
     let mut how = pullsync::Strategies::CORRECT;
     how.partial = pullsync::strategy::Partial::Sealed;
-    // With more neighbours, another one makes up for the page.
+    // Uses two replicas, because with more, another neighbour supplies the lost page.
     let pair = Scenario {
         replicas: 2,
         loss: 10.0,

@@ -6,7 +6,7 @@ use concord::models::checker::{self, Job, Limits, Verdict};
 use concord::models::cluster::{ClientProgram, ClusterBounds, Faults, Publications, Timers};
 use concord::models::counter::{self, Call, Counter};
 
-/// Three increments for the three likes of T-3, in two lives of one node.
+/// Models the three likes of T-3 as three increments across two incarnations of one node.
 #[test]
 fn counter_loses_nothing_by_the_workload_of_total_loss() {
     let faults = Faults {
@@ -17,7 +17,7 @@ fn counter_loses_nothing_by_the_workload_of_total_loss() {
     counter_holds(&[3], faults, Publications::AtOnce);
 }
 
-/// Two increments at once for the two likes of T-4.
+/// Models the two likes of T-4 as two concurrent increments.
 #[test]
 fn counter_keeps_the_order_of_concurrent_writes() {
     counter_holds(&[1, 1], Faults::default(), Publications::Awaited);

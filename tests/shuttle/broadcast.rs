@@ -10,7 +10,7 @@ use shuttle::thread;
 
 pub use concord::systems::broadcast::*;
 
-// These take the place of those that ship, here and inside the shell.
+// These instrumented types replace the production ones, here and inside the shell.
 #[allow(unused_imports, reason = "tests take what they need")]
 pub use shell::{Broadcaster, Inbox, NextMessage, PubSub, Signal};
 
@@ -26,11 +26,10 @@ const EACH: u8 = 3;
 const CONSUMERS: u8 = 3;
 const CAPACITY: NonZeroU64 = NonZeroU64::new(4).expect("four is not zero");
 
-/// A sender, and which of its messages.
+/// A sender and its sequence number.
 type Message = (u8, u8);
 
-/// Every schedule is one run of all threads; the parent is cancelled once half of the senders have
-/// sent what they have.
+/// Runs all threads once. The parent is cancelled after half of the senders have finished.
 fn run(strategies: Strategies) -> Counts {
     let inbox = Arc::new(Inbox::new(CAPACITY, strategies));
     let sender = |sender| {
@@ -84,7 +83,7 @@ fn send(inbox: &Inbox<Message>, sender: u8) -> Vec<Receipt> {
     (0..EACH).map(send).collect()
 }
 
-/// Takes messages until there will be no more. The first consumer is a task.
+/// Takes messages until the inbox stops. The first consumer is a task.
 fn consume(inbox: &Inbox<Message>, consumer: u8) -> Vec<Message> {
     let mut taken = Vec::new();
     loop {
@@ -102,7 +101,7 @@ fn consume(inbox: &Inbox<Message>, consumer: u8) -> Vec<Message> {
     }
 }
 
-/// The messages of each sender come in the order in which it sent them.
+/// Returns whether each sender's messages are in sending order.
 fn is_in_order(taken: &[Message]) -> bool {
     let of = |sender| taken.iter().filter(move |(from, _)| *from == sender);
     (0..SENDERS).all(|sender| of(sender).is_sorted_by(|one, other| one < other))

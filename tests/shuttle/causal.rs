@@ -22,7 +22,7 @@ use small_node::{Core, Request, apply, own, send};
 const CORRECT: Strategies = Strategies::CORRECT;
 const CALLERS: u64 = 3;
 const PEERS: usize = 2;
-/// Operations of each caller, and transfers from each peer.
+/// The number of operations per caller, and of transfers per peer.
 const EACH: u64 = 2;
 
 fn node(strategies: Strategies) -> (Arc<Shell<Request>>, Owner<Request>) {
@@ -31,7 +31,7 @@ fn node(strategies: Strategies) -> (Arc<Shell<Request>>, Owner<Request>) {
     (Arc::new(shell), owner)
 }
 
-/// A thread that holds the shell for as long as it runs. The last to end closes it.
+/// Spawns a thread that holds the shell while it runs. The last holder to exit closes the shell.
 fn routine<T: Send + 'static>(
     shell: &Arc<Shell<Request>>,
     run: impl FnOnce(&Shell<Request>) -> T + Send + 'static,
@@ -49,13 +49,13 @@ fn submits(shell: &Shell<Request>) -> Vec<Result<u64, Unanswered>> {
     (0..EACH).map(submit).collect()
 }
 
-/// Transfers of two messages each.
+/// Receives transfers of two messages each.
 fn receives(shell: &Shell<Request>) -> Vec<Result<(), Unanswered>> {
     let receive = |_| shell.ask(|answer| Request::Receive(2, answer));
     (0..EACH).map(receive).collect()
 }
 
-/// Callers, receivers, senders and the applier, each until its work is done: all of it is done.
+/// Runs callers, receivers, senders and the applier, and checks that all their work completes.
 fn everyone_works(strategies: Strategies) {
     let (shell, owner) = node(strategies);
     let owner = thread::spawn(move || own(owner));
@@ -100,7 +100,7 @@ fn everyone_works(strategies: Strategies) {
     assert_eq!(joined(owner), expected);
 }
 
-/// A peer that confirms only after everyone else is done (6.3).
+/// Runs a peer that confirms only after all other routines have finished (spec 6.3).
 fn a_silent_peer(strategies: Strategies) {
     let (shell, owner) = node(strategies);
     let owner = thread::spawn(move || own(owner));
@@ -130,7 +130,7 @@ fn a_silent_peer(strategies: Strategies) {
     assert!((1..=submitted).contains(&core.cursors[1]), "{core:?}");
 }
 
-/// The node is closed among all this: everyone ends, and what was answered was done.
+/// Closes the node while all routines run, and checks that they end and that every answered request took effect.
 fn a_close_among_all(strategies: Strategies) {
     let (shell, owner) = node(strategies);
     let owner = thread::spawn(move || own(owner));
@@ -179,7 +179,7 @@ fn a_silent_peer_holds_nobody_up() {
     });
 }
 
-/// D13, `self_signal`.
+/// Reproduces defect D13 (`self_signal`).
 #[test]
 fn an_applier_that_waits_for_itself_is_found() {
     assert!(fails(3_000, || {
@@ -190,7 +190,7 @@ fn an_applier_that_waits_for_itself_is_found() {
     }));
 }
 
-/// D14, `lock_cycle`.
+/// Reproduces defect D14 (`lock_cycle`).
 #[test]
 fn lock_cycle_of_handing_over_under_the_state_lock_is_found() {
     assert!(fails(3_000, || {
@@ -201,7 +201,7 @@ fn lock_cycle_of_handing_over_under_the_state_lock_is_found() {
     }));
 }
 
-/// D24.
+/// Reproduces defect D24.
 #[test]
 fn silent_close_wakes_nobody_is_found() {
     assert!(fails(3_000, || {

@@ -20,13 +20,13 @@ fn key() -> DataKey {
     DataKey::new("k")
 }
 
-/// The total of the only key.
+/// Returns the total of the only key.
 fn only(counted: &[Counted]) -> u64 {
     assert_eq!(counted.len(), 1, "{counted:?}");
     counted[0].1
 }
 
-/// Everyone counts by name, reads and flushes.
+/// Every thread counts by key name, reads and flushes.
 fn everyone_does_everything() {
     let live = Live::new();
     let durable = Arc::new(Mutex::new(Vec::new()));
@@ -68,7 +68,7 @@ fn nothing_is_lost_and_flushes_rise() {
     );
 }
 
-/// Everyone counts and waits until that is durable; every third write fails.
+/// Every thread counts and waits for durability; every third write fails.
 fn everyone_commits(join: Join) {
     let durable = Arc::new(Mutex::new((0, 0)));
     let live = Live::new();

@@ -8,14 +8,14 @@ use common::seed;
 use shuttle::scheduler::{PctScheduler, RandomScheduler, Scheduler};
 use shuttle::{Config, Runner};
 
-/// How many priority changes a schedule of [`PctScheduler`] has: a bug that needs at most so many
-/// ordered steps is found with a known probability.
+/// The bug depth for [`PctScheduler`], which finds a bug that needs at most this many ordering constraints with a known
+/// probability.
 const DEPTH: usize = 3;
 
-/// Runs `case` so many times each with random schedules and with such of few changes of priority.
+/// Runs `case` `iterations` times with the random scheduler, and as often with the PCT scheduler.
 ///
 /// # Panics
-/// If the case does; the seed stands on standard error.
+/// If the case panics. The seed is printed to standard error.
 pub(crate) fn explore(name: &str, iterations: u64, case: impl Fn() + Send + Sync + 'static) {
     let case = Arc::new(case);
     for (scheduler, ran) in runs(iterations, &case) {
@@ -29,7 +29,7 @@ pub(crate) fn explore(name: &str, iterations: u64, case: impl Fn() + Send + Sync
     }
 }
 
-/// Whether `case` fails in one of so many schedules of some kind.
+/// Returns whether `case` fails within `iterations` schedules of either scheduler.
 pub(crate) fn fails(iterations: u64, case: impl Fn() + Send + Sync + 'static) -> bool {
     runs(iterations, &Arc::new(case)).any(|(_, ran)| ran.is_err())
 }

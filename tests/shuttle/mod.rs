@@ -12,7 +12,7 @@ mod explore;
 mod primitives {
     pub use shuttle::sync::*;
 
-    /// As `loom::cell::Cell`, but it does not notice two threads that nothing orders.
+    /// Like `loom::cell::Cell`, but does not detect data races.
     #[derive(Debug)]
     pub struct Cell<T>(std::sync::Mutex<T>);
 

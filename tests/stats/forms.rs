@@ -58,7 +58,7 @@ fn a_wrong_step_is_named() {
     ];
     for (step, field) in table {
         unusable(step, field);
-        // A divergence before it does not hide it.
+        // An earlier divergence does not hide the malformed line.
         unusable(
             &format!("a start crdt=true ! already_running\n{step}"),
             field,

@@ -25,7 +25,7 @@ pub(crate) fn conforms_in(layout: &str, steps: &str) {
     assert_eq!(replayed.outcome, Outcome::Conforms, "{steps}");
 }
 
-/// The file is unusable at its last line, by this field.
+/// Asserts that the last line is reported as unusable because of `field`.
 pub(crate) fn unusable(lines: &str, field: Option<&str>) {
     let trace = trace("documented", lines);
     let expected = format!(

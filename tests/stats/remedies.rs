@@ -56,7 +56,7 @@ const fn restart(crdt: bool) -> Action {
     Action::Restart { crdt, lose: false }
 }
 
-/// What the last of `actions` on the first node gives.
+/// Runs `actions` on the first node, and returns the last reply.
 fn last(strategies: Strategies, actions: &[Action]) -> Reply<Small> {
     let mut rig = Rig::small(Layout::Documented, strategies);
     let mut said = Vec::new();
@@ -67,7 +67,7 @@ fn last(strategies: Strategies, actions: &[Action]) -> Reply<Small> {
     reply
 }
 
-/// The last of `actions` gives `before` on the reference and `after` with one strategy changed.
+/// Asserts that the last action returns `before` on the reference, and `after` with one strategy changed.
 fn differs(change: fn(&mut Strategies), actions: &[Action], before: u64, after: u64) {
     let mut changed = Strategies::UPSTREAM;
     change(&mut changed);

@@ -29,7 +29,7 @@ fn text_of(format: Format, key: &SmallKey) -> String {
     Names::key(format, key.stat, &id, &node).to_string()
 }
 
-/// Ids with and without something that nests them.
+/// Sample ids, both plain and nested.
 const IDS: [u8; 7] = [0, 1, 9, 12, 0x11, 0x21, 0x2c];
 
 #[test]
@@ -100,7 +100,7 @@ fn action() -> impl Strategy<Value = Action> {
     let stat = || prop::sample::select(&Stat::ALL[..]);
     let id = || prop::sample::select(&[0, 1, 2, 0x21][..]);
     let any_id = || prop::sample::select(&[0, 1, 2, 0x21, 0x80, 0xa1, u8::MAX][..]);
-    // The mark of a retweet cannot be set twice in a small id, nor on the empty one.
+    // A small id cannot be marked as a retweet twice, and the empty id not at all.
     let call = (0..10_u8, id(), any_id(), any_id(), any_id(), fate()).prop_map(
         |(kind, plain, x, y, z, fate)| {
             let x = if kind == 4 { plain } else { x };

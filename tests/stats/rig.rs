@@ -13,15 +13,15 @@ use concord::systems::stats::{
 
 pub(crate) type Reply<S> = Result<Returns<<S as Space>::Id>, Failure>;
 
-/// What happens to a node; ids are those of [`Small`].
+/// An action on a node, with ids from [`Small`].
 #[derive(Clone, Debug)]
 pub(crate) enum Action {
     Call(u8, [u8; 3], Fate),
     Put(Stat, u8, u64, Fate),
     Ask(u8, Stat, u8, bool),
-    /// The oldest committed put goes on.
+    /// Continues the oldest committed put.
     Flush(Fate),
-    /// The publication that is awaited succeeds.
+    /// Lets the pending publication succeed.
     Settle,
     Sync(usize),
     Restart {
@@ -35,7 +35,7 @@ pub(crate) struct Fate {
     pub(crate) defers: bool,
     pub(crate) read_fails: bool,
     pub(crate) stores: bool,
-    /// None: it is answered by a later [`Action::Settle`].
+    /// Whether the publication succeeds; `None` defers it to a later [`Action::Settle`].
     pub(crate) publishes: Option<bool>,
 }
 
@@ -82,10 +82,10 @@ fn query<I>(kind: u8, stat: Stat, tweet: I) -> Query<I> {
     }
 }
 
-/// Three nodes over one kind of identifiers.
+/// Three nodes that use the identifier space `S`.
 pub(crate) struct Rig<S: Space> {
     nodes: Vec<(Option<State<S>>, Disk<S>)>,
-    /// Blocks by content: numbers in order of first appearance, the same for every kind.
+    /// Block numbers in order of first appearance, which is independent of the identifier space.
     blocks: BTreeMap<Arc<Block<S>>, u64>,
     id: fn(u8) -> S::Id,
     node: fn(usize) -> S::Node,
@@ -139,7 +139,7 @@ impl<S: Space<Address = u64>> Rig<S> {
         self.nodes[node].0.as_ref().expect("all nodes run")
     }
 
-    /// Performs one action; the calls that returned, and the number of blocks a sync merged.
+    /// Performs one action, and returns the completed calls and the number of blocks that a sync merged.
     pub(crate) fn act(&mut self, node: usize, action: &Action) -> (Vec<(u32, Reply<S>)>, usize) {
         self.calls += 1;
         let call = self.calls;
@@ -240,7 +240,7 @@ impl<S: Space<Address = u64>> Rig<S> {
         done.expect("every fetch was answered").merged.len()
     }
 
-    /// What must hold of every node at any time; `acts` bounds every local counter (STA-S8).
+    /// Checks the invariants of every node. `acts` bounds every local counter (STA-S8).
     pub(crate) fn check(&self, acts: u64) {
         for (node, (_, disk)) in self.nodes.iter().enumerate() {
             let state = self.state(node);
@@ -253,7 +253,7 @@ impl<S: Space<Address = u64>> Rig<S> {
         }
     }
 
-    /// The entries of a node, keys as text.
+    /// Returns a node's entries with their keys as text.
     pub(crate) fn entries(
         &self,
         node: usize,

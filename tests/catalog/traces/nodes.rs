@@ -398,7 +398,7 @@ fn a_long_watch_ends_once_nothing_can_change() {
     ));
 }
 
-/// Checks that permissive admission disables only two checks, at both levels.
+/// Checks errors that do not depend on the admission mode, at both levels.
 #[test]
 fn admission_decides_two_checks_only() {
     for config in [ONE, TWO] {

@@ -142,7 +142,7 @@ fn initial_clocks_are_where_cursors_start_and_where_entries_end() {
 const CREATE: &str = "a|a:1;b:0;c:0|create|u|TQ==|TQ==;t";
 const APPEND: &str = "a|a:2;b:0;c:0|append|u|TQ==|bQ==;s;aGk=";
 
-/// The first two messages of a, at a, in the text profile.
+/// Returns the steps that submit a's first two messages in the text profile.
 fn text_messages() -> String {
     let (create, append) = (hex(CREATE), hex(APPEND));
     format!(
@@ -242,7 +242,7 @@ fn create(clock: &[(&str, u32)], tag: &str) -> Msg {
     }
 }
 
-/// The first two messages of a in the framed profile, as frames.
+/// Returns the frames of a's first two messages in the framed profile.
 fn frames() -> [Vec<u8>; 2] {
     let append = Msg {
         operation: "append".into(),
@@ -317,7 +317,7 @@ fn a_framed_send_carries_any_sub_messages() {
     conforms("framed", &steps);
 }
 
-/// A crash of `node` at `point` during `op`.
+/// Returns a step that crashes `node` at `point` during `op`.
 fn crash(node: &str, point: &Value, op: &str, mut args: Value) -> String {
     args["node"] = json!(node);
     let mut crash = point.clone();
@@ -407,7 +407,7 @@ fn a_run_of_apply_is_interrupted_at_each_delivery() {
             format!("b receive wire=\"{wire}\" -> {{\"log\":{log},\"stored\":1}}\n")
         };
         let received: String = wires.iter().enumerate().map(receive).collect();
-        // The point, its number, the limit of the run; then a's entry and the log after recovery.
+        // Each case is the crash point, its occurrence, the delivery limit, and a's entry and the log after recovery.
         for (point, nth, limit, clock, log) in [
             ("apply_before_state", Some(1), None, 0, 3),
             ("apply_before_state", None, None, 0, 3),

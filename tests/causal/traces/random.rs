@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::recorder::{Line, Recorder};
 use super::verdict;
 
-/// What is done, and bytes that settle the rest.
+/// A kind of step, with random bytes that determine its arguments.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Drawn {
     pub(super) kind: Kind,
@@ -33,7 +33,7 @@ pub(super) enum Kind {
     Codec,
 }
 
-/// `crashes` is the weight of crashes, of about a hundred.
+/// Generates a step. `crashes` is the weight of crashes, out of about 100.
 fn drawn(crashes: u32) -> impl Strategy<Value = Drawn> {
     let kind = prop_oneof![
         20 => Just(Kind::Submit),
@@ -53,7 +53,7 @@ fn steps(crashes: u32, length: Range<usize>) -> impl Strategy<Value = Vec<Drawn>
     prop::collection::vec(drawn(crashes), length)
 }
 
-/// With which clocks a group starts.
+/// The initial clocks of a group.
 #[derive(Clone, Copy, Debug)]
 enum Start {
     AtZero,
@@ -68,7 +68,7 @@ const STARTS: &[Start] = &[
     Start::NearTheEnd,
 ];
 
-/// The header's configuration.
+/// Returns the `config` of the trace header.
 fn config(profile: &str, start: Start) -> Value {
     let largest = match profile {
         "text" => i64::MAX as u64,
@@ -96,7 +96,7 @@ fn file(config: &Value, lines: impl Iterator<Item = Value>) -> String {
     lines.join("\n")
 }
 
-/// Only what occurs in the traces drawn is compared.
+/// Checks that the random traces cover every result.
 #[test]
 fn every_answer_is_drawn() {
     let mut runner = TestRunner::deterministic();
@@ -160,7 +160,7 @@ proptest! {
     fn traces_of_the_core_conform_and_an_altered_line_is_named(
         profile in prop::sample::select(&["text", "framed"][..]),
         start in prop::sample::select(STARTS),
-        // The recorder recovers from the disk alone, the replay in a shorter way.
+        // The recorder recovers from the disk alone, whereas the replay takes a shortcut.
         draws in prop_oneof![steps(8, 1..1200), steps(80, 1..1200)],
         at in any::<prop::sample::Index>(),
         alteration in any::<prop::sample::Index>(),

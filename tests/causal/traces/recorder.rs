@@ -23,7 +23,7 @@ use super::random::{Drawn, Kind};
 pub(super) struct Line {
     pub(super) op: &'static str,
     args: Value,
-    /// Its result: an object with `returns` or `fails`.
+    /// The result: an object with `returns` or `fails`.
     pub(super) told: Value,
 }
 
@@ -35,7 +35,7 @@ impl Line {
         line
     }
 
-    /// What it answers, but for names, bytes and most numbers.
+    /// Returns the result without names, bytes and most numbers.
     pub(super) fn kind(&self) -> String {
         if let Some(code) = self.told["fails"].as_str() {
             return code.into();
@@ -66,11 +66,11 @@ impl Line {
 struct Member {
     settings: Arc<Settings>,
     disk: Disk,
-    /// None while it is down.
+    /// The node's state, or `None` while it is down.
     state: Option<State>,
 }
 
-/// A group, and what its members ever gave to the network.
+/// A group, with every message that its members have sent.
 #[derive(Debug)]
 pub(super) struct Recorder {
     profile: Profile,
@@ -79,7 +79,7 @@ pub(super) struct Recorder {
     wires: Vec<Bytes>,
 }
 
-/// An operation on a node that a crash can interrupt: name, arguments but for the node, and input.
+/// An operation that a crash can interrupt: its name, its arguments except `node`, and its input.
 type Call = (&'static str, Value, Option<Input>);
 
 fn pick<T: Copy>(choices: &[T], pick: u8) -> T {
@@ -91,7 +91,7 @@ fn name(choices: &[&str], at: u8) -> Name {
 }
 
 impl Recorder {
-    /// A group of this configuration of a header.
+    /// Creates the group that a header's `config` describes.
     pub(super) fn new(config: &Value) -> Self {
         let profile = match config["profile"].as_str() {
             Some("text") => Profile::Text,
@@ -128,12 +128,12 @@ impl Recorder {
         }
     }
 
-    /// Performs what was drawn.
+    /// Performs a drawn step.
     pub(super) fn perform(&mut self, Drawn { kind, picks }: Drawn) -> Line {
         let [who, dice, ..] = picks;
         let node = Node(u16::from(who) % 3);
         let down = self.members[node.index()].state.is_none();
-        // A node that is down is mostly recovered at once, one that is up rarely asked to.
+        // Usually recovers a node that is down, and rarely asks a running node to recover.
         let recover = if down { dice % 4 != 0 } else { dice == 0 };
         match kind {
             Kind::Codec => clock_rule(self.profile, picks),
@@ -155,7 +155,7 @@ impl Recorder {
         Line { op, args, told }
     }
 
-    /// An operation of the drawn kind, with its arguments but for the node.
+    /// Returns an operation of the drawn kind.
     fn call(&self, node: Node, kind: Kind, picks: [u8; 8]) -> Call {
         let [_, _, which, a, b, ..] = picks;
         let peer = Node(u16::from(which) % 3);
@@ -194,7 +194,7 @@ impl Recorder {
         }
     }
 
-    /// What `peer` may confirm: mostly what it delivered.
+    /// Returns a sequence number for `peer` to confirm, usually the last that it delivered.
     fn confirmed(&self, node: Node, peer: Node, dice: u8) -> u64 {
         let peer = &self.members[peer.index()].disk;
         let delivered = peer.record.clock.get(node);
@@ -205,8 +205,7 @@ impl Recorder {
         }
     }
 
-    /// What may arrive at `node`: mostly something that `from` would send now, also what it or anybody
-    /// sent before, and junk.
+    /// Returns bytes for `node` to receive: usually a current message of `from`, sometimes an old message or junk.
     fn arriving(&self, node: Node, from: Node, dice: u8, which: u8) -> Bytes {
         let old = || match self.wires.len() {
             0 => Bytes::new(),
@@ -238,7 +237,7 @@ impl Recorder {
         wire.into()
     }
 
-    /// Gives an input to a node, and tells its answer. Without one its peer is nobody.
+    /// Gives an input to a node and returns the result. An input of `None` stands for an unknown peer.
     fn run(&mut self, node: Node, input: Option<Input>) -> Value {
         let member = &mut self.members[node.index()];
         let Some(state) = &mut member.state else {
@@ -417,7 +416,7 @@ impl Member {
     }
 }
 
-/// A step of a node that is not there.
+/// Returns a step of an unknown node.
 fn nobody(which: u8) -> Line {
     let (op, args) = match which % 3 {
         0 => ("recover", json!({"node": "z"})),
@@ -433,7 +432,7 @@ const MAILBOXES: &[&str] = &["M", "N"];
 const VALUES: &[&str] = &["m", "n"];
 const TAGS: &[&str] = &["r", "s", "t", ""];
 
-/// The crash points with what they interrupt.
+/// The crash points with the operations that they interrupt.
 const POINTS: &[(&str, Kind)] = &[
     ("idle", Kind::Crash),
     ("send_torn", Kind::Submit),
@@ -641,7 +640,7 @@ fn writes(outputs: &[Output]) -> Vec<Write> {
     writes.collect()
 }
 
-/// What of the writes of an operation the table of 6.5 keeps.
+/// Returns the writes of an operation that survive a crash at `point`, according to the table in spec 6.5.
 fn survivors(point: &str, bytes: usize, nth: u64, mut writes: Vec<Write>) -> Vec<Write> {
     let mut delivered = 0;
     let reached = writes.iter().position(|write| match (point, write) {
@@ -679,7 +678,7 @@ fn clock(group: &Group, clock: &Clock) -> Value {
     Value::Object(entries.collect())
 }
 
-/// The pairs of a set; `contents` is what traces call these, if they tell them.
+/// Converts a set to JSON. `contents` is the trace's field name for the contents, if it has one.
 fn set(group: &Group, set: &Set, contents: &str) -> Value {
     let mut pairs = Vec::new();
     for (pair, dots) in set.iter() {
@@ -722,7 +721,7 @@ fn values(profile: Profile, sets: &UserSets, mailbox: Option<Name>) -> Option<BT
     })
 }
 
-/// The answer among the outputs.
+/// Converts an output to a trace result, unless it is a write or a sync.
 fn answer(group: &Group, output: &Output) -> Option<Value> {
     let result = match output {
         Output::Write(_) | Output::Sync => return None,
@@ -762,7 +761,7 @@ fn answer(group: &Group, output: &Output) -> Option<Value> {
     })
 }
 
-/// Small clocks of some names.
+/// Returns a small clock over a few names.
 fn entries(least: i64, picks: &[u8]) -> BTreeMap<&'static str, i64> {
     let entries = ["a", "b", ""].into_iter().zip(picks);
     let entries = entries.filter(|(_, pick)| **pick % 8 != 0);
@@ -771,7 +770,7 @@ fn entries(least: i64, picks: &[u8]) -> BTreeMap<&'static str, i64> {
         .collect()
 }
 
-/// Rules 4 and 5, as the spec words them.
+/// Returns a step that evaluates rule 4 or 5, implemented literally from the spec.
 fn clock_rule(profile: Profile, picks: [u8; 8]) -> Line {
     let least = match profile {
         Profile::Text => -1,

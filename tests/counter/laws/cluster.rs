@@ -19,9 +19,9 @@ pub(crate) const KEYS: [&str; 4] = [
     "/TWEETS/VIEWS/t1",
 ];
 
-/// What the numbers of a workload are called.
+/// Maps the numbers in a workload to the ids of a `Space`.
 pub(crate) trait Named: Space {
-    /// What is needed to find the address of a block.
+    /// The state needed to assign addresses to blocks.
     type Book: Default;
 
     fn key(key: u8) -> Self::DataKey;
@@ -81,7 +81,7 @@ impl Named for Text<u32> {
     }
 }
 
-/// Blocks have the address that the same block with small names has.
+/// A block has the address of the equivalent block with small ids.
 impl Named for Text<SmallAddress> {
     type Book = ();
 
@@ -107,7 +107,7 @@ impl Named for Text<SmallAddress> {
     }
 }
 
-/// Takes a full key apart.
+/// Parses a full key.
 fn small_key(full: &str) -> SmallKey {
     let rest = full.strip_prefix("/STATS/").expect("a sub-counter");
     let (direction, rest) = rest.split_at(4);
@@ -127,7 +127,7 @@ fn small_key(full: &str) -> SmallKey {
     }
 }
 
-/// What an operation showed; blocks by number, in order of writing.
+/// The observed result of an operation. Blocks are numbered in the order of writing.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Observed {
     /// A call returned.
@@ -142,7 +142,7 @@ pub(crate) enum Observed {
     Crashed,
 }
 
-/// An operation after it was performed.
+/// The outcome of a performed operation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Performed {
     pub(crate) observed: Observed,
@@ -156,7 +156,7 @@ pub(crate) struct Node<S: Space> {
     pub(crate) life: u8,
 }
 
-/// Nodes that are always up.
+/// A cluster whose nodes restart immediately after a crash.
 pub(crate) struct Cluster<S: Named> {
     pub(crate) nodes: Vec<Node<S>>,
     strategies: Strategies,
@@ -164,7 +164,7 @@ pub(crate) struct Cluster<S: Named> {
     numbers: BTreeMap<S::Address, u32>,
     /// The block that wrote a key at a height.
     writes: BTreeMap<(S::Key, u64), u32>,
-    /// Everything that every node ever did.
+    /// All outputs of all nodes.
     pub(crate) log: Vec<Output<S>>,
     calls: CallId,
 }
@@ -273,7 +273,7 @@ impl<S: Named> Cluster<S> {
         self.carry(node, Input::Read { call, key }, None, &mut BTreeSet::new())
     }
 
-    /// Runs one call to its end.
+    /// Runs one call to completion.
     fn carry(
         &mut self,
         node: u8,
@@ -364,7 +364,7 @@ impl<S: Named> Cluster<S> {
     }
 }
 
-/// Notes whose entry or mark `write` brings to the disk.
+/// Adds to `kept` the block whose entry or mark `write` stores.
 fn note<S: Space>(
     write: &Write<S>,
     numbers: &BTreeMap<S::Address, u32>,

@@ -20,8 +20,8 @@ use super::{cases, shape};
 type Ids = Text<u32>;
 type Blocks = BTreeMap<u32, Arc<Block<Ids>>>;
 
-/// A replica that can fetch what has arrived somewhere near. Two are equal if they merged the same
-/// blocks and have the same entries: which ancestors of a head stay heads depends on the order (5.4).
+/// A replica with the blocks that it can fetch. Equality compares merged blocks and entries, but not heads, which
+/// depend on the merge order (spec 5.4).
 #[derive(Clone)]
 struct Replica {
     machine: State<Ids>,
@@ -57,14 +57,14 @@ impl Replica {
         let Ok(_) = carried;
     }
 
-    /// A block arrives: it can be fetched from now on, and is announced.
+    /// Makes a block fetchable, and announces it.
     fn arrives(&mut self, number: u32, block: &Arc<Block<Ids>>) {
         self.near.insert(number, Arc::clone(block));
         let near = self.near.clone();
         self.hears(vec![number], |block| near.get(&block).cloned());
     }
 
-    /// Takes over all that another replica has.
+    /// Merges all blocks of another replica.
     fn merge(&mut self, other: &Self) {
         let theirs = other.machine.store().disk();
         let heads = theirs.heads.keys().copied().collect();
@@ -72,7 +72,7 @@ impl Replica {
     }
 }
 
-/// The replicas that a workload without faults leaves behind.
+/// Returns the replicas after a workload without faults.
 fn replicas(seed: u64, operations: usize) -> Vec<Replica> {
     let mut cluster = Cluster::<Ids>::new(3, Strategies::CORRECT);
     cluster.run(&workload(seed, shape(operations, false)));
@@ -82,7 +82,7 @@ fn replicas(seed: u64, operations: usize) -> Vec<Replica> {
         .collect()
 }
 
-/// All blocks that a workload without faults writes.
+/// Returns all blocks that a workload without faults writes.
 fn blocks(seed: u64, operations: usize) -> Vec<(u32, Arc<Block<Ids>>)> {
     let replicas = replicas(seed, operations);
     let disks = replicas
@@ -95,7 +95,7 @@ fn blocks(seed: u64, operations: usize) -> Vec<(u32, Arc<Block<Ids>>)> {
     blocks.into_iter().collect()
 }
 
-/// Blocks without parents that write one key at any height: what CTR-16 decides between.
+/// Returns parentless blocks that write one key at the given heights, so that CTR-16 must choose between them.
 fn writes(list: &[(u64, Vec<u8>)]) -> Vec<(u32, Arc<Block<Ids>>)> {
     let block = |(height, value): &(u64, Vec<u8>)| Block {
         height: 1 + height,
@@ -121,7 +121,7 @@ proptest! {
         result?;
     }
 
-    /// Also without the remedies: what is lost there is lost by faults.
+    /// Also holds without the fixes, because upstream loses data only under faults.
     #[test]
     fn blocks_may_arrive_in_any_order_late_and_often(
         seed: u64,

@@ -18,27 +18,27 @@ use super::cluster::{KEYS, Named};
 
 type Ids = Text<u32>;
 
-/// A sub-counter of one life.
+/// A sub-counter of one incarnation: direction and key.
 type Own = (Direction, u8);
 type Totals = BTreeMap<Own, u64>;
 
-/// What happens to a replica. Crashes are followed by a start.
+/// An operation on a replica. A crash is followed by a restart.
 #[derive(Clone, Copy, Debug)]
 enum Operation {
     Bump(Own),
-    /// A total is handed over that is so far ahead of the known one, or behind it.
+    /// Submits a total at this offset from the current one.
     Count(Own, i8),
     Flush(Trouble),
     Crash,
 }
 
-/// What goes wrong with a flush.
+/// A fault injected into a flush.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Trouble {
     Nothing,
-    /// So many blocks can be stored.
+    /// Only this number of blocks can be stored.
     BlocksLeft(u8),
-    /// The process dies after so many writes.
+    /// The process crashes after this number of writes.
     CrashAfter(u8),
     Unannounced,
 }
@@ -76,7 +76,7 @@ type Returned = (CallId, Result<Option<u64>, Failure>);
 
 struct Crashed;
 
-/// A replica on a disk, and what must be true of it.
+/// A replica on a disk, with its expected totals.
 struct Replica {
     machine: State<Ids>,
     strategies: Strategies,
@@ -85,12 +85,12 @@ struct Replica {
     life: u8,
     calls: CallId,
     trouble: Trouble,
-    /// Everything that it ever did.
+    /// All outputs of the replica.
     log: Vec<Output<Ids>>,
-    /// Counted and flushed totals of this life.
+    /// The counted and the flushed totals of this incarnation.
     counted: Totals,
     flushed: Totals,
-    /// What the lives before left.
+    /// The stored totals of earlier incarnations.
     left: Vec<Totals>,
 }
 
@@ -186,7 +186,7 @@ impl Replica {
         }
     }
 
-    /// The process dies and starts again. Of a flush that was under way all or nothing is there.
+    /// Crashes and restarts the replica, and asserts that a flush in progress was atomic.
     fn crash(&mut self) {
         let stored = self.stored();
         let is_flush_done = stored == nonzero(&self.counted);
@@ -203,9 +203,9 @@ impl Replica {
         self.calls
     }
 
-    /// Carries out what an input asks for, and tells which calls returned.
+    /// Processes an input and its effects, and returns the calls that completed.
     fn carry(&mut self, input: Input<Ids>) -> Result<Vec<Returned>, Crashed> {
-        // How many blocks can be stored, and how many writes come before the end.
+        // The number of blocks that can be stored, and the number of writes before the crash.
         let (mut blocks, mut writes) = match self.trouble {
             Trouble::BlocksLeft(blocks) => (blocks.into(), usize::MAX),
             Trouble::CrashAfter(writes) => (usize::MAX, writes.into()),
@@ -231,7 +231,7 @@ impl Replica {
         done.map(|()| returned)
     }
 
-    /// The own entries on disk.
+    /// Returns this incarnation's totals on disk.
     fn stored(&self) -> Totals {
         let mut totals = Totals::new();
         for own in owns() {
@@ -241,7 +241,7 @@ impl Replica {
         totals
     }
 
-    /// CTR-S6 in the form that grouped commits have, CTR-S8 live.
+    /// Checks CTR-S6 in its form for grouped commits, and CTR-S8 for live values.
     fn check(&self) {
         assert_eq!(self.machine.store().disk(), &self.disk);
         let stored = self.stored();
@@ -265,7 +265,7 @@ impl Replica {
     }
 }
 
-/// One sync after all writes, at the end, and what becomes known outside only after it.
+/// Asserts that one sync follows all writes, and that nothing is visible externally before it.
 fn assert_orderly(outputs: &[Output<Ids>], life: u8, wrote: bool) {
     let at = |wanted: fn(&Output<Ids>) -> bool| -> Vec<usize> {
         let places = outputs.iter().enumerate();
@@ -295,7 +295,7 @@ fn open(life: u8, disk: Disk<Ids>, strategies: Strategies) -> State<Ids> {
     State::open(node, generation, disk, strategies)
 }
 
-/// Every sub-counter, in the order in which a flush writes them.
+/// Returns every sub-counter, in the order in which a flush writes them.
 fn owns() -> Vec<Own> {
     let mut owns: Vec<Own> = [Direction::Incr, Direction::Decr]
         .into_iter()
@@ -310,7 +310,7 @@ fn full(life: u8, (direction, key): Own) -> <Ids as merkle::Ids>::Key {
     Ids::full(direction, &Ids::key(key), &node, &generation)
 }
 
-/// The totals by full key, priorities aside.
+/// Returns the totals by full key, without priorities.
 fn entries(disk: &Disk<Ids>) -> BTreeMap<<Ids as merkle::Ids>::Key, u64> {
     let entries = disk.entries.iter();
     entries
@@ -364,7 +364,7 @@ fn flushed_replica() -> Replica {
     Replica::new(Strategies::grouped(Acknowledged::Flushed))
 }
 
-/// What returned among these outputs.
+/// Returns the completed calls among these outputs.
 fn returned(outputs: &[Output<Ids>]) -> Vec<Returned> {
     let returned = outputs.iter().filter_map(|output| match output {
         Output::Returned { call, result } => Some((*call, *result)),
@@ -373,7 +373,7 @@ fn returned(outputs: &[Output<Ids>]) -> Vec<Returned> {
     returned.collect()
 }
 
-/// Checks that nothing can contradict would be decoration.
+/// Shows that the checks can fail.
 #[test]
 fn each_wrong_total_is_noticed() {
     let operations = [
@@ -473,7 +473,7 @@ fn closing_fails_whoever_waits_and_counts_no_more() {
     assert_eq!(replica.stored(), Totals::new());
 }
 
-/// CTR-7: no total is special to a flush.
+/// A flush treats no total as a special value (CTR-7).
 #[test]
 fn totals_wrap() {
     let mut replica = flushed_replica();

@@ -18,13 +18,13 @@ use super::{cases, shape};
 
 type Ids = Text<u32>;
 
-/// A cluster and what its history says of it.
+/// A cluster with the oracle that predicts its results.
 struct Watched {
     cluster: Cluster<Ids>,
     oracle: Oracle,
 }
 
-/// Where cluster and history differ.
+/// A description of how the cluster and the oracle differ.
 type Disagreement = String;
 
 impl Watched {
@@ -115,7 +115,7 @@ impl Watched {
         nodes.map(|node| node.disk.clone()).collect()
     }
 
-    /// Whether no block that some node has descends from one that no node has.
+    /// Returns whether some node holds every parent of every stored block.
     fn every_block_is_held(&self) -> bool {
         let disks = || self.cluster.nodes.iter().map(|node| &node.disk);
         let held = |block| disks().any(|disk| disk.blocks.contains(block));
@@ -126,7 +126,7 @@ impl Watched {
         })
     }
 
-    /// Exchanges without trouble until nothing changes any more.
+    /// Runs fault-free exchanges until a fixed point.
     fn settle(&mut self) -> Result<(), Disagreement> {
         let nodes = self.cluster.nodes.len() as u8;
         loop {
@@ -154,7 +154,7 @@ impl Watched {
     }
 }
 
-/// Totals of a node by full key, as the counter keeps them.
+/// Returns a node's stored totals by full key.
 fn totals(cluster: &Cluster<Ids>, node: u8) -> BTreeMap<<Ids as merkle::Ids>::Key, u64> {
     let entries = cluster.disk(node).entries.iter();
     entries
@@ -182,15 +182,15 @@ fn follows_history(strategies: Strategies, seed: u64, shape: Shape) -> Result<Wa
 proptest! {
     #![proptest_config(cases(64))]
 
-    /// CTR-S3, S5 to S8, S11, S15, and S12, S13 at every step.
+    /// Checks CTR-S3, S5 to S8, S11 and S15, and checks S12 and S13 at every step.
     #[test]
     fn reads_and_entries_follow_from_the_history(seed: u64, operations in 1usize..120, faults: bool) {
         let followed = follows_history(Strategies::CORRECT, seed, shape(operations, faults));
         prop_assert_eq!(followed.err(), None);
     }
 
-    /// CTR-S1, CTR-L1, CTR-L2, whatever failed before, if every block is still held by someone: a
-    /// repair ends at the first block that nobody has (CTR-20), and what lies behind it stays away.
+    /// Checks CTR-S1, CTR-L1 and CTR-L2 after any faults, provided that some node still holds every block. A repair
+    /// stops at the first unavailable block (CTR-20) and never fetches the rest.
     #[test]
     fn replicas_that_exchange_everything_agree(seed: u64, operations in 1usize..120) {
         let shape = shape(operations, true);
@@ -261,9 +261,8 @@ fn a_long_workload_follows_the_history() {
         .expect("cluster and history agree");
 }
 
-/// Found by `replicas_that_exchange_everything_agree` before it asked that every block be held:
-/// block 0 is lost with its writer, and since a repair ends at the first block it cannot get
-/// (CTR-20), node 0 never comes to block 1, which node 1 holds.
+/// Block 0 is lost with its writer. Because a repair stops at the first unavailable block (CTR-20), node 0 never
+/// fetches block 1, which node 1 holds.
 #[test]
 fn a_block_that_nobody_has_hides_what_stands_beside_it() {
     let mut watched = Watched::new(3, Strategies::CORRECT);
@@ -285,7 +284,7 @@ fn a_block_that_nobody_has_hides_what_stands_beside_it() {
         bump(2),
         bump(1),
         exchange(2, 1, 0),
-        // Block 2 stands on blocks 0 and 1.
+        // Blocks 0 and 1 are the parents of block 2.
         bump(2),
         exchange(1, 2, 0b001),
         exchange(0, 2, 0b011),
@@ -300,7 +299,7 @@ fn a_block_that_nobody_has_hides_what_stands_beside_it() {
     assert_eq!(seen, [vec![2], vec![1, 2]]);
 }
 
-/// An oracle that nothing can contradict would be decoration.
+/// Shows that the oracle can detect bugs.
 #[test]
 fn the_history_contradicts_each_of_these_variants() {
     let correct = Strategies::CORRECT;
@@ -351,7 +350,7 @@ fn the_history_contradicts_each_of_these_variants() {
     }
 }
 
-/// The oracle knows the counter's inputs and results and nothing else of it.
+/// The oracle may depend only on the counter's inputs and results.
 #[test]
 fn the_oracle_shares_nothing_with_the_counter() {
     let imports = include_str!("oracle.rs").lines();

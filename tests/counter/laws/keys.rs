@@ -10,7 +10,7 @@ use super::cases;
 
 type Ids = Text<u32>;
 
-/// Paths in which everything that CTR-1 treats specially is frequent, and anything at all.
+/// Generates paths rich in the special cases of CTR-1, and arbitrary strings.
 fn path() -> impl Strategy<Value = String> {
     prop_oneof![
         4 => "(/|\\.|\\.\\.|a|b|%|%2F|é| |\\\\){0,12}",
@@ -22,7 +22,7 @@ fn normal() -> impl Strategy<Value = String> {
     path().prop_map(|path| norm(&path))
 }
 
-/// A node id: one segment.
+/// Generates a node id, which is one path segment.
 fn segment() -> impl Strategy<Value = String> {
     "[a-c%.]{1,3}".prop_filter("a dot segment", |id| norm(id) == format!("/{id}"))
 }
@@ -31,7 +31,7 @@ fn direction() -> impl Strategy<Value = Direction> {
     prop_oneof![Just(Direction::Incr), Just(Direction::Decr)]
 }
 
-/// CTR-1 as it is written: segment by segment, on a stack.
+/// Implements CTR-1 literally, with a stack of segments.
 fn segments(path: &str) -> Vec<&str> {
     let mut stack = Vec::new();
     for segment in path.split('/') {
@@ -89,7 +89,7 @@ proptest! {
         prop_assert_eq!(if data.is_empty() { "/" } else { data }, key.as_str());
     }
 
-    /// The definition, without any string arithmetic: more segments, the first ones equal.
+    /// Compares with the definition by segments: a key is below a prefix if it extends the prefix's segments.
     #[test]
     fn below_means_more_segments_after_the_same(prefix in normal(), rest in path(), any in normal()) {
         for key in [norm(&format!("{prefix}/{rest}")), any, prefix.clone()] {
@@ -100,7 +100,7 @@ proptest! {
         }
     }
 
-    /// What a query relies on: from the floor on, keys below the prefix come first and together.
+    /// Queries rely on the keys below a prefix being contiguous, starting at its floor.
     #[test]
     fn keys_below_a_prefix_follow_its_floor_without_a_gap(
         prefix in normal(), rests in prop::collection::vec(path(), 0..6), others in prop::collection::vec(normal(), 0..6),
@@ -112,14 +112,13 @@ proptest! {
         let from_floor = keys.iter().filter(|key| **key >= floor);
         let first: Vec<_> = from_floor.take_while(|key| below(&prefix, key).is_some()).collect();
         let all: Vec<_> = keys.iter().filter(|key| below(&prefix, key).is_some()).collect();
-        // The root itself is not below the root, and the only key that is its own floor.
+        // The root is not below itself, and is the only key that is its own floor.
         if prefix != "/" {
             prop_assert_eq!(first, all);
         }
     }
 
-    /// CTR-S11 with the remedy of C-6: a sub-counter is a counter's own exactly if it is made from
-    /// its data key.
+    /// With the fix for C-6, a sub-counter belongs to a counter exactly if it is built from its data key (CTR-S11).
     #[test]
     fn a_sub_counter_belongs_to_one_data_key(
         one in path(), other in path(), nested in segment(), direction in direction(), node in segment(), generation: [u8; 16],

@@ -14,7 +14,7 @@ mod renaming;
 use common::cases;
 use concord::models::counter::workload::Shape;
 
-/// Small enough that nodes meet, large enough that they have something to tell.
+/// Returns a workload shape that is small enough for nodes to interact and large enough to give them data to exchange.
 fn shape(operations: usize, faults: bool) -> Shape {
     Shape {
         nodes: 3,

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use concord::systems::counter::Direction;
 
-/// Direction, key, node, life.
+/// A sub-counter: direction, key, node and incarnation.
 pub(crate) type SubCounter = (Direction, u8, u8, u8);
 
-/// Every bump that was ever stored, in order, and who has seen which.
+/// All stored bumps in order, and the bumps that each node has seen.
 pub(crate) struct Oracle {
     bumps: Vec<SubCounter>,
     lives: BTreeMap<u8, u8>,
@@ -23,13 +23,13 @@ impl Oracle {
         }
     }
 
-    /// A bump was stored.
+    /// Records a stored bump.
     pub(crate) fn stored(&mut self, node: u8, direction: Direction, key: u8) {
         let life = self.lives.get(&node).copied().unwrap_or(0);
         self.bumps.push((direction, key, node, life));
     }
 
-    /// A node has come to see these bumps.
+    /// Records that a node has seen these bumps.
     pub(crate) fn sees(&mut self, node: u8, bumps: &BTreeSet<u32>) {
         let stored = self.bumps.len() as u32;
         let invented: Vec<&u32> = bumps.iter().filter(|bump| **bump >= stored).collect();
@@ -37,12 +37,12 @@ impl Oracle {
         self.seen.entry(node).or_default().extend(bumps);
     }
 
-    /// A node began a new life.
+    /// Records a node's new incarnation.
     pub(crate) fn crashed(&mut self, node: u8) {
         *self.lives.entry(node).or_insert(0) += 1;
     }
 
-    /// A node lost what it had seen.
+    /// Records that a node lost its data.
     pub(crate) fn lost(&mut self, node: u8) {
         self.seen.remove(&node);
     }
@@ -51,7 +51,7 @@ impl Oracle {
         self.seen.get(&node).cloned().unwrap_or_default()
     }
 
-    /// The total of each sub-counter: its latest bump that was seen is the so-many-eth of it.
+    /// Returns each sub-counter's total at a node: the ordinal of its latest bump that the node has seen.
     pub(crate) fn totals(&self, node: u8) -> BTreeMap<SubCounter, u64> {
         let mut totals = BTreeMap::new();
         for bump in self.seen_by(node) {
@@ -64,7 +64,7 @@ impl Oracle {
         totals
     }
 
-    /// What a read must return.
+    /// Returns the expected result of a read.
     pub(crate) fn value(&self, node: u8, key: u8) -> u64 {
         let mut value = [0_u64; 2];
         for ((direction, of, _, _), total) in self.totals(node) {

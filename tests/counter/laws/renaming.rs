@@ -41,7 +41,7 @@ fn entries<I: Ids>(
     entries.collect()
 }
 
-/// Runs both and compares what does not depend on addresses.
+/// Runs the operations with small ids and with text ids, and compares all that does not depend on addresses.
 fn agree<A>(
     strategies: Strategies,
     operations: &[Operation],
@@ -64,7 +64,7 @@ where
     Ok((small, text))
 }
 
-/// Where a nested key would leak (C-6), only text can show it.
+/// Returns strategies that always isolate nested keys, because only text ids can show that leak (C-6).
 fn strategies(remedied: bool) -> Strategies {
     if remedied {
         return Strategies::CORRECT;

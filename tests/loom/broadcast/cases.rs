@@ -18,23 +18,23 @@ use super::checks::{assert_reference, assert_remedied};
 use super::run::{Look, Ran, run};
 use super::setting::{Drive, Setting, TWO_WAIT, choices, options};
 
-/// What must be seen in some interleaving.
+/// A named condition that must hold in some interleaving.
 type Sight = (&'static str, fn(&Ran) -> bool);
 
-/// How a case is explored.
+/// The settings for exploring a case.
 #[derive(Clone, Copy)]
 struct Exploration {
     case: Case,
     drive: Drive,
-    /// How often the channel is looked at meanwhile.
+    /// The number of concurrent observations of the channel.
     looks: usize,
     preemption_bound: Option<usize>,
-    /// Interleavings with upstream's broadcaster and with the remedied one, at the least.
+    /// The minimum numbers of interleavings for upstream's broadcaster and for the fixed one.
     minima: [u64; 2],
 }
 
 impl Exploration {
-    /// Every interleaving of threads that wait.
+    /// Explores every interleaving, with blocking threads.
     const fn of(case: Case, minima: [u64; 2]) -> Self {
         Self {
             case,
@@ -45,12 +45,12 @@ impl Exploration {
         }
     }
 
-    /// With looks at the channel, each at any time.
+    /// Adds concurrent observations of the channel.
     const fn watched(self) -> Self {
         Self { looks: 2, ..self }
     }
 
-    /// A thread more than loom can explore without a bound: the one that looks.
+    /// Bounds preemptions, because with the observer there are too many threads for a full search.
     const fn bounded(self) -> Self {
         Self {
             preemption_bound: Some(3),
@@ -58,7 +58,7 @@ impl Exploration {
         }
     }
 
-    /// A case that takes most of a minute. Only the soak explores it without a bound.
+    /// Bounds preemptions except in a soak, for a case whose full search takes nearly a minute.
     fn long(self) -> Self {
         match soak(0, 1) {
             0 => Self {
@@ -77,12 +77,12 @@ impl Exploration {
         }
     }
 
-    /// Asserts everything of upstream's broadcaster, which shows `sights`.
+    /// Asserts the properties of upstream's broadcaster, and that all `sights` occur.
     fn holds_on_reference(&self, sights: &[Sight]) {
         self.holds(Strategies::UPSTREAM, self.minima[0], sights);
     }
 
-    /// Asserts everything of the remedied broadcaster, which shows `sights`.
+    /// Asserts the properties of the fixed broadcaster, and that all `sights` occur.
     fn holds_on_remedied(&self, sights: &[Sight]) {
         self.holds(Strategies::CORRECT, self.minima[1], sights);
     }
@@ -145,9 +145,8 @@ impl Exploration {
         })
     }
 
-    /// Asserts that the ends are those of the model. With a bound some may be missing, and so may
-    /// those of upstream's broadcaster that tell choosing from closing, where both prefer the same
-    /// case: the shell does these in one piece.
+    /// Asserts that the outcomes match the model's. Some may be missing in a bounded search, and for tasks on
+    /// upstream's broadcaster, where the shell chooses a case and closes in one atomic step.
     fn agrees(&self, strategies: Strategies, found: &BTreeSet<Outcome>) {
         let order: &[Choice] = match self.drive {
             Drive::Thread => &[],
@@ -194,7 +193,7 @@ fn took(ran: &Ran, message: Option<u8>) -> bool {
         .any(|returned| matches!(returned, Returned::Taken(Ok(taken)) if taken.message == message))
 }
 
-/// What the only call of a thread took.
+/// Returns the message that a thread's only call took.
 fn taken_by(ran: &Ran, thread: usize) -> Option<u8> {
     match ran.threads[thread][0].returned {
         Returned::Taken(Ok(taken)) => taken.message,
@@ -207,7 +206,7 @@ fn received(ran: &Ran, wanted: Receipt) -> bool {
     returned.any(|returned| returned == Returned::Received(wanted))
 }
 
-/// How many Nexts closed.
+/// Returns the number of Next calls that closed the channel.
 fn closed(ran: &Ran) -> usize {
     let closes = |returned: &Returned| {
         matches!(
@@ -222,8 +221,8 @@ fn dropped(ran: &Ran) -> u64 {
     ran.end().counts.dropped
 }
 
-/// Whether a look fell between R3 and R4 of a Receive that finds the queue full, with so many
-/// messages left by then.
+/// Returns whether an observation saw `pending` messages between steps R3 and R4 of a Receive that found the queue
+/// full.
 fn left_before_removal(ran: &Ran, pending: usize) -> bool {
     let full = |look: &Look| look.locked && look.counts.dropped == 0;
     let mut looks = ran.looks.iter();

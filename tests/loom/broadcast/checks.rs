@@ -9,7 +9,7 @@ use crate::broadcast::Receipt;
 
 use super::run::{Ended, Look, Ran};
 
-/// Asserts what upstream keeps: BRC-S1 to S6, S8 and S10.
+/// Asserts the properties that upstream satisfies: BRC-S1 to S6, S8 and S10.
 pub(super) fn assert_reference(case: &Case, ran: &Ran) {
     for look in &ran.looks {
         let pending = look.pending.len() as u64;
@@ -31,10 +31,10 @@ pub(super) fn assert_reference(case: &Case, ran: &Ran) {
     accounts(case, ran, &returned);
 }
 
-/// Asserts in addition what only the remedies keep: BRC-S7 and S9.
+/// Also asserts the properties that need the fixes: BRC-S7 and S9.
 pub(super) fn assert_remedied(case: &Case, ran: &Ran) {
     for [before, after] in steps(ran) {
-        // Nothing but one R4 came in between.
+        // Only one R4 step ran between the two observations.
         let removed = before.locked
             && after.locked
             && before.counts.received == after.counts.received
@@ -69,7 +69,7 @@ fn taken(thread: &[Ended]) -> impl Iterator<Item = u8> {
     })
 }
 
-/// Receives that returned, with the message of each.
+/// Returns the message, receipt and `open` flag of each completed Receive.
 fn receives(ran: &Ran) -> impl Iterator<Item = (u8, Receipt, bool)> {
     ran.threads
         .iter()
@@ -84,7 +84,7 @@ fn receives(ran: &Ran) -> impl Iterator<Item = (u8, Receipt, bool)> {
         })
 }
 
-/// Only another Receive that drops the oldest may take away what a Receive has queued.
+/// Asserts that a queued message is lost only to another Receive that drops the oldest.
 fn newest_is_kept(ran: &Ran, returned: &[u8]) {
     for (message, receipt, _) in receives(ran).filter(|(.., open)| *open) {
         let queued = matches!(receipt, Receipt::Queued | Receipt::DroppedOldest);
@@ -98,8 +98,7 @@ fn newest_is_kept(ran: &Ran, returned: &[u8]) {
     }
 }
 
-/// What one thread takes, and then what is pending, comes in an order in which it can have been
-/// received.
+/// Asserts that a thread's messages, followed by the pending ones, are in a possible order of receipt.
 fn in_order(case: &Case, ran: &Ran) {
     let place = |message: &u8| case.pending.iter().position(|before| before == message);
     let precedes = |one: u8, other: u8| match (place(&one), place(&other)) {

@@ -9,8 +9,7 @@ use crate::broadcast::{Inbox, Receipt, Stop, Strategies};
 use crate::explore::both_ways;
 use crate::tasks::{finish, poll_once};
 
-/// Runs `case` on an empty inbox for one message, in every interleaving, and asserts that what it
-/// tells is true in some and false in some.
+/// Explores `case` on an empty inbox of capacity 1, and asserts that it returns both true and false.
 #[track_caller]
 fn assert_both_ways(
     name: &str,

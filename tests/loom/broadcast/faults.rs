@@ -46,7 +46,7 @@ fn assert_killed_as(
     assert!(found.contains(message), "{}: {found}", case.name);
 }
 
-/// Runs a case and asserts all that the remedied broadcaster keeps.
+/// Returns a closure that runs a case and asserts all properties of the fixed broadcaster.
 fn asserting(
     drive: Drive,
     strategies: Strategies,
@@ -86,14 +86,14 @@ fn close(close: Close) -> Strategies {
     Strategies { close, ..CORRECT }
 }
 
-/// B-H2.
+/// Seeded bug B-H2.
 #[test]
 fn dropping_the_new_message_is_found_by_w2() {
     let newest = overflow(Overflow::Newest);
     assert_killed(newest, W2, Choice::Data, "BRC-S3 newest-kept");
 }
 
-/// B-H3.
+/// Seeded bug B-H3.
 #[test]
 fn closing_bare_is_found_by_w7_and_w6() {
     let bare = close(Close::Bare);
@@ -101,7 +101,7 @@ fn closing_bare_is_found_by_w7_and_w6() {
     assert_killed(bare, W6, Choice::Parent, APPEND);
 }
 
-/// B-H4.
+/// Seeded bug B-H4.
 #[test]
 fn waiting_for_the_oldest_under_the_mutex_is_found_by_w3() {
     assert_killed(
@@ -112,7 +112,7 @@ fn waiting_for_the_oldest_under_the_mutex_is_found_by_w3() {
     );
 }
 
-/// B-H5.
+/// Seeded bug B-H5.
 #[test]
 fn closing_once_without_a_flag_is_found_by_w5_and_w6() {
     let once = close(Close::Once);
@@ -120,13 +120,13 @@ fn closing_once_without_a_flag_is_found_by_w5_and_w6() {
     assert_killed(once, W6, Choice::Parent, APPEND);
 }
 
-/// B-H6.
+/// Seeded bug B-H6.
 #[test]
 fn publishing_under_the_mutex_is_found_by_w9() {
     assert_killed(LOCKED, W9, Choice::Data, DEADLOCK);
 }
 
-/// Were it not so, W9 would say nothing about publications that do not end.
+/// Shows that the deadlock in W9 is caused by the publication that never ends.
 #[test]
 fn publication_under_the_mutex_gives_it_back() {
     explore("publication that ends", 12, None, || {
@@ -188,7 +188,7 @@ fn waking_only_threads_that_spin_is_found_by_two_that_wait() {
     assert_killed(spinners, TWO_WAIT, Choice::Data, DEADLOCK);
 }
 
-/// B-1.
+/// Upstream defect B-1.
 #[test]
 fn empty_message_after_close_is_found_by_w7() {
     let silent = Strategies {
@@ -198,7 +198,7 @@ fn empty_message_after_close_is_found_by_w7() {
     assert_killed(silent, W7, Choice::Data, "BRC-S9 no-phantom");
 }
 
-/// B-3. To look before and after the removal takes more preemptions than most failures need.
+/// Upstream defect B-3. Observing both before and after the removal needs more preemptions than most failures.
 #[test]
 #[should_panic(expected = "BRC-S7 drop-only-when-full")]
 fn dropping_with_room_is_found_by_w4() {

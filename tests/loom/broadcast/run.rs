@@ -16,7 +16,7 @@ use crate::tasks::finish;
 
 use super::setting::{Drive, Setting, cancels, is_signalled, publishes};
 
-/// What can be seen of a channel while nobody is in the middle of a step.
+/// An observation of the channel between steps.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Look {
     pub(super) pending: Vec<u8>,
@@ -31,15 +31,15 @@ pub(super) struct Look {
 pub(super) struct Ended {
     pub(super) call: Call,
     pub(super) returned: Returned,
-    /// After a Receive: whether the parent was not cancelled.
+    /// After a Receive: whether the parent was still uncancelled.
     pub(super) open: bool,
 }
 
-/// What came of one interleaving.
+/// The results of one interleaving.
 #[derive(Clone, Debug)]
 pub(super) struct Ran {
     pub(super) threads: Vec<Vec<Ended>>,
-    /// The start, what was seen meanwhile, and the end.
+    /// The initial, concurrent and final observations.
     pub(super) looks: Vec<Look>,
     /// Whether a publication was under way when every other thread had ended.
     pub(super) publishing: bool,
@@ -52,12 +52,12 @@ impl Ran {
         self.looks.last().expect("the end is looked at")
     }
 
-    /// What calls returned, thread by thread.
+    /// Returns the results of all calls, thread by thread.
     pub(super) fn returned(&self) -> impl Iterator<Item = Returned> {
         self.threads.iter().flatten().map(|ended| ended.returned)
     }
 
-    /// As the model tells it.
+    /// Returns the outcome in the model's representation.
     pub(super) fn outcome(&self) -> Outcome {
         let thread = |calls: &Vec<Ended>| calls.iter().map(|ended| ended.returned).collect();
         let end = self.end();
@@ -73,12 +73,11 @@ impl Ran {
 }
 
 thread_local! {
-    /// Loom runs the threads of a case on one thread.
+    /// Thread-local, because loom runs all threads of a case on one OS thread.
     static WAITED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs the threads of a case once, in the interleaving that loom is at. Publications end when all
-/// other threads have.
+/// Runs the threads of a case in loom's current interleaving. Publications end after all other threads.
 pub(super) fn run(setting: &Setting) -> Ran {
     WAITED.set(false);
     let broadcaster = Arc::new(prepared(&setting.case, setting.strategies));
@@ -126,7 +125,7 @@ pub(super) fn run(setting: &Setting) -> Ran {
     }
 }
 
-/// As it is before the threads of a case begin.
+/// Returns the broadcaster in a case's initial state.
 pub(super) fn prepared(case: &Case, strategies: Strategies) -> Broadcaster<Gate, u8> {
     let inbox = Inbox::new(case.capacity, strategies);
     for message in case.pending {
@@ -176,7 +175,7 @@ impl Caller {
                 Returned::Done
             }
         };
-        // A look costs many interleavings.
+        // Observes only if necessary, because each observation adds many interleavings.
         let can_close = matches!(call, Call::Receive(_)) && cancels(&self.setting.case);
         let open = !can_close || inbox.inspect(|channel| !channel.is_cancelled());
         Ended {
@@ -214,7 +213,7 @@ impl Caller {
     }
 }
 
-/// A transport whose publications end once it is opened.
+/// A transport that blocks publications until it is opened.
 pub(super) struct Gate {
     is_open: Mutex<bool>,
     opened: Condvar,

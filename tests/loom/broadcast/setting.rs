@@ -6,7 +6,7 @@ use concord::models::broadcast::cases::{Call, Case};
 
 use crate::broadcast::{Choice, Strategies};
 
-/// Two Nexts that may wait, one spinning while the other one sleeps ∥ a Receive for each.
+/// Two Next calls that may wait, one spinning and one sleeping, concurrent with a Receive for each.
 pub(super) const TWO_WAIT: Case = Case {
     name: "two wait",
     capacity: NonZeroU64::new(2).expect("two is not zero"),
@@ -23,23 +23,23 @@ pub(super) const TWO_WAIT: Case = Case {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Drive {
     Thread,
-    /// As a future, which prefers as users' futures do.
+    /// Waits as a future, with the select preferences of the public API.
     Task,
 }
 
-/// A case on a broadcaster of some kind.
+/// A case with the configuration of its broadcaster.
 #[derive(Clone, Debug)]
 pub(super) struct Setting {
     pub(super) case: Case,
     pub(super) strategies: Strategies,
     pub(super) drive: Drive,
-    /// For each call of each thread: what it takes if several cases are possible, that among them.
+    /// The preferred select case of each call of each thread.
     pub(super) choices: Vec<Vec<Choice>>,
-    /// How often the channel is looked at while the threads run.
+    /// The number of concurrent observations of the channel.
     pub(super) looks: usize,
 }
 
-/// For each call of each thread, the cases that can be possible at once with others.
+/// Returns, for each call of each thread, the select cases that can be enabled together.
 pub(super) fn options(case: &Case, drive: Drive) -> Vec<Vec<&'static [Choice]>> {
     let of_thread = |(thread, calls): (usize, &&[Call])| {
         let is_signalled = is_signalled(case, thread);
@@ -62,7 +62,7 @@ pub(super) fn options(case: &Case, drive: Drive) -> Vec<Vec<&'static [Choice]>> 
     options
 }
 
-/// Every way to take one of the options for each call.
+/// Returns every combination of one option per call.
 pub(super) fn choices(options: &[Vec<&[Choice]>]) -> Vec<Vec<Vec<Choice>>> {
     let threads = options
         .iter()

@@ -8,8 +8,8 @@ use crate::sync::{Arc, Count};
 use super::shell::{Collect, Counting};
 use super::{CORE, SHELL, accesses, engine, install, joined, loads, routine, shell, sound};
 
-/// Two threads that count, in stripes of their own as far as there are any, and one that looks. Whether it saw one of
-/// both.
+/// Runs two counting threads, on separate stripes if available, and one reader. Returns whether the reader saw exactly
+/// one access.
 fn counted(stripes: usize, counting: Counting) -> bool {
     let how = shell::Strategies { counting, ..SHELL };
     let engine = engine(0, stripes, CORE, how);
@@ -39,7 +39,7 @@ fn threads_with_lanes_of_their_own_lose_nothing() {
     }
 }
 
-/// One accessor may be gone before the other comes, and leave its stripe. Whether it was.
+/// An accessor may exit before the other starts, which then reuses its stripe. Both orders must occur.
 #[test]
 fn who_takes_a_lane_over_goes_on_with_its_counts() {
     both_ways("catalog: stripe handed on", 10, None, || {
@@ -56,7 +56,7 @@ fn who_takes_a_lane_over_goes_on_with_its_counts() {
     });
 }
 
-/// A stripe in two hands would be noticed, whatever its count is then.
+/// Shows that loom detects two threads writing to one stripe.
 #[test]
 fn counting_alone_is_for_one() {
     let message = fails(|| {
@@ -69,14 +69,14 @@ fn counting_alone_is_for_one() {
     assert!(message.contains("Causality violation"), "{message}");
 }
 
-/// C1: the load is not read and written as one.
+/// Defect C1: the load is not updated atomically.
 #[test]
 fn reading_and_writing_back_loses_a_count() {
     let message = fails(|| counted(0, Counting::ReadAndWrite));
     assert!(message.contains("a count was lost"), "{message}");
 }
 
-/// A route is registered elsewhere meanwhile. Whether the accessor went on with the older table.
+/// Registers a route during an access. In some interleaving, the accessor must still use the old table.
 #[test]
 fn what_is_counted_in_an_older_table_counts() {
     reach("catalog: registration", 300, None, || {
@@ -97,7 +97,7 @@ fn what_is_counted_in_an_older_table_counts() {
     });
 }
 
-/// A refused split takes what it saw, once.
+/// A refused split subtracts the load that it saw exactly once.
 #[test]
 fn a_refused_split_takes_each_access_once() {
     reach("catalog: refused split", 5_000, Some(3), || {
@@ -114,8 +114,8 @@ fn a_refused_split_takes_each_access_once() {
     });
 }
 
-/// One counts three accesses to a route that is hot with two and cannot be split, one looks. Whether it saw
-/// the load both before and after it was taken.
+/// Counts three accesses to an unsplittable route with threshold 2, concurrently with a reader. Returns whether the
+/// reader saw the load both before and after it was reset.
 fn looked_at(collect: Collect) -> bool {
     let how = shell::Strategies { collect, ..SHELL };
     let engine = engine(2, 1, CORE, how);

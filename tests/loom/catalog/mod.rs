@@ -2,7 +2,7 @@
 
 pub use concord::systems::catalog::*;
 
-// Takes the place of the one that ships.
+// The production shell, compiled with loom's primitives.
 #[path = "../../../src/systems/catalog/shell/mod.rs"]
 #[allow(dead_code, unused_imports, reason = "each case takes what it needs")]
 pub mod shell;
@@ -18,7 +18,7 @@ use shell::SharedEngine;
 const CORE: Strategies = Strategies::CORRECT;
 const SHELL: shell::Strategies = shell::Strategies::CORRECT;
 
-/// Of level 1 with these choices, without routes.
+/// Returns an empty level 1 engine with these strategies.
 fn engine(
     threshold: u64,
     stripes: usize,
@@ -36,7 +36,7 @@ fn sound(threshold: u64, stripes: usize) -> SharedEngine {
     engine(threshold, stripes, CORE, SHELL)
 }
 
-/// A table of one route, whose id and group are the version.
+/// Installs a table of one route whose id and group equal `version`.
 fn install(engine: &SharedEngine, version: u64, end: Option<&'static str>) -> Result<(), Error> {
     let route = Route::new(version, "a".into(), end.map(Into::into), version);
     engine.apply_snapshot(version, &[route])
@@ -50,7 +50,7 @@ fn routine<T: 'static>(
     thread::spawn(move || run(&engine))
 }
 
-/// Counts accesses to this key on a thread of its own.
+/// Records `count` accesses to `key` on a new thread.
 fn accesses(engine: &SharedEngine, key: &'static [u8], count: u64) -> JoinHandle<()> {
     let mut accessor = engine.accessor();
     thread::spawn(move || {

@@ -11,7 +11,7 @@ use super::{
     CORE, Error, SHELL, Strategies, accesses, engine, install, joined, loads, routine, sound,
 };
 
-/// The version of the table in which a key is found now. Nothing in it is of another one.
+/// Looks up a key, asserts that the result is not torn, and returns its table's version.
 fn looked_up(engine: &SharedEngine) -> u64 {
     let found = engine.lookup(b"a").expect("every table has it");
     let version = found.version();
@@ -20,7 +20,8 @@ fn looked_up(engine: &SharedEngine) -> u64 {
     version
 }
 
-/// One looks, one counts until the route is hot, one installs the next table. Whether the split came after that.
+/// Runs a reader, an accessor that makes the route hot, and a snapshot concurrently. Returns whether the split followed
+/// the snapshot.
 fn all_at_once() -> bool {
     let engine = sound(2, 2);
     install(&engine, 1, None).expect("it is the first");
@@ -36,9 +37,9 @@ fn all_at_once() -> bool {
     assert_eq!(engine.version(), 2);
     let loads = loads(&engine);
     match loads.len() {
-        // What was counted for the table before is lost with it.
+        // Accesses counted on the old table are lost with it.
         1 => assert!(loads[0] <= 1, "{loads:?}"),
-        // Both accesses were for the new table.
+        // Both accesses were counted on the new table.
         _ => assert_eq!(loads, [0, 0]),
     }
     loads.len() == 2
@@ -49,7 +50,7 @@ fn lookups_accesses_and_a_snapshot_leave_each_other_whole() {
     both_ways("catalog: all at once", 10_000, Some(3), all_at_once);
 }
 
-/// Two install tables at once. Whether the older one was installed.
+/// Installs two tables concurrently. Returns whether the older one was installed.
 fn two_snapshots(recheck: Recheck) -> bool {
     let strategies = Strategies { recheck, ..CORE };
     let engine = engine(0, 1, strategies, SHELL);
@@ -83,7 +84,7 @@ fn without_looking_at_the_version_again_it_falls() {
     assert!(message.contains("the version fell"), "{message}");
 }
 
-/// Two install, and one looks on. Whether it saw all three tables.
+/// Runs two writers and a reader, which must see all three tables in some interleaving.
 #[test]
 fn readers_beside_two_snapshots_never_go_back() {
     reach("catalog: reader of snapshots", 4_500, Some(3), || {
@@ -99,7 +100,7 @@ fn readers_beside_two_snapshots_never_go_back() {
     });
 }
 
-/// A reader that keeps its table between, while another replaces it. Whether it saw both.
+/// Replaces the table while a reader caches it. The reader sees both tables in some interleavings.
 #[test]
 fn readers_that_keep_their_table_follow() {
     both_ways("catalog: kept table", 300, None, || {
@@ -124,7 +125,7 @@ fn readers_that_keep_their_table_follow() {
     });
 }
 
-/// Who hears of a table has it.
+/// A thread that is notified of a new table sees that table.
 #[test]
 fn what_one_is_told_of_one_sees() {
     both_ways("catalog: told", 79, None, || {
@@ -144,7 +145,7 @@ fn what_one_is_told_of_one_sees() {
     });
 }
 
-/// An access against a snapshot: what crossed the threshold in the table before splits nothing in the new one.
+/// Crossing the threshold in the old table must not split a route of the new one.
 #[test]
 fn a_new_table_is_not_split_for_what_came_before() {
     explore("catalog: access and snapshot", 57, None, || {

@@ -6,13 +6,13 @@ use crate::sync::weakened;
 use super::strategy::SecondLook;
 use super::{CORE, SHELL, Strategies, accesses, engine, install, joined, loads, sound};
 
-/// So many threads count one access each to one route. How many routes there are then, and what is counted for them.
+/// Lets `threads` threads record one access each to one route. Returns the final number of routes and their total load.
 fn accessors(threads: usize, threshold: u64, second_look: SecondLook) -> (usize, u64) {
     let strategies = Strategies {
         second_look,
         ..CORE
     };
-    // One of them shares.
+    // One thread has no stripe of its own.
     let engine = engine(threshold, threads - 1, strategies, SHELL);
     install(&engine, 1, Some("c")).expect("it is the first");
     let mut mine = engine.accessor();
@@ -30,7 +30,7 @@ fn two_that_reach_the_threshold_together_split_once() {
     });
 }
 
-/// The third counts for a half, or in vain for the route that was split.
+/// The third access counts for one half, or is lost with the split route.
 #[test]
 fn of_three_accessors_one_splits() {
     both_ways("catalog: three accessors", 7_500, Some(3), || {
@@ -41,7 +41,7 @@ fn of_three_accessors_one_splits() {
     });
 }
 
-/// With a threshold of 1 each access crosses it, unless it counts for a route that is split already.
+/// With a threshold of 1, each access crosses it unless its route was already split.
 #[test]
 fn each_crossing_has_a_split_of_its_own() {
     both_ways("catalog: two crossings", 500, None, || {

@@ -6,7 +6,7 @@ use super::shell::{Closing, Strategies, Unanswered};
 use super::small_node::{Request, apply, own, send};
 use super::{DEADLOCK, joined, node, routine};
 
-/// All routines wait, each for something else, when the node is closed: the caller for room.
+/// Closes the node while every routine is blocked, including a caller that waits for queue space.
 fn close_among_waiting(closing: Closing) {
     let strategies = Strategies {
         closing,
@@ -30,7 +30,7 @@ fn everyone_ends_when_the_node_is_closed() {
     });
 }
 
-/// D24.
+/// Reproduces defect D24.
 #[test]
 fn silent_close_wakes_nobody_is_found() {
     let found = fails(|| close_among_waiting(Closing::Silent));

@@ -13,8 +13,7 @@ const fn handing(handover: Handover) -> Strategies {
     }
 }
 
-/// The schedule of D14: an operation is submitted, a message is delivered, an operation is submitted
-/// while the requests is full.
+/// Runs the schedule of defect D14: a submit, a delivery, and another submit while the request queue is full.
 fn operations_and_a_delivery(handover: Handover) {
     let (shell, owner) = node(1, handing(handover));
     let (first, first_ticket) = answer();
@@ -35,7 +34,7 @@ fn operations_and_a_delivery_all_end() {
     });
 }
 
-/// D14, `lock_cycle`.
+/// Reproduces defect D14 (`lock_cycle`).
 #[test]
 fn lock_cycle_of_handing_over_under_the_state_lock_is_found() {
     let found = fails(|| operations_and_a_delivery(Handover::UnderLock));
@@ -79,7 +78,7 @@ fn a_slow_client_holds_nobody_up() {
     }
 }
 
-/// D15.
+/// Reproduces defect D15.
 #[test]
 fn silent_client_under_the_state_lock_is_found() {
     let found = fails(|| a_slow_client(Handover::LockedWhileBuilt));

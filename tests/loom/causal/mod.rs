@@ -24,14 +24,14 @@ use small_node::Request;
 
 const DEADLOCK: &str = "deadlock";
 
-/// A node with one sender and a requests for so many requests.
+/// Returns a node with one sender and a queue for `limit` requests.
 fn node(limit: usize, strategies: Strategies) -> (Arc<Shell<Request>>, Owner<Request>) {
     let limit = NonZeroUsize::new(limit).expect("a requests has room");
     let (shell, owner) = Shell::new(limit, 1, strategies);
     (Arc::new(shell), owner)
 }
 
-/// A thread that holds the shell for as long as it runs. The last to end closes it.
+/// Spawns a thread that holds the shell while it runs. The last holder to exit closes the shell.
 fn routine<T: 'static>(
     shell: &Arc<Shell<Request>>,
     run: impl FnOnce(&Shell<Request>) -> T + 'static,

@@ -25,7 +25,7 @@ fn two_callers_get_an_answer_of_their_own_each() {
     });
 }
 
-/// A caller that needs no answer goes on, and what it posted is done in its order.
+/// A caller may continue without waiting for answers, and its requests are served in order.
 #[test]
 fn requests_of_one_caller_stay_in_order() {
     explore("causal: one caller", 920, Some(3), || {
@@ -72,7 +72,7 @@ fn a_request_is_refused_or_answered_whenever_the_node_is_closed() {
     assert!(refused.load(Ordering::Relaxed), "never refused");
 }
 
-/// A full requests holds callers up, but not beyond the close.
+/// A full request queue blocks callers only until the node closes.
 #[test]
 fn who_waits_for_room_is_refused_by_the_close() {
     explore(
@@ -94,7 +94,7 @@ fn who_waits_for_room_is_refused_by_the_close() {
     );
 }
 
-/// The step that fails answers nobody, as after a failed write.
+/// The failing step sends no answer, as after a failed write.
 #[test]
 fn everyone_returns_when_the_owner_fails() {
     reach("causal: the owner's end", 9_900, Some(3), || {

@@ -16,7 +16,7 @@ const CHECK_THEN_SEND: Strategies = Strategies {
     ..CORRECT
 };
 
-/// Two routines have something done by a third, which looks only when it is woken.
+/// Two routines hand work to a third, which checks for work only when it is woken.
 fn two_wake_one(strategies: Strategies) {
     let (shell, _owner) = node(1, strategies);
     let work = Arc::new(Mutex::new(0));
@@ -42,7 +42,7 @@ fn no_wake_up_is_lost() {
     });
 }
 
-/// The applier finds more to do than one run may, and wakes itself, while a receiver wakes it.
+/// The applier has more work than one run allows and wakes itself, while a receiver also wakes it.
 fn waking_oneself(strategies: Strategies) {
     let (shell, _owner) = node(1, strategies);
     let log = Arc::new(Mutex::new(2));
@@ -78,14 +78,14 @@ fn a_routine_may_wake_itself() {
     });
 }
 
-/// D13, `self_signal`.
+/// Reproduces defect D13 (`self_signal`).
 #[test]
 fn self_signal_through_a_full_channel_is_found() {
     let found = fails(|| waking_oneself(CHECK_THEN_SEND));
     assert!(found.contains(DEADLOCK), "{found}");
 }
 
-/// A receiver, the applier, which delivers one message in a run, and the owner: as they ship.
+/// Runs a receiver, an applier that delivers one message per run, and the owner, with the production strategies.
 #[test]
 fn all_that_is_stored_is_delivered() {
     explore("causal: receive and apply", 6_500, Some(2), || {
@@ -101,7 +101,7 @@ fn all_that_is_stored_is_delivered() {
     });
 }
 
-/// A caller, the sender of a peer, and the owner: as they ship.
+/// Runs a caller, a peer's sender and the owner, with the production strategies.
 #[test]
 fn all_that_is_submitted_is_confirmed() {
     explore("causal: submit and send", 6_500, Some(2), || {
@@ -116,7 +116,7 @@ fn all_that_is_submitted_is_confirmed() {
     });
 }
 
-/// Whatever else wakes it.
+/// The routine ends regardless of other wake-ups.
 #[test]
 fn a_closed_wake_up_ends_its_routine() {
     explore("causal: a wake-up and the close", 270, None, || {

@@ -9,7 +9,7 @@ use super::shell::{Counted, GroupCommit, Join, Live};
 use super::{Direction, key, total_in};
 use crate::explore::{explore, fails, reach};
 
-/// A disk, outside of what loom explores.
+/// A disk whose state loom does not explore.
 #[derive(Default)]
 struct Disk {
     total: AtomicU64,
@@ -17,7 +17,7 @@ struct Disk {
 }
 
 impl Disk {
-    /// Fails the write of this number.
+    /// Writes the total, unless this is write number `fails`.
     fn write(&self, counted: &[Counted], fails: u64) -> Result<(), u64> {
         let write = 1 + self.writes.fetch_add(1, Ordering::Relaxed);
         if write == fails {
@@ -30,13 +30,13 @@ impl Disk {
     }
 }
 
-/// What the three callers of a case met: how many writes there were and how many calls failed.
+/// The numbers of writes and of failed calls in one interleaving.
 struct Met {
     writes: u64,
     failed: usize,
 }
 
-/// So many threads beside this one count one each and wait for it to be durable.
+/// Lets this thread and `others` more each increment once and wait for durability.
 fn callers(others: usize, join: Join, failing_write: u64) -> Met {
     let disk = Arc::new(Disk::default());
     let live = Live::new();
@@ -70,7 +70,7 @@ fn callers(others: usize, join: Join, failing_write: u64) -> Met {
     }
     let failed = results.iter().filter(|(result, _)| result.is_err()).count();
     let total = disk.total.load(Ordering::Relaxed);
-    // Each durable increment has a caller, so those who were acknowledged are all in the total.
+    // The total must include the increment of every acknowledged caller.
     assert!(
         total + failed as u64 >= all,
         "acknowledged and not durable: {total} of {all}"
@@ -99,7 +99,7 @@ fn joining_a_round_that_runs_acknowledges_too_early() {
     assert!(message.contains("acknowledged"), "{message}");
 }
 
-/// But for the one whose round failed and who woke after another had made its increment durable.
+/// The exception is a caller whose commit failed but who wakes after another has made its increment durable.
 #[test]
 fn an_error_reaches_the_one_who_wrote_and_nobody_else() {
     reach("counter: a failing write of two", 9_000, None, || {

@@ -10,12 +10,12 @@ use super::{Direction, key, total_in};
 use crate::explore::{explore, fails, reach};
 use crate::sync::{Mutex, lock};
 
-/// Where two flush while one counts.
+/// The shared state of two flushing threads and one counting thread.
 struct Case {
     live: Live,
-    /// Outside of what loom explores, which runs one thread at a time: so much was counted by now.
+    /// The number of increments begun. Loom does not explore it, but runs only one thread at a time.
     begun: AtomicU64,
-    /// What was made durable, in order.
+    /// The totals made durable, in order.
     durable: Mutex<Vec<u64>>,
 }
 
@@ -54,7 +54,7 @@ fn begin() -> loom::sync::Arc<Case> {
     })
 }
 
-/// Two flush while one counts. Returns what became durable.
+/// Runs two flushes concurrently with increments, and returns the totals made durable.
 fn two_flushes(flush: fn(&Case)) -> Vec<u64> {
     let case = begin();
     let handle = case.live.handle(&key(), Direction::Incr);
@@ -96,8 +96,8 @@ fn totals_taken_outside_of_a_flush_fall() {
     assert!(message.contains("durable totals fell"), "{message}");
 }
 
-/// One counts, one flushes, one merges and one reads. Returns whether a read fell between the others:
-/// it saw the merge or the increment, not both.
+/// Runs an increment, a flush, a merge and a read concurrently. Returns whether the read saw exactly one of the merge
+/// and the increment.
 fn all_at_once() -> bool {
     const MERGED: u64 = 5;
     let case = begin();

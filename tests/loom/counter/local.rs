@@ -43,7 +43,7 @@ fn readers_agree_on_the_order_of_who_counts_alone() {
     reach("counter: alone, two readers", 600, Some(3), readers);
 }
 
-/// One thread may be gone before another comes, which then takes its count over.
+/// A thread may exit before another starts, which then reuses its count.
 #[test]
 fn who_takes_a_count_over_goes_on_with_it() {
     both_ways("counter: handed on", 10, None, || {
@@ -59,7 +59,7 @@ fn who_takes_a_count_over_goes_on_with_it() {
     });
 }
 
-/// The same by name: what the writer before knew goes to the next.
+/// A new writer, which counts by key name, continues the counts of the previous one.
 #[test]
 fn who_takes_over_from_a_writer_goes_on_with_its_counts() {
     both_ways("counter: writers", 10, Some(2), || {
@@ -74,7 +74,7 @@ fn who_takes_over_from_a_writer_goes_on_with_its_counts() {
     });
 }
 
-/// A count in two hands would be noticed, whatever it is then.
+/// Shows that loom detects two threads writing to one count.
 #[test]
 fn counting_alone_is_for_one() {
     let message = fails(|| {
@@ -87,7 +87,7 @@ fn counting_alone_is_for_one() {
     assert!(message.contains("Causality violation"), "{message}");
 }
 
-/// One counts alone while another flushes. What was counted before a flush began is in it.
+/// A flush includes all single-writer increments that preceded it.
 #[test]
 fn flushes_find_what_was_counted_alone() {
     both_ways("counter: alone, flushed", 15, None, || {

@@ -11,7 +11,7 @@ pub(crate) use concord::systems::counter::{DataKey, Direction, Totals};
 #[allow(dead_code, unused_imports, reason = "each case takes what it needs")]
 mod shell;
 
-/// What counts one direction of [`key`]: a handle that many may share, or one of a single thread.
+/// A shared or single-thread handle that counts one direction of [`key`].
 trait Counts: 'static {
     fn new(live: &shell::Live, direction: Direction) -> Self;
     fn add_one(&mut self);
@@ -50,7 +50,7 @@ fn key() -> DataKey {
     DataKey::new("k")
 }
 
-/// The total that a list of counted ones has for the increments of [`key`].
+/// Returns the total of the increments of [`key`] in a flushed list.
 fn total_in(counted: &[shell::Counted]) -> Option<u64> {
     let total = counted.iter().find(|(key, _)| key.0 == Direction::Incr);
     total.map(|(_, total)| *total)

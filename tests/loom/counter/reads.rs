@@ -72,7 +72,7 @@ fn without_a_total_order_both_miss_the_other() {
     );
 }
 
-/// The counter is 1, then 0, then 1 again.
+/// Reads while the counter goes from 1 to 0 and back to 1.
 fn down_and_up(collect: Collect) -> bool {
     let live = Live::new();
     let [mut up, mut down] = [Incr, Decr].map(|direction| live.handle(&key(), direction));
@@ -99,7 +99,7 @@ fn a_single_collect_returns_what_never_was() {
     assert!(message.contains("[Read(2)]"), "{message}");
 }
 
-/// One adds and one takes away; each then reads.
+/// One thread increments and one decrements; each then reads.
 pub(super) fn up_or_down<H: Counts>() -> bool {
     let live = Live::new();
     let [mut up, mut down] = [Incr, Decr].map(|direction| H::new(&live, direction));
@@ -125,7 +125,7 @@ fn without_a_total_order_up_and_down_miss_each_other() {
     );
 }
 
-/// Two who read, beside an increment and a decrement that know nothing of each other.
+/// Runs two readers concurrently with an increment and a decrement that are unordered.
 pub(super) fn two_readers<H: Counts>() -> bool {
     let live = Live::new();
     let [mut up, mut down] = [Incr, Decr].map(|direction| H::new(&live, direction));
@@ -157,7 +157,7 @@ fn without_a_total_order_readers_disagree() {
     );
 }
 
-/// The sum jumps by five, then grows by one.
+/// Reads while a merge adds five and an increment then adds one.
 fn merge_then_add(collect: Collect) -> bool {
     let live = Live::new();
     let mut handle = live.handle(&key(), Incr);
@@ -185,7 +185,7 @@ fn a_single_collect_splits_a_merge_from_what_follows() {
     assert!(message.contains("Read(1)"), "{message}");
 }
 
-/// Each thread takes a new handle while the other does, counts and reads.
+/// Two threads concurrently create a handle, increment and read.
 fn new_handles() -> bool {
     let live = Live::new();
     let other = live.clone();
@@ -206,7 +206,7 @@ fn slots_of_new_handles_are_read() {
     reach("counter: new handles", 1400, None, new_handles);
 }
 
-/// Two peers are heard of at a time.
+/// Merges the counts of two peers concurrently.
 fn two_merges(tell: fn(&Live, &DataKey, u32)) -> bool {
     let live = Live::new();
     let reader = live.reader(&key());

@@ -13,7 +13,7 @@ use super::{
     assert_registered, joined, routine, serve, server,
 };
 
-/// Reader and writer of a handler wait when the node is closed.
+/// Closes the node while a handler's reader and writer are waiting.
 #[test]
 fn a_close_ends_a_handler_that_waits() {
     explore("pullsync: a close among waiting", 510, Some(2), || {
@@ -32,7 +32,7 @@ fn a_close_ends_a_handler_that_waits() {
     });
 }
 
-/// A peer opens a handler while the node is closed and its end awaited. Whether it was let in.
+/// Opens a handler while the node closes and is awaited. Returns whether the stream was accepted.
 fn close_and_open(how: shell::Strategies) -> bool {
     let shell = server(1, 0, CORE, how);
     let over = Arc::new(AtomicBool::new(false));
@@ -52,7 +52,7 @@ fn close_and_open(how: shell::Strategies) -> bool {
     assert_registered(&shell, &[]);
     let served = joined(handler);
     if let Some((actions, _)) = &served {
-        // With nothing said on it, the stream has nothing to be reset for.
+        // A stream without any traffic need not be reset.
         assert!(matches!(actions[..], [Action::Reset] | []), "{actions:?}");
     }
     served.is_some()
@@ -65,7 +65,7 @@ fn nobody_joins_once_the_end_is_awaited() {
     });
 }
 
-/// D33.
+/// Reproduces defect D33.
 #[test]
 fn joining_after_the_end_is_found() {
     let how = shell::Strategies {
@@ -79,7 +79,7 @@ fn joining_after_the_end_is_found() {
     );
 }
 
-/// A peer opens a stream and says nothing on it.
+/// Closes the node while a peer opens a stream and sends nothing.
 fn close_and_accept(how: shell::Strategies) -> bool {
     let shell = server(1, 0, CORE, how);
     let silent = routine(&shell, |shell| {
@@ -102,7 +102,7 @@ fn a_stream_on_which_nothing_is_said_ends_with_the_node() {
     });
 }
 
-/// A mutant.
+/// Detects a seeded bug.
 #[test]
 fn a_stream_that_is_enrolled_late_is_found() {
     let how = shell::Strategies {
@@ -113,7 +113,7 @@ fn a_stream_that_is_enrolled_late_is_found() {
     assert!(found.contains(DEADLOCK), "{found}");
 }
 
-/// As adapters have it: whoever is told of peers goes on while the driver waits and two routines close.
+/// As in the adapters, peer updates continue while the driver waits and two routines close the node.
 #[test]
 fn a_second_close_is_harmless_and_the_driver_ends() {
     both_ways("pullsync: two closes", 9_200, Some(2), || {
@@ -136,7 +136,7 @@ fn a_second_close_is_harmless_and_the_driver_ends() {
             peer: PEER,
             purpose: Purpose::Fetch,
         };
-        // A change that comes after the close is of no use, but one after the end is refused.
+        // A change after the close has no effect, and a change after the shutdown has completed is refused.
         assert!(events.is_empty() || events == [fetch]);
         changed.is_ok()
     });
@@ -150,7 +150,7 @@ fn drive(mut driver: SmallDriver) -> Vec<Event<SmallSpace>> {
     events
 }
 
-/// What a routine leaves undone when it ends by a panic or is dropped ends its stream.
+/// A routine that panics or is dropped ends its stream.
 #[test]
 fn a_dropped_reader_ends_its_handler() {
     explore("pullsync: a dropped reader", 1_000, None, || {
@@ -165,7 +165,7 @@ fn a_dropped_reader_ends_its_handler() {
     });
 }
 
-/// The last to hold the shell closes it.
+/// Dropping the last reference closes the shell.
 #[test]
 fn a_dropped_shell_ends_its_routines() {
     explore("pullsync: a dropped shell", 130, Some(2), || {

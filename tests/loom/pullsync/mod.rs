@@ -2,7 +2,7 @@
 
 pub use concord::systems::pullsync::*;
 
-// Takes the place of the one that ships.
+// The production shell, compiled with loom's primitives.
 #[path = "../../../src/systems/pullsync/shell/mod.rs"]
 #[allow(dead_code, unused_imports, reason = "each case takes what it needs")]
 pub mod shell;
@@ -50,13 +50,14 @@ fn joined<T>(thread: JoinHandle<T>) -> T {
     thread.join().expect("a panic ends the case")
 }
 
-/// A stream of the peer for a handler.
+/// Accepts a pullsync stream from `peer`.
 fn accepted(shell: &SmallShell, peer: u8, stream: u32) -> (SmallReader, SmallWriter) {
     let accepted = shell.accepted(peer, (peer, stream), Protocol::Pullsync);
     accepted.expect("the node is open")
 }
 
-/// A handler from its registration to its end: what it did, and whether it was stopped before it had its range.
+/// Runs a handler from registration to its end. Returns its actions, and whether it was stopped before it had its
+/// range.
 fn serve(
     (mut reader, mut writer): (SmallReader, SmallWriter),
     range: Message<SmallSpace>,
@@ -65,7 +66,7 @@ fn serve(
     (actions(&mut writer), stopped)
 }
 
-/// A key is registered if and only if a handler that runs owns it (`registry_exact`).
+/// Asserts that a key is registered exactly if a running handler owns it (`registry_exact`).
 fn assert_registered(shell: &SmallShell, expected: &[(u8, u32)]) {
     shell.inspect(|node, _| {
         let server = node.server();

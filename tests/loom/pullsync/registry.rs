@@ -23,7 +23,7 @@ fn is_delivery(action: &SmallAction) -> bool {
     matches!(action, Action::Send(Message::Delivery(_)))
 }
 
-/// A handler that would wait for ever is opened while it is cancelled. Whether the cancel came first.
+/// Opens a handler that would wait forever, concurrently with its cancellation. Returns whether the cancel came first.
 fn open_and_cancel(core: Strategies, how: shell::Strategies) -> bool {
     let shell = server(1, 0, core, how);
     let canceling = canceler(&shell, PEER, 1);
@@ -44,7 +44,7 @@ fn a_handler_ends_whether_it_or_its_cancel_comes_first() {
     });
 }
 
-/// D26.
+/// Reproduces defect D26.
 #[test]
 fn a_forgotten_cancel_is_found() {
     let core = Strategies {
@@ -55,7 +55,7 @@ fn a_forgotten_cancel_is_found() {
     assert!(found.contains(DEADLOCK), "{found}");
 }
 
-/// D26, between the check and the registration.
+/// Reproduces defect D26 between the check and the registration.
 #[test]
 fn a_cancel_between_check_and_registration_is_found() {
     let how = shell::Strategies {
@@ -66,13 +66,13 @@ fn a_cancel_between_check_and_registration_is_found() {
     assert!(found.contains(DEADLOCK), "{found}");
 }
 
-/// A handler gets its want while it is cancelled. Whether it finished.
+/// Sends a handler its `Want`, concurrently with its cancellation. Returns whether the handler finished.
 fn finish_and_cancel() -> bool {
     let shell = server(1, 1, CORE, SHELL);
     let canceling = canceler(&shell, PEER, 1);
     let (mut reader, mut writer) = offered(&shell);
     let handler = routine(&shell, move |_| {
-        // Stopped or not, what it did tells.
+        // The handler's actions show whether it was stopped.
         let _ = give(&mut reader, want());
         actions(&mut writer)
     });
@@ -93,7 +93,7 @@ fn a_handler_delivers_all_or_is_reset() {
     both_ways("pullsync: finish, cancel", 140, Some(3), finish_and_cancel);
 }
 
-/// Two handlers are opened under one key, then it is cancelled. Whether the second stream was the first.
+/// Opens two handlers under one key, then cancels the key. Returns whether the second stream registered first.
 fn open_twice() -> bool {
     let shell = server(1, 0, CORE, SHELL);
     let canceling = canceler(&shell, PEER, 2);
@@ -129,8 +129,8 @@ fn the_later_of_two_handlers_replaces_the_other() {
     both_ways("pullsync: open, open", 100, Some(3), open_twice);
 }
 
-/// A handler finishes while another is opened under its key, which is cancelled afterwards. Whether the
-/// first finished.
+/// Finishes a handler while another opens under its key, then cancels the key. Returns whether the first handler
+/// finished.
 fn finish_and_replace(core: Strategies) -> bool {
     let shell = server(1, 1, core, SHELL);
     let canceling = canceler(&shell, PEER, 2);
@@ -155,7 +155,7 @@ fn a_handler_that_ends_leaves_the_registration_of_another() {
     });
 }
 
-/// D25.
+/// Reproduces defect D25.
 #[test]
 fn unregistering_another_is_found() {
     let core = Strategies {
@@ -187,7 +187,7 @@ fn a_cancel_ends_handlers_of_its_own_peer_only() {
     explore("pullsync: two peers", 380, Some(2), || two_peers(CORE));
 }
 
-/// D24.
+/// Reproduces defect D24.
 #[test]
 fn ruids_that_peers_share_are_found() {
     let core = Strategies {
@@ -201,8 +201,8 @@ fn ruids_that_peers_share_are_found() {
     );
 }
 
-/// A chunk comes that completes the page of a handler, while the handler is cancelled. Whether the offer
-/// went out.
+/// Stores a chunk that completes a handler's page, concurrently with its cancellation. Returns whether the offer was
+/// sent.
 fn put_and_cancel() -> bool {
     let shell = server(1, 0, CORE, SHELL);
     let canceling = canceler(&shell, PEER, 1);
@@ -225,7 +225,7 @@ fn a_waiting_handler_is_woken_by_chunk_and_cancel() {
     both_ways("pullsync: put, cancel", 1_800, Some(3), put_and_cancel);
 }
 
-/// As before, where the page waits for its timer.
+/// Like `put_and_cancel`, but the page is incomplete and waits for its timer.
 fn put_and_cancel_of_a_longer_page() -> bool {
     let shell = server(2, 0, CORE, SHELL);
     let canceling = canceler(&shell, PEER, 1);
@@ -263,7 +263,7 @@ fn an_idle_timer_and_a_cancel_are_both_heeded() {
     );
 }
 
-/// A handler gets its want while its peer goes. Whether it finished.
+/// Sends a handler its `Want` while its peer disconnects. Returns whether the handler finished.
 fn finish_and_disconnect() -> bool {
     let shell = server(1, 1, CORE, SHELL);
     let (mut reader, mut writer) = offered(&shell);
@@ -292,7 +292,7 @@ fn a_peer_that_goes_ends_its_handler() {
     );
 }
 
-/// Reader and writer of a handler wait, each for its own, when it is cancelled.
+/// Cancels a handler while its reader and writer are both waiting.
 fn cancel_of_waiting_halves(how: shell::Strategies) {
     let shell = server(1, 0, CORE, how);
     let canceling = canceler(&shell, PEER, 1);
@@ -316,7 +316,7 @@ fn a_cancel_ends_both_routines_of_a_handler() {
     });
 }
 
-/// The writer is busy until the reader has ended.
+/// Cancels a handler whose writer is busy until the reader has ended.
 fn cancel_while_the_writer_is_busy(how: shell::Strategies) {
     let shell = server(1, 0, CORE, how);
     let canceling = canceler(&shell, PEER, 1);
@@ -338,7 +338,7 @@ fn a_cancel_ends_a_reader_whose_writer_is_busy() {
     });
 }
 
-/// A mutant.
+/// Detects a seeded bug.
 #[test]
 fn a_reader_that_is_not_stopped_is_found() {
     let how = shell::Strategies {
@@ -349,7 +349,7 @@ fn a_reader_that_is_not_stopped_is_found() {
     assert!(found.contains(DEADLOCK), "{found}");
 }
 
-/// A mutant.
+/// Detects a seeded bug.
 #[test]
 fn a_wake_up_between_looking_and_waiting_is_found() {
     let how = shell::Strategies {
@@ -360,7 +360,7 @@ fn a_wake_up_between_looking_and_waiting_is_found() {
     assert!(found.contains(DEADLOCK), "{found}");
 }
 
-/// A handler that offered a page of one chunk.
+/// Returns a handler that has offered a page of one chunk.
 fn offered(shell: &SmallShell) -> (SmallReader, SmallWriter) {
     let (mut reader, mut writer) = accepted(shell, PEER, 0);
     open(&mut reader, RUID, range(1, 1)).expect("nobody stops it");

@@ -12,11 +12,11 @@ use super::{
     strategy,
 };
 
-/// What the peer says it has.
+/// The cursor that the peer reports.
 const CURSOR: u64 = 3;
 
-/// A puller that has sealed 1 and whose two workers of the bin have asked for more: hist for 2 to the cursor,
-/// live for what comes after.
+/// A puller that has sealed 1 and whose two workers have requested more: `hist` from 2 to the cursor, and `live` beyond
+/// it.
 struct Pulling {
     shell: Arc<SmallShell>,
     driver: SmallDriver,
@@ -50,7 +50,7 @@ fn pulling(core: strategy::Strategies, how: shell::Strategies) -> Pulling {
     }
 }
 
-/// Opens the stream that the driver is to open next, and takes what is said on it first.
+/// Opens the driver's next stream, and consumes its first messages.
 fn opened(shell: &SmallShell, driver: &mut SmallDriver, stream: u32) -> (SmallReader, SmallWriter) {
     let Some(Event::Open { peer, purpose }) = finish(driver.event()).0 else {
         panic!("a stream is to be opened");
@@ -65,7 +65,7 @@ fn opened(shell: &SmallShell, driver: &mut SmallDriver, stream: u32) -> (SmallRe
     (reader, writer)
 }
 
-/// How an exchange ended, which comes next.
+/// Returns the result of the exchange that the driver reports next.
 fn exchanged(driver: &mut SmallDriver) -> Result<u64, Failure> {
     match finish(driver.event()).0 {
         Some(Event::Exchanged(exchanged)) => exchanged.result,
@@ -73,7 +73,7 @@ fn exchanged(driver: &mut SmallDriver) -> Result<u64, Failure> {
     }
 }
 
-/// An empty page, by which a range is sealed.
+/// Returns an empty offer, which seals a range.
 fn empty(topmost: u64) -> Message<SmallSpace> {
     let hashes = Vec::new();
     Message::Offer { topmost, hashes }
@@ -86,7 +86,7 @@ fn sealed(shell: &SmallShell) -> Option<Vec<(u64, u64)>> {
     })
 }
 
-/// Both workers seal at once. Whether live was first.
+/// Lets both workers seal concurrently. Returns whether the live worker was first.
 fn hist_and_live(core: strategy::Strategies, how: shell::Strategies) -> bool {
     let Pulling {
         shell,
@@ -109,7 +109,7 @@ fn seals_of_both_workers_survive() {
     });
 }
 
-/// D35, in the shell.
+/// Reproduces defect D35 in the shell.
 #[test]
 fn a_set_read_in_an_earlier_step_is_found() {
     let how = shell::Strategies {
@@ -120,7 +120,7 @@ fn a_set_read_in_an_earlier_step_is_found() {
     assert!(found.contains("lost"), "{found}");
 }
 
-/// D35, in the core.
+/// Reproduces defect D35 in the core.
 #[test]
 fn a_set_read_when_the_exchange_began_is_found() {
     let core = strategy::Strategies {
@@ -131,7 +131,7 @@ fn a_set_read_when_the_exchange_began_is_found() {
     assert!(found.contains("lost"), "{found}");
 }
 
-/// A worker seals while all sets are deleted. Whether it did so first.
+/// Seals a range while all sets are deleted. Returns whether the seal came first.
 fn seal_and_reset(how: shell::Strategies) -> bool {
     let Pulling {
         shell,
@@ -155,7 +155,7 @@ fn no_seal_outlives_a_reset() {
     both_ways("pullsync: seal, reset", 11, None, || seal_and_reset(SHELL));
 }
 
-/// D35, in the shell.
+/// Reproduces defect D35 in the shell.
 #[test]
 fn a_set_read_before_a_reset_is_found() {
     let how = shell::Strategies {

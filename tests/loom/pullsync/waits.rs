@@ -6,8 +6,7 @@ use crate::small_streams::{actions, give, open, range, want};
 use super::shell::{self, Action, Waiting};
 use super::{CORE, DEADLOCK, PEER, RUID, SHELL, accepted, joined, routine, server};
 
-/// A peer that says all at once what it has to say: range and want. The reader waits until the offer is
-/// taken.
+/// A peer sends its range and its `Want` at once, so the reader must wait until the offer is taken.
 fn a_reader_ahead(how: shell::Strategies) {
     let shell = server(1, 1, CORE, how);
     let (mut reader, mut writer) = accepted(&shell, PEER, 0);
@@ -30,7 +29,7 @@ fn a_reader_goes_on_once_its_writer_has_nothing_to_do() {
     });
 }
 
-/// A mutant.
+/// Detects a seeded bug.
 #[test]
 fn a_lost_wake_up_of_a_reader_is_found() {
     let how = shell::Strategies {

@@ -9,7 +9,7 @@ use k256::{AffinePoint, FieldBytes, ProjectivePoint, Scalar, Secp256k1, U256};
 
 use super::tree::{address, keccak};
 
-/// Whoever signs.
+/// The signer of a single-owner chunk.
 pub(crate) struct Owner(SigningKey);
 
 impl Owner {
@@ -17,19 +17,19 @@ impl Owner {
         Self(SigningKey::from_slice(&key).expect("a scalar that is not 0"))
     }
 
-    /// The last 20 bytes of the hash of the key.
+    /// Returns the owner's address: the last 20 bytes of the hash of its key.
     pub(crate) fn name(&self) -> [u8; 20] {
         name(self.0.verifying_key())
     }
 
-    /// A chunk around another, with a low s.
+    /// Returns a single-owner chunk that wraps `wrapped`, signed with a low s.
     pub(crate) fn sign(&self, id: [u8; 32], wrapped: &[u8]) -> Vec<u8> {
         let (signature, recovery) = self.0.sign_prehash_recoverable(&message(id, wrapped));
         chunk(id, &signature, recovery, wrapped)
     }
 }
 
-/// The chunk with the other signature of the same message: n - s, and the other parity.
+/// Returns the chunk with the other valid signature: n - s and the opposite parity.
 pub(crate) fn mirrored(data: &[u8]) -> Vec<u8> {
     let mut mirrored = data.to_vec();
     mirrored[64..96].copy_from_slice(&(-scalar(&data[64..96])).to_bytes());
@@ -37,13 +37,13 @@ pub(crate) fn mirrored(data: &[u8]) -> Vec<u8> {
     mirrored
 }
 
-/// Whether s is beyond half of the order.
+/// Returns whether s exceeds half of the group order.
 pub(crate) fn is_high(data: &[u8]) -> bool {
     scalar(&data[64..96]).is_high().into()
 }
 
-/// A chunk whose signature has a point with an x between the order and the prime of the field, and the
-/// name of its owner. Nobody draws such a point by chance, so the key is computed from it.
+/// Returns a chunk whose signature point has an x between the group order and the field prime, and its owner. Such a
+/// point does not occur by chance, so the key is computed from it.
 pub(crate) fn with_reduced_x(id: [u8; 32], wrapped: &[u8]) -> (Vec<u8>, [u8; 20]) {
     let point_at = |r: u64| {
         let x = Secp256k1::ORDER.wrapping_add(&U256::from(r)).to_be_bytes();

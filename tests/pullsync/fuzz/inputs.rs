@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::super::wire::message;
 use super::targets::TURNS;
 
-/// Encodings of values of a target.
+/// Generates valid encodings for a target.
 pub(crate) fn valid(target: &str) -> BoxedStrategy<Vec<u8>> {
     match target {
         "syn" => body(Kind::Syn),
@@ -34,7 +34,7 @@ fn body(kind: Kind) -> BoxedStrategy<Vec<u8>> {
         .boxed()
 }
 
-/// Of whole hashes.
+/// Generates an offer with a whole number of hashes.
 fn offer() -> impl Strategy<Value = Vec<u8>> {
     message(Kind::Offer).prop_map(|message| {
         let Message::Offer { topmost, hashes } = message else {
@@ -46,7 +46,7 @@ fn offer() -> impl Strategy<Value = Vec<u8>> {
     })
 }
 
-/// The first messages of an exchange, as both sides send them.
+/// Generates the frames of the first messages of an exchange, in both directions.
 fn frames() -> impl Strategy<Value = Vec<u8>> {
     let turns = TURNS.map(message);
     (turns, 1..=TURNS.len()).prop_map(|(messages, count)| {
@@ -70,7 +70,7 @@ fn intervals() -> impl Strategy<Value = Vec<u8>> {
     })
 }
 
-/// The number of bits in two bytes, then bits.
+/// Generates a two-byte bit count followed by the bits.
 fn bits() -> impl Strategy<Value = Vec<u8>> {
     (1..400_u16, any::<bool>()).prop_flat_map(|(length, has_surplus)| {
         let bytes = match has_surplus {
@@ -82,17 +82,17 @@ fn bits() -> impl Strategy<Value = Vec<u8>> {
     })
 }
 
-/// Span and payload; often short, often as long as can be.
+/// Generates a span and a payload, which is often short or of maximum length.
 fn chunk() -> impl Strategy<Value = Vec<u8>> {
     let lengths = prop_oneof![0..4_usize, 0..200_usize, CHUNK_SIZE - 2..=CHUNK_SIZE];
     lengths.prop_flat_map(|payload| prop::collection::vec(any::<u8>(), SPAN_SIZE + payload))
 }
 
-/// Whose signature recovers a key, as r is the abscissa of a point.
+/// Generates a single-owner chunk whose signature recovers a key, because r is the x coordinate of a point.
 fn soc() -> impl Strategy<Value = Vec<u8>> {
     let v = prop::sample::select(&[27, 28, 31, 32][..]);
     let id = any::<[u8; HASH_SIZE]>();
-    // Below the order.
+    // s is below the group order.
     let s = (1..=0x7f_u8, any::<[u8; HASH_SIZE - 1]>());
     (id, s, v, chunk()).prop_map(|(id, (high, low), v, chunk)| {
         let (id, low) = (&id[..], &low[..]);
@@ -100,7 +100,7 @@ fn soc() -> impl Strategy<Value = Vec<u8>> {
     })
 }
 
-/// Of the generator of secp256k1.
+/// The x coordinate of the generator of secp256k1.
 const ABSCISSA: [u8; HASH_SIZE] = [
     0x79, 0xbe, 0x66, 0x7e, 0xf9, 0xdc, 0xbb, 0xac, 0x55, 0xa0, 0x62, 0x95, 0xce, 0x87, 0x0b, 0x07,
     0x02, 0x9b, 0xfc, 0xdb, 0x2d, 0xce, 0x28, 0xd9, 0x59, 0xf2, 0x81, 0x5b, 0x16, 0xf8, 0x17, 0x98,

@@ -5,7 +5,7 @@ mod targets;
 
 use common::decoders::Suite;
 
-/// Codes of 2, 4, 5, 6 and 7 that decoding can give.
+/// The error codes of spec 2, 4, 5, 6 and 7 that decoding can return.
 const CODES: &[&str] = &[
     "eof",
     "inconsistent_hash_length",

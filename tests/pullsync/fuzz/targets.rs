@@ -10,7 +10,7 @@ use concord::systems::pullsync::{BitVector, IntervalSet};
 
 use super::super::wire::peer;
 
-/// Tags, numbers and ends of varints.
+/// The mutation alphabet of protobuf: tags, numbers and varint boundaries.
 const PROTOBUF: &[u8] =
     b"\x08\x08\x0a\x0a\x10\x12\x18\x1a\x0b\x0c\x13\x14\x0d\x00\x01\x02\x03\x20\x80\xff";
 
@@ -24,7 +24,7 @@ const fn of_kind(name: &'static str, judge: fn(&[u8]) -> Outcome) -> Target {
     }
 }
 
-/// One per decoder.
+/// One target per decoder.
 pub(crate) const TARGETS: &[Target] = &[
     of_kind("syn", |raw| message(Kind::Syn, raw)),
     of_kind("ack", |raw| message(Kind::Ack, raw)),
@@ -90,7 +90,7 @@ pub(crate) const TARGETS: &[Target] = &[
     },
 ];
 
-/// The messages of an exchange, in turn; then from the first again.
+/// The repeating sequence of message kinds in an exchange.
 pub(crate) const TURNS: [Kind; 5] = [
     Kind::Ruid,
     Kind::GetRange,
@@ -99,7 +99,7 @@ pub(crate) const TURNS: [Kind; 5] = [
     Kind::Delivery,
 ];
 
-/// Prost refuses no less, and no more than by the rules that are its own.
+/// Checks a message decoder against prost, which must reject the same inputs except by its own stricter rules.
 fn message(kind: Kind, raw: &[u8]) -> Outcome {
     let theirs = peer::decode(kind, raw);
     let message = match Message::decode(kind, Bytes::copy_from_slice(raw)) {
@@ -126,7 +126,7 @@ fn message(kind: Kind, raw: &[u8]) -> Outcome {
     Ok(())
 }
 
-/// What comes out of an input is no longer than it; a cursor takes at least a byte.
+/// Asserts that a decoded message is no larger than its input, counting one byte per cursor.
 fn within(raw: &[u8], message: &Message) {
     let total = match message {
         Message::Ack { cursors } => cursors.len(),
@@ -148,7 +148,7 @@ fn within(raw: &[u8], message: &Message) {
     assert!(total <= raw.len(), "{total} of {} bytes", raw.len());
 }
 
-/// However the input is cut, the same is read. An end between frames is no error but for an empty
+/// Checks that framing is independent of how the input is split. Ending between frames is an error only for empty
 /// input.
 fn frames(raw: &[u8]) -> Outcome {
     let (messages, error) = read([raw]);
@@ -174,7 +174,7 @@ fn frames(raw: &[u8]) -> Outcome {
     }
 }
 
-/// The messages in these pieces, and why there are no more.
+/// Returns the messages in these pieces, and the error that ends them.
 fn read<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> (Vec<Message>, FrameError) {
     let mut reader = Reader::default();
     let mut messages = Vec::new();
@@ -216,13 +216,13 @@ fn intervals(raw: &[u8]) -> Outcome {
     assert!(set.ranges().all(|(from, _)| from >= set.start()));
     assert!(4 * set.ranges().count() <= raw.len());
     let again = set.encode();
-    // Only the first range can have been cut off below, which takes more digits at most.
+    // Only the first range can have been clipped at the start, which may add digits.
     assert!(again.len() <= raw.len() + 12, "{again}");
     assert_eq!(IntervalSet::decode(again.as_bytes()), Ok(set));
     Ok(())
 }
 
-/// The number of bits in two bytes, then bits.
+/// Checks a bit vector, encoded as a two-byte bit count followed by the bits.
 fn bits(raw: &[u8]) -> Outcome {
     let (length, bytes) = match raw.split_first_chunk() {
         Some((length, bytes)) => (u16::from_le_bytes(*length).into(), bytes),

@@ -12,7 +12,7 @@ const MAX: u64 = u64::MAX;
 const CORRECT: Intervals = Intervals::CORRECT;
 const UPSTREAM: Intervals = Intervals::UPSTREAM;
 
-/// A set with this limit to which these ranges were added one after the other.
+/// Returns a set with lower limit `start`, after adding these ranges in order.
 fn set(how: Intervals, start: u64, added: &[(u64, u64)]) -> IntervalSet {
     let mut set = IntervalSet::new(start);
     for (from, to) in added {
@@ -27,7 +27,7 @@ fn next(set: &IntervalSet, ceiling: u64, how: Intervals) -> (Option<u64>, Option
     (start, end, empty)
 }
 
-/// The defect alone, and all together.
+/// Returns the strategies with only this defect, and with all of upstream's defects.
 fn with(alone: Intervals) -> [Intervals; 2] {
     [alone, UPSTREAM]
 }
@@ -48,7 +48,7 @@ fn d1_a_range_strictly_inside_another_is_kept() {
         faulty::add(&mut kept, 51, 100, how).expect("it is not refused");
         assert!(kept.encode().len() > short);
 
-        // One number to spare below and two above.
+        // The defect needs a margin of one number below and two above.
         assert_eq!(ranges(&set(how, 1, &[(1, 9), (2, 7)])), [(1, 9), (2, 7)]);
         assert_eq!(ranges(&set(how, 1, &[(1, 9), (1, 7)])), [(1, 9)]);
         assert_eq!(ranges(&set(how, 1, &[(1, 9), (2, 8)])), [(1, 9)]);
@@ -164,7 +164,7 @@ fn d7_a_parse_leaves_parts_of_the_former_set() {
     assert_eq!(whole, IntervalSet::new(1));
 }
 
-/// Faulty code differs from the correct code only where its defect is.
+/// The defective code matches the correct code on inputs that trigger no defect.
 #[test]
 fn what_touches_no_defect_is_the_same() {
     let added = [

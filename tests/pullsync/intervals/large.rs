@@ -10,7 +10,7 @@ use super::ranges;
 
 const SIZE: usize = 12_000;
 
-/// Numbers from `base` on, none below the place of the limit.
+/// A set with one flag per number from `base`, and no members below the index `limit`.
 struct Places {
     base: u64,
     limit: usize,
@@ -47,7 +47,7 @@ impl Places {
         ranges
     }
 
-    /// The first missing place from here on, and the last one of its run.
+    /// Returns the first and last number of the first gap at or after the index `from`.
     fn gap(&self, from: usize) -> Option<(u64, u64)> {
         let from = from.max(self.limit);
         let from = (from..SIZE).find(|place| !self.taken[*place])?;
@@ -68,7 +68,7 @@ fn add(set: &mut IntervalSet, places: &mut Places, from: usize, length: usize) {
     }
 }
 
-/// Ranges of one shape: scattered, at the end of what came before, or wide.
+/// Generates ranges of one shape: scattered, ascending or wide.
 fn stretch() -> impl Strategy<Value = Vec<(usize, usize)>> {
     let scattered = prop::collection::vec((0..SIZE, 0..3_usize), 1..900);
     let ascending = (0..SIZE, 2..9_usize, 1..400_usize).prop_map(|(from, step, count)| {
@@ -131,7 +131,7 @@ fn questions(set: &IntervalSet, places: &Places) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-/// Sets that came about otherwise may be held otherwise.
+/// Checks that equality does not depend on how a set was built.
 fn same_in_another_form(set: &IntervalSet) -> Result<(), TestCaseError> {
     let decoded = IntervalSet::decode(set.encode().as_bytes());
     prop_assert_eq!(decoded.as_ref(), Ok(set));

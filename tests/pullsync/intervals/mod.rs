@@ -14,7 +14,7 @@ fn sets_differ_by_limit_and_by_ranges() {
 
 use concord::systems::pullsync::IntervalSet;
 
-/// A set with this limit to which these ranges were added.
+/// Returns a set with lower limit `start` that contains these ranges.
 fn set(start: u64, ranges: &[(u64, u64)]) -> IntervalSet {
     let mut set = IntervalSet::new(start);
     for (from, to) in ranges {

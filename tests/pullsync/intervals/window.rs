@@ -11,7 +11,7 @@ use super::ranges;
 const WIDTH: u64 = 12;
 const SPANS: usize = 3 * WIDTH as usize + 2;
 
-/// The numbers that a bit stands for, from the first to the last.
+/// Returns the first and last number that a bit represents.
 fn span(bit: usize) -> (u64, u64) {
     let windows = [0, (1 << 63) - WIDTH / 2, u64::MAX - WIDTH + 1];
     let (window, place) = (
@@ -26,7 +26,7 @@ fn span(bit: usize) -> (u64, u64) {
     (from, to)
 }
 
-/// A set of spans, none below the first.
+/// A set of spans, with no members below `first`.
 #[derive(Clone, Copy, PartialEq, Debug)]
 struct Bits {
     first: usize,
@@ -45,7 +45,7 @@ impl Bits {
         (from.max(self.first)..=to).for_each(|bit| self.bits[bit] = true);
     }
 
-    /// Runs of bits that are `set`, from the first one on.
+    /// Returns the runs of bits that equal `set`, starting at `first`.
     fn runs(&self, first: usize, set: bool) -> Vec<(usize, usize)> {
         let mut runs: Vec<(usize, usize)> = Vec::new();
         for bit in (first..SPANS).filter(|bit| self.bits[*bit] == set) {
@@ -102,7 +102,7 @@ fn base_36(number: u64) -> String {
     }
 }
 
-/// How a number is written where there is a choice.
+/// Writes a number in one of several equivalent styles.
 fn written(number: u64, style: usize) -> String {
     match style % 3 {
         0 => base_36(number),
@@ -114,11 +114,11 @@ fn written(number: u64, style: usize) -> String {
 #[derive(Clone, Debug)]
 enum Op {
     Add(usize, usize),
-    /// The other set into this one.
+    /// Merges the other set into this one.
     Merge,
-    /// A text with these ranges, not in canonical form; the last one may be inverted.
+    /// Decodes a non-canonical text with these ranges, the last of which may be inverted.
     Decode(usize, Vec<(usize, usize)>),
-    /// A text in which this byte stands at this place.
+    /// Decodes a text with this byte at this offset.
     Spoil(usize, u8),
 }
 
@@ -194,7 +194,7 @@ proptest! {
     }
 }
 
-/// Everything that can be asked.
+/// Compares the set and the oracle on every query.
 fn agree(set: &IntervalSet, oracle: &Bits) -> Result<(), TestCaseError> {
     prop_assert_eq!(ranges(set), oracle.ranges());
     prop_assert!(set.is_canonical());

@@ -26,10 +26,10 @@ const SOURCE: Address = Address([0x00; 32]);
 const PULLER: Address = Address([0xff; 32]);
 const BATCH: &str = "07";
 
-/// Memory for pages of each store.
+/// The size of each store's page cache in bytes.
 const CACHE: usize = 1 << 18;
 
-/// Where the files are.
+/// The temporary folder for the nodes' files.
 struct Home(TempDir);
 
 impl Home {
@@ -50,7 +50,7 @@ impl Home {
         Node::start(name, command, complaints)
     }
 
-    /// A node with chunks, and where it listens.
+    /// Starts the source node, and returns it with its address.
     fn source(&self) -> (Node, String) {
         let mut source = self.start("source", SOURCE, &[]);
         let ready = source.ready();
@@ -58,7 +58,7 @@ impl Home {
         (source, listen)
     }
 
-    /// The store of a node that has ended.
+    /// Opens the store of a node that has exited.
     fn left(&self, name: &str, overlay: Address) -> ChunkStore {
         ChunkStore::open(self.store(name), overlay, CACHE).expect("the node left it in order")
     }
@@ -116,7 +116,7 @@ fn nodes_with_certificates_replicate_and_a_stranger_gets_nothing() {
     [source, stranger, puller].into_iter().for_each(Node::close);
 }
 
-/// Makes chunks that the puller pulls: bin 0 is never synced.
+/// Generates chunks outside bin 0, which is never synced.
 fn generate(source: &mut Node, count: u64, seed: u64) {
     let args = json!({"count": count, "seed": seed, "order": 1});
     source.ask("generate", &args);
@@ -153,7 +153,7 @@ fn covers(set: Option<&IntervalSet>, cursor: u64) -> bool {
     cursor == 0 || set.is_some_and(|set| set.next(Some(cursor)).empty)
 }
 
-/// What both nodes left: the puller has what the source has, once, and its sets say so.
+/// Checks the final stores: the puller has each of the source's chunks exactly once, and its sets cover them.
 fn check(home: &Home, count: u64) {
     let source = home.left("source", SOURCE);
     let puller = home.left("puller", PULLER);
@@ -177,7 +177,7 @@ fn check(home: &Home, count: u64) {
         assert!(covers(set.as_ref(), cursor), "bin {bin}: {set:?}, {cursor}");
         assert!(set.is_none_or(|set| set.last() <= cursor), "bin {bin}");
     }
-    // So many numbers were ever assigned: none was to a chunk that had one.
+    // The cursors add up to the number of chunks, so no chunk was numbered twice.
     let assigned: u64 = puller.cursors().expect("readable").iter().sum();
     assert_eq!((puller.indexed(), assigned), (Ok(count), count));
     let synced = puller.synced().expect("readable");
@@ -190,7 +190,7 @@ fn check(home: &Home, count: u64) {
     );
 }
 
-/// Exchanges that failed, as a node counts them in this life.
+/// Returns the number of failed exchanges since the node started.
 fn failed(node: &mut Node) -> u64 {
     let status = node.ask("status", &json!({}));
     number(&status["exchanges"]["failed"])
@@ -212,12 +212,12 @@ fn everything_arrives_once_whatever_is_cut_killed_and_cancelled() {
     let mut made = 0;
     let mut cancelled = 0;
     for life in 0..kills {
-        // Exchanges of both kinds run into deadlines while the source is given more.
+        // Hist and live exchanges hit their deadlines while the source gets more chunks.
         let deadlines = ["--deadline", "0.2", "--live-deadline", "0.15"];
         let arguments = [&["--peer", &way], deadlines.as_slice()].concat();
         let mut puller = home.start("puller", PULLER, &arguments);
         let more = match life {
-            // The first and the last life have most to do.
+            // The first and last incarnations have the most work.
             0 => count / 2,
             _ => count / 2 / kills,
         };
@@ -239,7 +239,7 @@ fn everything_arrives_once_whatever_is_cut_killed_and_cancelled() {
     let mut puller = home.start("puller", PULLER, &["--peer", &way]);
     puller.ready();
     let rest = replicated(&mut source, &mut puller, count);
-    // Live exchanges wait for what comes now.
+    // Live exchanges are waiting for these chunks.
     generate(&mut source, 100, kills + 1);
     replicated(&mut source, &mut puller, count + 100);
     puller.close();
@@ -270,7 +270,7 @@ fn peak(node: &Node) -> u64 {
     peak.expect("the line is there").parse().expect("a number")
 }
 
-/// Peak memory of source and puller after so many chunks.
+/// Returns the peak memory of the source and the puller after syncing `count` chunks.
 #[cfg(target_os = "linux")]
 fn peaks(count: u64) -> [u64; 2] {
     let home = Home::new();
@@ -295,7 +295,7 @@ fn memory_does_not_grow_with_the_number_of_chunks() {
         "pair: peak memory in KiB of source and puller: {few:?} with {count} chunks, {many:?} with 10 times as many"
     );
     for (few, many) in few.into_iter().zip(many) {
-        // Much of a peak is pages of files.
+        // Much of the peak is file-backed pages.
         assert!(5 * many <= 6 * few, "{few} KiB, then {many} KiB");
     }
 }

@@ -17,7 +17,7 @@ fn holds(node: &mut Node, count: u64) {
     });
 }
 
-/// Runs the source with chunks of this seed beside what it has, until the puller has so many in all.
+/// Adds `more` chunks from `seed` to the source, and runs both nodes until the puller holds `count` in total.
 fn pull(home: &Home, seed: u64, more: u64, count: u64) {
     let (mut source, listen) = home.source();
     generate(&mut source, more, seed);
@@ -28,7 +28,7 @@ fn pull(home: &Home, seed: u64, more: u64, count: u64) {
     source.close();
 }
 
-/// The chunks that a node left.
+/// Returns the chunks in the store of a node that has exited.
 fn left(home: &Home, name: &str, overlay: Address) -> Vec<Address> {
     let store = home.left(name, overlay);
     let entries = (0..BINS).flat_map(|bin| {
@@ -45,7 +45,7 @@ fn a_store_that_was_lost_or_set_back_and_filled_again_reaches_its_peer() {
     pull(&home, 1, 6, 6);
     fs::copy(&store, &backup).expect("the node has ended");
     pull(&home, 2, 6, 12);
-    // Numbers 7 to 12 are given to other chunks, then all.
+    // The restore reassigns numbers 7 to 12, and the loss of the store reassigns all numbers.
     fs::copy(&backup, &store).expect("the node has ended");
     pull(&home, 3, 6, 18);
     fs::remove_file(&store).expect("the node has ended");
@@ -138,7 +138,7 @@ fn a_status_says_what_nobody_pulls() {
 #[cfg(unix)]
 fn confined(home: &Home, name: &'static str, overlay: Address, arguments: &[&str]) -> Node {
     let mut command = std::process::Command::new("sh");
-    // Without that signal, writing beyond the limit fails.
+    // With SIGXFSZ ignored, a write beyond the limit returns an error.
     let limited = "trap '' XFSZ; ulimit -f 2100; exec \"$0\" \"$@\"";
     command.args(["-c", limited, env!("CARGO_BIN_EXE_concord")]);
     command.args(["pullsync", "node", "--overlay", &format!("{overlay:?}")]);
@@ -156,7 +156,7 @@ fn a_node_ends_when_its_disk_is_full_and_goes_on_when_there_is_room() {
     fs::write(&file, content).expect("a new file");
     let upload = json!({"file": file});
 
-    // By an upload of its own.
+    // The source fills its disk with an upload.
     let mut source = confined(&home, "source", SOURCE, &[]);
     source.ready();
     generate(&mut source, 9, 1);
@@ -172,7 +172,7 @@ fn a_node_ends_when_its_disk_is_full_and_goes_on_when_there_is_room() {
     let addresses = source.ask("upload", &upload)["addresses"].take();
     assert_eq!(addresses.as_array().map(Vec::len), Some(512));
 
-    // By what it pulls.
+    // The puller fills its disk with pulled chunks.
     let mut puller = confined(&home, "puller", PULLER, &["--peer", &listen]);
     puller.ready();
     puller.ends_with(70, "the storage failed");

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{SAMPLE, expanded, trace, verdict};
 
-/// Gives every name that [`FORMS`] use; the last step would diverge.
+/// Steps that define every name that [`FORMS`] uses. The last step diverges.
 const BEFORE: &str = r#"
     interval_new set=s start=1 -> null
     interval_new set=t start=1 -> null
@@ -25,21 +25,21 @@ fn file(op: &str, args: &str) -> String {
     trace(&format!("{BEFORE}{}", expanded(&step)))
 }
 
-/// The step is of the wrong form in this field.
+/// Asserts that the step is malformed in `field`.
 #[track_caller]
 fn unusable(op: &str, args: &str, field: &str) {
     let expected = format!("unusable {LINE} args.{field}");
     assert_eq!(verdict(&file(op, args)), expected, "{op} {args}");
 }
 
-/// The step is of the right form: an earlier one is what diverges.
+/// Asserts that the step is well-formed, so that the earlier divergence is reported.
 #[track_caller]
 fn usable(op: &str, args: &str) {
     let expected = format!("diverges {} interval_last", LINE - 1);
     assert_eq!(verdict(&file(op, args)), expected, "{op} {args}");
 }
 
-/// All operations: arguments with their types.
+/// All operations with their argument types.
 const FORMS: &str = "
     interval_new set:name start:u64
     interval_add set:set start:u64 end:u64
@@ -104,13 +104,13 @@ const FORMS: &str = "
     worker_done node:node peer:hash bin:bin worker:worker outcome:outcome
 ";
 
-/// Wrong for every number.
+/// Values that are invalid for every numeric type.
 const NO_NUMBER: &str = r#"1.5 1e-1 9007199254740992.0 1e19 18446744073709551616 true "1" [] {}"#;
-/// Wrong for everything but lists and objects.
+/// Values that are invalid for every string type.
 const NO_TEXT: &str = "1 true [] {} [[]]";
 const NO_HEX: &str = r#""6" "6d3" "6D" "0x" "é" "$AA""#;
 
-/// Values of the right and of the wrong type.
+/// Returns valid and invalid values of a type.
 fn values(kind: &str) -> (String, String) {
     if let Some(kind) = kind.strip_suffix('?') {
         let (right, wrong) = values(kind);
@@ -185,7 +185,7 @@ fn values(kind: &str) -> (String, String) {
     }
 }
 
-/// Every operation with its arguments: name, and their types.
+/// Returns every operation with its arguments' names and types.
 fn forms() -> Vec<(&'static str, Vec<(&'static str, &'static str)>)> {
     let lines = FORMS.lines().map(str::trim).filter(|line| !line.is_empty());
     let form = |line: &'static str| {
@@ -197,7 +197,7 @@ fn forms() -> Vec<(&'static str, Vec<(&'static str, &'static str)>)> {
     lines.map(form).collect()
 }
 
-/// Arguments of the right types but for the field `at`, which has this value, or is left out.
+/// Returns valid arguments, except that the field `at` has `value` or is omitted.
 fn with(args: &[(&str, &str)], at: &str, value: Option<&str>) -> String {
     let members = args.iter().filter_map(|(name, kind)| {
         let (right, _) = values(kind);
@@ -223,7 +223,7 @@ fn every_argument_has_its_type() {
             for right in right.split_whitespace() {
                 usable(op, &with(&args, name, Some(right)));
             }
-            // A blank inside a value would split it.
+            // Values are separated by whitespace, so they must not contain any.
             for wrong in wrong.split_whitespace() {
                 unusable(op, &with(&args, name, Some(wrong)), name);
             }
@@ -235,8 +235,8 @@ fn every_argument_has_its_type() {
     }
 }
 
-/// Members of objects within the arguments: operation, arguments with `%` for the object, its path,
-/// its members with their types.
+/// Objects nested in arguments: the operation, its arguments with `%` for the object, the object's path and its typed
+/// members.
 const INNER: &[(&str, &str, &str, &str)] = &[
     (
         "encode",
@@ -327,7 +327,7 @@ const SYNC: (&str, &str) = (
     r#"{"node":"a","server":"b","bin":0,"from":1,"to":1,"ruid":1,"idle":true,"fault":%}"#,
 );
 
-/// As [`values`], for kinds of faults and what they hold.
+/// Like [`values`], for the kinds and fields of faults.
 fn inner_values(kind: &str) -> (String, String) {
     match kind {
         "cut" | "skip" | "duplicate" | "replace" | "offer" => {
@@ -513,7 +513,7 @@ fn an_exchange_names_the_handler_of_its_server() {
     let told =
         |first: &Value, second: &Value| verdict(&trace(&format!("{BEFORE}{first}\n{second}")));
     let unusable = |line: usize| format!("unusable {line} args.handler");
-    // It counts whatever its outcome, and as often as it likes.
+    // A sync defines its name regardless of its outcome, and may be repeated.
     for bin in [0, -1] {
         let told = told(&sync(bin, 4), &poll("b", "auto-4"));
         assert!(told.starts_with("diverges"), "{told}");

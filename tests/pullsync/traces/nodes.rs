@@ -2,7 +2,7 @@
 
 use super::{MAX, conforms};
 
-/// A server with chunks 0, 1, 2 as numbers 1, 2, 3 of bin 0, and a puller with nothing.
+/// Steps that create a server with chunks 0, 1, 2 as numbers 1, 2, 3 of bin 0, and an empty puller.
 const PAIR: &str = r##"
     node_new node=s overlay="$00" batches=["$01"] -> null
     node_new node=c overlay="$40" batches=["$01","$03"] -> null
@@ -47,7 +47,7 @@ fn stores_number_what_they_index() {
     );
 }
 
-/// The puller knows batches 1 and 3 only: it leaves chunk 4 out, and seals its number.
+/// The puller accepts only batches 1 and 3, so it rejects chunk 4 but seals its number.
 #[test]
 fn a_chunk_with_a_new_stamp_reaches_who_left_it_out() {
     let pulled =
@@ -185,7 +185,7 @@ fn offers_are_refused_whole() {
         ("ffffffffffffffffff02", "overflow"),
         ("818008", "message_too_large"),
         ("0108", "malformed"),
-        // Its length comes before its topmost, and that before its hashes.
+        // The length is checked first, then the topmost, then the hashes.
         ("05080a120100", "inconsistent_hash_length"),
         ("02080a", "topmost_out_of_range"),
         ("00", "topmost_out_of_range"),
@@ -207,7 +207,7 @@ fn a_bad_delivery_spoils_the_page() {
         ("^3", "unsolicited_chunk"),
         ("^0", "unsolicited_chunk"),
         ("00", "unsolicited_chunk"),
-        // The address of chunk 1 before the data of chunk 0.
+        // Delivers the address of chunk 1 with the data of chunk 0.
         ("invalid", "invalid_chunk"),
     ] {
         let data = data.replace(
@@ -376,11 +376,11 @@ fn faults_strike_what_the_server_sends() {
             index(left)
         ));
     }
-    // A live offer may not claim all there will ever be.
+    // A live offer must not have the maximum number as its topmost.
     let most = format!(r#"{{"kind":"offer","topmost":{MAX},"hashes":"@0"}}"#);
     let live = format!("1..{MAX}");
     pair(&sync(&live, 1, true, &most, "! topmost_out_of_range"));
-    // A fault does not strike before the page is there.
+    // A fault has no effect before a page is available.
     pair(&sync(
         "9..9",
         1,

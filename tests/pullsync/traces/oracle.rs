@@ -16,7 +16,7 @@ pub(super) struct Chunk {
     pub(super) stamp: Vec<u8>,
 }
 
-/// The content address of data with span.
+/// Returns the content address of a span and payload, if their length is valid.
 pub(super) fn content_address(data: &[u8]) -> Option<Hash> {
     let right = (8..=4104).contains(&data.len());
     right.then(|| tree::address(data))
@@ -31,7 +31,7 @@ pub(super) fn proximity(one: &Hash, other: &Hash) -> u8 {
     u8::try_from(equal.count()).expect("at most 31")
 }
 
-/// Every range that was ever added.
+/// An interval set, stored as every range that was ever added.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Set {
     pub(super) start: u64,
@@ -57,7 +57,7 @@ impl Set {
         number >= self.start && self.added.iter().any(within)
     }
 
-    /// A range begins where a number is in the set and the one before is not.
+    /// Returns the maximal ranges. Each starts at a member whose predecessor is not a member.
     pub(super) fn ranges(&self) -> Vec<(u64, u64)> {
         let begins = self.added.iter().map(|(from, _)| (*from).max(self.start));
         let begins = begins.filter(|number| self.has(*number));
@@ -80,7 +80,7 @@ impl Set {
         self.ranges().last().map_or(0, |(_, to)| *to)
     }
 
-    /// The first missing number from `from` on, and the last of its run unless that never ends.
+    /// Returns the first gap at or after `from`: its first number, and its last unless it is unbounded.
     pub(super) fn gap(&self, from: u64) -> Option<(u64, Option<u64>)> {
         let from = from.max(self.start);
         let ranges = self.ranges();
@@ -111,7 +111,7 @@ fn base36(mut number: u64) -> String {
     }
 }
 
-/// The field of a message that holds bytes, or nothing if there are none.
+/// Encodes a bytes field, omitting it if it is empty.
 pub(super) fn bytes_field(number: u8, bytes: &[u8]) -> Vec<u8> {
     if bytes.is_empty() {
         return Vec::new();
@@ -119,7 +119,7 @@ pub(super) fn bytes_field(number: u8, bytes: &[u8]) -> Vec<u8> {
     [&[number * 8 + 2], &varint(bytes.len() as u64)[..], bytes].concat()
 }
 
-/// The field of a message that holds a number, or nothing for 0.
+/// Encodes a varint field, omitting it if it is 0.
 pub(super) fn number_field(number: u8, value: u64) -> Vec<u8> {
     if value == 0 {
         return Vec::new();
@@ -159,13 +159,13 @@ pub(super) struct Handler {
 }
 
 impl Handler {
-    /// It is registered exactly while it runs.
+    /// Returns whether the handler is running, and therefore registered.
     pub(super) fn runs(&self) -> bool {
         !matches!(self.state, HandlerState::Canceled | HandlerState::Finished)
     }
 }
 
-/// What serving a range gave.
+/// The result of serving a range.
 #[derive(Clone, Debug)]
 pub(super) enum Served {
     Offered(u64, Vec<Hash>),
@@ -202,11 +202,11 @@ pub(super) enum Worker {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tracked {
     pub(super) cursors: Option<Vec<u64>>,
-    /// Hist and live of each active bin.
+    /// The hist and live workers of each active bin.
     pub(super) bins: BTreeMap<u8, [Worker; 2]>,
 }
 
-/// Peer, bin, worker, range.
+/// A worker to start: peer, bin, worker name and range.
 pub(super) type Start = (Hash, u8, &'static str, u64, u64);
 
 #[derive(Clone, Debug, Default)]
@@ -224,13 +224,13 @@ pub(super) struct Node {
     pub(super) bins: u8,
     pub(super) max_page: usize,
     pub(super) pending_cancels: usize,
-    /// Data in any form.
+    /// All stored chunks, whether cached or indexed.
     pub(super) chunks: Vec<Chunk>,
     /// Surviving entries in the order of their assignment.
     pub(super) entries: Vec<(u8, u64, Hash)>,
     pub(super) cursors: Vec<u64>,
     pub(super) sets: BTreeMap<(Hash, u8), Set>,
-    /// All there ever were, in the order of their opening.
+    /// All handlers ever opened, in order.
     pub(super) handlers: Vec<Handler>,
     pub(super) pending: Vec<(Hash, u32)>,
     pub(super) closed: bool,
@@ -248,7 +248,7 @@ impl Node {
         entry.map(|entry| entry.1)
     }
 
-    /// Bin, number, whether it existed.
+    /// Stores a chunk, and returns its bin, its number and whether it existed.
     pub(super) fn put(&mut self, mode: &str, chunk: &Chunk) -> (u8, Option<u64>, bool) {
         let bin = proximity(&self.overlay, &chunk.address);
         let held = self.data(&chunk.address).is_some();
@@ -282,7 +282,7 @@ impl Node {
         entries.map(|entry| (entry.1, entry.2)).collect()
     }
 
-    /// Topmost and addresses; none while it waits.
+    /// Returns a page's topmost and addresses, or `None` if the handler must wait.
     pub(super) fn page(
         &self,
         (bin, from, to): (i64, u64, u64),
@@ -312,7 +312,7 @@ impl Node {
         })
     }
 
-    /// What is delivered, and what is missing.
+    /// Returns the wanted chunks that exist, and the addresses of the missing ones.
     pub(super) fn want(
         &self,
         hashes: &[Hash],
@@ -329,7 +329,7 @@ impl Node {
         Ok((there.collect(), missing))
     }
 
-    /// Whether it starts out cancelled, and the name of the one replaced.
+    /// Opens a handler. Returns whether it is already cancelled, and the name of the handler that it replaces.
     pub(super) fn open(
         &mut self,
         name: &str,
@@ -391,7 +391,7 @@ impl Node {
         running
     }
 
-    /// Cancels the handlers of a peer, or all, and names them.
+    /// Cancels the handlers of one peer or of all, and returns their names.
     pub(super) fn stop_all(&mut self, peer: Option<Hash>) -> Vec<String> {
         let matches = |other: &Hash| peer.is_none_or(|peer| peer == *other);
         self.pending.retain(|key| !matches(&key.0));
@@ -405,7 +405,7 @@ impl Node {
             .collect()
     }
 
-    /// Serves a range to a handler, by its place.
+    /// Serves a range to the handler with index `at`.
     pub(super) fn serve(
         &mut self,
         at: usize,
@@ -431,7 +431,7 @@ impl Node {
         served
     }
 
-    /// What a set says to be missing up to a cursor, and beyond.
+    /// Returns the first missing range up to `cursor`, which the hist worker requests.
     fn hist(&self, peer: Hash, bin: u8, cursor: u64) -> Option<(u64, u64)> {
         let set = self.set(peer, bin);
         let (from, to) = set.gap(0)?;
@@ -559,7 +559,7 @@ impl Node {
         changed
     }
 
-    /// Bins that were reset, and what starts.
+    /// Processes a peer's cursors, and returns the reset bins and the workers to start.
     pub(super) fn arrive(
         &mut self,
         peer: Hash,
@@ -608,7 +608,7 @@ impl Exchange {
         })
     }
 
-    /// The bit vector, unless nothing is offered.
+    /// Processes an offer, and returns the bit vector of wanted chunks unless the offer is empty.
     pub(super) fn offer(
         &mut self,
         node: &Node,
@@ -647,7 +647,7 @@ impl Exchange {
         Ok(Some(bits))
     }
 
-    /// Whether the stamp was rejected.
+    /// Processes a delivery, and returns whether its stamp was rejected.
     pub(super) fn deliver(
         &mut self,
         node: &mut Node,
@@ -680,7 +680,7 @@ impl Exchange {
         Ok(rejected)
     }
 
-    /// Stores what was kept.
+    /// Stores the accepted chunks.
     pub(super) fn store(&mut self, node: &mut Node) {
         self.phase = Phase::Ended;
         for chunk in &self.kept {

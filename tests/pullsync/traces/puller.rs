@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{MAX, conforms, conforms_to, hex};
 
-/// The key and, as hex, the text of a set.
+/// Returns a `peer_interval` step that expects the set's key, and `text` in hex.
 fn kept(peer: &str, bin: u8, text: Option<&str>) -> String {
     let value = json!(text.map(hex));
     format!(
@@ -117,7 +117,7 @@ fn peers_come_and_go() {
                 live("40", 2, 4)
             ),
         ),
-        // The depth rises: a peer is too far, and a bin below it is stopped for the other.
+        // The depth rises: one peer is now too far, and the other's bins below the depth are stopped.
         r#"n peer_cursors peer="$80" cursors=[0,0,0,0] -> {"reset":[],"start":["#.to_owned()
             + &[live("80", 1, 1), live("80", 2, 1), live("80", 3, 1)].join(",")
             + "]}",

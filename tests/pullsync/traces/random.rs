@@ -39,7 +39,7 @@ fn a_long_trace_of_the_oracle_conforms() {
     }
 }
 
-/// What is compared is what is drawn.
+/// Checks that the random traces cover every result.
 #[test]
 fn every_result_is_drawn() {
     let mut results = BTreeMap::<&str, Vec<&str>>::new();

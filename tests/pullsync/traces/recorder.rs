@@ -29,7 +29,7 @@ impl Line {
     }
 }
 
-/// Nodes, sets and sessions, and who draws.
+/// The oracle's nodes, sets and sessions, with a generator of random steps.
 #[derive(Debug)]
 pub(super) struct Recorder {
     pub(super) rng: ChaCha8Rng,
@@ -49,7 +49,7 @@ impl Recorder {
         json!({"max_page": 3, "bins": 6, "pending_cancels": 2})
     }
 
-    /// With the lines that create the nodes.
+    /// Returns a recorder, and the lines that create its nodes.
     pub(super) fn new(rng: ChaCha8Rng) -> (Self, Vec<Line>) {
         let overlays = [[0x00; 32], [0x55; 32], [0xf0; 32]];
         let batches = vec![[7; 32], [9; 32]];
@@ -75,7 +75,7 @@ impl Recorder {
             result: Ok(Value::Null),
         });
         let lines = lines.collect();
-        // Mostly valid, some with a stamp or data that are not.
+        // Most chunks are valid; some have an invalid stamp or invalid data.
         let chunks = (0..60_u8).map(|number| {
             let mut data = vec![1, 0, 0, 0, 0, 0, 0, 0, number];
             data.resize(9 + usize::from(number), number);
@@ -107,7 +107,7 @@ impl Recorder {
         self.rng.random_range(0..limit)
     }
 
-    /// Mostly a small number.
+    /// Draws a number, usually a small one.
     fn number(&mut self) -> u64 {
         match self.below(12) {
             0 => MAX - self.rng.random_range(0..3),
@@ -136,7 +136,7 @@ impl Recorder {
         self.nodes[at].overlay
     }
 
-    /// The next line.
+    /// Draws and performs the next step.
     pub(super) fn draw(&mut self) -> Line {
         let node = self.below(NODES.len());
         match self.below(100) {
@@ -391,7 +391,7 @@ impl Recorder {
                 line("node_close", json!({"node": name}), Ok(json!(names)))
             }
             _ => {
-                // Half the time one that runs. A name stands for the latest handler that has it.
+                // Half of the time, picks a running handler. A name refers to the latest handler that has it.
                 let known = 0..own.handlers.len();
                 let known: Vec<usize> = known
                     .filter(|at| idle || own.handlers[*at].runs())
@@ -591,7 +591,7 @@ impl Recorder {
         let peer = self.nodes[node].overlay;
         let name = format!("auto-{ruid}");
         let own = &mut self.nodes[server];
-        // Nobody will use its name unless it times out.
+        // The handler needs a name only if it times out.
         let (canceled, _) = own.open("", peer, ruid).map_err(|_| "reset")?;
         if canceled {
             own.handlers.pop();

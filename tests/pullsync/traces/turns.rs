@@ -10,7 +10,7 @@ const BEFORE: &str = r##"
     s serve_open peer="$80" ruid=1 handler=h -> {"canceled":false,"replaced":null}
 "##;
 
-/// The last step cannot be performed, by this field, unless an earlier one diverges.
+/// Asserts that the last step is unusable because of `field`, unless an earlier step diverges.
 #[track_caller]
 fn unusable(steps: &str, field: &str) {
     let steps = format!("{BEFORE}{steps}");

@@ -125,7 +125,7 @@ fn vectors_know_their_length() {
     ));
 }
 
-/// In each row: message, fields, body.
+/// Examples of messages: kind, fields and encoded body.
 const MESSAGES: &[(&str, &str, &str)] = &[
     ("syn", "{}", ""),
     ("ack", r#"{"cursors":[]}"#, ""),
@@ -185,7 +185,7 @@ fn frames_that_cannot_be_read_are_told_apart() {
     }
     conforms("decode message=ack data=\"0a01ff01\" ! malformed");
     let bytes = |length: usize| json!({"bit_vector": "00".repeat(length)});
-    // Three bytes of length and one of tag.
+    // The field's length takes three bytes, and its tag one.
     let fields = bytes(131_072 - 4);
     let written = format!("8080080afcff07{}", "00".repeat(131_068));
     conforms(&format!(

@@ -24,8 +24,8 @@ proptest! {
         prop_assert_eq!(peer::encode(message), body);
     }
 
-    /// Two encodings after one another are one message: bytes and numbers of the second that are
-    /// written count, cursors follow one another.
+    /// Concatenated encodings merge: bytes and numbers present in the second override the first, and cursors are
+    /// appended.
     #[test]
     fn bodies_after_one_another_are_one(
         (first, second) in prop::sample::select(&Kind::ALL[..])
@@ -37,7 +37,7 @@ proptest! {
         prop_assert_eq!(Message::decode(kind, body), Ok(theirs));
     }
 
-    /// No proper prefix is read past its end; one that decodes ends after a field.
+    /// Decoding a prefix never reads past its end, and succeeds only at a field boundary.
     #[test]
     fn prefixes_are_judged_like_prost_judges_them(
         message in any_message(),
@@ -125,7 +125,7 @@ fn bodies_are_these() {
     }
 }
 
-/// Bodies that no encoder writes, with their meaning.
+/// Decodes non-canonical bodies.
 #[test]
 fn other_bodies_decode() {
     let cases: Vec<(&str, Message, &'static [u8])> = vec![

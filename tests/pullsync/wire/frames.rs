@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use super::any_message;
 
-/// One frame and the bytes behind it, as `frame_read` of 12.3 reads them.
+/// Reads one frame and returns it with the remaining bytes, like `frame_read` (spec 12.3).
 fn read(kind: Kind, raw: &[u8]) -> Result<(Message, Vec<u8>), FrameError> {
     let mut reader = Reader::default();
     reader.push(raw);
@@ -41,7 +41,7 @@ fn what_is_behind_a_frame_is_kept() {
     assert_eq!(read, Ok((ruid, b"\x02\x08".to_vec())));
 }
 
-/// Rule 1.
+/// Checks framing rule 1.
 #[test]
 fn no_byte_is_the_end() {
     for kind in Kind::ALL {
@@ -49,14 +49,14 @@ fn no_byte_is_the_end() {
     }
 }
 
-/// Rules 2 and 4, D9.
+/// Checks framing rules 2 and 4 (defect D9).
 #[test]
 fn a_cut_within_a_frame_is_no_end() {
     let cases: [&[u8]; 8] = [
         b"\x80",
         b"\xff\xff",
         b"\xff\xff\xff\xff\xff\xff\xff\xff\xff",
-        // Right behind the length.
+        // Truncated right after the length.
         b"\x02",
         b"\x80\x01",
         b"\x80\x80\x08",
@@ -72,7 +72,7 @@ fn a_cut_within_a_frame_is_no_end() {
     }
 }
 
-/// Rule 2.
+/// Checks framing rule 2.
 #[test]
 fn a_length_has_64_bits() {
     for raw in [
@@ -98,10 +98,10 @@ fn a_length_has_64_bits() {
     assert_eq!(read(Kind::Ruid, zeros), Ok((ruid, Vec::new())));
 }
 
-/// Rule 3, D10: what is written is read.
+/// Every frame that can be written can be read (framing rule 3, defect D10).
 #[test]
 fn a_body_has_at_most_128_kibibytes() {
-    // Tag and length of the bytes take four.
+    // The field's tag and length take four bytes.
     let largest = want(MAX_MESSAGE - 4);
     let raw = frame(&largest).unwrap();
     assert_eq!(&raw[..3], b"\x80\x80\x08");
@@ -110,19 +110,19 @@ fn a_body_has_at_most_128_kibibytes() {
     let above = want(MAX_MESSAGE - 3);
     let length = 131_073;
     assert_eq!(frame(&above), Err(FrameError::MessageTooLarge { length }));
-    // Its length alone tells.
+    // The length prefix alone causes the error.
     assert_eq!(
         read(Kind::Want, b"\x81\x80\x08"),
         Err(FrameError::MessageTooLarge { length })
     );
 }
 
-/// Rule 5.
+/// Checks framing rule 5.
 #[test]
 fn a_body_that_does_not_decode_is_malformed() {
     let error = read(Kind::Ack, b"\x04\x0a\x01\xff\x01").unwrap_err();
     assert_eq!(error.code(), "malformed");
-    // The body ends where its frame ends, whatever is behind it.
+    // The body ends with its frame, regardless of the bytes that follow.
     let error = read(Kind::Ruid, b"\x01\x08\x01").unwrap_err();
     assert_eq!(
         error.to_string(),
@@ -153,7 +153,7 @@ fn errors_have_the_codes_of_the_spec() {
     }
 }
 
-/// An announced length costs nothing.
+/// A length prefix alone allocates nothing.
 #[test]
 fn memory_follows_what_arrived() {
     let mut reader = Reader::default();
@@ -161,7 +161,7 @@ fn memory_follows_what_arrived() {
         reader.push(b"\x80\x80\x08\x0a");
         assert_eq!(reader.next(Kind::Want), Ok(None));
     };
-    // The first call may prepare the way.
+    // The first call is a warm-up.
     read(&mut Reader::default());
     let used = allocation_counter::measure(|| read(&mut reader));
     assert!(used.bytes_max < 200, "{used:?}");
@@ -180,7 +180,7 @@ fn pieces(raw: &[u8], cuts: &[prop::sample::Index]) -> Vec<Vec<u8>> {
 proptest! {
     #![proptest_config(cases(1_000))]
 
-    /// Also with other messages right behind (D12).
+    /// Also covers messages that directly follow one another (defect D12).
     #[test]
     fn messages_come_back_however_they_are_cut(
         messages in prop::collection::vec(any_message(), 0..5),
@@ -201,7 +201,7 @@ proptest! {
         prop_assert_eq!(reader.end(), FrameError::Eof);
     }
 
-    /// A stream that ends within a frame is never taken for one that came to its end (D9).
+    /// A stream that ends inside a frame is never mistaken for a clean end (defect D9).
     #[test]
     fn a_cut_frame_is_unexpected(message in any_message(), cut in any::<prop::sample::Index>()) {
         let raw = frame(&message).unwrap();

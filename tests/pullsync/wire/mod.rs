@@ -10,7 +10,7 @@ use bytes::Bytes;
 use concord::systems::pullsync::wire::{Kind, Message};
 use proptest::prelude::*;
 
-/// A message of this kind; numbers of every length, often 0, and bytes that are often none.
+/// Generates a message of this kind, with numbers of every length, often 0, and often empty bytes.
 pub(crate) fn message(kind: Kind) -> BoxedStrategy<Message> {
     match kind {
         Kind::Syn => Just(Message::Syn).boxed(),
@@ -38,7 +38,7 @@ pub(crate) fn message(kind: Kind) -> BoxedStrategy<Message> {
     }
 }
 
-/// A message of any kind.
+/// Generates a message of any kind.
 pub(crate) fn any_message() -> impl Strategy<Value = Message> {
     prop::sample::select(&Kind::ALL[..]).prop_flat_map(message)
 }
@@ -65,7 +65,7 @@ fn contents() -> impl Strategy<Value = Bytes> {
     bytes.prop_map(Bytes::from)
 }
 
-/// A whole number of hashes, or not.
+/// Generates bytes that may or may not be a whole number of hashes.
 fn hashes() -> impl Strategy<Value = Bytes> {
     let whole = (0..5_usize).prop_flat_map(|count| prop::collection::vec(any::<u8>(), 32 * count));
     prop_oneof![whole.prop_map(Bytes::from), contents()]

@@ -16,7 +16,7 @@ struct Ack {
     cursors: Vec<u64>,
 }
 
-/// Ruid and cancel.
+/// The body of both `Ruid` and `Cancel`.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Ruid {
     #[prost(uint32, tag = "1")]
@@ -57,7 +57,7 @@ struct Delivery {
     stamp: Bytes,
 }
 
-/// What prost reads.
+/// Decodes a message with prost.
 pub(crate) fn decode(kind: Kind, body: &[u8]) -> Result<Message, DecodeError> {
     Ok(match kind {
         Kind::Syn => Syn::decode(body).map(|_| Message::Syn)?,
@@ -92,11 +92,11 @@ pub(crate) fn decode(kind: Kind, body: &[u8]) -> Result<Message, DecodeError> {
     })
 }
 
-/// What prost writes.
+/// Encodes a message with prost.
 pub(crate) fn encode(message: Message) -> Vec<u8> {
     match message {
         Message::Syn => Syn {}.encode_to_vec(),
-        // It knows no epochs.
+        // The prost definition has no epochs.
         Message::Ack { cursors } | Message::AckWithEpochs { cursors, .. } => {
             Ack { cursors }.encode_to_vec()
         }
@@ -117,7 +117,7 @@ pub(crate) fn encode(message: Message) -> Vec<u8> {
     }
 }
 
-/// Whether prost refuses by a rule that 6 does not have.
+/// Returns whether prost's error comes from a rule that spec 6 does not have.
 pub(crate) fn is_stricter(error: &DecodeError) -> bool {
     let text = error.to_string();
     let rules = [

@@ -9,7 +9,7 @@ fn refused(kind: Kind, body: &'static [u8], at: usize, what: &'static str) {
     assert_eq!(decoded, Err(Malformed { at, what }), "{body:02x?}");
 }
 
-/// D11: upstream reads 255.
+/// Upstream decodes this as 255 (defect D11).
 #[test]
 fn a_packed_number_may_not_cross_the_end_of_its_block() {
     refused(
@@ -118,7 +118,7 @@ fn field_0_is_refused() {
     ] {
         refused(Kind::Syn, body, 0, WHAT);
     }
-    // What is left of it once bits are dropped counts.
+    // The tag is checked after its excess bits are dropped.
     let dropped = b"\x80\x80\x80\x80\x80\x80\x80\x80\x80\x02\x01";
     refused(Kind::Syn, dropped, 0, WHAT);
     refused(Kind::Syn, b"\x0b\x00\x01\x0c", 1, WHAT);

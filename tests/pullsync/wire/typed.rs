@@ -11,7 +11,7 @@ use super::any_message;
 proptest! {
     #![proptest_config(cases(1_000))]
 
-    /// But for addresses that are none.
+    /// Converting to typed addresses and back preserves a message, except for malformed addresses.
     #[test]
     fn what_is_told_apart_is_put_together_again(message in any_message()) {
         match message.clone().typed() {
