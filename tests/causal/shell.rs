@@ -17,7 +17,7 @@ const CALLERS: u64 = 4;
 type Request = (u64, u64, Answer<u64>);
 
 fn node<R>(limit: usize, senders: usize) -> (Shell<R>, Owner<R>) {
-    let limit = NonZeroUsize::new(limit).expect("a requests has room");
+    let limit = NonZeroUsize::new(limit).expect("the queue has room");
     Shell::new(limit, senders, Strategies::CORRECT)
 }
 

@@ -26,7 +26,7 @@ const PEERS: usize = 2;
 const EACH: u64 = 2;
 
 fn node(strategies: Strategies) -> (Arc<Shell<Request>>, Owner<Request>) {
-    let limit = NonZeroUsize::new(2).expect("a requests has room");
+    let limit = NonZeroUsize::new(2).expect("the queue has room");
     let (shell, owner) = Shell::new(limit, PEERS, strategies);
     (Arc::new(shell), owner)
 }

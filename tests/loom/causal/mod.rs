@@ -26,7 +26,7 @@ const DEADLOCK: &str = "deadlock";
 
 /// Returns a node with one sender and a queue for `limit` requests.
 fn node(limit: usize, strategies: Strategies) -> (Arc<Shell<Request>>, Owner<Request>) {
-    let limit = NonZeroUsize::new(limit).expect("a requests has room");
+    let limit = NonZeroUsize::new(limit).expect("the queue has room");
     let (shell, owner) = Shell::new(limit, 1, strategies);
     (Arc::new(shell), owner)
 }

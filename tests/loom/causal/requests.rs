@@ -76,7 +76,7 @@ fn a_request_is_refused_or_answered_whenever_the_node_is_closed() {
 #[test]
 fn who_waits_for_room_is_refused_by_the_close() {
     explore(
-        "causal: a full requests and the close",
+        "causal: a full queue and the close",
         190,
         Some(3),
         || {
