@@ -3,8 +3,8 @@
 //! The functions use the same engine as [`Check`](crate::Check), but trust the model: they do not audit its
 //! determinism, or turn its panics into counterexamples.
 //!
-//! `transitions` and `depth` of a [`Run`] leave out the initial states: stateright and TLC count
-//! those as generated, and print the states of a path where concord counts its steps.
+//! The `transitions` and `depth` of a [`Run`] exclude the initial states. In contrast, stateright and TLC count initial
+//! states as generated, and measure a path in states where concord counts its steps.
 
 use serde_json::Value;
 
@@ -42,7 +42,7 @@ pub use crate::search::invalid::abort_check;
 pub use crate::search::limits::{Limits, Notice, Observer, Progress, Stop};
 pub use crate::search::progress::Estimate;
 
-/// The earlier name of [`SearchError`].
+/// A deprecated alias of [`SearchError`].
 #[deprecated(note = "renamed to `SearchError`")]
 pub type DiskError = SearchError;
 
@@ -56,8 +56,8 @@ pub fn check<M: Checkable>(
     Search::new(job, limits, observer).outcome_in_memory(&Description::of(model))
 }
 
-/// As [`check()`], for a space beyond [`Limits::memory`] or a run that can resume. [`Limits::max_states`] ends the
-/// search before the round that would exceed it.
+/// Checks every property of `model` with the search's data on disk, for a state space that exceeds [`Limits::memory`]
+/// or a resumable run. [`Limits::max_states`] ends the search before the round that would exceed it.
 ///
 /// # Errors
 ///
@@ -73,7 +73,8 @@ pub fn check_on_disk<M: Checkable>(
     Search::new(job, limits, observer).outcome(&Description::of(model), &backend)
 }
 
-/// As [`check()`], together with other processes that make the same call. A limit that one of them reaches ends all.
+/// Checks every property of `model` in a distributed search, with other processes that make the same call. If one
+/// process reaches a limit, all of them stop.
 ///
 /// # Errors
 ///
@@ -90,8 +91,8 @@ pub fn check_distributed<M: Checkable>(
     Search::new(job, limits, observer).outcome(&Description::of(model), &backend)
 }
 
-/// Takes random walks until an invariant is violated or, for a variant, until all expected ones are. Of the limits,
-/// threads, timeout and interrupt apply.
+/// Runs random walks until an invariant is violated or, for a variant, until all expected invariants are. Only the
+/// thread count, timeout and interrupt of the limits apply.
 pub fn simulate<M: Checkable>(
     model: &M,
     job: Job<'_>,
@@ -116,7 +117,7 @@ pub fn reproduce<M: Checkable>(
     engine::reproduce(&Description::of(model), recorded, explanation)
 }
 
-/// Replays recorded actions from every initial state, and reports the worst result.
+/// Replays recorded actions from every initial state of `model`, and returns the worst result.
 pub fn trial<M: Checkable>(model: &M, steps: &[Value]) -> Trial {
     rerun::trial(&Description::of(model), steps)
 }
@@ -145,8 +146,8 @@ pub fn draw<M: Checkable>(model: &M, max_states: usize) -> Drawing {
     crate::graph::drawing::draw(&Description::of(model), max_states)
 }
 
-/// Draws the nearest `max_states` states with labels. Each strongly connected component becomes one node if
-/// `components` is set, or if that makes the whole space fit.
+/// Returns a labelled graph of the `max_states` states nearest to the initial ones. Each strongly connected component
+/// becomes one node if `components` is set, or if that makes the whole state space fit.
 #[cfg(feature = "graphs")]
 pub fn picture<M: Checkable>(model: &M, max_states: usize, components: bool) -> Picture {
     crate::graph::picture::picture(&Description::of(model), max_states, components)

@@ -49,12 +49,12 @@ pub struct Cases {
 
 #[derive(Clone, Copy, Default, ValueEnum)]
 enum CoverTarget {
-    /// Every action.
+    /// Cover every action.
     Actions,
-    /// Every action, and every pair of consecutive actions.
+    /// Cover every action, and every pair of consecutive actions.
     #[default]
     Pairs,
-    /// Only random walks, for a model that is too large to search.
+    /// Generate only random walks, for a model that is too large to search.
     Nothing,
 }
 

@@ -24,14 +24,14 @@ pub struct Console<'a> {
     pub errors: &'a mut dyn Write,
     /// The width of the terminal in columns, or `None` if standard output is not a terminal.
     pub width: Option<usize>,
-    /// Set to interrupt the command.
+    /// A flag that interrupts the command when it is set.
     pub interrupt: Arc<AtomicBool>,
     /// Whether this is the console of the whole process: progress is drawn on its standard error, and
     /// a signal sets [`Console::interrupt`].
     pub owns_process: bool,
 }
 
-/// Writing the results failed, which is not a usage error.
+/// An error in writing results to standard output. It is not reported as a usage error.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot write the results")]
 pub struct OutputError(#[from] io::Error);
@@ -92,7 +92,7 @@ impl Console<'_> {
         }
     }
 
-    /// From now on, the first signal sets [`Console::interrupt`]; the second ends the process.
+    /// Installs a signal handler: the first signal sets [`Console::interrupt`], and the second ends the process.
     pub fn catch_signals(&self) -> anyhow::Result<()> {
         if !self.owns_process {
             return Ok(());

@@ -35,8 +35,8 @@ pub struct Graph {
     #[arg(long, value_enum)]
     format: Option<GraphFormat>,
 
-    /// Maximum number of states to draw. A larger graph is drawn as its strongly connected components, or else cut to
-    /// the states nearest the initial ones.
+    /// Maximum number of states to draw. A larger graph is drawn as its strongly connected components or, if there are
+    /// too many, truncated to the states nearest the initial ones.
     #[arg(long, value_name = "N", default_value_t = 500)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     max_states: u32,

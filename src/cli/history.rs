@@ -24,8 +24,8 @@ Examples:
   concord history --model register history.edn --html timeline.html
   concord history --model set --consistency eventual --read-your-writes runs/
 
-Exit codes: 0 if every history conforms, 1 if one is refused, 2 if a file cannot be used, 3 if a file
-is truncated or a limit is reached.";
+Exit codes: 0 if every history conforms, 1 if one is refused, 2 if a file cannot be used, 3 if a
+file is truncated or a limit is reached.";
 
 #[derive(Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 enum Consistency {
@@ -44,11 +44,11 @@ pub struct HistoryCommand {
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
 
-    /// The data type.
+    /// The data type that the operations act on.
     #[arg(long, value_parser = model_parser())]
     model: Model,
 
-    /// The property to check.
+    /// The consistency model to check.
     #[arg(long, value_enum, default_value_t)]
     consistency: Consistency,
 
@@ -60,7 +60,7 @@ pub struct HistoryCommand {
     #[arg(long)]
     monotonic_reads: bool,
 
-    /// With `eventual`: no read is final unless it is marked, as for a run that ends before replicas converge.
+    /// With `eventual`: treat only marked reads as final, for a run that ends before the replicas converge.
     #[arg(long)]
     only_marked_final: bool,
 

@@ -22,7 +22,7 @@ pub(crate) struct InputArgs {
 
 /// A regular file, which can be read more than once.
 pub(crate) struct Input {
-    /// The name in reports.
+    /// The input's name in reports.
     pub(crate) name: String,
     pub(crate) path: PathBuf,
 }
@@ -35,7 +35,8 @@ pub(crate) struct Inputs {
 }
 
 impl Inputs {
-    /// `others` are the files that other flags name. They are refused as inputs, so that no report overwrites one.
+    /// Creates a resolver. `others` are the files that other flags name. They are rejected as inputs, so that no report
+    /// overwrites an input.
     pub(crate) fn new(args: &InputArgs, others: &[&Option<PathBuf>]) -> Self {
         let others = others.iter().filter_map(|file| file.as_deref());
         Self {

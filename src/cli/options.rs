@@ -19,7 +19,7 @@ use crate::registry::Selected;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Format {
-    /// Text for people.
+    /// Human-readable text.
     #[default]
     Human,
     /// Versioned JSON documents.
@@ -30,10 +30,10 @@ pub enum Format {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum BudgetName {
-    /// Takes seconds; for every commit.
+    /// Small bounds that take seconds, for every commit.
     #[default]
     Quick,
-    /// Takes minutes; for a release.
+    /// Large bounds that take minutes, for a release.
     Full,
 }
 
@@ -50,12 +50,12 @@ impl BudgetName {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum StatesShown {
-    /// Each step's changes.
+    /// Print each step's changes to the state.
     #[default]
     Changes,
-    /// The whole state after each step.
+    /// Print the whole state after each step.
     Full,
-    /// No states.
+    /// Print the steps without states.
     None,
 }
 
@@ -160,7 +160,7 @@ impl FromStr for BoundChange {
 /// One shard of the selected runs, such as `1/4`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Partition {
-    /// Counted from 1.
+    /// The number of this shard, counted from 1.
     part: usize,
     of: usize,
 }
@@ -198,7 +198,8 @@ pub fn cores() -> usize {
     thread::available_parallelism().map_or(1, NonZeroUsize::get)
 }
 
-/// Longer durations (above 136 years) are shortened, because adding them to the current time could overflow.
+/// The maximum duration, about 136 years. Longer ones are clamped, because adding them to the current time could
+/// overflow.
 const MAX_DURATION: Duration = Duration::from_secs(u32::MAX as u64);
 
 /// Parses a number of seconds above zero.

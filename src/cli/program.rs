@@ -57,7 +57,7 @@ pub fn execute<C: FromArgMatches>(
     code
 }
 
-/// Makes the usage and the examples name `program`. Format names such as `concord.check/1` stay.
+/// Replaces `concord` with `program` in the usage and the examples. Format names such as `concord.check/1` are kept.
 pub fn renamed(parser: Command, program: &str) -> Command {
     edit_help(
         parser.bin_name(program),

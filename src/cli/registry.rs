@@ -12,7 +12,7 @@ use wildmatch::WildMatch;
 
 /// Maximum number of suggestions for an unknown name.
 const MAX_SUGGESTIONS: usize = 3;
-/// Minimum similarity of every suggestion after the first.
+/// The minimum similarity to an unknown name that every suggestion after the first must have.
 const SIMILAR: f64 = 0.75;
 
 /// A model with some of its variants; `None` is the correct model.
@@ -50,14 +50,14 @@ pub struct Registry {
     pub systems: &'static [System],
     /// The models passed to [`crate::command()`], which has a single system.
     pub(crate) named: Vec<Named>,
-    /// The flags that a hint must repeat to get these models, each after a space.
+    /// The flags that select these models, such as `--node`, for suggested commands. Each flag follows a space.
     pub(crate) flags: String,
     pub(crate) auditor: Option<Arc<Auditor>>,
 }
 
 type Auditor = dyn Fn(&Limits) -> Result<AuditReport> + Send + Sync;
 
-/// The coverage of an audit that passed.
+/// The report of a passed determinism audit of a `--node` program: how many of its steps were repeated.
 pub struct AuditReport {
     /// A one-line summary.
     pub text: String,

@@ -13,7 +13,7 @@ use crate::registry::Registry;
 use crate::text::{BOLD, GREEN, Layout, RED, YELLOW, counted, explained};
 use crate::{Console, exit};
 
-/// The maximum size of the search that confirms a repair.
+/// The maximum number of states in the search that confirms that a bug is fixed.
 const MAX_STATES: usize = 5_000_000;
 
 const EXAMPLES: &str = "\
@@ -246,7 +246,7 @@ impl Loaded {
             .recheck(&self.saved.counterexample, &limits)
     }
 
-    /// Returns the explanation by the current model, or else the saved one.
+    /// Returns the explanation that the current model computes, or the saved one if it cannot.
     fn explanation(&self) -> Option<Explanation> {
         let recorded = &self.saved.counterexample;
         let subject = self.subject.as_ref();

@@ -46,7 +46,8 @@ pub(crate) struct ModelArgs {
 }
 
 impl ModelArgs {
-    /// Returns the model, with the further bounds in `raised` changed. Drop it before asking for another.
+    /// Returns the selected model as a specification for logs and test cases, with `--bound` and the bounds in `raised`
+    /// applied. Drop the result before calling this again.
     pub(crate) fn specification(
         &self,
         registry: &Registry,
@@ -117,7 +118,7 @@ pub(crate) fn percent(share: &Share) -> String {
     }
 }
 
-/// The note on an incomplete [`Coverage`].
+/// The note that is printed when a limit left the [`Coverage`] incomplete.
 pub(crate) const PARTIAL: &str = "a limit ended a search, so these counts are lower bounds";
 
 pub(crate) fn table(coverage: &Coverage) -> String {

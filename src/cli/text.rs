@@ -10,14 +10,14 @@ use serde_json::Value;
 
 use crate::options::StateFilter;
 
-/// Names and headings.
+/// The style of names and headings.
 pub const BOLD: Style = Style::new().bold();
 pub(crate) const DIM: Style = Style::new().dimmed();
-/// Success.
+/// The style of successful results.
 pub const GREEN: Style = AnsiColor::Green.on_default().bold();
-/// Failure.
+/// The style of failures.
 pub const RED: Style = AnsiColor::Red.on_default().bold();
-/// Notes and inconclusive results.
+/// The style of notes and inconclusive results.
 pub const YELLOW: Style = AnsiColor::Yellow.on_default().bold();
 
 /// The width of tables and bounds when output is not a terminal.
@@ -29,7 +29,7 @@ const MIN_COLUMNS: usize = 8;
 /// Maximum number of names in an abbreviated list.
 pub(crate) const MAX_NAMES: usize = 6;
 
-/// Why formatting into a string is expected to succeed.
+/// The `expect` message for formatting into a `String`, which cannot fail.
 pub const WRITABLE: &str = "a string can be written to";
 
 /// Formats a number with thousands separators: `12,345`.

@@ -51,11 +51,11 @@ pub struct Validate {
     #[arg(long)]
     apart: bool,
 
-    /// Count all explanations, instead of stopping at the first if there are many.
+    /// Count all model paths that explain the log, instead of stopping at the first if there are many.
     #[arg(long)]
     exhaustive: bool,
 
-    /// Enable symmetry reduction, for logs whose lines give only kinds.
+    /// Enable symmetry reduction, for logs whose lines name only action kinds.
     #[arg(long)]
     symmetry: bool,
 
@@ -67,7 +67,7 @@ pub struct Validate {
     #[arg(long, value_enum, default_value_t)]
     format: Format,
 
-    /// Save the explained prefix of each refused run in this directory, for `rerun` and `graph`.
+    /// Save the accepted prefix of each refused run in this directory, for `rerun` and `graph`.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 

@@ -54,7 +54,7 @@ impl NodeArgs {
         })
     }
 
-    /// Returns the flags if `--node` is given.
+    /// Returns the node's command-line options, or `None` if `--node` is not given.
     pub(super) fn of(matches: &ArgMatches) -> Result<Option<Self>, clap::Error> {
         match matches.subcommand() {
             Some((name, matches)) if SUBCOMMANDS.contains(&name) && matches.contains_id("node") => {
@@ -121,7 +121,7 @@ impl NodeArgs {
             .with_context(context)
     }
 
-    /// Returns the flags as a shell reads them, for hints.
+    /// Returns the node's options as shell-quoted flags, for suggested commands.
     fn flags(&self) -> String {
         let flags = [
             ("--node", self.node.clone()),

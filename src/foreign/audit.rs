@@ -1,4 +1,5 @@
-//! Tests the assumption behind memoization: that an answer depends only on the node's identity and the input.
+//! Audits a node program for determinism. Memoization assumes that an answer depends only on the node's state, as its
+//! snapshot or key identifies it, and on the input.
 
 use std::fmt::{self, Display};
 use std::sync::atomic::Ordering;
@@ -21,21 +22,21 @@ use crate::{Error, Scenario};
 
 /// The maximum number of steps, and of evaluations of invariants, that are repeated.
 const MAX_STEPS: usize = 50_000;
-/// The number of other histories after which a step is repeated.
+/// The number of alternative input sequences to a state after which the audit repeats a step from that state.
 const OTHER_HISTORIES: usize = 2;
-/// The maximum number of random steps at the end of another history.
+/// The maximum number of random steps at the end of an alternative input sequence.
 const MAX_DETOUR: usize = 6;
-/// The number of repetitions that tell randomness from hidden state, once an answer has differed.
+/// The number of times that a step with a differing answer is repeated, to distinguish randomness from hidden state.
 const REPETITIONS: usize = 25;
 
-/// The coverage of an audit that found no difference.
+/// The statistics of a determinism audit in which every repeated step gave its original answer.
 #[derive(Default, Serialize)]
 pub struct Audit {
     /// The number of distinct steps, each of which took the search one round trip.
     steps: usize,
     /// The number of steps that a second process repeated without a snapshot.
     repeated: usize,
-    /// The number of those that it also repeated after another history.
+    /// The number of repeated steps that were also repeated after an alternative input sequence.
     after_other_histories: usize,
     /// The number of distinct evaluations of invariants.
     evaluations: usize,
@@ -128,13 +129,13 @@ struct Auditor<'a> {
     table: &'a Table,
     process: Process,
     is_fifo: bool,
-    /// The known steps that lead to each state. The first is its origin.
+    /// The known steps that lead to each node state, in the order of discovery.
     incoming: HashMap<NodeState, Vec<&'a Step>>,
     random: ChaCha8Rng,
 }
 
 impl<'a> Auditor<'a> {
-    /// Returns a history that ends in a step, by a random walk backwards through the known steps.
+    /// Returns an alternative input sequence that ends in `step`, by a random walk backwards through the known steps.
     fn other_history(&mut self, step: &'a Step) -> Vec<&'a Step> {
         let (mut first, mut rest) = (step, Vec::new());
         for _ in 0..self.random.random_range(1..=MAX_DETOUR) {
@@ -155,7 +156,8 @@ impl<'a> Auditor<'a> {
             .collect()
     }
 
-    /// Replays a history. If its last answer differs, fails with the first one that does.
+    /// Replays an input sequence in the second process. If the last answer differs from the memoized one, fails with
+    /// the first answer that differs.
     fn repeat(&mut self, history: &[&Step]) -> Result<(), Error> {
         let Some(mut difference) = self.difference(replay_request(history), history)? else {
             return Ok(());

@@ -1,7 +1,7 @@
-//! Adapts the node to the cluster model.
+//! Adapts a node program, which runs as a child process, to the cluster model.
 //!
 //! A step of the model is deterministic. So a node that needs a random choice, or an operation to be picked, waits in a
-//! [`Phase`] of its own, and each option is a tick.
+//! separate [`Phase`], and each option is a [`Tick`].
 
 use std::fmt::{self, Debug};
 
@@ -15,9 +15,9 @@ use crate::linearizability::Operations;
 use crate::protocol::{Event, Failure, Input};
 use crate::table::{NodeState, Step, Table, inputs};
 
-/// The number of times in a row that a timer may fire at a node without `state` and `key`.
+/// The maximum number of consecutive firings of a timer at a node that reports neither `state` nor `key`.
 const MAX_FIRINGS: usize = 50;
-/// The only point at which a step can crash: its state is saved, and nothing is sent yet.
+/// The name of the only crash point within a step: after the state is saved, and before any message is sent.
 const CRASH_POINT: &str = "crash_write";
 
 pub(crate) struct Nodes {
@@ -33,7 +33,7 @@ pub(crate) struct Nodes {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub(crate) struct Machine {
     node: u8,
-    /// `None` until the start has finished.
+    /// The node's state, or `None` until its start has finished.
     pub(crate) state: Option<NodeState>,
     disk: Disk,
     pub(crate) phase: Phase,
@@ -43,16 +43,17 @@ pub(crate) struct Machine {
 pub(crate) enum Disk {
     Blank,
     Durable(Json),
-    /// The node has no `durable`, and forgets its volatile state itself at a restart.
+    /// The whole state of a node that reports no `durable` part, and discards its volatile state itself at a restart.
     Whole(NodeState),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub(crate) enum Phase {
     Idle,
-    /// The call with this id will be one of the node's `ops`.
+    /// The node waits for the checker to pick one of its `ops` as the client call with this id.
     Offering(u32),
-    /// The handler of this input needs one of this many options. The flag is set if it handles a repeated message.
+    /// The node waits for a random choice. Holds the input being handled, the number of options, and whether the input
+    /// is a repeatable message.
     Choosing(Input, u8, bool),
     Failed(Failure),
 }
@@ -60,10 +61,10 @@ pub(crate) enum Phase {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Message {
     body: Json,
-    /// Whether a timer sent it.
+    /// Whether a timer's handler sent the message.
     by_timer: bool,
-    /// Whether it can be sent any number of times: by a timer, or in response to a repeated message, in a step that
-    /// leaves the sender unchanged.
+    /// Whether the message can be sent any number of times: by a timer, or in response to such a message, in a step
+    /// that leaves the sender unchanged.
     is_repeated: bool,
 }
 
@@ -71,7 +72,7 @@ pub(crate) struct Message {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Call {
     Body(Json),
-    /// Any of the node's `ops`.
+    /// A call that the checker picks among the operations that the node offers in `ops`.
     Offered,
 }
 
@@ -83,7 +84,8 @@ pub(crate) enum Tick {
         id: u32,
         body: Json,
     },
-    /// The input with one more choice. Fairness is per input, so one choice cannot stand in for another handler's.
+    /// Resolves a random choice: holds the pending input with the choice appended. Fairness is per input, so one
+    /// handler's choice cannot stand in for another's.
     Choice(Input),
 }
 
@@ -97,7 +99,7 @@ pub(crate) struct Ghost {
 type Effects = Vec<Effect<Nodes>>;
 
 impl Nodes {
-    /// Gives an input to a machine. Its state is saved before anything is sent.
+    /// Applies an input to a node and returns the effects. The node's state is saved before any message is sent.
     fn handle(
         &self,
         machine: &mut Machine,
@@ -154,7 +156,8 @@ impl Nodes {
         );
     }
 
-    /// Aborts if a timer stays set at a node whose states are its histories, because each firing is then a new state.
+    /// Aborts the check if a timer stays set forever at a node without `state` or `key`, because each firing then
+    /// yields a new state.
     fn check_timer_ends(&self, mut state: NodeState, timer: &Event) {
         let first = state.origin();
         for _ in 0..MAX_FIRINGS {
@@ -180,7 +183,7 @@ impl Nodes {
     }
 }
 
-/// Returns a body in which `"$fresh"` is a letter that only the call with this id has.
+/// Returns a call's body with each `"$fresh"` replaced by a letter that is unique to the call's id.
 fn with_fresh(body: &Json, id: u32) -> Json {
     let (client, index) = call_of(id);
     let mut letters = ('a'..='z').chain('A'..='Z').chain('\u{100}'..);
@@ -269,8 +272,8 @@ impl Protocol for Nodes {
         self.handle(machine, input, is_repeated, effects);
     }
 
-    /// `Order::Unordered` would merge equal messages in flight, and so lose one of two increments. Instead, each distinct
-    /// message gets an ordered stream of its own.
+    /// Assigns each distinct message its own ordered stream. `Order::Unordered` would merge equal messages in flight,
+    /// and so lose one of two increments.
     fn stream(&self, message: &Message) -> u64 {
         if self.is_fifo {
             0

@@ -1,4 +1,4 @@
-//! Adapts the node to the CRDT check.
+//! Adapts a node program, which runs as a child process, to the CRDT check.
 
 use std::panic::resume_unwind;
 use std::sync::Arc;
@@ -81,7 +81,7 @@ pub(crate) fn check(
 struct Replica {
     table: &'static Table,
     state: NodeState,
-    /// The operations of a node that offers none.
+    /// The operations to use if the node offers no `ops` itself.
     fixed_ops: Option<Arc<[Json]>>,
     /// Whether the check fires timers.
     syncs: bool,
@@ -146,7 +146,8 @@ impl Replica {
         }))
     }
 
-    /// Aborts unless every peer gets a message. The check would take one that gets none for up to date.
+    /// Aborts the check unless the batch has a message for every peer. A peer without one would wrongly count as up to
+    /// date.
     fn check_broadcast(&self, batch: &Batch, source: &str) {
         let origin = self.state.origin();
         let is_left_out =

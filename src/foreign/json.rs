@@ -16,7 +16,7 @@ const MAX_SHOWN: usize = 200;
 /// The placeholder in a call that the checker replaces with a unique letter.
 const FRESH: &str = "$fresh";
 
-/// A value that is identified by its compact text, in which keys are sorted.
+/// A shared JSON value that is compared and hashed by its compact text with sorted keys.
 #[derive(Clone)]
 pub(crate) struct Json(Arc<(u64, String, Value)>);
 
@@ -28,7 +28,7 @@ impl Json {
         Json(Arc::new((stable_hash(&text), text, value)))
     }
 
-    /// Returns a view, in which `1.0` equals `1` because languages print whole numbers differently.
+    /// Converts a node's view, normalizing `1.0` to `1` because languages print whole numbers differently.
     pub(crate) fn view(value: &Value) -> Self {
         Json::new(map_scalars(value, &|scalar| {
             let number = scalar.as_f64().filter(|_| scalar.is_f64())?;

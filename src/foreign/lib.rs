@@ -32,7 +32,7 @@ use table::{Step, Table};
 /// The reason why a node cannot be checked.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
-    /// The program or the scenario is at fault.
+    /// The node program or the scenario is invalid.
     #[error("{0}")]
     Invalid(String),
     /// The user interrupted the wait for an answer.
@@ -47,7 +47,7 @@ pub struct ForeignNode {
 }
 
 impl ForeignNode {
-    /// Starts a program with arguments. `timeout` replaces that of the scenario.
+    /// Starts a node program with its arguments. `timeout` overrides the scenario's timeout.
     ///
     /// # Errors
     ///
@@ -101,7 +101,8 @@ impl ForeignNode {
         Ok((models, notes))
     }
 
-    /// Repeats the steps so far in a second process, within the timeout of `limits`.
+    /// Checks that the node is deterministic, by repeating its memoized steps in a second process within the timeout of
+    /// `limits`.
     ///
     /// # Errors
     ///
@@ -111,13 +112,13 @@ impl ForeignNode {
         audit::run(self.table, &self.scenario, limits)
     }
 
-    /// Returns the first failure of the program. It has ended every search that needed an answer since.
+    /// Returns the node program's first failure, if any. After it, every search that needs a new answer is aborted.
     #[must_use]
     pub fn error(&self) -> Option<Error> {
         self.table.error()
     }
 
-    /// Ends the program, and returns the end of its standard error.
+    /// Stops the node program, and returns the last part of its standard error.
     pub fn stop(&self) -> String {
         self.table.stop()
     }

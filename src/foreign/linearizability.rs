@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 
 use crate::json::Json;
 
-/// Maelstrom's error codes.
+/// Maelstrom's error code for a missing key.
 const KEY_DOES_NOT_EXIST: u64 = 20;
 const PRECONDITION_FAILED: u64 = 22;
 
-/// Invocations and completions in real-time order. Adjacent ones of the same kind are sorted, because their order
-/// implies no precedence and would only split states.
+/// The invocations and completions of client calls, in real-time order. Adjacent records of the same kind are sorted,
+/// because their order implies no precedence and would only multiply states.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
 pub(crate) struct Operations(Vec<Record>);
 

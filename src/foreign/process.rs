@@ -23,7 +23,7 @@ const GRACE: Duration = Duration::from_secs(1);
 /// The interval at which a wait for an answer checks for an interrupt.
 const POLL: Duration = Duration::from_millis(250);
 
-/// The way to start a process.
+/// The command line and settings for starting a node process.
 pub(crate) struct Program {
     /// The program and its arguments.
     pub(crate) command: Vec<String>,
@@ -35,7 +35,8 @@ pub(crate) struct Program {
 pub(crate) struct Process {
     child: Child,
     watchdog: Option<Child>,
-    /// Threads do the blocking I/O, so that every wait has a timeout. Dropping this closes the program's input.
+    /// The channel to the thread that writes the program's input, so that every wait has a timeout. Dropping it closes
+    /// that input.
     requests: Option<Sender<String>>,
     answers: Receiver<Vec<u8>>,
     stderr: Arc<Mutex<VecDeque<u8>>>,
@@ -110,8 +111,8 @@ impl Program {
     }
 }
 
-/// Starts the leader of a new process group for `command`. It kills the group once its input closes, which also happens
-/// if this process is killed. That reaches the children of a launcher such as `go run`, too.
+/// Starts a watchdog process that leads a new process group for `command`. It kills the group once its input closes,
+/// which also happens if concord is killed. This includes the children of a launcher such as `go run`.
 #[cfg(unix)]
 fn watchdog(command: &mut Command) -> Option<Child> {
     use std::os::unix::process::CommandExt as _;
@@ -175,7 +176,7 @@ impl Process {
         poll(timeout, || self.child.try_wait().ok().flatten())
     }
 
-    /// Ends the process and its children, and returns the end of its standard error.
+    /// Stops the process and its children, and returns the last part of its standard error.
     pub(crate) fn stop(&mut self) -> String {
         if self.requests.take().is_some() {
             self.wait(GRACE);

@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 use crate::json::{Json, excerpt};
 
 const VERSION: u64 = 1;
-/// The cluster model allows 255 effects in one step.
+/// The maximum number of messages and replies in one step. It must stay below the cluster model's limit of 255 effects.
 const MAX_OUTPUTS: usize = 200;
 const MAX_OPTIONS: u8 = 100;
 /// The maximum number of random choices in one step. A handler that retries a choice would never finish.
@@ -109,9 +109,9 @@ pub(crate) struct Status {
     pub(crate) key: Option<Json>,
     pub(crate) view: Option<Json>,
     pub(crate) durable: Option<Json>,
-    /// Sorted. The unnamed timer is `None`.
+    /// The names of the timers that are set, sorted. The unnamed timer is `None`.
     pub(crate) timers: Vec<Option<String>>,
-    /// Sorted.
+    /// The client operations that the node offers in this state, sorted.
     pub(crate) ops: Vec<Json>,
 }
 
@@ -200,7 +200,7 @@ fn sorted_set<T: Ord>(mut items: Vec<T>) -> Vec<T> {
     items
 }
 
-/// The unread fields of an answer, and the start of its line.
+/// A parser for a node's answer: the fields that are not yet read, and the start of the line for error messages.
 struct Fields(Map<String, Value>, String);
 
 impl Fields {
@@ -230,7 +230,7 @@ impl Fields {
         match fields.take("protocol", "a number")? {
             None | Some(VERSION) => Ok(fields),
             Some(version) => Err(fields.invalid(format_args!(
-                "it is of protocol version {version}, and this release speaks version {VERSION}"
+                "it uses protocol version {version}, and this release speaks version {VERSION}"
             ))),
         }
     }

@@ -46,7 +46,7 @@ enum Order {
     Fifo,
 }
 
-/// The table `crdt`.
+/// The options of the CRDT check, from the scenario's `crdt` table.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct CrdtOptions {
@@ -68,7 +68,7 @@ pub(crate) enum Delivery {
     Never,
 }
 
-/// The defaults of absent keys.
+/// Provides the values of the keys that a scenario file omits.
 impl Default for Scenario {
     fn default() -> Self {
         Scenario {
@@ -104,11 +104,11 @@ impl Scenario {
         }
     }
 
-    /// Reads TOML or JSON.
+    /// Reads a scenario in TOML or JSON.
     ///
     /// # Errors
     ///
-    /// If it is neither, or a key is unknown or has an invalid value.
+    /// If the text is in neither format, or a key is unknown or has an invalid value.
     pub fn read(source: impl BufRead) -> Result<Self, Error> {
         let text = concord_trace::read_text(source).map_err(|it| Error::Invalid(it.to_string()))?;
         let parsed: Result<Self, _> = match text.trim_start().starts_with('{') {

@@ -1,4 +1,4 @@
-//! The CRDT specifications on JSON calls and views.
+//! Adapts the built-in CRDT specifications to a node program's JSON calls and views.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ pub(crate) const NAMES: [&str; 9] = [
     "non_interleaving",
 ];
 
-/// Returns the specification with one of the [`NAMES`].
+/// Returns the CRDT specification called `name`, which must be one of [`NAMES`].
 pub(crate) fn named(table: &'static Table, name: &str) -> Specification<Json, Json> {
     let name = NAMES.into_iter().find(|known| *known == name);
     let name = name.expect("the scenario has checked the name");
@@ -49,7 +49,8 @@ struct Projection {
 }
 
 impl Projection {
-    /// Adapts a specification by parsers for calls and views. A value that does not parse aborts the check.
+    /// Adapts a typed specification to JSON, with parsers for calls and views. A value that does not parse aborts the
+    /// check.
     fn project<O: 'static, V: 'static>(
         self,
         specification: Specification<O, V>,
@@ -70,7 +71,7 @@ impl Projection {
     }
 }
 
-/// Returns a field of a call of the given type.
+/// Returns the field `name` of a call, if the call's `type` is `kind`.
 fn field<'a>(call: &'a Value, kind: &str, name: &str) -> Option<&'a Value> {
     call.get(name).filter(|_| call["type"] == kind)
 }

@@ -21,7 +21,7 @@ use crate::protocol::{self, Answer, Event, Input, MAX_CHOICES, Status};
 /// The maximum number of inputs, and of lines of standard error, in an error message.
 const MAX_LINES: usize = 20;
 
-/// A state of one node. Equal states are one allocation.
+/// An interned state of one node: equal states share one allocation.
 #[derive(Clone, Copy)]
 pub(crate) struct NodeState(&'static Interned);
 
@@ -37,14 +37,14 @@ struct Interned {
 pub(crate) struct Step {
     pub(crate) node: u8,
     pub(crate) nodes: u8,
-    /// `None` for a start, and for a restart from durable state.
+    /// The node's state before the step, or `None` for a start or a restart from durable state.
     pub(crate) before: Option<NodeState>,
     pub(crate) input: Input,
 }
 
 pub(crate) struct Reaction {
     pub(crate) answer: Answer,
-    /// `None` if the handler failed or needs a random choice.
+    /// The node's state after the step, or `None` if the handler failed or needs a random choice.
     pub(crate) after: Option<NodeState>,
 }
 
@@ -59,10 +59,11 @@ pub(crate) struct Table {
 pub(crate) struct Memo {
     process: Process,
     error: Option<Error>,
-    /// The key is the node, the number of nodes, the status, and the last step unless the status identifies the state.
+    /// The interned states, keyed by node index, number of nodes, status and, if the status has neither `state` nor
+    /// `key`, the last step.
     states: HashMap<(u8, u8, Status, Option<Step>), NodeState>,
     pub(crate) reactions: IndexMap<Step, &'static Reaction, RandomState>,
-    /// The value is the explanation of a violation.
+    /// The memoized evaluations of invariants: the node's explanation of a violation, or `None` if the invariant holds.
     pub(crate) evaluations: IndexMap<Evaluation, Option<String>, RandomState>,
 }
 
@@ -82,7 +83,7 @@ impl Table {
         self.memo.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the node's reaction, or aborts the check.
+    /// Returns the node's memoized reaction to a step, asking the node if it is new. Aborts the check on an error.
     pub(crate) fn react(&self, step: &Step) -> &'static Reaction {
         self.try_react(step)
             .unwrap_or_else(|error| abort_check(error))
@@ -141,7 +142,7 @@ impl Table {
 }
 
 impl Memo {
-    /// Runs an exchange unless an earlier one has failed.
+    /// Runs a request-response exchange with the process, or returns the error of an earlier one.
     fn ask<T>(
         &mut self,
         exchange: impl FnOnce(&mut Process) -> Result<T, Error>,
@@ -165,7 +166,7 @@ impl Memo {
     }
 }
 
-/// Sends a request for the last step of a history.
+/// Sends the request for the last step of `history` to the node, and parses its answer.
 pub(crate) fn ask_step(
     process: &mut Process,
     request: String,
@@ -225,7 +226,7 @@ impl Step {
         }
     }
 
-    /// Returns the first known steps that lead to this one, and this one.
+    /// Returns the steps from the node's start up to and including this step, along the path that was found first.
     pub(crate) fn history(&self) -> Vec<&Step> {
         let earlier = |step: &&Step| Some(step.before?.origin());
         let mut steps = Vec::from_iter(std::iter::successors(Some(self), earlier));
@@ -233,7 +234,8 @@ impl Step {
         steps
     }
 
-    /// Returns the request that the search uses: from the snapshot, if there is one.
+    /// Returns the request for this step. It starts from the state's snapshot if there is one, and otherwise replays
+    /// all inputs.
     pub(crate) fn request(&self) -> String {
         match self
             .before
@@ -254,7 +256,8 @@ pub(crate) fn replay_request(history: &[&Step]) -> String {
 }
 
 impl Status {
-    /// Returns whether it tells states apart. Otherwise their inputs do.
+    /// Returns whether the status has a `state` or a `key` that identifies the node's state. Otherwise the sequence of
+    /// inputs identifies it.
     pub(crate) fn is_identified(&self) -> bool {
         self.state.is_some() || self.key.is_some()
     }

@@ -441,7 +441,7 @@ impl<'a> Args<'a> {
             })
     }
 
-    /// As [`Args::choice`], but the member may be absent or null.
+    /// Reads a string that may be absent or null, and returns the value that `choices` maps it to.
     ///
     /// # Errors
     /// If the member has a value that is not among `choices`.

@@ -1,4 +1,4 @@
-//! Lines of a trace as JSON objects.
+//! Parses the lines of a trace as JSON objects.
 
 use std::io::{self, BufRead};
 

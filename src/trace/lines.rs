@@ -20,11 +20,11 @@ pub(crate) struct Lines<'a> {
 /// The way in which a line ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum End {
-    /// A line ending.
+    /// The line ended with LF, CR or CRLF.
     Line,
-    /// The end of the file.
+    /// The line ended at the end of the file.
     File,
-    /// Zeros up to the end of the file.
+    /// The line ended in zero bytes that continue to the end of the file.
     Zeros,
     /// The line is too long, and was not read to its end.
     None,

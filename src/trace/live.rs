@@ -1,4 +1,4 @@
-//! A log that is still being written.
+//! Reads a log that is still being written, for `replay --follow`.
 
 use std::io::{self, BufRead, ErrorKind, Read, Seek, SeekFrom};
 

@@ -17,7 +17,7 @@ pub enum Syntax {
     Logfmt,
     /// Cells separated by commas, semicolons or tabs.
     Csv,
-    /// Anything else.
+    /// Plain text in none of the other syntaxes.
     Text,
 }
 
@@ -45,7 +45,7 @@ impl Syntax {
         }
     }
 
-    /// Returns the name for messages.
+    /// Returns the name of the syntax, for error messages.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -65,7 +65,8 @@ fn is_name(text: &str) -> bool {
     !text.is_empty() && text.chars().all(is_allowed)
 }
 
-/// Looks for a map with a keyword key after any comments, one opening bracket and one tag.
+/// Returns whether the text begins like EDN: a map with a keyword key, after any comments, one opening bracket and one
+/// tag.
 fn is_edn(head: &str) -> bool {
     let rest = skip_comments(head);
     let rest = skip_comments(rest.strip_prefix(['[', '(']).unwrap_or(rest));

@@ -181,7 +181,7 @@ impl<R> Utf16<R> {
 }
 
 impl<R: BufRead> Read for Utf16<R> {
-    /// `buffer` must have room for one character, which [`buffered`] guarantees.
+    /// Reads UTF-8 bytes. `buffer` must have room for one character, which [`buffered`] guarantees.
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
             let bytes = self.source.fill_buf()?;

@@ -54,7 +54,7 @@ fn the_first_difference_is_named() {
     report(toy::PASSING, out, "");
     let ran = report(toy::CHANGED, out, "--check");
     assert_eq!(ran.code, 1);
-    let difference = "[models][tank/guarded][bounds][capacity] is kept as 3, this build gives 4";
+    let difference = "[models][tank/guarded][bounds][capacity] is stored as 3, this build gives 4";
     assert!(ran.output.contains(difference), "{ran:?}");
 
     report(toy::CHANGED, out, "");

@@ -1,4 +1,4 @@
-//! The sentence that opens a violation: the property's own, or a default with the values of the state.
+//! Builds the sentence that opens the report of a violation. The property supplies it, or a default quotes the state.
 
 use serde_json::Value;
 
@@ -40,7 +40,7 @@ pub(super) fn cause(
     own.or_else(|| default_cause(found, explanation))
 }
 
-/// Returns the result of the property's `explains`, if it has one.
+/// Returns the cause as the property's `explains` function describes it, or `None` if it has no such function.
 fn own_cause(
     model: &Description<'_>,
     path: &Path,

@@ -15,7 +15,7 @@ pub struct Explanation {
     /// The values that violate the property, such as `a reads 2, b reads 1`. Empty if nothing is violated.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause: String,
-    /// The property, in one sentence.
+    /// A one-sentence description of the violated property.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub statement: String,
     /// The property's id in the specification, such as `CTR-S3`.
@@ -37,7 +37,7 @@ pub struct Explanation {
     pub(crate) unexplained: Option<Value>,
 }
 
-/// The effect of one step.
+/// The effect of one step of a path: its change to the state, and its marks in the sequence diagram.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Explained {
@@ -48,7 +48,7 @@ pub struct Explained {
     nulls: Vec<Vec<String>>,
     /// The step's arrows and symbols in a sequence diagram.
     pub marks: Vec<Mark>,
-    /// The text of the action that was executed, if the counterexample has another.
+    /// The model's current text for the step's action, if it differs from the saved text.
     #[serde(skip)]
     pub(crate) new_text: Option<String>,
 }
@@ -128,7 +128,7 @@ impl Explanation {
 pub struct Saved {
     #[serde(flatten)]
     pub counterexample: Counterexample,
-    /// `None` in files from releases that saved no explanation.
+    /// The displayed states and diagram, or `None` in files from releases that did not save them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explanation: Option<Explanation>,
 }

@@ -15,7 +15,7 @@ pub const SCHEMA: &str = "concord.counterexample/1";
 /// A path that violates a property.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Counterexample {
-    /// [`SCHEMA`].
+    /// The format identifier, [`SCHEMA`].
     pub schema: String,
     /// Name of the system.
     pub system: String,
@@ -46,7 +46,7 @@ pub struct Step {
     pub action: Value,
     /// The action's display text.
     pub text: String,
-    /// [`digest`](crate::checker::digest) of the state after it.
+    /// The [`digest`](crate::checker::digest) of the state after the step.
     pub state: String,
 }
 
@@ -86,18 +86,19 @@ impl Counterexample {
         }
     }
 
-    /// Returns whether it leads to a failure of the model's code. Its actions are then positions.
+    /// Returns whether the path ends in a failure of the model's code, such as a panic. Its actions are then saved as
+    /// indices.
     pub(crate) fn is_failure(&self) -> bool {
         self.property == COMPUTABLE
     }
 
-    /// Returns the index of its property among those of the model.
+    /// Returns the index of the violated property among the model's properties.
     pub(super) fn property_in(&self, model: &Description<'_>) -> Option<usize> {
         let mut properties = model.properties.iter();
         properties.position(|known| known.doc.name == self.property)
     }
 
-    /// Returns the name of its file, such as `counter-replicated-node_keyed-no_lost_increment.json`.
+    /// Returns the counterexample's file name, such as `counter-replicated-node_keyed-no_lost_increment.json`.
     pub fn file_name(&self) -> String {
         let model = self.model.replace('/', "-");
         format!("{model}-{}-{}.json", self.variant, self.property)

@@ -65,7 +65,8 @@ impl Counterexample {
     }
 }
 
-/// Readers turn the fields of a record into identifiers. [`NAME`] is a keyword in Python, whose reader refuses it.
+/// Returns whether `name` can be a field of an ITF record. ITF readers turn fields into identifiers, and the Python
+/// reader rejects [`NAME`], which is a keyword there.
 fn is_field_name(name: &str) -> bool {
     name != NAME
         && name.starts_with(|first: char| first.is_ascii_alphabetic())

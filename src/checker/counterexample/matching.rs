@@ -1,8 +1,8 @@
 //! Finds the steps of a saved counterexample in a model that may have changed since.
 //!
 //! No part of a saved step identifies it: positions and client numbers shift, texts get reworded or leave out fields,
-//! and state digests change with every new field. So every plausible reading is tried, and a counterexample counts as
-//! repaired only if none violates the property.
+//! and state digests change with every new field. So every *reading*, a path whose actions plausibly match the saved
+//! steps, is tried. A counterexample counts as repaired only if no reading violates the property.
 
 use std::collections::HashSet;
 
@@ -20,23 +20,23 @@ const MAX_DETOURS: usize = 20_000;
 /// The text of a stuttering step in files from earlier releases.
 const OLD_STUTTER_TEXT: &str = "nothing happens any more";
 
-/// The evidence that an action is the saved one, strongest first.
+/// The kind of evidence that a model's action matches a saved step, strongest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Evidence {
     TextAndIdentity,
     Text,
-    /// It has the saved JSON form or, without one, leads to the saved state.
+    /// The action has the saved JSON form or, if it has no JSON form, leads to the saved state.
     Identity,
-    /// Nothing matches, and states have changed too, so any action may be the saved one under a new name.
+    /// No evidence: the states have changed too, so any action may be the saved one under a new name.
     Guess,
 }
 
 pub(super) enum Reading {
     /// A path that violates the property.
     Violating(Path),
-    /// No reading violates the property. The path is the most plausible one, up to a step that is not enabled.
+    /// No matching path violates the property. Holds the most plausible path, up to a step that is not enabled.
     Harmless(Path),
-    /// There are too many readings to try.
+    /// Too many paths match the saved steps to try them all.
     Ambiguous,
 }
 
@@ -47,7 +47,8 @@ pub(super) struct Matcher<'a> {
 }
 
 impl Matcher<'_> {
-    /// Tries the readings from each initial state that may be the saved one. Returns `None` if there is no such state.
+    /// Searches for a path that matches the saved steps, preferring one that `violates` accepts. Returns `None` if the
+    /// model has no initial state.
     pub(super) fn read(&self, violates: &dyn Fn(&Path) -> bool) -> Option<Reading> {
         let mut initial = self.model.initial();
         let is_saved = |state: &State| self.model.has_digest(state, &self.recorded.init);
@@ -73,7 +74,7 @@ impl Matcher<'_> {
             .or(Some(reading))
     }
 
-    /// Searches depth first, most plausible step first.
+    /// Searches depth-first from one initial state for a path that matches the saved steps, most plausible step first.
     fn search(
         &self,
         initial: &State,

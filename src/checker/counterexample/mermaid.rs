@@ -8,7 +8,8 @@ use super::sequence::{Sequence, written};
 use crate::model::MarkKind;
 use crate::readable;
 
-/// Mermaid's default `maxTextSize`. It counts UTF-16 units, of which a text never has more than bytes.
+/// The maximum size of a diagram: Mermaid's default `maxTextSize`. Mermaid counts UTF-16 units, which never outnumber
+/// UTF-8 bytes.
 pub(crate) const MAX_BYTES: usize = 50_000;
 
 /// Maximum characters of a label, so that no single label fills a diagram.

@@ -47,7 +47,7 @@ impl Path {
         self.states.push(next);
     }
 
-    /// Replaces each transition that stands for several steps by these steps.
+    /// Expands each transition that combines several steps into its individual steps.
     pub(crate) fn split(self, model: &Description<'_>) -> Option<Self> {
         let mut path = Path::new(self.states[0].clone());
         for (action, next) in self
@@ -91,7 +91,7 @@ impl Path {
         model.violates_on_arrival(property, step, &self.states[at])
     }
 
-    /// As [`Path::of_enabled`], with indices that count disabled actions too.
+    /// Executes a path given as indices, like [`Path::of_enabled`], but the indices also count disabled actions.
     pub(crate) fn of_listed(model: &Description<'_>, indices: &[u32]) -> Option<Self> {
         let mut path = Path::new(model.initial().into_iter().nth(indices[0] as usize)?);
         for index in &indices[1..] {
@@ -130,7 +130,7 @@ impl Path {
         true
     }
 
-    /// Returns the steps as they are saved.
+    /// Returns the path's steps in the format of a counterexample file.
     pub(crate) fn steps(&self, model: &Description<'_>, by_position: bool) -> Vec<Step> {
         let steps = self.actions.iter().zip(&self.states[1..]);
         let steps = steps.map(|(action, state)| Step {
@@ -202,7 +202,7 @@ impl Path {
         start < self.actions.len() && self.states[start] == *self.last()
     }
 
-    /// Returns an action to which the cycle from `start` is unfair.
+    /// Returns an action whose fairness constraint the cycle from `start` violates, if there is one.
     fn starved(&self, model: &Description<'_>, property: usize, start: usize) -> Option<Action> {
         let by_kind = model.liveness(property).by_kind;
         let constraints = |state: &State, action: &Action| {
@@ -237,7 +237,7 @@ impl Path {
     }
 }
 
-/// Returns the actions that would be enabled without the boundary.
+/// Returns the actions that would be enabled in `state` if the model had no boundary (state constraint).
 fn offered(model: &Description<'_>, state: &State) -> impl Iterator<Item = Action> {
     let listed = model.listed(state).into_iter();
     listed.filter(|action| model.target(state, action).is_some())

@@ -11,10 +11,10 @@ use crate::model::logged::CONSTRUCTED;
 use crate::model::{Action, Description, RecordedAction, State};
 use crate::readable;
 
-/// The property that the explained prefix of a rejected log violates.
+/// The name of the pseudo-property under which the accepted prefix of a rejected log is saved as a counterexample.
 pub(crate) const EXPLAINED: &str = "next_line_is_explained";
 
-/// Returns whether the model explains a saved log line from a state.
+/// A function that returns whether a saved log line is a possible step of the model from a state.
 pub(crate) type Explains = fn(&Description<'_>, &State, &Value) -> bool;
 
 /// Whether a saved counterexample still violates its property.
@@ -36,7 +36,7 @@ pub struct Rerun {
     pub verdict: RerunVerdict,
     /// Index of the step at which the replay differed from the recording, if any.
     pub step: Option<usize>,
-    /// The difference, or why the counterexample is unusable.
+    /// A description of how the replay differed from the recording, or of why the counterexample is unusable.
     pub message: Option<String>,
 }
 
@@ -44,16 +44,16 @@ pub struct Rerun {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Reproduction {
-    /// The same steps violate the property through the same states.
+    /// The saved steps still violate the property, and reach the recorded states.
     Confirmed,
-    /// The same steps still violate the property; their states have changed since.
+    /// The saved steps still violate the property, but reach states that differ from the recorded ones.
     StatesDiffer {
         /// The first step whose state differs from the recorded one, or `None` if the initial state differs.
         step: Option<usize>,
         /// The differences from the recorded state. Empty if the file has no states.
         changes: Vec<String>,
     },
-    /// The steps no longer violate the property, but a search found others that do.
+    /// The saved steps no longer violate the property, but a search found another path that does.
     OtherPath,
     /// The steps can be taken, and the property holds.
     NotViolated {
@@ -287,8 +287,9 @@ pub(crate) fn reproduce(
     }
 }
 
-/// Returns a failure of the model's code on the path or where it is stuck, which must not pass for a repair. Properties
-/// are not evaluated on the prefix of a log, which may have left the workload that they assume.
+/// Returns the message of a failure of the model's code, such as a panic, on the path or on a step from its last state.
+/// Such a failure must not count as a repair. `evaluates` is false for the prefix of a log, which may have left the
+/// workload that the properties assume.
 fn failure(
     model: &Description<'_>,
     path: &Path,
@@ -367,7 +368,7 @@ impl Trial {
     }
 }
 
-/// Replays actions from every initial state, and reports the worst result.
+/// Replays recorded actions from every initial state of `model`, and returns the worst result.
 pub(crate) fn trial(model: &Description<'_>, steps: &[Value]) -> Trial {
     let actions = match decode(model, steps, false) {
         Ok((_, actions)) => actions,

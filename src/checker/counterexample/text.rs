@@ -17,12 +17,12 @@ const MAX_FINAL_LINES: usize = 16;
 /// The level of detail of the states in a counterexample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum States {
-    /// Each step's changes.
+    /// Prints only the changes that each step makes to the state.
     #[default]
     Changes,
-    /// The whole state after each step.
+    /// Prints the whole state after each step.
     Full,
-    /// No states.
+    /// Prints the steps without states.
     None,
 }
 
@@ -75,7 +75,7 @@ pub fn tell(
     tell_path(found, explanation, states, Some(&found.property))
 }
 
-/// As [`tell`], but marks `violates` as the violated property. With `None`, renders a path that violates nothing.
+/// Renders the steps of a path like [`tell`], but marks `violates` as the violated property, or none if it is `None`.
 #[must_use]
 pub fn tell_path(
     found: &Counterexample,
@@ -165,7 +165,7 @@ fn final_state(explanation: &Explanation, is_liveness: bool) -> Vec<Line> {
     let mut all = readable::lines(&touched);
     let count = all.len();
     if count > MAX_FINAL_LINES {
-        // Empty fields are the first to go.
+        // Empty fields are dropped first.
         let is_empty = |line: &String| {
             [": []", ": {}", ": none"]
                 .iter()

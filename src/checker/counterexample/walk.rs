@@ -35,7 +35,8 @@ pub struct Enabled {
     pub text: String,
 }
 
-/// Replays actions from the initial state at this index.
+/// Replays actions from the initial state at index `beginning`, and returns the path with the actions enabled at its
+/// end.
 pub(crate) fn walk(
     model: &Description<'_>,
     beginning: usize,
@@ -98,7 +99,7 @@ pub(crate) fn explain(model: &Description<'_>, path: &Path) -> Explanation {
     }
 }
 
-/// As [`explain`], with the cause of a property's violation.
+/// Returns the state changes and the sequence diagram of a counterexample's path, with the cause of the violation.
 pub(crate) fn explain_violation(
     model: &Description<'_>,
     path: &Path,

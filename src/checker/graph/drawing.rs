@@ -28,16 +28,16 @@ pub struct Node {
     pub digest: String,
     /// The state's display text.
     pub text: String,
-    /// Whether it is an initial state.
+    /// Whether the state is an initial state.
     pub is_initial: bool,
 }
 
 /// One transition of a drawing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Edge {
-    /// Index of the node it leaves.
+    /// The index of the source node.
     pub from: usize,
-    /// Index of the node it reaches.
+    /// The index of the target node.
     pub to: usize,
     /// The action's display text.
     pub text: String,

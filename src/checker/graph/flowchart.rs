@@ -9,7 +9,7 @@ use super::drawing::Edge;
 use super::picture::{Picture, text};
 use crate::counterexample::mermaid::{self, MAX_BYTES, largest};
 
-/// Mermaid's default `maxEdges`.
+/// The maximum number of edges in a flowchart: Mermaid's default `maxEdges`.
 const MAX_EDGES: usize = 500;
 
 impl Picture {
@@ -110,7 +110,7 @@ mod tests {
     use super::super::drawing::{Drawing, Node};
     use super::*;
 
-    /// Returns a picture whose last node is the initial one, as among components.
+    /// Returns a test graph whose last node is the initial one, as in a graph of strongly connected components.
     fn picture(nodes: usize, text: &str, edges: impl Iterator<Item = (usize, usize)>) -> Picture {
         let node = |at| Node {
             digest: text.to_owned(),

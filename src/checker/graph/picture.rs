@@ -25,7 +25,7 @@ pub struct Picture {
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Pictured {
-    /// The text, which may have several lines.
+    /// The node's label, which may have several lines.
     pub label: String,
     /// The invariants that the node violates.
     pub violated: Vec<&'static str>,
@@ -37,7 +37,7 @@ const MAX_SEARCHED: usize = 50_000;
 const MAX_LINES: usize = 5;
 const MAX_LENGTH: usize = 48;
 
-/// See [`crate::checker::picture`].
+/// Returns a labelled graph of at most `max_states` nodes; see [`crate::checker::picture`].
 pub(crate) fn picture(model: &Description<'_>, max_states: usize, components: bool) -> Picture {
     let mut reached_states = reached(model, None, max_states.max(MAX_SEARCHED), PartialEq::eq);
     let is_large = reached_states.graph.node_count() > max_states;

@@ -113,7 +113,7 @@ impl FieldPath {
     }
 }
 
-/// Compares two values, where `None` is an absent field.
+/// Appends a line for each difference between two values. `None` stands for an absent field.
 fn compare(
     path: &FieldPath,
     before: Option<&Value>,
@@ -158,7 +158,7 @@ fn compare(
     }
 }
 
-/// Returns `old → new`, in JSON if the texts are equal, as for `1` and `"1"`.
+/// Formats a change as `old → new`. Uses JSON if both values would print alike, as `1` and `"1"` do.
 fn replacement(old: &Value, new: &Value) -> String {
     match [old, new].map(compact) {
         [before, after] if before == after => format!("{old} → {new}"),

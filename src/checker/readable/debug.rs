@@ -79,7 +79,8 @@ pub(super) fn data(text: &str) -> Value {
     }
 }
 
-/// Returns the path of each value with parts, as [`data`] names it, and whether that value is a set or a map.
+/// Returns the path of each compound value in `Debug` text, as [`data`] names it, and whether that value is a set or a
+/// map.
 #[cfg(feature = "logs")]
 pub(crate) fn groups(text: &str) -> Vec<(Vec<String>, bool)> {
     let (mut groups, mut pending) = (Vec::new(), vec![(Vec::new(), text.trim())]);
@@ -162,7 +163,7 @@ fn flat(text: &str) -> String {
 /// Maximum nesting of brackets. Deeper text is not taken apart, because each level takes stack.
 const MAX_DEPTH: usize = 256;
 
-/// A value with parts: `head { a: 1 }`, `head(1, 2)`, `[1, 2]`, `{1, 2}`.
+/// A compound value in `Debug` text: `head { a: 1 }`, `head(1, 2)`, `[1, 2]` or `{1, 2}`.
 struct Group<'a> {
     head: &'a str,
     open: u8,
@@ -186,7 +187,7 @@ impl<'a> Group<'a> {
         self.head.is_empty() && !self.parts.is_empty() && self.parts.iter().all(is_alone)
     }
 
-    /// Returns `None` for a scalar or for text in a custom format.
+    /// Splits the `Debug` text of a compound value into its parts. Returns `None` for a scalar or a custom format.
     fn read(text: &'a str) -> Option<Self> {
         let mut marks = marks(text);
         let (begin, open) = marks.next().filter(|(_, mark)| is_open(*mark))?;
@@ -219,7 +220,7 @@ impl<'a> Group<'a> {
 }
 
 impl<'a> Part<'a> {
-    /// Returns its key, or else its position.
+    /// Returns the field name or map key of this part, or its position if it has neither.
     fn name(&self, position: usize) -> String {
         let key = self
             .key

@@ -27,11 +27,12 @@ pub use selection::Selection;
 pub(crate) const NAME: &str = "is";
 /// The key of a cluster's undelivered messages, whose positions have no meaning.
 pub(crate) const IN_FLIGHT: &str = "in flight";
-/// The displayed memory of a node that has stopped.
+/// The text that is displayed in place of a stopped node's memory.
 pub(crate) const LOST: &str = "(lost)";
 
 thread_local! {
-    /// A flag instead of a parameter, because it must reach [`of`] through a model's own `readable` method.
+    /// Whether this thread is inside [`lossless`]. It cannot be a parameter, because it must reach [`of`] through a
+    /// model's own `readable` method.
     static IS_LOSSLESS: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -159,7 +160,7 @@ pub fn parts<K: Into<String>>(parts: impl IntoIterator<Item = (K, Value)>) -> Va
     parts.into_iter().filter(|(_, it)| !is_empty(it)).collect()
 }
 
-/// As [`parts`], but omits nothing within [`lossless`].
+/// Builds an object from named values. Omits null and empty values, except inside [`lossless`].
 fn object<K: Into<String>>(fields: impl IntoIterator<Item = (K, Value)>) -> Value {
     fields.into_iter().filter(|(_, it)| is_kept(it)).collect()
 }

@@ -5,15 +5,16 @@ use serde_json::Value;
 use super::NAME;
 use super::changes::FieldPath;
 
-/// Replaces an omitted list element, so that the others keep their indices.
+/// The placeholder for an omitted list element, so that the other elements keep their indices.
 const OMITTED: &str = "…";
 
-/// Predicates on paths such as `a.log[2].term`. The whole state has the empty path. For `concord-cli`; not public API.
+/// A filter for the parts of a state, by paths such as `a.log[2].term`. The whole state has the empty path. For
+/// `concord-cli`; not public API.
 #[derive(Clone, Copy)]
 pub struct Selection<'a> {
-    /// Selects the parts to keep.
+    /// Returns whether to keep the part at a path.
     pub show: &'a dyn Fn(&str) -> bool,
-    /// Selects the parts to omit, even within those of `show`.
+    /// Returns whether to omit the part at a path, even inside a part that `show` keeps.
     pub hide: &'a dyn Fn(&str) -> bool,
 }
 

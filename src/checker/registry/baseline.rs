@@ -14,7 +14,8 @@ use crate::search::properties::Expectation;
 
 pub(super) struct Adapter(Description<'static>);
 
-/// An action by its source state and its index among the enabled ones, since the Explorer needs `Send` actions.
+/// An action, identified by its source state and its index among the enabled actions, since stateright's Explorer needs
+/// `Send` actions.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Transition {
     source: State,
@@ -22,7 +23,8 @@ pub(super) struct Transition {
     target: State,
 }
 
-/// Runs a search of stateright, on the model's own types if that search is compiled.
+/// Runs one of stateright's searches as a baseline: on the model's own types if that was compiled, otherwise
+/// type-erased.
 pub(super) fn search(model: Description<'static>, traversal: Traversal) -> Peer {
     // Cargo enables the benchmarks' features for tests too, which should not compile this for every model.
     #[cfg(all(feature = "baseline", not(debug_assertions)))]

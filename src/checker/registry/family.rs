@@ -8,9 +8,9 @@ use super::{Budget, Property, Status, Subject, Variant};
 use crate::engine::check::Check;
 use crate::model::{Checkable, Stated};
 
-/// A typed model with its variants, joined by their names.
+/// A typed model with its variants, which `build` creates by name.
 ///
-/// Prefer [`model_with`], which needs no name twice.
+/// Prefer [`model_with`], where each variant's name is written only once.
 pub struct Family<M: Checkable> {
     /// The model's name, as in `concord check counter/replicated`.
     pub name: &'static str,
@@ -75,7 +75,8 @@ impl<M> VariantOf<M> {
     }
 }
 
-/// Shorthand for [`model_with`] on [`Check::declared`] and [`Check::documented`].
+/// Registers a [`Checkable`] model with its variants. Shorthand for [`model_with`] on [`Check::declared`] and
+/// [`Check::documented`].
 pub fn family<M: Checkable>(
     name: &'static str,
     correct: fn(Budget) -> M,

@@ -56,12 +56,12 @@ pub struct ListedProperty {
 }
 
 impl Listing {
-    /// Lists `systems`.
+    /// Returns the listing of `systems` with all their models.
     pub fn of(systems: &[System]) -> Self {
         Self::with_models(systems, DECLARED)
     }
 
-    /// For `concord-cli`; not part of the public API.
+    /// Returns the listing of `systems`, whose models `models` builds. For `concord-cli`; not part of the public API.
     #[doc(hidden)]
     pub fn with_models(systems: &[System], models: Models<'_>) -> Self {
         Listing {

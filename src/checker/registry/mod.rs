@@ -56,7 +56,7 @@ pub enum Reduction {
     Symmetry,
 }
 
-/// Options that the command adds to those of a model's [`Check`](crate::Check). Each has a method there.
+/// Command-line options that are added to a model's [`Check`](crate::Check), which has a method for each of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CheckOptions {
@@ -157,7 +157,7 @@ pub struct Variant {
     pub statement: &'static str,
 }
 
-/// The earlier name of [`Variant`].
+/// A deprecated alias of [`Variant`].
 #[deprecated(note = "renamed to `Variant`")]
 pub type Fault = Variant;
 
@@ -270,7 +270,8 @@ pub trait Subject: Send + Sync {
     }
     /// Replays a counterexample on the variant that it names, under the budget whose bounds it records.
     fn rerun(&self, recorded: &Counterexample) -> Rerun;
-    /// As [`Subject::rerun`], but with a detailed result. The saved explanation shows how states have changed.
+    /// Replays a counterexample like [`Subject::rerun`], but returns a detailed result. The saved explanation shows how
+    /// states have changed.
     fn reproduce(
         &self,
         recorded: &Counterexample,
@@ -289,7 +290,8 @@ pub trait Subject: Send + Sync {
     fn explain(&self, _found: &Counterexample) -> Option<Explanation> {
         None
     }
-    /// Replays steps from the initial state at this index, and returns the actions enabled after them.
+    /// Replays actions from the initial state at the given index, and returns the path with the actions enabled at its
+    /// end.
     fn walk(
         &self,
         _variant: Option<&str>,
@@ -323,8 +325,8 @@ pub trait Subject: Send + Sync {
     /// Draws the first `max_states` states with the steps between them.
     #[deprecated(note = "use `picture`")]
     fn graph(&self, variant: Option<&str>, budget: Budget, max_states: usize) -> Drawing;
-    /// As [`Subject::graph`], but with a label for each state. Each strongly connected component becomes one node if
-    /// `components` is set, or if there are too many states.
+    /// Returns a state graph like [`Subject::graph`], but with a label for each state. Each strongly connected
+    /// component becomes one node if `components` is set, or if there are too many states.
     #[expect(deprecated, reason = "older implementations provide only `graph`")]
     fn picture(
         &self,
@@ -352,7 +354,7 @@ pub trait Subject: Send + Sync {
     fn peer_depth_first(&self, variant: Option<&str>, budget: Budget) -> Peer;
 }
 
-/// A property without its predicates.
+/// The metadata of a property: its name, kind and fairness, without its predicates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claimed {
     /// The property's name.

@@ -27,7 +27,7 @@ pub struct Named {
     pub(super) variants: Vec<Variant>,
     quick: Source,
     full: Option<Source>,
-    /// One source for each variant.
+    /// The source of each variant's model, in the order of `variants`.
     faulty: Vec<Source>,
     pub(super) settings: Settings,
     options: CheckOptions,
@@ -277,8 +277,8 @@ impl Named {
         })
     }
 
-    /// Returns the model of each budget that can take a counterexample's bounds. Bounds that only the model or only
-    /// the counterexample has are ignored.
+    /// Returns the model of each budget that accepts a counterexample's bounds. Bounds that only the model or only the
+    /// counterexample has are ignored.
     fn candidates(&self, found: &Counterexample) -> Result<Vec<Description<'static>>, String> {
         let sources = match self.variants.iter().position(|v| v.name == found.variant) {
             _ if found.variant == CORRECT => [Some(&self.quick), self.full.as_ref()],
@@ -327,7 +327,7 @@ impl Named {
 #[derive(Clone)]
 enum Source {
     OnDemand(Arc<dyn Fn() -> Erased + Send + Sync>),
-    /// Models need not be `Clone`, so one that was passed by value is reconfigured in place.
+    /// A model that was passed by value. It is reconfigured in place, because models need not be `Clone`.
     Shared(Arc<Mutex<Configured>>),
 }
 

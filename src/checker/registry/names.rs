@@ -1,4 +1,4 @@
-//! Systems, models and variants by name.
+//! Resolves names to systems, models and variants.
 
 use super::{Subject, System};
 use crate::counterexample::format::CORRECT;
@@ -43,7 +43,7 @@ pub(super) const DECLARED: Models<'_> = &|system| (system.models)();
 // For `concord-cli`; not part of the public API.
 #[doc(hidden)]
 impl Target {
-    /// As [`resolve`], but builds each system's models with `models`.
+    /// Returns the models that `name` selects, like [`resolve`], but builds each system's models with `models`.
     pub fn resolve(
         systems: &'static [System],
         models: Models<'_>,
@@ -65,7 +65,8 @@ impl Target {
         (!targets.is_empty()).then_some(targets)
     }
 
-    /// As [`targets`], but builds each system's models with `models`.
+    /// Returns the models and variants that the predicates accept, like [`targets`], but builds each system's models
+    /// with `models`.
     pub fn matching(
         systems: &'static [System],
         models: Models<'_>,
@@ -92,7 +93,7 @@ impl Target {
         targets
     }
 
-    /// As [`names()`], but builds each system's models with `models`.
+    /// Returns every valid name, like [`names()`], but builds each system's models with `models`.
     pub fn names(systems: &[System], models: Models<'_>) -> Vec<String> {
         let mut names = Vec::new();
         for system in systems {

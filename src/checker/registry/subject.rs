@@ -1,4 +1,4 @@
-//! The implementation of [`Subject`].
+//! Implements [`Subject`], the type-erased interface of a model, for registered models.
 
 use std::borrow::Cow;
 use std::io;
@@ -33,7 +33,7 @@ pub trait Registered: Send + Sync {
 
     fn named(&self) -> Cow<'_, Named>;
 
-    /// Returns `None` if changes would not persist.
+    /// Returns the model for modification, or `None` if it is a temporary conversion whose changes would be lost.
     fn named_mut(&mut self) -> Option<&mut Named> {
         None
     }

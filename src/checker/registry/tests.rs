@@ -88,7 +88,7 @@ struct Lamp {
     lamps: usize,
 }
 
-/// What panics once a lamp is lit.
+/// The part of the test model that panics once a lamp is lit.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Panics {
     Push,
@@ -177,7 +177,7 @@ impl Checkable for Lamp {
             claim("lit_in_the_end", Goal::LeadsTo(off, lit), weak),
             claim("off", Goal::Sometimes(off), &[]),
         ];
-        // Only the variant that burns claims that it does not.
+        // Only the variant that burns out has the property `never_burnt`.
         if self.burns {
             let whole = |_: &Lamp, state: &Vec<Light>| !state.contains(&Light::Burnt);
             claims.push(claim("never_burnt", Goal::Always(whole), &[]));

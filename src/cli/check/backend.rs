@@ -16,7 +16,7 @@ pub(crate) enum Backend {
 }
 
 impl Backend {
-    /// Waits for the other processes, if there are any.
+    /// Returns the backend that the arguments select. For a distributed search, waits for the other processes.
     pub(super) fn of(check: &Check, _console: &mut Console<'_>) -> Result<Self> {
         #[cfg(feature = "distributed")]
         if check.is_distributed() {
@@ -25,7 +25,7 @@ impl Backend {
         Ok(check.disk().map_or(Backend::Memory, Backend::Disk))
     }
 
-    /// Executes one run.
+    /// Checks one model or variant on this backend.
     pub(super) fn check(
         &self,
         subject: &dyn Subject,

@@ -27,7 +27,7 @@ pub(super) fn connect(check: &Check, console: &mut Console<'_>) -> Result<Vec<Pr
                 hosts.len() - 1
             );
             console.note(format_args!(
-                "process {index} of {} awaits the others at {}",
+                "process {index} of {} is waiting for the others at {}",
                 hosts.len(),
                 hosts[index]
             ));

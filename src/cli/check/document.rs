@@ -1,4 +1,4 @@
-//! The document `concord.check/1`: a [`Report`] with the fields that its exhaustive public types cannot gain.
+//! The JSON document `concord.check/1`: a [`Report`], plus fields that cannot be added to its exhaustive public types.
 
 use concord_checker::checker::{Assurance, Judgement, Report, Run};
 use serde::Serialize;

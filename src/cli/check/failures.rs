@@ -21,7 +21,7 @@ struct Renderer<'a> {
     terminal: Option<usize>,
 }
 
-/// Returns the text between the table and the verdict.
+/// Renders the counterexamples, failures and inconclusive runs, which are printed between the table and the verdict.
 pub(super) fn text(
     check: &Check,
     verbosity: Verbosity,

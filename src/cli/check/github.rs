@@ -17,13 +17,13 @@ use crate::text::{WRITABLE, counted, grouped};
 /// Maximum number of failures whose counterexample the summary shows.
 const MAX_DIAGRAMS: usize = 3;
 
-/// GitHub shows this many annotations of each level per step, and drops the rest silently.
+/// The maximum number of annotations of each level that GitHub shows per step. It drops the rest silently.
 const MAX_ANNOTATIONS: usize = 10;
 
 /// Maximum characters of a message. GitHub cuts annotations at 4,096.
 const MAX_MESSAGE: usize = 2_000;
 
-/// GitHub discards the whole summary of a step if its file has more bytes.
+/// The maximum size of a step's summary in bytes. GitHub discards a larger one entirely.
 const MAX_SUMMARY: usize = 1 << 20;
 
 /// Writes annotations and the job summary, if the command runs in GitHub Actions.
@@ -133,9 +133,10 @@ struct Summary {
 
 #[derive(Default)]
 struct Failure {
-    /// The name, the causes, and the command that reproduces it.
+    /// The failed run's name, the causes of its failure, and the command that reproduces it.
     causes: String,
-    /// The diagram and the steps of its counterexample. Empty if it has none or is not among the first failures.
+    /// The diagram and the steps of the failed run's counterexample. Empty if it has none or is not among the first
+    /// failures.
     details: [String; 2],
     has_counterexample: bool,
 }

@@ -16,9 +16,9 @@ use crate::exit;
 /// The result of checking a log or a history.
 pub(crate) struct FileCase {
     pub(crate) name: String,
-    /// The exit code for this case alone.
+    /// The exit code that checking only this log or history would give.
     pub(crate) code: u8,
-    /// The human report. Its first line states the verdict.
+    /// The human-readable report. Its first line states the verdict.
     pub(crate) text: String,
     pub(crate) time: Duration,
 }

@@ -44,7 +44,7 @@ pub use resume::Resume;
 pub(crate) use runner::{Next, OnOutcome, Runner};
 pub use table::verdict;
 
-/// `Process::MOST`, which exists only with the `distributed` feature.
+/// The maximum value of `--workers`. It repeats `Process::MOST`, which exists only with the `distributed` feature.
 const MAX_WORKERS: i64 = 256;
 
 const EXAMPLES: &str = "\
@@ -99,7 +99,7 @@ pub struct Check {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     max_states: Option<u64>,
 
-    /// Maximum time for all runs together, in seconds. The smallest models are finished first.
+    /// Maximum time for all runs together, in seconds. The smallest models finish first.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     timeout: Option<Duration>,
 
@@ -107,8 +107,8 @@ pub struct Check {
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<usize>,
 
-    /// Spill states that exceed --memory (by default up to 2GiB) to TMPDIR or the checkpoint, using at most SIZE per
-    /// run. With --hosts or --workers, SIZE applies to each process or worker.
+    /// Spill states to disk, using at most SIZE per run, once they exceed --memory (by default up to 2GiB). Files go to
+    /// TMPDIR or the checkpoint. With --hosts or --workers, SIZE applies to each process or worker.
     #[arg(long, value_name = "SIZE", value_parser = parse_size, conflicts_with = "max_states")]
     disk: Option<usize>,
 
@@ -161,7 +161,7 @@ pub struct Check {
     #[serde(default)]
     strict: bool,
 
-    /// Keep all states in memory and compare them by Eq, also in large spaces.
+    /// Store whole states in memory instead of fingerprints and compare them by Eq, even in large state spaces.
     #[arg(long)]
     #[serde(default)]
     exact: bool,
@@ -235,13 +235,13 @@ pub struct Check {
 /// The level of detail of human output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Verbosity {
-    /// Only the verdict.
+    /// Prints only the verdict.
     Verdict,
-    /// A line for each system, and the failures.
+    /// Prints a line for each system, and the failures.
     Systems,
-    /// A row for each run, and the failures.
+    /// Prints a row for each run, and the failures.
     Runs,
-    /// Every run and every failure in detail.
+    /// Prints every run and every failure in detail.
     All,
 }
 
@@ -249,7 +249,7 @@ enum Verbosity {
 struct Finished {
     outcome: Outcome,
     assurance: Option<Assurance>,
-    /// Keyed by property name.
+    /// The explanation of each counterexample, by property name.
     explanations: BTreeMap<String, Explanation>,
 }
 
@@ -266,8 +266,9 @@ impl Check {
         ensure!(
             !self.is_resumed || had_node == self.has_node,
             match had_node {
-                true => "this checkpoint is of a node: pass its --node and --scenario again",
-                false => "this checkpoint is not of a node: remove --node",
+                true =>
+                    "this checkpoint was made with --node: pass its --node and --scenario again",
+                false => "this checkpoint was made without a node: remove --node",
             }
         );
         let mut registry = registry.clone();
@@ -533,7 +534,7 @@ impl Check {
         }
     }
 
-    /// Returns where a search spills, if anywhere.
+    /// Returns the directory and size limit for spilling states to disk, or `None` for an in-memory search.
     fn disk(&self) -> Option<Disk> {
         let checkpoint = self.checkpoint.as_ref().map(Disk::checkpoint);
         let Some(bytes) = self.disk else {

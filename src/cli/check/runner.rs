@@ -25,7 +25,7 @@ const FIRST_ROUND: usize = 1 << 12;
 /// The factor by which the state limit grows in each round.
 const GROWTH: usize = 8;
 
-/// A run that lasts this long shows the steps of a violation without waiting for its report.
+/// The duration after which a run prints the steps of a violation at once, instead of waiting for its report.
 const LONG_RUN: Duration = Duration::from_secs(2);
 
 /// Executes the runs of a check under one shared time limit.
@@ -53,7 +53,7 @@ pub(crate) enum Next {
 pub(crate) type OnOutcome<'f, 'a, O, T> =
     dyn FnMut(&mut Console<'_>, &'a Selected, Option<&'static str>, O) -> T + 'f;
 
-/// An outcome with the conditions of its search.
+/// The outcome of a run, with the assumptions of its search, such as fingerprints or symmetry reduction.
 type Assured = (Outcome, Option<Assurance>);
 
 /// The outcome, error or panic of a run.
@@ -104,7 +104,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Returns whether there is exactly one run.
+    /// Returns whether the check consists of exactly one run.
     pub(crate) fn is_alone(&self) -> bool {
         self.runs.len() == 1
     }
@@ -246,7 +246,7 @@ impl<'a> Runner<'a> {
     }
 }
 
-/// Observes one run.
+/// The observer of one run, which forwards its progress and violations to the console.
 struct Watcher<'a> {
     name: String,
     bar: &'a Bar,

@@ -19,7 +19,7 @@ const WORDS: [&str; 6] = [
     "inconclusive",
 ];
 
-/// Lines that are printed as systems finish.
+/// The state of the summary that prints one line as each system finishes.
 pub(super) struct Lines {
     /// The width of the system column.
     width: usize,
@@ -111,7 +111,8 @@ pub(crate) fn text(report: &Report, all: usize) -> String {
     format!("{style}{word}{style:#}  {details}\n")
 }
 
-/// Returns the weakest conditions under which any correct model was searched completely, or reduced.
+/// Renders the weakest guarantees, such as the fingerprint size, among the complete searches of correct models and the
+/// searches with symmetry reduction. `with_odds` adds the probability of a fingerprint collision.
 pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
     let all = done
         .iter()
@@ -145,7 +146,7 @@ pub(crate) fn audit(audit: Option<&AuditReport>) -> String {
     audit.map_or_else(String::new, |audit| format!("{DIM}{}{DIM:#}\n", audit.text))
 }
 
-/// Among n states with fingerprints of b bits, about n²/2ᵇ⁺¹ pairs collide.
+/// Returns the expected number of fingerprint collisions in a run: about n²/2ᵇ⁺¹ for n states and b bits.
 fn collision_odds((run, assurance): (&Run, &Assurance)) -> f64 {
     match assurance.comparison {
         Comparison::Exact => 0.0,

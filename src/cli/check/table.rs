@@ -18,7 +18,7 @@ pub fn verdict(run: &Run) -> (&'static str, anstyle::Style) {
     }
 }
 
-/// Rows that are printed one by one, so every width is known beforehand.
+/// The table of runs. Its rows are printed as runs finish, so the column widths are fixed in advance.
 pub(super) struct Table {
     /// The width of the variant column.
     variant: usize,
@@ -26,7 +26,7 @@ pub(super) struct Table {
     width: usize,
     /// Whether rows list the properties that caught each variant.
     is_full: bool,
-    /// The model whose rows are printed, with the bounds that stand above them.
+    /// The name and bounds of the model in the most recent heading.
     heading: Option<(String, Bounds)>,
 }
 

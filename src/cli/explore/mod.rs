@@ -42,7 +42,7 @@ pub struct Explore {
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:3000")]
     addr: String,
 
-    /// Size of the state space.
+    /// Preset bounds of the model.
     #[arg(long, value_enum, default_value_t)]
     budget: BudgetName,
 

@@ -47,7 +47,7 @@ fn verdict(verdict: Conformance) -> Markup {
     }
 }
 
-/// Returns the page. Refused histories come first.
+/// Returns the HTML page for the checked histories, with the rejected ones first.
 pub(crate) fn histories(program: &str, model: &str, views: &[HistoryView]) -> String {
     let mut views = Vec::from_iter(views.iter().enumerate());
     views.sort_by_key(|(_, view)| view.verdict != Conformance::Refused);

@@ -1,4 +1,4 @@
-//! The navigation, and the views of each model and of its counterexamples.
+//! Renders the HTML page's navigation, and its sections for each model and counterexample.
 
 use concord_checker::checker::{CORRECT, Counterexample, PropertyVerdict, Verdict};
 use concord_checker::registry::{Origin, Property, Status, Variant};

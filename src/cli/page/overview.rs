@@ -1,4 +1,4 @@
-//! The opening view: the verdicts on all models and the first counterexample.
+//! Renders the HTML page's overview: the verdicts on all models and the first counterexample.
 
 use concord_checker::checker::{Counterexample, Judgement};
 use maud::{Markup, html};

@@ -15,9 +15,10 @@ use crate::text::{counted, grouped};
 const MAX_HIGHLIGHTED: usize = 60;
 /// The maximum number of other operations that are drawn.
 const MAX_CONTEXT: usize = 24;
-/// Context is added only while the timeline stays this narrow, so that the sub-history is seen without scrolling.
+/// The width, in characters, up to which other operations are added around a violation, so that it is visible without
+/// scrolling.
 const MAX_WIDTH: usize = 136;
-/// The maximum lengths of labels, a lane's name and a tooltip.
+/// The maximum length of a bar's label.
 const MAX_LABEL: usize = 36;
 const MAX_CONTEXT_LABEL: usize = 18;
 const MAX_NAME: usize = 16;
@@ -36,7 +37,7 @@ struct Bar<'a> {
     operation: &'a Operation,
     role: Role,
     label: String,
-    /// Whether the operation that was invoked just before it is not drawn.
+    /// Whether the operation that was invoked just before this one is omitted from the timeline.
     follows_gap: bool,
 }
 
@@ -45,7 +46,7 @@ impl Bar<'_> {
         self.operation.invoked.position
     }
 
-    /// Returns `None` if the operation may take effect at any later time.
+    /// Returns the position at which the operation ends, or `None` if it may take effect at any later time.
     fn end(&self) -> Option<u64> {
         let completed = self.operation.completed.as_ref()?;
         (self.operation.outcome != Outcome::Info).then_some(completed.position)

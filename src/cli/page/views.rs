@@ -41,7 +41,8 @@ pub(super) fn table(views: &[Vec<(String, String)>], at: usize) -> Markup {
     }
 }
 
-/// Returns the most frequent other view, or `None` if `view` is more frequent than every other.
+/// Returns the replica view to compare `view` with: the most frequent different one. Returns `None` if `view` itself is
+/// the most frequent.
 fn reference<'a>(view: &str, all: &[&'a str]) -> Option<&'a str> {
     let count = |view: &str| all.iter().filter(|other| **other == view).count();
     let others = all.iter().rev().copied().filter(|other| *other != view);
@@ -49,7 +50,7 @@ fn reference<'a>(view: &str, all: &[&'a str]) -> Option<&'a str> {
     (count(other) >= count(view)).then_some(other)
 }
 
-/// Returns `view` with the tokens marked that `other` lacks.
+/// Renders `view`, and highlights the tokens that `other` lacks.
 fn marked(view: &str, other: &str) -> Markup {
     let (view, other) = (visible_lines(view), visible_lines(other));
     let own = tokens(&view);

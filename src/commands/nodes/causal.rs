@@ -1,4 +1,4 @@
-//! `concord causal`: a node of `causal` as a process, and certificates for a group.
+//! `concord causal`: runs a `causal` node as a process, and generates certificates for a group.
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;
@@ -56,7 +56,7 @@ pub(crate) struct NodeArguments {
     #[arg(long, value_name = "ADDRESS")]
     listen: String,
 
-    /// Another member, and the name in its certificate if that differs from the host.
+    /// Another member of the group. SERVER_NAME is the name in its certificate, if that differs from HOST.
     #[arg(
         long = "peer",
         value_name = "NAME=HOST:PORT[,SERVER_NAME]",

@@ -1,4 +1,4 @@
-//! `concord pullsync`: a node of pullsync as a process.
+//! `concord pullsync`: runs a pullsync node as a process.
 
 use std::fs::File;
 use std::io::Read;
@@ -45,19 +45,22 @@ Standard input has one request per line: {\"op\":\"upload\",\"args\":{\"file\":\
   depth     depth: bins below it are not pulled
   interval  peer, bin
   cursors, status
-Byte strings are in hex. An upload without batch takes the first of --batch. Peers never pull bin 0, about half of
-all chunks: the status counts them as not_pulled, and generate leaves them out with order 1. Each request is answered
-by one line: {\"returns\":...} or {\"fails\":\"code\",\"message\":...}. The first line is
-{\"ready\":{\"overlay\":...,\"listen\":...}}. The node shuts down gracefully at the end of the input and when it
-is interrupted or terminated. It exits with code 70 if its disk is full.
+Byte strings are in hex. An upload without `batch` uses the first --batch. Peers never pull bin 0,
+which holds about half of all chunks: `status` counts them as not_pulled, and `generate` with order
+1 avoids them.
 
-Without --ca, --cert and --key peers are not authenticated: every client is trusted. With them, peers must present
-a certificate under the same root. `concord causal certificates` generates these files.";
+Each request is answered by one line: {\"returns\":...} or {\"fails\":\"code\",\"message\":...}. The first
+line is {\"ready\":{\"overlay\":...,\"listen\":...}}. The node shuts down gracefully at the end of the
+input and when it is interrupted or terminated. It exits with code 70 if its disk is full.
+
+Without --ca, --cert and --key peers are not authenticated: every client is trusted. With them,
+peers must present a certificate under the same root. `concord causal certificates`
+generates these files.";
 
 /// The default postage batch, so that nodes without `--batch` accept each other's uploads.
 const USUAL_BATCH: [u8; 32] = [0; 32];
 
-/// The number of chunks per put.
+/// The number of chunks that an upload writes to the store at once.
 const BATCH: usize = 256;
 
 /// Run pullsync nodes over TCP.
@@ -83,7 +86,7 @@ pub(crate) struct NodeArguments {
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:0")]
     listen: String,
 
-    /// A peer to stay connected to, and the name in its certificate if that differs from the host.
+    /// A peer to stay connected to. SERVER_NAME is the name in its certificate, if that differs from HOST.
     #[arg(long = "peer", value_name = "HOST:PORT[,SERVER_NAME]")]
     peers: Vec<String>,
 
@@ -317,7 +320,8 @@ fn gather(requests: &Requests) -> Vec<Metric> {
     ]
 }
 
-/// Counts the ids up to a peer's cursors that are missing from `sets`, in the bins that this node pulls.
+/// Returns the number of a peer's chunks that are not yet synced: the ids up to its cursors that `sets` lacks, in the
+/// bins that this node pulls.
 fn lag(peer: &Peer, depth: u8, sets: &[Intervals]) -> u64 {
     let cursors = peer.cursors.iter().flatten().zip(0..);
     let pulled = cursors.filter(|(_, bin)| *bin >= depth.max(1));

@@ -15,7 +15,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub(super) struct GrowingFile {
     file: File,
     interrupt: Arc<AtomicBool>,
-    /// Whether any data was read. Until then an interrupt is deferred, or the file would be reported as empty.
+    /// Whether any data was read. Until then an interrupt is deferred, so that the file is not reported as empty.
     was_read: bool,
 }
 

@@ -74,7 +74,7 @@ fn copy(source: &mut dyn Read, kept: &mut dyn Write, most: u64) -> Result<(), Sp
 mod tests {
     use super::*;
 
-    /// A folder with room for so many bytes.
+    /// A writer that simulates a full disk after this number of bytes.
     struct Small(usize);
 
     impl Write for Small {

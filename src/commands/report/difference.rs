@@ -29,12 +29,16 @@ fn values_differ(path: &str, kept: &Value, built: &Value) -> Option<String> {
             let path = format!("{path}[{key}]");
             match (kept.get(key), built.get(key)) {
                 (Some(kept), Some(built)) => values_differ(&path, kept, built),
-                (Some(_), None) => Some(format!("{path} is kept, this build has none")),
-                (None, _) => Some(format!("{path} is not kept, this build has it")),
+                (Some(_), None) => Some(format!(
+                    "{path} is in the stored report, but not in this build's"
+                )),
+                (None, _) => Some(format!(
+                    "{path} is in this build's report, but not in the stored one"
+                )),
             }
         });
     }
-    (kept != built).then(|| format!("{path} is kept as {kept}, this build gives {built}"))
+    (kept != built).then(|| format!("{path} is stored as {kept}, this build gives {built}"))
 }
 
 fn lines_differ(kept: &str, built: &str) -> String {
@@ -42,9 +46,11 @@ fn lines_differ(kept: &str, built: &str) -> String {
     for number in 1.. {
         let what = match (kept.next(), built.next()) {
             (Some(kept), Some(built)) if kept == built => continue,
-            (Some(kept), Some(built)) => format!("`{kept}` is kept, this build gives `{built}`"),
-            (Some(kept), None) => format!("`{kept}` is kept, this build ends before it"),
-            (None, Some(built)) => format!("the kept file ends, this build goes on: `{built}`"),
+            (Some(kept), Some(built)) => format!("`{kept}` is stored, this build gives `{built}`"),
+            (Some(kept), None) => format!("`{kept}` is stored, this build ends before it"),
+            (None, Some(built)) => {
+                format!("the stored file ends, this build continues with: `{built}`")
+            }
             (None, None) => break,
         };
         return format!("line {number}: {what}");
@@ -60,13 +66,13 @@ mod tests {
     fn a_number_is_named_with_the_way_to_it() {
         let kept = r#"{"models":{"counter/a":{"states":12}}}"#;
         let built = r#"{"models":{"counter/a":{"states":13}}}"#;
-        let expected = "[models][counter/a][states] is kept as 12, this build gives 13";
+        let expected = "[models][counter/a][states] is stored as 12, this build gives 13";
         assert_eq!(first(Some(kept), built).as_deref(), Some(expected));
     }
 
     #[test]
     fn a_line_is_named_by_its_number() {
-        let expected = "line 2: `b` is kept, this build gives `c`";
+        let expected = "line 2: `b` is stored, this build gives `c`";
         assert_eq!(first(Some("a\nb\n"), "a\nc\n").as_deref(), Some(expected));
     }
 

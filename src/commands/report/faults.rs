@@ -1,4 +1,4 @@
-//! `faults.md`: each variant, the properties that catch it, and its shortest counterexample.
+//! Renders `faults.md`: each variant, the properties that catch it, and its shortest counterexample.
 
 use std::fmt::{self, Write as _};
 

@@ -27,8 +27,8 @@ Examples:
   concord report --html page.html                     all results on one HTML page
   concord report --html page.html counter/replicated
 
-Both reports come from checking all models within quick bounds. benchmarks.md comes from the results of
-`cargo bench`, and is left unchanged if they do not cover all of its rows. --check ignores it.";
+Both reports come from checking all models within quick bounds. benchmarks.md comes from the results
+of `cargo bench`, and is left unchanged if they do not cover all of its rows. --check ignores it.";
 
 /// Write the reports that are stored with the code, or check that they are up to date.
 #[derive(Args)]

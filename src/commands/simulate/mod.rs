@@ -167,7 +167,8 @@ impl Replicas {
     }
 }
 
-/// Looks up the core called `name`. A command built over a user's own models has none.
+/// Returns the built-in system called `name` for a many-replica simulation. Fails in a program with only a user's
+/// models.
 fn core(registry: &Registry, name: &str) -> Result<Core> {
     let is_known = registry.system(name).is_ok();
     let found = Core::CORRECT.into_iter().find(|core| core.name() == name);

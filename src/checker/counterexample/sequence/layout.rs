@@ -49,15 +49,15 @@ pub(super) struct Layout<'a> {
     pub(super) texts: usize,
 }
 
-/// A message between two lanes, given by their indices.
+/// A message arrow in a sequence diagram. Its sender and receiver are lane indices.
 struct Message {
     kind: MarkKind,
     from: usize,
     to: usize,
-    /// The rows in which the message is sent and received.
+    /// The row in which the message is sent.
     sent: usize,
     received: usize,
-    /// The y coordinate of its horizontal part.
+    /// The y coordinate of the horizontal part of the message's arrow.
     track: usize,
     label: String,
 }

@@ -24,7 +24,8 @@ pub struct Sequence<'a> {
     is_embedded: bool,
 }
 
-/// Selectors are scoped to the diagram, which may be part of a page. No distinction relies on colour alone.
+/// The diagram's CSS. Selectors are scoped, since the diagram may be part of a page. No distinction relies on colour
+/// alone.
 const STYLE: &str = "\
 .sequence{font:13px system-ui,sans-serif;background:#fff}\
 .sequence text{fill:#1b1b1f}\

@@ -1,4 +1,4 @@
-//! `concord counter`: a node of the counter as a process.
+//! `concord counter`: runs a counter node as a process.
 
 mod metrics;
 mod requests;
@@ -68,7 +68,8 @@ pub(crate) struct NodeArguments {
     #[arg(long, value_name = "ADDRESS")]
     listen: String,
 
-    /// A peer, and the name in its certificate if that differs from the host. Counts replicate both ways.
+    /// A peer to replicate with, in both directions. SERVER_NAME is the name in its certificate, if that differs from
+    /// HOST.
     #[arg(long = "peer", value_name = "NAME=HOST:PORT[,SERVER_NAME]")]
     #[arg(value_parser = parse_peer)]
     peers: Vec<(String, Peer)>,
@@ -86,7 +87,7 @@ pub(crate) struct NodeArguments {
     #[command(flatten)]
     certificates: Certificates,
 
-    /// Continue the generation of the store if that is provably safe, so that restarts add no entries.
+    /// Reuse the store's generation (its writer id) if that is provably safe, so that restarts add no entries.
     #[arg(long)]
     resume: bool,
 

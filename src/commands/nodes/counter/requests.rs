@@ -1,4 +1,4 @@
-//! The requests to a counter node.
+//! Parses and performs the client requests to a counter node.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::systems::counter::{Direction, MAX_AMOUNT};
 use crate::systems::replay::{Args, Flaw};
 use crate::systems::stats::{Op, Returns};
 
-/// Each operation and its arguments.
+/// The name of each operation that a client can request, with the names of its arguments.
 pub(super) const OPERATIONS: [(&str, &[&str]); 13] = [
     ("increment", &["key", "by"]),
     ("decrement", &["key", "by"]),
@@ -44,7 +44,7 @@ pub(super) struct CounterHandler {
     requests: Requests,
     posts: Arc<Posts>,
     answered: RequestMetrics,
-    /// The successful requests of the current group: the index of the operation, and the start time.
+    /// The successful requests since the last flush, each as the index of its operation and its start time.
     group: Vec<(usize, Instant)>,
     warned: BTreeSet<String>,
     warnings: Vec<String>,
@@ -161,7 +161,7 @@ impl CounterHandler {
     }
 }
 
-/// Reads a key or an id.
+/// Reads a key or an id from the arguments. Fails if it exceeds [`MAX_KEY`] bytes.
 fn bounded<'a>(args: &Args<'a>, name: &str) -> Result<&'a str, Flaw> {
     let text = args.string(name)?;
     match text.len() {

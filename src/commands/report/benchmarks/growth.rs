@@ -11,7 +11,7 @@ const SUFFIX: &str = "/growth";
 /// The reported data sizes, as multiples of the smallest.
 const TIMES: [u64; 4] = [1, 10, 100, 1_000];
 
-/// Costs of all operations.
+/// The measured cost of every operation at each data size.
 #[derive(Default)]
 pub(super) struct Growth {
     pub(super) areas: BTreeMap<String, Vec<Operation>>,
@@ -155,7 +155,7 @@ mod tests {
         let sizes = [("1", 10.0), ("10", 10.0), ("100", 100.0), ("1000", 1e9)];
         let groups = sizes.map(|(size, median)| measured("a & b/growth", size, median));
         let svg = plot::svg(&Growth::take(&mut groups.into()));
-        // Even, ten times as much, and more than there is room for.
+        // The cost is constant, then tenfold, then beyond the axis.
         let line = "points='46.0,191.5 116.0,191.5 186.0,139.0 256.0,34.0'";
         assert!(svg.contains(line), "{svg}");
         assert!(svg.contains("a &amp; b"), "{svg}");

@@ -17,7 +17,7 @@ use serde::Deserialize;
 use crate::goals::{self, Comparison, Goal, Run, median};
 use growth::Growth;
 
-/// The name prefix of the function that the others in its group are compared with.
+/// The name prefix of concord's own benchmark function, with which the other functions in its group are compared.
 const BASELINE: &str = "concord";
 
 const SUMMARY_HEADER: &str = "| operation | timed through | time | baseline | its time | ratio |";
