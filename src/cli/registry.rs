@@ -87,6 +87,11 @@ impl Registry {
         self.auditor.as_ref().map(|audit| audit(limits)).transpose()
     }
 
+    /// Returns whether the models are those of a `--node` program, the only ones that need an audit.
+    pub(crate) fn has_node(&self) -> bool {
+        self.auditor.is_some()
+    }
+
     /// Returns the command that replays a saved counterexample, without the file.
     pub(crate) fn rerun_command(&self) -> String {
         format!("{} rerun{}", self.program, self.flags)
@@ -198,7 +203,7 @@ impl Registry {
     }
 
     fn list_hint(&self) -> String {
-        if self.flags.is_empty() {
+        if !self.has_node() {
             return format!("`{} list` shows every name", self.program);
         }
         let names = Vec::from_iter(self.named.iter().map(Subject::name));

@@ -16,6 +16,8 @@ use crate::text::{
 /// Renders failures as text.
 struct Renderer<'a> {
     check: &'a Check,
+    /// The command that replays a saved counterexample, without the file.
+    rerun: &'a str,
     verbosity: Verbosity,
     /// The terminal's width, if output is a terminal.
     terminal: Option<usize>,
@@ -24,12 +26,14 @@ struct Renderer<'a> {
 /// Renders the counterexamples, failures and inconclusive runs, which are printed between the table and the verdict.
 pub(super) fn text(
     check: &Check,
+    rerun: &str,
     verbosity: Verbosity,
     done: &[Finished],
     terminal: Option<usize>,
 ) -> String {
     let renderer = Renderer {
         check,
+        rerun,
         verbosity,
         terminal,
     };
@@ -113,7 +117,7 @@ impl Renderer<'_> {
         let explanation = done.explanations.get(&found.property);
         let saved = self.check.out.as_deref();
         out.write_str(&violation(
-            &format!("{} rerun{}", self.check.program, self.check.flags),
+            self.rerun,
             found,
             explanation,
             Layout {

@@ -262,7 +262,7 @@ impl Check {
         );
         self.program.clone_from(&registry.program);
         self.flags.clone_from(&registry.flags);
-        let had_node = std::mem::replace(&mut self.has_node, !self.flags.is_empty());
+        let had_node = std::mem::replace(&mut self.has_node, registry.has_node());
         ensure!(
             !self.is_resumed || had_node == self.has_node,
             match had_node {
@@ -336,7 +336,14 @@ impl Check {
             Format::Human => {
                 let verbosity = self.verbosity(console);
                 if verbosity != Verbosity::Verdict {
-                    console.print(failures::text(&self, verbosity, &done, console.width))?;
+                    let rerun = registry.rerun_command();
+                    console.print(failures::text(
+                        &self,
+                        &rerun,
+                        verbosity,
+                        &done,
+                        console.width,
+                    ))?;
                     let explanations = done.iter().flat_map(|done| done.explanations.values());
                     self.filter.warn_unmatched(explanations, console);
                     console.print(summary::assurances(&done, verbosity == Verbosity::All))?;
