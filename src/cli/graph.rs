@@ -66,7 +66,8 @@ enum GraphFormat {
 impl Graph {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         if Path::new(&self.name).is_file() {
-            console.print(self.sequence(registry)?)?;
+            let text = self.sequence(registry, console)?;
+            console.print(text)?;
             return Ok(exit::HOLDS);
         }
         let (subject, variant) = registry.select_one(&self.name)?;
@@ -104,7 +105,7 @@ impl Graph {
     }
 
     /// Renders a saved counterexample as a sequence diagram or an ITF trace.
-    fn sequence(&self, registry: &Registry) -> Result<String> {
+    fn sequence(&self, registry: &Registry, console: &mut Console<'_>) -> Result<String> {
         let context = || format!("cannot draw {}", self.name);
         let bytes = fs::read(&self.name).with_context(context)?;
         let saved = Saved::read(&bytes)
@@ -123,7 +124,15 @@ impl Graph {
         match self.format.unwrap_or(GraphFormat::Svg) {
             GraphFormat::Svg => Ok(sequence.to_svg()),
             GraphFormat::Mermaid => Ok(sequence.to_mermaid()),
-            GraphFormat::Itf => Ok(found.to_itf(&explanation)),
+            GraphFormat::Itf => {
+                let logged = registry
+                    .find(&found.model)
+                    .and_then(|model| model.itf(found));
+                Ok(logged.unwrap_or_else(|| {
+                    console.note("the model is missing or has changed: writing the saved display form of the states");
+                    found.to_itf(&explanation)
+                }))
+            }
             GraphFormat::Dot => {
                 bail!("a counterexample is drawn as `svg` or `mermaid`, or written as `itf`")
             }

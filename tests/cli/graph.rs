@@ -1,8 +1,13 @@
 //! Tests `concord graph`: state graphs, and counterexamples as sequence diagrams.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::sync::Arc;
 
-use crate::support::toys;
+use concord::stateright::Model;
+use concord::{Check, cli};
+
+use crate::support::{Ran, run, toys, with_console};
 
 #[test]
 fn a_graph_has_one_arrow_between_two_states() {
@@ -127,4 +132,82 @@ fn a_counterexample_is_drawn_as_a_sequence() {
         .replace("odd/tank", "gone/tank");
     fs::write(&file, text).unwrap();
     assert_eq!(toys(&format!("graph {file}")).output, svg);
+    let ran = toys(&format!("graph {file} --format itf"));
+    assert!(ran.errors.contains("missing or has changed"), "{ran:?}");
+    assert_eq!(ran.document()["vars"], itf["vars"]);
+}
+
+/// Exports every counterexample of a variant as ITF, and validates it against that variant.
+fn assert_itf_conforms(variant: &str, command: impl Fn(&str) -> Ran) {
+    let directory = tempfile::tempdir().unwrap();
+    let out = directory.path().display();
+    assert_eq!(command(&format!("check {variant} --out {out}")).code, 0);
+    let files = Vec::from_iter(fs::read_dir(&directory).unwrap());
+    assert!(!files.is_empty(), "{variant}");
+    for file in files {
+        let file = file.unwrap().path().display().to_string();
+        let itf = command(&format!("graph {file} --format itf"));
+        assert_eq!((itf.code, &*itf.errors), (0, ""), "{file}");
+        fs::write(&file, itf.output).unwrap();
+        let ran = command(&format!("validate {variant} {file}"));
+        assert_eq!(ran.code, 0, "{ran:?}");
+    }
+}
+
+#[test]
+fn exported_itf_of_each_system_conforms() {
+    for variant in [
+        "broadcast/capacity_one@upstream",
+        "catalog/saves@timestamp_before_write",
+        "causal/framed_operations@remove_by_tag",
+        "counter/publication@generation_reused",
+        "pullsync/ruids@shared_ruids",
+        "stats/failures@nested_ids",
+    ] {
+        assert_itf_conforms(variant, |arguments| {
+            run(concord::models::SYSTEMS, arguments, &Arc::default())
+        });
+    }
+}
+
+/// A model whose state has strings, tuples and sets, which are displayed differently from how they are logged.
+struct Guests(u8);
+
+#[derive(Clone, Debug, Default, PartialEq, Hash)]
+struct Room {
+    last: Option<(u8, String)>,
+    seats: BTreeMap<u8, Option<char>>,
+    names: BTreeSet<String>,
+}
+
+impl Model for Guests {
+    type State = Room;
+    type Action = u8;
+
+    fn init_states(&self) -> Vec<Room> {
+        vec![Room::default()]
+    }
+
+    fn actions(&self, _: &Room, guests: &mut Vec<u8>) {
+        guests.extend(0..self.0);
+    }
+
+    fn next_state(&self, room: &Room, guest: u8) -> Option<Room> {
+        let (mut room, name) = (room.clone(), format!("guest {guest}"));
+        room.seats.insert(guest, (guest > 0).then_some('x'));
+        room.names.insert(name.clone());
+        room.last = Some((guest, name));
+        Some(room)
+    }
+}
+
+#[test]
+fn exported_itf_of_a_users_model_conforms() {
+    let check = |count| Check::new(Guests(count)).always("alone", |_, room| room.names.len() < 2);
+    assert_itf_conforms("room@crowded", |arguments| {
+        let room = concord::model("room", check(1)).variant("crowded", &["alone"], check(2));
+        with_console(arguments, &Arc::default(), |arguments, console| {
+            cli::command_with([room], arguments, console)
+        })
+    });
 }

@@ -91,6 +91,11 @@ impl Description<'_> {
         View::new(value, counters, move || format!("{state:?}"))
     }
 
+    /// Returns the JSON value of [`Description::view`].
+    pub(crate) fn logged_state(&self, state: &State) -> Value {
+        self.view(state).value
+    }
+
     /// Returns the target of an action that a search has taken before.
     pub(super) fn retake(&self, state: &State, action: &Action) -> State {
         self.line_successor(state, action).expect(DETERMINISTIC).0

@@ -17,9 +17,16 @@ impl Counterexample {
     ///
     /// The top-level parts of the states are the variables, and the `#meta` of each state has the action that led to it.
     /// For a liveness violation, `loop` is the index of the state that the last state repeats.
+    ///
+    /// These are the displayed states. For a trace that can be validated against the model, use
+    /// [`Subject::itf`](crate::registry::Subject::itf).
     #[must_use]
     pub fn to_itf(&self, explanation: &Explanation) -> String {
-        let mut states = explanation.states();
+        self.itf_of(explanation.states())
+    }
+
+    /// Returns the ITF trace with these states: the initial one, and one for each step.
+    pub(crate) fn itf_of(&self, mut states: Vec<Value>) -> String {
         // ITF reserves names that begin with `#`.
         let are_variables =
             |parts: &Map<_, _>| !parts.keys().any(|name: &String| name.starts_with('#'));

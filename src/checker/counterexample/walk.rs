@@ -121,6 +121,38 @@ pub(crate) fn explain_found(
     model: &Description<'_>,
     found: &Counterexample,
 ) -> Option<Explanation> {
+    with_path(model, found, |matcher, path| {
+        let mut explanation = explain_violation(matcher.model, path, found);
+        for (at, step) in explanation.steps.iter_mut().enumerate() {
+            step.new_text = matcher.new_text(&path.actions[at], at);
+        }
+        Some(explanation)
+    })
+}
+
+/// Returns the states of a counterexample in the form that logs are compared with, or `None` if the model no longer
+/// reaches the saved states.
+pub(crate) fn logged_states(model: &Description<'_>, found: &Counterexample) -> Option<Vec<Value>> {
+    with_path(model, found, |Matcher { model, .. }, path| {
+        let digests =
+            std::iter::once(&found.init).chain(found.steps.iter().map(|step| &step.state));
+        let states = path.states.iter().zip(digests);
+        states
+            .map(|(state, saved)| {
+                model
+                    .has_digest(state, saved)
+                    .then(|| model.logged_state(state))
+            })
+            .collect()
+    })
+}
+
+/// Replays a counterexample and passes its path to `read`. Returns `None` if its steps cannot be taken.
+fn with_path<T>(
+    model: &Description<'_>,
+    found: &Counterexample,
+    read: impl FnOnce(&Matcher<'_>, &Path) -> Option<T>,
+) -> Option<T> {
     let (model, actions) = &decode(model, &found.actions(), found.is_failure()).ok()?;
     let is_whole = |path: &Path| path.actions.len() == actions.len();
     let violates = |path: &Path| match found.property_in(model) {
@@ -132,13 +164,10 @@ pub(crate) fn explain_found(
         recorded: found,
         actions,
     };
-    let path = match matcher.read(&violates)? {
-        Reading::Violating(path) | Reading::Harmless(path) if is_whole(&path) => path,
-        _ => return None,
-    };
-    let mut explanation = explain_violation(model, &path, found);
-    for (at, step) in explanation.steps.iter_mut().enumerate() {
-        step.new_text = matcher.new_text(&path.actions[at], at);
+    match matcher.read(&violates)? {
+        Reading::Violating(path) | Reading::Harmless(path) if is_whole(&path) => {
+            read(&matcher, &path)
+        }
+        _ => None,
     }
-    Some(explanation)
 }

@@ -290,6 +290,11 @@ pub trait Subject: Send + Sync {
     fn explain(&self, _found: &Counterexample) -> Option<Explanation> {
         None
     }
+    /// Returns a counterexample as an ITF trace whose states are in the form that logs are compared with, or `None` if
+    /// the model no longer reaches the saved states.
+    fn itf(&self, _found: &Counterexample) -> Option<String> {
+        None
+    }
     /// Replays actions from the initial state at the given index, and returns the path with the actions enabled at its
     /// end.
     fn walk(

@@ -2,11 +2,13 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
+use serde_json::Value;
+
 use super::{Budget, CheckOptions, Reduction, Variant, VariantOf};
 use crate::counterexample::explanation::Explanation;
 use crate::counterexample::format::{CORRECT, Counterexample};
 use crate::counterexample::rerun::{Reproduction, RerunVerdict, decode};
-use crate::counterexample::walk::explain_found;
+use crate::counterexample::walk::{explain_found, logged_states};
 use crate::engine::check::Check;
 use crate::engine::findings::Job;
 use crate::engine::reproduce;
@@ -275,6 +277,16 @@ impl Named {
             }
             Some(explanation)
         })
+    }
+
+    pub(super) fn logged_states(&self, found: &Counterexample) -> Option<Vec<Value>> {
+        self.candidates(found)
+            .ok()?
+            .iter()
+            .find_map(|model| match found.is_failure() {
+                true => logged_states(&model.guarded(), found),
+                false => logged_states(model, found),
+            })
     }
 
     /// Returns the model of each budget that accepts a counterexample's bounds. Bounds that only the model or only the

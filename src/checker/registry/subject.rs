@@ -159,6 +159,10 @@ impl<T: Registered> Subject for T {
         self.named().explanation(found)
     }
 
+    fn itf(&self, found: &Counterexample) -> Option<String> {
+        Some(found.itf_of(self.named().logged_states(found)?))
+    }
+
     fn walk(
         &self,
         variant: Option<&str>,
