@@ -157,11 +157,11 @@ fn assert_itf_conforms(variant: &str, command: impl Fn(&str) -> Ran) {
 #[test]
 fn exported_itf_of_each_system_conforms() {
     for variant in [
-        "broadcast/capacity_one@upstream",
-        "catalog/saves@timestamp_before_write",
-        "causal/framed_operations@remove_by_tag",
+        "broadcast/steps@losses_unreported",
+        "catalog/engine@active_halves",
+        "causal/text_operations@rename_wrong_list",
         "counter/publication@generation_reused",
-        "pullsync/ruids@shared_ruids",
+        "pullsync/wire@partial_body_decoded",
         "stats/failures@nested_ids",
     ] {
         assert_itf_conforms(variant, |arguments| {
