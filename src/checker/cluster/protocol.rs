@@ -425,6 +425,11 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         self.message_text(message)
     }
 
+    /// Returns a write as counterexamples display it until it is synced. The default is derived from its `Debug` text.
+    fn displayed_write(&self, write: &Self::Write) -> String {
+        readable::compact(&readable::lossless(|| readable::of(write)))
+    }
+
     /// Returns the value that a node's clients see. The page compares these views side by side. `machine` is `None` while
     /// the node is stopped.
     fn view(&self, _disk: &Self::Disk, _machine: Option<&Self::Machine>) -> Option<String> {

@@ -103,7 +103,7 @@ impl<P: Protocol> Cluster<P> {
         let is_for_people = matches!(audience, Audience::People);
         let lost = (is_for_people && host.lives > 0).then(|| readable::LOST.into());
         let write_text = |write| match audience {
-            Audience::People => readable::compact(&readable::lossless(|| readable::of(write))),
+            Audience::People => self.protocol.displayed_write(write),
             Audience::Logs => readable::short(&readable::of(write)),
         };
         let runs = match machine {
