@@ -28,15 +28,15 @@ pub type Action<P> = ActionOf<
 pub enum ActionOf<C, M, Q, T> {
     /// A stopped node starts from its disk.
     Start { node: u8 },
-    /// A client makes its next call.
+    /// A client makes the next call of its program.
     Call {
         client: u8,
         /// The client's request.
         call: C,
     },
-    /// A message arrives.
+    /// A message is delivered to its receiver.
     Deliver { to: u8, from: u8, message: M },
-    /// A message arrives and stays in flight.
+    /// A message is delivered, and a copy of it stays in flight.
     Duplicate { to: u8, from: u8, message: M },
     /// A message is lost. In an ordered network, only the next message of a link can be lost, because losing a later
     /// one can wait until its turn.
@@ -47,14 +47,14 @@ pub enum ActionOf<C, M, Q, T> {
         from: u8,
         /// The message as it was sent.
         message: M,
-        /// The message as it arrives.
+        /// The damaged message that the receiver gets.
         damaged: M,
     },
     /// A peer answers an outstanding query.
     Answer {
         node: u8,
         query: Q,
-        /// The first peer that can answer. All such peers return the same answer.
+        /// The first peer that can answer the query. All such peers return the same answer.
         from: u8,
     },
     /// A peer answers an outstanding query, and the answer is damaged.
@@ -63,9 +63,9 @@ pub enum ActionOf<C, M, Q, T> {
     GiveUp { node: u8, query: Q },
     /// A query ends without an answer although a peer could answer it.
     FailQuery { node: u8, query: Q },
-    /// A pending publication is handed to the network, and its node is notified.
+    /// A pending publication (a broadcast whose outcome the node awaits) is sent, and the node is notified.
     Publish { node: u8, ticket: u32 },
-    /// A pending publication fails, and its node is notified.
+    /// A pending publication (a broadcast whose outcome the node awaits) fails, and the node is notified.
     FailPublish { node: u8, ticket: u32 },
     /// A timer fires.
     Tick { node: u8, tick: T },
@@ -77,7 +77,7 @@ pub enum ActionOf<C, M, Q, T> {
     },
     /// A node crashes during a step.
     ///
-    /// Three reserved points stand for the faults that [`Cluster::with_backups`] and its neighbours enable:
+    /// Three reserved values of `point` encode other faults, such as those of [`Cluster::with_backups`]:
     ///
     /// | `point` | `action` | meaning |
     /// |---|---|---|
@@ -123,7 +123,8 @@ impl<P: Protocol> Cluster<P> {
         );
     }
 
-    /// As [`Self::enabled`], but also for states outside the workload, where kinds declared never to occur may occur.
+    /// Appends every enabled action. Unlike [`Self::enabled`], allows the kinds that the bounds declare never to occur,
+    /// because a log can lead to states outside the workload.
     pub(super) fn all_actions(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {
         let first = actions.len();
         self.atomic_actions(state, actions);
@@ -132,7 +133,7 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// Appends the enabled actions that interrupt no step.
+    /// Appends the enabled actions, except crashes and backups during a step.
     pub(super) fn atomic_actions(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {
         for node in 0..state.hosts.len() as u8 {
             self.node_actions(state, node, actions);
@@ -164,7 +165,7 @@ impl<P: Protocol> Cluster<P> {
         outstanding.collect()
     }
 
-    /// Appends a node's own actions and faults, except those that end its queries.
+    /// Appends the enabled local actions and faults of a node, except those that end a query.
     pub(super) fn own_actions(&self, state: &State<P>, node: u8, actions: &mut Vec<Action<P>>) {
         let host = &state.hosts[usize::from(node)];
         let open = state.node_faults();
@@ -209,7 +210,7 @@ impl<P: Protocol> Cluster<P> {
         self.outage_actions(state, node, actions);
     }
 
-    /// Returns whether the bounds let `tick`, for which `node` is ready, fire now.
+    /// Returns whether the [`Timers`] bound lets a node's pending timer fire now.
     pub(super) fn fires(&self, state: &State<P>, node: u8, tick: &P::Tick) -> bool {
         if !self.protocol.is_timer(tick) {
             return true;
@@ -232,7 +233,7 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// Appends the actions that end an outstanding query.
+    /// Appends the actions that end an outstanding query: answers, timeouts and failures.
     pub(super) fn query_actions(
         &self,
         state: &State<P>,
@@ -277,7 +278,7 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// Appends the deliveries and faults of the messages to a node. With [`Links::InTurn`], it is the turn of `pair`.
+    /// Appends the deliveries and faults of the messages to a node. With [`Links::InTurn`], only `pair` may deliver.
     pub(super) fn arrivals(
         &self,
         state: &State<P>,
@@ -505,7 +506,7 @@ impl<P: Protocol> Cluster<P> {
 }
 
 impl Interruption {
-    /// Returns the crash that interrupts the step of `action` at this point.
+    /// Returns the action that interrupts the step of `action` at this point.
     pub(super) fn of<C, M, Q, T>(&self, action: ActionOf<C, M, Q, T>) -> ActionOf<C, M, Q, T> {
         ActionOf::CrashDuring {
             action: Box::new(action),

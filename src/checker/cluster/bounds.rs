@@ -22,9 +22,9 @@ pub struct ClusterBounds<P: Protocol> {
     pub links: Links,
     /// The condition under which timers may fire.
     pub timers: Timers,
-    /// Whether a publication completes in a separate action.
+    /// Whether a publication (a broadcast whose outcome the node awaits) completes in a separate action.
     pub publications: Publications,
-    /// Whether queries are ever answered.
+    /// Whether peers answer each other's queries.
     pub exchange: bool,
     pub clients: Vec<ClientProgram<P>>,
     /// The fault budgets.
@@ -59,8 +59,8 @@ pub enum Links {
     /// Any pair of nodes may deliver at any time.
     #[default]
     Concurrent,
-    /// Only the first pair with a message to deliver may do so, lowest node first. This omits the interleavings of
-    /// deliveries of different pairs; any other action can still occur between two deliveries.
+    /// Only the first pair of nodes with a deliverable message may deliver, lowest node first. This omits the
+    /// interleavings of deliveries of different pairs; any other action can still occur between two deliveries.
     InTurn,
 }
 
@@ -77,7 +77,7 @@ pub enum Timers {
     AfterDelivery,
 }
 
-/// Whether a publication completes in a separate action.
+/// Whether a publication (a broadcast whose outcome the node awaits) completes in a separate action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub enum Publications {
     /// A publication completes or fails in a separate action.
@@ -101,7 +101,7 @@ pub struct Faults {
     pub losses: u8,
     /// The maximum number of messages that arrive damaged.
     pub damages: u8,
-    /// The maximum number of deliveries that leave the message in flight.
+    /// The maximum number of duplicated messages: deliveries that leave a copy in flight.
     pub duplicates: u8,
     /// The maximum number of times that a node is isolated from all others.
     pub partitions: u8,
@@ -203,7 +203,8 @@ fn set_calls<P: Protocol>(
     Ok(())
 }
 
-/// Returns the node that a client calls. The clients that log lines add, one for each node, follow those with programs.
+/// Returns the node that a client calls. Log validation adds one client per node, numbered after the clients that have
+/// programs.
 pub(super) fn node_of<P: Protocol>(programs: &[ClientProgram<P>], client: usize) -> usize {
     (programs.get(client)).map_or_else(|| client - programs.len(), |program| program.node)
 }
@@ -281,7 +282,7 @@ impl Faults {
             .unwrap_or(*self)
     }
 
-    /// Returns the smaller of each two budgets.
+    /// Returns the element-wise minimum of two sets of fault budgets.
     pub(super) fn at_most(&self, other: &Self) -> Self {
         self.with(other, |one, other| Some(one.min(other)))
             .unwrap_or(*self)
@@ -346,7 +347,7 @@ impl Faults {
 }
 
 impl<P: Protocol> Cluster<P> {
-    /// Returns the bounds as reports list them.
+    /// Returns the cluster's bounds as names and values for reports.
     pub(super) fn printed_bounds(&self) -> Bounds {
         let bounds = &self.bounds;
         let calls: usize = bounds.clients.iter().map(|c| c.calls.len()).sum();

@@ -10,7 +10,7 @@ use super::network::{Network, Packet};
 use super::protocol::{Protocol, call_of, token};
 use super::state::{Counts, Host};
 
-/// The changes that an action makes, except to the history variables, which observe them.
+/// The changes that an action makes to one node, the network and the counts. History variables are updated separately.
 pub(super) struct Change<P: Protocol> {
     /// The changed node and its new state.
     pub(super) host: Option<(usize, Host<P>)>,
@@ -21,15 +21,15 @@ pub(super) struct Change<P: Protocol> {
 /// A change to the network.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Traffic<M> {
-    /// The packet that is removed.
+    /// The packet that is removed from the network.
     pub(super) taken: Option<Packet<M>>,
-    /// The packets that are added, in the order of sending.
+    /// The packets that are added to the network, in the order of sending.
     pub(super) sent: Vec<Packet<M>>,
     /// A node, and the bit mask of the senders whose packets to it are dropped.
     pub(super) silenced: Option<(u8, u8)>,
 }
 
-/// A change to the [`Counts`].
+/// A change to the [`Counts`]: client progress, fault budgets, isolated nodes and recorded crash points.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Tally {
     /// The amount spent from each fault budget.
@@ -38,10 +38,11 @@ pub(super) struct Tally {
     pub(super) calls: Option<u8>,
     /// The tokens of the calls that get a reply.
     pub(super) replies: Vec<u32>,
-    /// The node that is stopped afterwards. Its clients abandon their calls.
+    /// The node that is stopped after the action. Its clients abandon their calls.
     pub(super) stopped: Option<u8>,
-    /// The bit mask of the nodes that become isolated; `heals` has those that are reconnected.
+    /// The bit mask of the nodes that become isolated.
     pub(super) isolates: u8,
+    /// The bit mask of the nodes that are reconnected.
     pub(super) heals: u8,
     pub(super) strikes: CrashUpdate,
 }
@@ -53,9 +54,9 @@ pub(super) enum CrashUpdate {
     Kept,
     /// A node starts, which clears the record.
     Forgotten,
-    /// A crash at this crash point interrupts a step.
+    /// Records the crash point with this bit, at which a crash interrupted a step.
     During(u32),
-    /// A node crashes between steps. The crash is recorded if the node `is_busy` or one of its clients is waiting.
+    /// Records a crash between steps, if the node `is_busy` or one of its clients is waiting.
     AtRest { is_busy: bool, bit: u32 },
 }
 

@@ -1,5 +1,5 @@
-//! The steps that log lines allow: calls outside the clients' programs, timeouts and deliveries at any time, and
-//! faults beyond their budgets.
+//! Cluster actions for log validation. A log may record more than the bounds allow: calls outside the clients'
+//! programs, timeouts and deliveries at any time, and faults beyond their budgets.
 
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -16,7 +16,7 @@ use crate::model::logged::{ANY_KIND, Candidates, Request};
 const FREE: &[&str] = &["start", "answer", "give_up", "publish", "heal"];
 
 impl<P: Protocol> Cluster<P> {
-    /// Returns the actions for a log line, or `None` if the listed ones suffice.
+    /// Returns the candidate actions for a log line, or `None` if the ordinarily enabled actions suffice.
     pub(super) fn line_actions(
         &self,
         state: &State<P>,
@@ -60,7 +60,7 @@ impl<P: Protocol> Cluster<P> {
         Some(actions.into_iter().map(with_bound).collect())
     }
 
-    /// Returns the state after an action, whatever the workload and the budgets are.
+    /// Returns the state after an action, ignoring the clients' programs and the fault budgets.
     pub(super) fn line_step(&self, state: &State<P>, action: &Action<P>) -> Option<State<P>> {
         if matches!(action, ActionOf::Start { node } if state.hosts[usize::from(*node)].lives == u8::MAX)
         {
@@ -107,7 +107,7 @@ impl<P: Protocol> Cluster<P> {
         self.bounds.clients.iter().flat_map(|client| &client.calls)
     }
 
-    /// Adds a client for each node if some node has none, and lets call counters wrap around.
+    /// Returns a copy of the state in which every node has a client, and whose call counters wrap around.
     fn with_idle_clients(&self, state: &State<P>) -> State<P> {
         let mut state = state.clone();
         if !(0..self.bounds.replicas).all(|node| self.has_program(node)) {
@@ -124,7 +124,8 @@ impl<P: Protocol> Cluster<P> {
         self.bounds.clients.iter().any(|client| client.node == node)
     }
 
-    /// Returns, for each client, the calls of all programs with the values that the line gives.
+    /// Returns the candidate calls for a log line: for each client, every call of any program, with the logged
+    /// arguments substituted.
     fn any_calls(&self, state: &State<P>, args: &Value) -> Vec<Action<P>> {
         let logged = &args["call"];
         let mut calls = Vec::from_iter(
@@ -156,7 +157,7 @@ impl<P: Protocol> Cluster<P> {
             .collect()
     }
 
-    /// Returns the bound that rules out an action.
+    /// Returns the name of the bound that an action exceeds, if any.
     fn exceeded(
         &self,
         state: &State<P>,
@@ -193,7 +194,8 @@ fn step_within<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> &ActionOf<C, M, Q, 
     }
 }
 
-/// Replaces the parts of a call's JSON form that a line gives. Logs often have numbers as strings, and vice versa.
+/// Overwrites the fields of a call's JSON form with their logged values. Converts between numbers and strings, because
+/// logs often have one for the other.
 fn overlay(mut call: Value, logged: &Value) -> Value {
     match (&mut call, logged) {
         (Value::Object(fields), Value::Object(logged)) => {

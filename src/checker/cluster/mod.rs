@@ -53,7 +53,7 @@ pub use protocol::{Cause, Effect, Event, Protocol, Seen, call_of, changing, toke
 pub use replica::{Outbox, Replica, Replicas, replicas};
 pub use state::{Client, Counts, Host, Running, State};
 
-/// The earlier name of the part of a [`State`] that held its history variables.
+/// A deprecated alias of [`State`]. It used to name a separate struct that held the history variables.
 #[deprecated(note = "history is a field of `State`")]
 pub type Past<P> = State<P>;
 
@@ -69,12 +69,12 @@ pub struct Cluster<P: Protocol> {
     pub bounds: ClusterBounds<P>,
     /// The function that returns the cluster's properties. Predicates read their parameters from the cluster.
     pub claims: fn(&Self) -> Vec<Claim<Self>>,
-    /// The protocol's crash points.
+    /// The names of the protocol's crash points; see [`Protocol::crash_points`].
     crash_points: Vec<&'static str>,
     /// The nodes that symmetry reduction treats as interchangeable.
     listeners: Vec<u8>,
     outages: Outages,
-    /// Nonzero if added calls repeat earlier ones unchanged, as in files of earlier releases.
+    /// Nonzero if a raised `calls` bound repeats calls unchanged, as counterexamples saved by earlier releases expect.
     identical_calls: u8,
 }
 

@@ -1,4 +1,4 @@
-//! Messages in flight.
+//! The network of a cluster model: the messages in flight and their delivery order.
 
 use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
@@ -13,7 +13,6 @@ use super::reads::{View, note};
 pub struct Packet<M> {
     pub to: u8,
     pub from: u8,
-    /// The payload.
     pub message: M,
 }
 
@@ -25,7 +24,7 @@ pub struct Packet<M> {
 pub struct Network<M> {
     /// The packets, sorted by link, then by message or, in an ordered network, by stream and age.
     packets: Vec<Packet<M>>,
-    /// The number of nodes if reads are recorded, otherwise 0.
+    /// The number of nodes if this network records its reads for memoization, otherwise 0.
     watched: u8,
 }
 
@@ -136,7 +135,7 @@ impl<M: Clone> Network<M> {
         }
     }
 
-    /// Joins the nodes' inboxes into a network that records its reads.
+    /// Joins the nodes' inboxes into a network that records its reads for memoization.
     pub(super) fn watched<'a>(inboxes: impl ExactSizeIterator<Item = &'a Self>) -> Self
     where
         M: 'a,
@@ -213,7 +212,7 @@ impl<M: Ord> Network<M> {
         (self.packets).retain(|packet| packet.to != to || senders >> packet.from & 1 == 0);
     }
 
-    /// Returns the packets to a node that the order allows to be delivered next.
+    /// Returns the packets to a node that `order` allows to be delivered next.
     pub(super) fn next(
         &self,
         node: u8,

@@ -27,7 +27,7 @@ pub(super) struct Outages {
     pub(super) restarts: u8,
 }
 
-/// The outages that one host has had.
+/// The lasting faults of one node: its backups, restarts, cut links, death and fatal error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize)]
 pub(super) struct HostOutages {
     pub(super) backups: u8,
@@ -39,14 +39,14 @@ pub(super) struct HostOutages {
     pub(super) has_failed: bool,
 }
 
-/// The meaning of an action with a reserved point.
+/// A lasting fault, decoded from an [`ActionOf::CrashDuring`] with a reserved crash point.
 pub(super) enum Outage<'a, P: Protocol> {
-    /// Copies the disk with `kept` of its unsynced writes.
+    /// Backs up the node's disk, including the oldest `kept` of its unsynced writes.
     BackUp {
         node: u8,
         kept: u8,
     },
-    /// Takes a step, and copies the disk between two of its writes.
+    /// Takes a step, and backs up the disk between two of its writes.
     BackUpDuring(&'a Action<P>),
     Die {
         node: u8,
@@ -69,7 +69,7 @@ impl Outages {
 }
 
 impl HostOutages {
-    /// Returns a number that is distinct for each value, and has its lowest bit clear.
+    /// Packs the fields into one integer, without loss. The lowest bit is always clear.
     pub(super) fn packed(self) -> u32 {
         let flags = u8::from(self.is_dead) << 1 | u8::from(self.has_failed) << 2;
         u32::from_le_bytes([flags, self.backups, self.restarts, self.cut_from])
@@ -156,7 +156,7 @@ impl<P: Protocol> Cluster<P> {
         budget > 0 && hosts.map(|host| spent(host.outages())).sum::<u8>() < budget
     }
 
-    /// A backup that can never be restored is not taken.
+    /// Returns whether a backup may be taken: its budget remains, and a later data loss could restore it.
     pub(super) fn may_back_up(&self, state: &State<P>) -> bool {
         Self::has_budget(state, self.outages.backups, |it| it.backups)
             && state.node_faults().data_losses > 0
@@ -170,7 +170,7 @@ impl<P: Protocol> Cluster<P> {
                 || Self::has_budget(state, self.outages.restarts, |it| it.restarts))
     }
 
-    /// Appends the outages of a node that do not interrupt a step.
+    /// Appends the lasting faults that can affect a node between steps.
     pub(super) fn outage_actions(&self, state: &State<P>, node: u8, actions: &mut Vec<Action<P>>) {
         let host = &state.hosts[usize::from(node)];
         if self.outages == Outages::default() || host.outages().is_dead {
@@ -194,7 +194,8 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// Returns the points between two writes of a step. Backups at rest cover the other instants.
+    /// Returns the points between two writes of a step at which a backup may be taken. Backups between steps cover all
+    /// other instants.
     pub(super) fn backups_during(host: &Host<P>, step: &Step<P>) -> Vec<Interruption> {
         let effects = (1..).zip(&step.effects);
         let writes = effects.filter(|(_, effect)| matches!(effect, Effect::Write(_)));
@@ -213,7 +214,7 @@ impl<P: Protocol> Cluster<P> {
         self.is_dead(state, to.into()) || self.is_cut(state, from.into(), to.into())
     }
 
-    /// Returns the change made by an outage that does not interrupt a step.
+    /// Returns the state change of a lasting fault between steps, or `None` for a backup during a step.
     pub(super) fn outage_change(
         &self,
         host: &Host<P>,

@@ -209,7 +209,7 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     );
 
     /// Returns whether the node has hit a fatal error. It then stops after the step, with all its writes on disk, and
-    /// starts again only within [`Cluster::with_restarts`](super::Cluster::with_restarts).
+    /// restarts only if [`Cluster::with_restarts`](super::Cluster::with_restarts) allows it.
     fn has_failed(&self, _machine: &Self::Machine) -> bool {
         false
     }
@@ -225,7 +225,8 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         true
     }
 
-    /// Returns the stream of its link that a message travels on. An ordered network keeps order only within a stream.
+    /// Returns the number of the stream on which a message travels within its link. An ordered network keeps order only
+    /// within a stream.
     fn stream(&self, message: &Self::Message) -> u64 {
         #[expect(
             deprecated,
@@ -240,7 +241,7 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         0
     }
 
-    /// Returns whether sending `message` adds nothing while an equal one is in flight on its link, even under
+    /// Returns whether `message` is dropped if an equal one is in flight on its link, even under
     /// [`Order::Fifo`](super::Order::Fifo). That keeps the state space of retransmissions finite.
     fn coalesces(&self, _message: &Self::Message) -> bool {
         false
@@ -321,8 +322,9 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         false
     }
 
-    /// Returns whether any number of nodes without a client may exist, and are interchangeable under these faults. No
-    /// message, disk, history variable or other node may name one, and steps and properties must treat them alike.
+    /// Returns whether the protocol supports any number of listeners (nodes without a client), and treats them as
+    /// interchangeable under these faults. No message, disk, history variable or other node may name a listener, and
+    /// steps and properties must treat all listeners alike.
     fn has_anonymous_listeners(&self, _faults: &Faults) -> bool {
         false
     }
@@ -332,7 +334,7 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         self.has_anonymous_listeners(&Faults::default())
     }
 
-    /// Changes the node number stored in an interchangeable node's machine, if it stores one.
+    /// Sets the node number that a machine stores, if it stores one. Symmetry reduction calls this to permute nodes.
     fn rename(&self, _machine: &mut Self::Machine, _node: usize) {}
 
     /// Updates the history variables. Called once for each transition of a node.
@@ -364,7 +366,7 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     /// Returns every name that [`Protocol::tick_name`] can return.
     fn tick_names(&self) -> Vec<&'static str>;
 
-    /// Returns whether a kind of action may never occur, without a warning. Reports then omit it.
+    /// Returns whether it is acceptable that a kind of action never occurs. Reports then omit it instead of warning.
     fn is_optional(&self, _kind: &str) -> bool {
         false
     }
@@ -420,7 +422,7 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         readable::lossless(|| self.readable_history(history))
     }
 
-    /// Returns a message as steps and diagrams display it. Unlike [`Protocol::message_text`], logs never refer to it.
+    /// Formats a message for counterexamples and diagrams. Unlike [`Protocol::message_text`], logs never refer to it.
     fn displayed_message(&self, message: &Self::Message) -> String {
         self.message_text(message)
     }
@@ -430,14 +432,14 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         readable::compact(&readable::lossless(|| readable::of(write)))
     }
 
-    /// Returns the value that a node's clients see. The page compares these views side by side. `machine` is `None` while
-    /// the node is stopped.
+    /// Returns the value that a node's clients see, which the HTML page compares across nodes. `machine` is `None`
+    /// while the node is stopped.
     fn view(&self, _disk: &Self::Disk, _machine: Option<&Self::Machine>) -> Option<String> {
         None
     }
 
-    /// Returns a node's state in logs and test cases, given its disk with all writes applied. With `None`, they use the
-    /// readable form.
+    /// Returns a node's state as logs and test cases represent it, given its disk with all writes applied. `None`
+    /// selects [`Protocol::readable_disk`] and [`Protocol::readable_memory`].
     fn logged(&self, _disk: &Self::Disk) -> Option<Value> {
         None
     }
@@ -496,7 +498,8 @@ pub fn changing(value: &impl Debug) -> Value {
     readable::unnamed(changing)
 }
 
-/// Returns [`changing`] for logs. For display, omits only the `repeated` fields and the name of a struct.
+/// Returns a value's default readable form. For logs, that is [`changing`]; for display, only the `repeated` fields and
+/// the struct's name are omitted.
 fn default_readable<T: Debug>(value: &T, repeated: &[&str]) -> Value {
     if !readable::is_lossless() {
         return changing(value);
@@ -514,16 +517,16 @@ fn default_readable<T: Debug>(value: &T, repeated: &[&str]) -> Value {
 
 /// An input to a running node.
 pub enum Event<P: Protocol> {
-    /// A client calls; the reply carries the same token.
+    /// A client makes a call. The node's reply must carry the same token.
     Call {
         /// The identifier of the client and the call; see [`token`].
         token: u32,
         /// The client's request.
         call: P::Call,
     },
-    /// A message arrives.
+    /// A message from another node arrives.
     Deliver { from: usize, message: P::Message },
-    /// An outstanding query ends.
+    /// An outstanding query is answered or fails.
     Answered {
         query: P::Query,
         /// The answer, or `None` if the query failed.
@@ -547,13 +550,13 @@ pub enum Effect<P: Protocol> {
     Write(P::Write),
     /// Makes every write so far durable.
     Sync,
-    /// Sends to one node.
+    /// Sends a message to one node.
     Send { to: usize, message: P::Message },
-    /// Sends to every other node.
+    /// Sends a message to every other node.
     Broadcast(P::Message),
     /// Replies to a client.
     Reply {
-        /// Token of the call.
+        /// The token of the call that this reply answers.
         token: u32,
         reply: P::Reply,
     },
@@ -584,8 +587,8 @@ pub struct Seen<'a, P: Protocol> {
     pub before: Option<&'a P::Machine>,
     /// The machine after the transition, or `None` if the node is now stopped.
     pub after: Option<&'a P::Machine>,
-    /// The effects that were executed, up to the crash if there was one. A crash may still lose a write among them; see
-    /// `disk`.
+    /// The effects that were executed, up to the crash if there was one. A crash may still lose a write among them;
+    /// `disk` shows which writes survived.
     pub effects: &'a [Effect<P>],
     /// The durable disk contents before the transition.
     pub disk_before: &'a P::Disk,

@@ -7,7 +7,7 @@ use std::cell::{Cell, RefCell};
 
 use crate::search::defects::{Defect, has};
 
-/// A part of a state, or a value derived from a part that has fewer possible values.
+/// A unit of read tracking: one part of a cluster state, or a coarser value derived from that part.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct View(u8);
 
@@ -17,25 +17,25 @@ pub(super) const MAX_NODES: usize = 8;
 const N: u8 = MAX_NODES as u8;
 
 impl View {
-    /// The history variables.
+    /// The view of the history variables.
     pub(super) const GHOST: View = View(0);
-    /// All counts: client progress, fault budgets, isolated nodes and the crash points that were hit.
+    /// The view of all counts: client progress, fault budgets, isolated nodes and the crash points that were hit.
     pub(super) const COUNTS: View = View(1);
-    /// The remaining fault budgets.
+    /// The view of the remaining fault budgets.
     pub(super) const LEFT: View = View(2);
-    /// The kinds of node, query and publication fault that still have a budget.
+    /// The view of which node, query and publication faults still have a budget.
     pub(super) const NODE_FAULTS: View = View(3);
-    /// The isolated nodes.
+    /// The view of which nodes are isolated.
     pub(super) const ISOLATED: View = View(4);
-    /// The progress of each client.
+    /// The view of each client's progress.
     pub(super) const CLIENTS: View = View(5);
-    /// The crash points that were hit.
+    /// The view of the crash points that were hit.
     pub(super) const STRUCK: View = View(6);
-    /// The senders of the messages in flight.
+    /// The view of which nodes have sent messages that are in flight.
     pub(super) const SENDERS: View = View(7);
-    /// The first pair of nodes that has a message to deliver.
+    /// The view of the first pair of nodes that has a message to deliver.
     pub(super) const NEXT_PAIR: View = View(8);
-    /// The kinds of message fault that still have a budget.
+    /// The view of which message faults still have a budget.
     pub(super) const MESSAGE_FAULTS: View = View(9);
 
     /// Returns the view of a node and its disk.
@@ -113,7 +113,7 @@ thread_local! {
     static ORDER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Records a read of a view of a watched state.
+/// Records that the current computation has read this view of the state.
 pub(super) fn note(view: View) {
     if view == View::host(1) && has(Defect::ForgottenRead) {
         return;
@@ -134,8 +134,8 @@ pub(super) fn reads_of<R>(work: impl FnOnce() -> R) -> (R, Vec<u8>) {
     (result, ORDER.with_borrow(Vec::clone))
 }
 
-/// Runs `work` within [`reads_of`], and returns its result and the bit mask of the parts that it read. `of` maps a view
-/// to its parts.
+/// Runs `work`, nested in a call of [`reads_of`], and returns its result and the bit mask of the state parts that it
+/// read. `of` maps a view to its parts.
 pub(super) fn parts_read_by<R>(of: impl Fn(u8) -> u64, work: impl FnOnce() -> R) -> (R, u64) {
     let before = NOTED.replace(0);
     let result = work();

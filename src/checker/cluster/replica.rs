@@ -57,12 +57,12 @@ pub struct Outbox<M> {
 }
 
 impl<M> Outbox<M> {
-    /// Sends to one node.
+    /// Sends a message to one node.
     pub fn send(&mut self, to: usize, message: M) {
         self.messages.push((Some(to), message));
     }
 
-    /// Sends to every other node.
+    /// Sends a message to every other node.
     pub fn broadcast(&mut self, message: M) {
         self.messages.push((None, message));
     }
@@ -81,7 +81,7 @@ pub fn replicas<R: Replica>(bounds: ClusterBounds<Replicas<R>>) -> Cluster<Repli
 /// The only crash point: the node has persisted its new state, but has sent nothing yet.
 const CRASH: &str = "crash_write";
 
-/// Makes a changed node durable.
+/// Emits a write and a sync of the replica's state, if the step changed it.
 fn save<R: Replica>(before: &R, replica: &R, effects: &mut Vec<Effect<Replicas<R>>>) {
     if before != replica {
         effects.extend([Effect::Write(replica.clone()), Effect::Sync]);

@@ -17,7 +17,8 @@ use crate::counterexample::sequence::Sequence;
 use crate::model::{Lane, Mark, MarkKind};
 use crate::readable;
 
-/// The reader of a rendered state. Stored mappings refer to the form for logs, so it must not change.
+/// The purpose of a rendered state: display or log validation. Users' mapping files refer to the form for logs, so it
+/// must not change.
 #[derive(Clone, Copy)]
 pub(super) enum Audience {
     People,
@@ -232,7 +233,7 @@ impl<P: Protocol> Cluster<P> {
     }
 }
 
-/// The step that sent each message in flight. Equal messages on a link have the step of the oldest.
+/// For each message in flight, the index of the step that sent it. Equal messages on a link share the oldest index.
 struct Sent<M>(BTreeMap<Packet<M>, usize>);
 
 impl<M> Default for Sent<M> {
@@ -257,7 +258,7 @@ impl<M: Ord + Clone> Sent<M> {
     }
 }
 
-/// The alternate form lists the nodes by name, the messages in flight and the history variables.
+/// The alternate form (`{:#?}`) lists the nodes by name, the messages in flight and the history variables.
 impl<P: Protocol> Debug for State<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !f.alternate() {
@@ -287,7 +288,7 @@ impl<P: Protocol> Debug for State<P> {
     }
 }
 
-/// The alternate form of a running node without unsynced writes is that of its machine.
+/// The alternate form (`{:#?}`) of a running node without unsynced writes shows only its state machine.
 impl<P: Protocol> Debug for Host<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.machine, f.alternate() && self.unsynced().is_empty()) {

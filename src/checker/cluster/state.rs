@@ -1,4 +1,4 @@
-//! One state of a cluster.
+//! The global state of a cluster model: nodes and their disks, the network, clients and fault budgets.
 
 use std::fmt::Debug;
 use std::hash::{Hash, Hasher};
@@ -55,7 +55,7 @@ pub struct Counts {
 /// A client's progress through its program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default, Serialize)]
 pub struct Client {
-    /// Number of calls made.
+    /// The number of calls that the client has made.
     pub made: u8,
     /// Whether the latest call is unanswered.
     pub waiting: bool,
@@ -66,12 +66,13 @@ pub struct Client {
 /// It dereferences to [`Running`], which has the fields `machine` and `lives`.
 pub struct Host<P: Protocol> {
     running: Running<P>,
-    /// The disk, if the machine's own image does not represent it: the node is stopped or has unsynced writes.
+    /// The durable disk contents and the unsynced writes. `None` while the node runs without unsynced writes, because
+    /// the machine's own image then equals the disk.
     stored: Option<Box<Stored<P>>>,
-    /// The image that a data loss restores.
+    /// The backup of the disk, which a data loss restores.
     backup: Option<Arc<P::Disk>>,
     outages: HostOutages,
-    /// The node's number plus 1 if its reads are recorded, otherwise 0.
+    /// The node's number plus 1 if this host records its reads for memoization, otherwise 0.
     watched: u8,
 }
 
@@ -216,7 +217,7 @@ impl<P: Protocol> State<P> {
         self.counts_with(self.clients.clone())
     }
 
-    /// As [`Self::counts`], but with the given clients.
+    /// Returns the state's counts with the given client progress, without recording the read.
     pub(super) fn counts_with(&self, clients: Vec<Client>) -> Counts {
         Counts {
             clients,
@@ -266,7 +267,7 @@ impl<P: Protocol> State<P> {
     }
 }
 
-/// The condition of a node after a step.
+/// The way in which a node's step ends: normally, by a shutdown or by a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
     /// The node keeps running.
@@ -297,7 +298,7 @@ impl<P: Protocol> Host<P> {
         }
     }
 
-    /// Makes this host record its reads as reads of `node`.
+    /// Makes this host record its reads for memoization, as reads of node number `node`.
     pub(super) fn watched(mut self, node: usize) -> Self {
         self.watched = node as u8 + 1;
         self
@@ -348,7 +349,7 @@ impl<P: Protocol> Host<P> {
         }
     }
 
-    /// Returns the disk for display, if the machine's own image does not represent it.
+    /// Returns the durable disk contents and the unsynced writes for `Debug` output, if they are stored separately.
     pub(super) fn stored(&self) -> &impl Debug {
         &self.stored
     }
@@ -370,7 +371,7 @@ impl<P: Protocol> Host<P> {
         self.image(protocol, &[], self.unsynced().len())
     }
 
-    /// Returns the disk after `effects`, with the oldest `kept` of the writes that are then unsynced.
+    /// Returns the disk contents after `effects`, keeping only the oldest `kept` of the writes that are still unsynced.
     pub(super) fn image(&self, protocol: &P, effects: &[Effect<P>], kept: usize) -> P::Disk {
         let writes = Writes::of(self, effects);
         let mut disk = self.durable(protocol).clone();
@@ -455,7 +456,7 @@ pub(super) struct Writes<'a, P: Protocol> {
     pub(super) all: Vec<&'a P::Write>,
     /// The number of writes that were unsynced before the step.
     pub(super) earlier: usize,
-    /// The number of writes that are now synced.
+    /// The number of writes at the start of `all` that the step has synced.
     pub(super) synced: usize,
 }
 

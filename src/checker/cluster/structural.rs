@@ -1,4 +1,4 @@
-//! Structural traits for structs that are generic over a protocol.
+//! A macro that implements `Clone`, `Eq`, `Hash` and `Debug` for structs that are generic over a protocol.
 
 /// Implements `Clone`, `Eq`, `Hash` and optionally `Debug` field by field. Deriving them would require these traits of
 /// the protocol type, although the struct contains no value of it.

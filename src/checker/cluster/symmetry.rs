@@ -9,7 +9,7 @@ use crate::model::NO_SYMMETRY;
 use crate::search::fingerprint::hash;
 
 impl<P: Protocol> Cluster<P> {
-    /// Returns the listeners, or the reason why they are not interchangeable.
+    /// Returns the nodes without a client, or the reason why they are not interchangeable.
     pub(super) fn interchangeable(&self) -> Result<Vec<u8>, String> {
         let bounds = &self.bounds;
         // Delivery turns and cut links depend on node numbers.

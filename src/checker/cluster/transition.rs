@@ -22,12 +22,12 @@ pub(super) struct Step<P: Protocol> {
     pub(super) effects: Vec<Effect<P>>,
 }
 
-/// The calls, timeouts and deliveries that may happen.
+/// The set of calls, timeouts and deliveries that are allowed: those within the bounds, or any.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Workload {
-    /// The next call of each client's program, and the actions that [`Timers`](super::Timers) and [`Links`] allow.
+    /// Allows each client's next programmed call, and the actions that [`Timers`](super::Timers) and [`Links`] permit.
     Programs,
-    /// Any call, timeout or delivery, because a log line records it.
+    /// Allows any call, timeout or delivery. Used to validate logs.
     Any,
 }
 
@@ -156,7 +156,7 @@ impl<P: Protocol> Cluster<P> {
         self.apply(last, change, self.at_rest_cause(action).as_ref(), &[])
     }
 
-    /// Returns the cause that the history observes for an action without a step, if it observes one.
+    /// Returns the [`Cause`] of a crash between steps, a data loss or a death, or `None` for any other action.
     pub(super) fn at_rest_cause(&self, action: &Action<P>) -> Option<Cause<P>> {
         match (action, self.outage(action)) {
             (ActionOf::LoseData { .. }, _) | (_, Some(Outage::Die { .. })) => Some(Cause::DataLoss),
@@ -254,7 +254,7 @@ impl<P: Protocol> Cluster<P> {
             })
     }
 
-    /// Returns the change made by an uninterrupted step.
+    /// Returns the state change of a step that runs to completion.
     pub(super) fn whole(&self, host: &Host<P>, action: &Action<P>, step: &Step<P>) -> Change<P> {
         let end = match action {
             ActionOf::Close { .. } => End::Closed,
@@ -268,7 +268,7 @@ impl<P: Protocol> Cluster<P> {
         self.conclude(host, action, step, &step.effects, end, strikes)
     }
 
-    /// Returns the change made by a step with a crash or a backup within it.
+    /// Returns the state change of a step during which a crash or a backup occurs.
     pub(super) fn cut_short(
         &self,
         host: &Host<P>,
@@ -300,8 +300,9 @@ impl<P: Protocol> Cluster<P> {
 
     /// Returns the points at which a crash may interrupt a step.
     ///
-    /// One follows each write, with all writes so far on the disk. One precedes a sync: earlier messages are sent, but
-    /// the unsynced writes are lost. Any other point does no more harm than a crash before or after the step.
+    /// There is a point after each write, with all writes so far on the disk, and a point before a sync, with earlier
+    /// messages sent but the unsynced writes lost. Any other point does no more harm than a crash before or after the
+    /// step.
     pub(super) fn interruptions(&self, host: &Host<P>, step: &Step<P>) -> Vec<Interruption> {
         let mut interruptions = Vec::new();
         let mut sent = false;
@@ -533,8 +534,8 @@ impl<P: Protocol> Cluster<P> {
         ready.fold(0, |senders, packet| senders | 1 << packet.from)
     }
 
-    /// Returns whether a message in flight can be delivered during the turn of the pair `next`, ignoring the order
-    /// within its link.
+    /// Returns whether a message in flight can be delivered, ignoring the order within its link. With
+    /// [`Links::InTurn`], only the pair of nodes `next` may deliver.
     pub(super) fn deliverable(
         &self,
         state: &State<P>,
@@ -737,7 +738,7 @@ impl<P: Protocol> Cluster<P> {
         found.map(|(_, message)| message)
     }
 
-    /// Runs the node's machine on a cause, and returns the new machine and its effects.
+    /// Starts a node or passes an event to it, and returns its new machine and the effects.
     fn react(&self, host: &Host<P>, node: usize, cause: &Cause<P>) -> (P::Machine, Vec<Effect<P>>) {
         let mut effects = Vec::new();
         let mut machine = match (cause, &host.machine) {

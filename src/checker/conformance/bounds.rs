@@ -1,7 +1,7 @@
-//! Decides whether a refusal is due to an exhausted bound, by searching again with larger values.
+//! Decides whether a log is refused only because a bound of the model is too small, by searching with larger values.
 //!
-//! A model's code reads its bounds, so the search cannot lift them as it lifts a boundary. Each bound is raised by one,
-//! doubled, and set to the numbers in the refused line. Then all are raised together.
+//! A model's code reads its bounds, so the search cannot ignore them as it can ignore `within_boundary`. Each bound is
+//! raised by one, doubled, and set to the numbers in the refused line. Then all bounds are raised together.
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -14,15 +14,15 @@ use super::search::{Goal, Search};
 use super::{Conformance, Log, LogError, Specification, Validated};
 use crate::search::limits::Stop;
 
-/// The maximum number in a line that is taken for a size. Larger ones are usually timestamps or ids.
+/// The largest number in a log line that is tried as a bound's value. Larger ones are usually timestamps or ids.
 const MAX_SIZE: u64 = 1 << 16;
-/// The maximum number of values that are tried for one bound, after the next higher one.
+/// The maximum number of values that are tried for one bound, in addition to its value plus 1.
 const MAX_TRIES: usize = 8;
-/// The number of states that a guess may step from, beyond twice as many as the refusal did.
+/// A search with guessed bounds may expand twice as many states as the original search, plus this number.
 const EXTRA_WORK: usize = 200;
-/// The maximum number of initial states and of actions of one, beyond which a bound is not raised.
+/// A bound is not raised further once the model has more initial states than this, or more actions in the first one.
 const MAX_CHOICES: usize = 10_000;
-/// The maximum length of the `Debug` text of an initial state, beyond which a bound is not raised.
+/// A bound is not raised further once the `Debug` text of an initial state is longer than this, in bytes.
 const MAX_TEXT: usize = 1 << 20;
 
 /// A bound's name and value.
@@ -86,7 +86,7 @@ impl Specification {
         model.configure(&settings).ok()
     }
 
-    /// Returns the numeric bounds that the search cannot lift by itself.
+    /// Returns the model's numeric bounds that the search can exceed only by reconfiguring the model.
     pub(super) fn fixed_bounds(&self) -> Vec<Bound> {
         let declared = self.model.model.declared();
         let bounds = self.model.schema().bounds.iter();
@@ -106,7 +106,7 @@ impl Specification {
             })
     }
 
-    /// Returns whether this model passes more lines than another did before its refusal.
+    /// Returns whether this model explains more lines of the log than the model that produced `refused`.
     fn passes(&self, log: &Log, refused: &Validated) -> Result<bool, Stop> {
         let mut result = Ok(false);
         let searched = self.for_each_partition(log, |partition, clock| {
@@ -124,7 +124,7 @@ impl Specification {
     }
 }
 
-/// The searches with raised bounds for one refusal.
+/// The searches that retry a refused log with larger bounds.
 struct Trials<'a> {
     log: &'a Log,
     refused: &'a Validated,
@@ -132,7 +132,8 @@ struct Trials<'a> {
 }
 
 impl Trials<'_> {
-    /// Returns the exhausted bounds, with values at which the model explains more. It is empty if none was found.
+    /// Returns the bounds that are too small, each with a value at which the model explains more lines. The result is
+    /// empty if no such bound was found.
     fn exhausted(&mut self) -> Result<Vec<Bound>, Stop> {
         let (mut next, mut largest) = (Vec::new(), Vec::new());
         for (name, value) in &self.refused.bounds {
@@ -197,8 +198,9 @@ impl Trials<'_> {
         self.with_model(bounds, |model| model.is_small()) == Some(true)
     }
 
-    /// Returns `None` if the model does not work with these bounds. A guess gets about twice the work of the refusal,
-    /// because larger bounds multiply the orders of hidden steps.
+    /// Returns whether the model explains more lines with these bounds, or `None` if it rejects them. A guess is
+    /// limited to about twice the work of the original search, because larger bounds multiply the orders of hidden
+    /// steps.
     fn passes(&mut self, bounds: &[Bound], is_guess: bool) -> Result<Option<bool>, Stop> {
         let (log, refused) = (self.log, self.refused);
         let passes = self.with_model(bounds, |mut model| {
@@ -220,7 +222,7 @@ impl Trials<'_> {
     }
 }
 
-/// Returns the values after `from` up to `target`, each at most half as large again as the last.
+/// Returns increasing values after `from` up to `target`. Each exceeds the previous one by 50 %, and by at least 1.
 fn steps(from: u64, target: u64) -> impl Iterator<Item = u64> {
     let next = move |last: &u64| {
         (*last < target).then(|| target.min(last.saturating_add((last / 2).max(1))))
@@ -229,8 +231,8 @@ fn steps(from: u64, target: u64) -> impl Iterator<Item = u64> {
 }
 
 impl Validated {
-    /// Makes a refusal inconclusive if the model explains more with larger bounds. `raise` returns the model with the given
-    /// bounds changed, if it accepts them.
+    /// Makes a refusal inconclusive if the model explains more lines with larger bounds. `raise` returns the model with
+    /// the given bounds changed, if it accepts them.
     #[doc(hidden)]
     pub fn reconsider(
         &mut self,

@@ -13,7 +13,7 @@ use super::model::Numbers;
 use super::space::Space;
 use super::{Coverage, Specification};
 
-/// The maximum number of steps by which a schedule is extended while it covers something new. Short ones are easier to
+/// The maximum number of steps that are appended to a test case to cover further goals. Short cases are easier to
 /// debug.
 const EXTENSION: usize = 20;
 
@@ -22,10 +22,10 @@ const EXTENSION: usize = 20;
 #[non_exhaustive]
 pub enum Cover {
     Kinds,
-    /// Every action kind, and every pair of kinds that can be consecutive.
+    /// Covers every action kind, and every pair of kinds that can be consecutive.
     KindPairs,
     Actions,
-    /// Every action, and every pair of actions that can be consecutive.
+    /// Covers every action, and every pair of actions that can be consecutive.
     ActionPairs,
 }
 
@@ -59,7 +59,7 @@ impl Specification {
     }
 }
 
-/// Returns paths that meet the criterion. Takes the farthest goals first, since their paths cover many others.
+/// Returns paths that meet the coverage criterion. Takes the deepest goals first, since their paths cover many others.
 fn covering(graph: &StateGraph, cover: Cover) -> Vec<Vec<usize>> {
     let (_, kinds) = graph.kinds();
     let has_pairs = matches!(cover, Cover::KindPairs | Cover::ActionPairs);

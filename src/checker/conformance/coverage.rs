@@ -38,7 +38,7 @@ pub struct Coverage {
 pub struct Share {
     pub visited: usize,
     pub all: usize,
-    /// Up to 1,000 items that were not covered, nearest first. States are not listed.
+    /// Up to 1,000 items that were not covered, those nearest to an initial state first. States are not listed.
     pub missed: Vec<String>,
 }
 
@@ -60,8 +60,8 @@ impl Share {
 }
 
 impl Specification {
-    /// Returns the coverage of the explained lines of several logs. For each log, one explanation with the fewest
-    /// hidden steps counts.
+    /// Returns the part of the model that the logs cover. Each log contributes one path that explains its lines, with
+    /// the fewest hidden steps.
     ///
     /// # Errors
     ///

@@ -1,6 +1,7 @@
-//! A depth-first search for one explanation, which visits each pair of a cut and a state once.
+//! A depth-first search for one model behavior that explains a log. It visits each *configuration* once: a pair of a
+//! cut (a consistent prefix of the log) and a model state.
 //!
-//! It tries lines in the order of the log, and hidden steps only where no line fits without. Two reductions skip
+//! It tries lines in log order, and hidden steps only where no line matches without them. Two reductions skip
 //! equivalent orders:
 //!
 //! - A line that changes no state and fits now is taken at once. Taking it later could enable nothing more.
@@ -20,46 +21,47 @@ use super::stepper::{Interruption, PathSummary, States};
 use crate::model::State;
 use crate::search::fingerprint::{Fingerprint, Hashing};
 
-/// The number of dead ends before the first restart.
+/// The number of dead ends after which the depth-first search first restarts.
 const FIRST_RESTART: usize = 256;
 
-/// The fingerprint of a cut, and a state or its representative.
+/// Identifies a search configuration: the fingerprint of a log prefix, and a model state or its representative.
 type Key = (Fingerprint, State);
 
-/// A state on the current path.
+/// An entry of the depth-first search stack: a state on the current path, and the progress of its expansion.
 struct Frame {
     step: Successor,
-    /// The number of lines that were tried without hidden steps.
+    /// The number of next log lines that were tried from this state without hidden steps.
     tried: usize,
-    /// The number of hidden steps that were tried, and of states that they led to.
+    /// The number of hidden steps that were tried from this state, and the number of states that they reached.
     hidden: (u16, usize),
-    /// Whether all successors were generated.
+    /// Whether all successors of this state were generated.
     is_expanded: bool,
-    /// The successors to visit, the best last.
+    /// The successors that remain to be visited, with the most promising one last.
     pending: Vec<Successor>,
 }
 
 #[derive(Clone)]
 struct Successor {
-    /// The chain whose line led here, or `None` for an initial state.
+    /// The index of the chain (a sequence of log lines) whose line led to this state, or `None` for an initial state.
     chain: Option<usize>,
     state: State,
     ways: PathSummary,
 }
 
-/// The configurations that were visited.
+/// The configurations (pairs of a log prefix and a model state) that the depth-first search has visited.
 struct Visited {
-    /// The configurations that have no explanation. One on the current path cannot recur, because each step takes a
-    /// line.
+    /// The configurations from which the rest of the log cannot be explained. Those on the current path need no entry:
+    /// they cannot recur, because each step consumes a line.
     dead_ends: HashSet<Key>,
     /// The number of visited configurations at each depth.
     widths: Vec<usize>,
-    /// The configurations at the greatest depth.
+    /// The visited configurations that explain the most lines.
     deepest: Vec<(Cut, Successor)>,
 }
 
 impl Search<'_> {
-    /// Searches from the initial layer, and leaves the deepest one.
+    /// Searches depth first for one explanation of the log. Afterwards, `layer` has the states that explain the most
+    /// lines.
     pub(super) fn depth_first(&mut self) -> Result<Result<(), Interruption>, LogError> {
         (self.is_exhaustive, self.order.packs) = (false, true);
         let mut visited = Visited {
@@ -83,7 +85,7 @@ impl Search<'_> {
         Ok(result.map(drop))
     }
 
-    /// Searches until it is time to restart. Returns whether the search has ended.
+    /// Searches until a restart is due. Returns `true` if the search has ended instead.
     fn explore(
         &mut self,
         visited: &mut Visited,
@@ -174,7 +176,8 @@ impl Search<'_> {
         (hashing.fingerprint(cut), state)
     }
 
-    /// Generates further successors of a frame: those of one more line, or of all lines after more hidden steps.
+    /// Generates further successors of a stack frame, by trying one more log line, or all lines after more hidden
+    /// steps.
     fn expand(&mut self, frame: &mut Frame, cut: &Cut, round: u32) -> Result<(), Interruption> {
         if self.stepper.space.is_crowded(0) {
             self.stepper.space.keep(&[]);
@@ -238,7 +241,7 @@ impl Search<'_> {
         states.map(successor).collect()
     }
 
-    /// Returns the chains whose next lines are worth trying, in the order of the log.
+    /// Returns the chains whose next lines should be tried, in log order. Of equivalent lines, only one is included.
     fn choices(&self, cut: &Cut) -> Vec<usize> {
         let mut lines = Vec::from_iter(self.order.enabled(cut));
         lines.sort_by_key(|(_, line)| line.rank);
@@ -253,7 +256,7 @@ impl Search<'_> {
         lines.into_iter().map(|(chain, _)| chain).collect()
     }
 
-    /// Applies the next line of a chain.
+    /// Returns the successors of `states` that match the next log line of a chain.
     fn take(
         &mut self,
         chain: usize,

@@ -1,4 +1,4 @@
-//! The meaning of one log line.
+//! Parses a log line into an event: its constraint on the model, and the data that orders it among other lines.
 
 use std::collections::BTreeMap;
 
@@ -22,12 +22,12 @@ pub(super) struct Constraint {
     pub(super) args: Option<Value>,
     pub(super) before: Option<Value>,
     pub(super) after: Option<Value>,
-    /// The record, if the model's code needs it.
+    /// The fields of the original log record, kept only if the model's code reads them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) fields: Option<Value>,
 }
 
-/// Steps that are not logged.
+/// The hidden steps: kinds of action that the system may take without logging them.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Hidden {
@@ -48,7 +48,7 @@ pub(super) struct Event {
 }
 
 impl Event {
-    /// Takes the [`FIELDS`] out of a line.
+    /// Removes the [`FIELDS`] from a log line and parses them as an event.
     pub(super) fn read(line: &mut Map<String, Value>) -> Result<Self, String> {
         check_form(line)?;
         let mut take = |field| line.remove(field);
@@ -149,7 +149,7 @@ impl Constraint {
         }
     }
 
-    /// Serializes the constraint as one line of JSON per part, which is empty for an absent part.
+    /// Serializes the constraint as text, with one line of JSON per field. An absent field gives an empty line.
     pub(super) fn pack(&self) -> String {
         let kinds = Some(Value::from(&self.kinds[..]));
         let parts = [&kinds, &self.args, &self.before, &self.after, &self.fields];
@@ -158,7 +158,8 @@ impl Constraint {
             .join("\n")
     }
 
-    /// Returns whether [`Constraint::unpack`] restores it exactly. The JSON parser rounds fractions and limits nesting.
+    /// Returns whether [`Constraint::pack`] is lossless for this constraint. The JSON parser rounds fractions and
+    /// limits nesting.
     pub(super) fn is_packable(&self) -> bool {
         fn is_plain(value: &Value, depth: usize) -> bool {
             match value {
@@ -172,7 +173,7 @@ impl Constraint {
         parts.into_iter().flatten().all(|part| is_plain(part, 100))
     }
 
-    /// Reverses [`Constraint::pack`].
+    /// Parses the output of [`Constraint::pack`].
     pub(super) fn unpack(packed: &str) -> Self {
         let parse = |part: &str| serde_json::from_str::<Value>(part).expect("`pack` wrote it");
         let mut parts = packed
@@ -190,7 +191,7 @@ impl Constraint {
         }
     }
 
-    /// Returns the name of the field that [`Constraint::before`] has in a line.
+    /// Returns the name under which a log line gives [`Constraint::before`]: `state` or `before`.
     pub(super) fn before_name(&self) -> &'static str {
         if self.kinds.is_empty() {
             "state"

@@ -17,14 +17,14 @@ pub(super) struct StateGraph {
     pub(super) states: IndexMap<Fingerprint, Arrival, FixedState>,
     /// The transitions, ordered by source state.
     pub(super) steps: Vec<Step>,
-    /// The index of each expanded state's first transition, followed by the total.
+    /// For each expanded state, the index in `steps` of its first transition. The last element is the total.
     starts: Vec<usize>,
     pub(super) labels: Labels,
     /// Whether the graph was built without reaching a limit.
     pub(super) is_complete: bool,
 }
 
-/// The way in which a state was first reached.
+/// The origin of a state: its index among the initial states, or the transition that first reached it.
 #[derive(Clone, Copy)]
 pub(super) enum Arrival {
     Initial(u32),
@@ -33,7 +33,7 @@ pub(super) enum Arrival {
 
 pub(super) struct Step {
     source: u32,
-    /// The action's index among those of its source state.
+    /// The action's index among the enabled actions of the source state.
     pub(super) number: u32,
     pub(super) label: u32,
     pub(super) target: u32,
@@ -102,7 +102,7 @@ impl StateGraph {
             .map_or(0..0, |end| self.starts[state as usize]..*end)
     }
 
-    /// Returns the names of the action kinds, and the kind of each label.
+    /// Returns the names of the action kinds and, for each distinct action, the index of its kind.
     pub(super) fn kinds(&self) -> (IndexSet<&str>, Vec<u32>) {
         let mut names = IndexSet::new();
         let kinds = self
@@ -114,7 +114,7 @@ impl StateGraph {
         (names, kinds)
     }
 
-    /// Returns each pair of consecutive labels, with the shallowest pair of transitions that has them.
+    /// Returns each pair of actions that can be consecutive, with the shallowest pair of transitions that takes them.
     pub(super) fn pairs(&self) -> IndexMap<[u32; 2], [usize; 2], FixedState> {
         let mut pairs = IndexMap::default();
         for (first, step) in self.steps.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! The files of one run.
+//! The input of validation: the log files of one run, and the options for reading them.
 
 use std::fmt::{self, Display};
 use std::fs::File;
@@ -19,26 +19,26 @@ pub struct Log {
     pub(super) sources: Vec<(Arc<str>, Source)>,
     pub(super) rules: Rules,
     pub(super) translate: Option<Translate>,
-    /// Replaces the default amount of work after which the search turns depth-first.
+    /// The number of expanded states after which the search switches to depth first, if it overrides the default.
     pub(super) max_visits: Option<usize>,
     pub(super) is_symmetric: bool,
 }
 
 type Translate = Arc<dyn Fn(&Value) -> Value + Send + Sync>;
 
-/// The source of a log file. It is read again to diagnose a rejected line.
+/// The path or the contents of a log file. It is read a second time to diagnose a refused line.
 #[derive(Clone)]
 pub(super) enum Source {
     File(PathBuf),
     Bytes(Vec<u8>),
 }
 
-/// A log or a mapping that cannot be used.
+/// An error in reading or interpreting a log or a mapping file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}: {}", visible(place), visible(why))]
 #[non_exhaustive]
 pub struct LogError {
-    /// The file, and the line if the error is in one.
+    /// The location of the error: the file name, and the line number if it is known.
     pub place: String,
     pub why: String,
 }
@@ -130,7 +130,8 @@ impl Log {
         self
     }
 
-    /// Counts every explanation, however long that takes. By default the search settles for one if there are many.
+    /// Counts every model behavior that explains the log, however long that takes. By default, the search stops at the
+    /// first one if there are many.
     #[must_use]
     pub fn exhaustive(mut self) -> Self {
         self.max_visits = Some(usize::MAX);

@@ -16,7 +16,8 @@ use super::pattern::{child, matches, text};
 use super::records::Format;
 use crate::readable::cut;
 
-/// A mapping file: the format of a log, its hidden steps, and a rule for each sort of line.
+/// A mapping file, which translates log records to model steps: it has the log's format, the hidden steps, and a rule
+/// for each kind of record.
 #[derive(Clone, Debug, Default)]
 pub struct Mapping(pub(super) Rules);
 
@@ -32,12 +33,12 @@ pub(super) struct Rules {
     /// The field that names a record's node, if a file has records of several nodes.
     pub(super) node: Option<Field>,
     clock: Option<Field>,
-    /// Lines with different keys are validated as separate runs.
+    /// The field that partitions the log: lines with different values in it are validated as separate runs.
     pub(super) key: Option<Field>,
     /// The tables that translate a log's values to the model's, by name.
     tables: BTreeMap<String, Map<String, Value>>,
     line: Vec<Spanned<Map<String, Value>>>,
-    /// The file and line of each rule.
+    /// The location of each rule in the mapping file, for messages.
     #[serde(skip)]
     pub(super) places: Vec<String>,
 }
@@ -149,7 +150,7 @@ fn applies(when: &Value, path: &str, line: &Value, raw: Option<&Value>) -> bool 
     }
 }
 
-/// Fails on the first name that is not a valid field of a line.
+/// Returns an error for the first name that is not a valid field of a log line.
 pub(super) fn check_names<'a>(mut names: impl Iterator<Item = &'a String>) -> Result<(), String> {
     match names.find(|name| !FIELDS.contains(&name.as_str())) {
         Some(name) => Err(format!(
@@ -190,7 +191,7 @@ impl Rules {
         })
     }
 
-    /// Returns whether there is a rule and it has a condition.
+    /// Returns whether `rule` is the index of a rule that has a `when` condition.
     pub(super) fn is_specific(&self, rule: Option<usize>) -> bool {
         rule.is_some_and(|rule| self.line[rule].get_ref().contains_key("when"))
     }
@@ -200,7 +201,7 @@ impl Rules {
         Some(self.value(self.clock.as_ref()?.as_ref(), line))
     }
 
-    /// Adds the result of [`Rules::clock_of`] to a line, unless that is only ignored.
+    /// Adds the vector clock from [`Rules::clock_of`] to a translated line, unless the line has only `ignore`.
     pub(super) fn add_clock(
         &self,
         said: &mut Map<String, Value>,
@@ -212,7 +213,8 @@ impl Rules {
         Ok(())
     }
 
-    /// Returns the meaning of a record by this rule or, if the mapping has no rules, by its own fields.
+    /// Translates a record to an event with the given rule or, if the mapping has no rules, from the record's own
+    /// fields.
     pub(super) fn event(&self, rule: Option<usize>, line: &mut Value) -> Result<Event, String> {
         let clock = self.clock_of(line);
         let mut said;
@@ -251,7 +253,7 @@ impl Rules {
             .collect()
     }
 
-    /// Returns the value of a template string for a record.
+    /// Evaluates a template string for a record: `$field` and `$field|table` are looked up, and other text is literal.
     pub(super) fn value(&self, template: &str, line: &Value) -> Result<Value, String> {
         let Some((path, table)) = reference(template) else {
             return Ok(template.strip_prefix('$').unwrap_or(template).into());
@@ -298,7 +300,7 @@ fn filled(
     }
 }
 
-/// Adds a field to a pattern. Two names of a template may stand for one key, and then both patterns must hold.
+/// Adds a field to a pattern. If two keys of a template evaluate to the same name, their patterns are merged.
 fn merge(object: &mut Map<String, Value>, name: String, part: Value) -> Result<(), String> {
     match (object.get_mut(&name), part) {
         (None, part) => _ = object.insert(name, part),

@@ -47,9 +47,9 @@ pub struct Specification {
     name: String,
     variant: String,
     limits: Limits,
-    /// The maximum number of states that one search steps from.
+    /// The maximum number of states that one search may expand.
     max_work: usize,
-    /// The settings that the registry applied to the model.
+    /// The settings, such as bounds, with which the registry configured the model.
     pub(crate) settings: Settings,
 }
 

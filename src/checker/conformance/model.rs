@@ -1,4 +1,4 @@
-//! States and actions in the vocabulary of logs.
+//! Converts a model's states and actions to the JSON form that log lines are compared with.
 
 use std::io::Write as _;
 
@@ -11,10 +11,11 @@ use crate::model::declared::Declared;
 use crate::model::{Action, Description, State};
 use crate::readable;
 
-/// A path as the index of its initial state, then of each action among those that its state lists.
+/// A path as indices: that of its initial state, then that of each action among the enabled actions of its state.
 pub(super) type Numbers = Vec<u32>;
 
-/// A path by its actions, which a model need not list.
+/// A path as an initial state and a list of actions. It may have actions that a log line constructed, and that the
+/// model does not list as enabled.
 pub(super) struct Trail {
     /// The index of the initial state.
     pub(super) initial: u32,
@@ -24,7 +25,7 @@ pub(super) struct Trail {
 /// The `expect` message for replaying a path that was found before.
 pub(super) const DETERMINISTIC: &str = "actions and next_state give the same steps at every call";
 
-/// An action as logs name it.
+/// An action in the form that log lines are compared with: its kind, its arguments and its description.
 pub(super) struct Label {
     pub(super) kind: String,
     pub(super) args: View,
@@ -32,7 +33,7 @@ pub(super) struct Label {
     action: Action,
 }
 
-/// Numbers the actions seen so far.
+/// An interner that assigns an id to each distinct action.
 #[derive(Default)]
 pub(super) struct Labels {
     pub(super) all: IndexMap<Vec<u8>, Label, FixedState>,
@@ -81,7 +82,7 @@ fn split_variant(mut action: Value) -> (String, Value) {
 }
 
 impl Description<'_> {
-    /// Returns the state that log lines are compared with.
+    /// Converts a model state to the JSON form that log lines are compared with.
     pub(super) fn view(&self, state: &State) -> View {
         let (value, counters) = match self.vocabulary().zip(state.value()) {
             Some((declared, state)) => (declared.logged_state(state), declared.logged_counters()),
@@ -96,12 +97,12 @@ impl Description<'_> {
         self.view(state).value
     }
 
-    /// Returns the target of an action that a search has taken before.
+    /// Returns the state after an action that the search has executed before.
     pub(super) fn retake(&self, state: &State, action: &Action) -> State {
         self.line_successor(state, action).expect(DETERMINISTIC).0
     }
 
-    /// Returns the actions of a path that the model lists.
+    /// Converts a path of action indices to a path of actions.
     pub(super) fn trail(&self, numbers: &Numbers) -> Trail {
         let mut state = self.initial().swap_remove(numbers[0] as usize);
         let actions = numbers[1..].iter().map(|number| {
@@ -115,7 +116,7 @@ impl Description<'_> {
         }
     }
 
-    /// Fails if the model declares its kinds, and does not have this one under any bounds.
+    /// Returns an error if the model declares its action kinds, and `kind` is not among them under any bounds.
     pub(super) fn check_kind(&self, kind: &str) -> Result<(), String> {
         if self.vocabulary().is_none_or(|model| model.may_log(kind)) {
             return Ok(());
@@ -126,7 +127,8 @@ impl Description<'_> {
         ))
     }
 
-    /// Mappings for a model of `Check::new` refer to its `Debug` names, even if it is a cluster.
+    /// Returns the model's declared names for logs, or `None` if logs use its `Debug` names. A model that was passed to
+    /// `Check::new` always uses those, even if it is a cluster.
     fn vocabulary(&self) -> Option<&dyn Declared> {
         self.model.declared().filter(|_| self.schema().is_strict)
     }

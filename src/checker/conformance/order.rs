@@ -1,7 +1,8 @@
 //! Determines which log lines may come next.
 //!
-//! A line follows the earlier lines of its chain, the lines that sent the messages that it receives, and the lines of
-//! other chains that precede it. A chain is a node, unless clocks or spans define the order.
+//! The log is split into *chains*, sequences of totally ordered lines: one per node, unless clocks or spans define the
+//! order. A line comes after the earlier lines of its chain, the lines that sent the messages that it receives, and its
+//! predecessors in other chains.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::iter::Fuse;
@@ -24,13 +25,14 @@ pub(super) type Cut = Vec<usize>;
 pub(super) struct Order<'a> {
     model: &'a Description<'a>,
     nodes: Vec<Node<'a>>,
-    /// The node and line that send each message, until all cuts include that line.
+    /// For each message, the node and index of the lines that send it. An entry moves to `sent` once every log prefix
+    /// of the search includes that line.
     sending: HashMap<Message, Vec<(usize, usize)>>,
-    /// The messages that are sent within all cuts, one bit each.
+    /// A bit set of the messages that are sent in every log prefix of the search.
     sent: HashMap<u64, u64>,
-    /// The kinds that the model is known to have.
+    /// The action kinds in the log that were already checked against the model.
     kinds: BTreeSet<String>,
-    /// Whether lines are packed, because all are kept.
+    /// Whether lines are stored in compact form, which the depth-first search needs because it keeps all of them.
     pub(super) packs: bool,
     /// The number of lines so far that do not constrain the model.
     pub(super) ignored: usize,
@@ -38,7 +40,7 @@ pub(super) struct Order<'a> {
 
 struct Node<'a> {
     reader: Fuse<Reader<'a, Rc<Line>>>,
-    /// The lines between the least and the greatest cut, each with the number of constraints before it.
+    /// The node's lines that the search still needs, each with the number of earlier lines that constrain the model.
     window: VecDeque<(Rc<Line>, usize)>,
     first: usize,
     constraints: usize,
@@ -46,7 +48,7 @@ struct Node<'a> {
     torn: Vec<(Place, usize)>,
 }
 
-/// An id as a bit of a word. Ids that differ only in a last number share words.
+/// A message id as a position in a sparse bit set. Ids that differ only in a trailing number share words.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct Message {
     word: u64,
@@ -116,7 +118,8 @@ impl<'a> Order<'a> {
         self.nodes.len()
     }
 
-    /// Reads the lines that follow these cuts, and forgets those that are within all.
+    /// Advances the window of buffered lines: reads the lines that follow these cuts, and drops those that all cuts
+    /// include.
     pub(super) fn slide<'c>(
         &mut self,
         cuts: impl Iterator<Item = &'c Cut> + Clone,
@@ -138,7 +141,7 @@ impl<'a> Order<'a> {
         Ok(())
     }
 
-    /// Reads a chain until it has this many lines, or to its end.
+    /// Reads the chain with index `at` until `lines` of its lines were read, or to its end.
     pub(super) fn read(&mut self, at: usize, lines: usize) -> Result<(), LogError> {
         while self.nodes[at].first + self.nodes[at].window.len() < lines
             && let Some(read) = self.nodes[at].reader.next()
@@ -210,7 +213,7 @@ impl<'a> Order<'a> {
         })
     }
 
-    /// Returns the next line of each chain that waits for no other.
+    /// Returns the next line of each chain, if all predecessors of that line are within `cut`.
     pub(super) fn enabled(&self, cut: &Cut) -> impl Iterator<Item = (usize, &Line)> {
         (self.next(cut)).filter_map(|(node, line, wait)| wait.is_none().then_some((node, line)))
     }
@@ -225,7 +228,7 @@ impl<'a> Order<'a> {
                 .is_some_and(|lines| lines.iter().any(|(node, line)| *line < cut[*node]))
     }
 
-    /// Returns the number of lines within a cut that constrain the model.
+    /// Returns the number of lines in the log prefix `cut` that constrain the model.
     pub(super) fn constraints(&self, cut: &Cut) -> usize {
         let nodes = self.nodes.iter().zip(cut);
         nodes
@@ -237,7 +240,7 @@ impl<'a> Order<'a> {
             .sum()
     }
 
-    /// Returns the truncated lines that would have come next within this cut.
+    /// Returns the locations of the truncated lines that could come next after the log prefix `cut`.
     pub(super) fn torn(&self, cut: &Cut) -> Vec<Place> {
         let mut all = Vec::new();
         for (node, lines) in self.nodes.iter().zip(cut) {

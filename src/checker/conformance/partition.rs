@@ -1,7 +1,7 @@
-//! The parts of a log that are searched separately, and the order of lines with vector clocks or spans.
+//! Splits a log into partitions that are validated separately, and orders lines that have vector clocks or spans.
 //!
-//! Such lines may be written in any order, so they are held in memory and covered by chains: sequences in which each line
-//! comes before the next. The search treats a chain as it treats a node.
+//! Such lines may be written in any order, so they are held in memory and split into *chains*: sequences in which each
+//! line happens before the next. The search treats a chain like the log of one node.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -15,10 +15,10 @@ use super::read::{Entry, Line, MIXED_CLOCKS, Read, Reader, Reading};
 use super::{LogError, Place};
 use crate::search::limits::{Clock, Stop};
 
-/// The maximum number of chains, which is about the number of lines that are all concurrent.
+/// The maximum number of chains (sequences of ordered lines), which roughly limits the number of concurrent lines.
 const MAX_CHAINS: usize = 4_096;
 
-/// The maximum nesting of spans in which a time that contradicts a parent is corrected.
+/// The maximum depth of nested spans up to which a span that starts before its parent is corrected.
 const MAX_NESTING: usize = 64;
 
 /// The reason why a log was not searched to its end.
@@ -41,18 +41,18 @@ impl From<Stop> for Halt {
 
 type Chains = Vec<Vec<Rc<Line>>>;
 
-/// The lines of one key, or all lines.
+/// A part of a log that is validated as a separate run: the lines with one key, or all lines if there is no key.
 pub(super) struct Partition<'a> {
     pub(super) reading: &'a Reading<'a>,
     pub(super) key: Option<&'a str>,
-    /// The chains and the torn lines, unless the log is streamed.
+    /// The partition's lines as ordered chains, and the locations of truncated lines. `None` if the log is streamed.
     loaded: Option<(Chains, &'a [Place])>,
 }
 
 /// A log that is ready to be partitioned.
 pub(super) struct Partitions<'a> {
     reading: &'a Reading<'a>,
-    /// `None` if the log is streamed.
+    /// The whole log in memory, or `None` if the log is streamed.
     pub(super) loaded: Option<Loaded>,
 }
 
@@ -60,7 +60,7 @@ pub(super) struct Partitions<'a> {
 pub(super) struct Loaded {
     /// The events, sorted so that each follows all that precede it in time.
     events: Vec<Event>,
-    /// The indices of the events with constraints, by key.
+    /// For each partition key, the indices of the events that constrain the model.
     keys: BTreeMap<Option<String>, Vec<usize>>,
     /// The indices of the events that order others by messages or span ids.
     links: Vec<usize>,
@@ -74,14 +74,14 @@ struct Event {
     time: Time,
     /// The event's position in the log.
     position: usize,
-    /// The positions of its parent span and its links.
+    /// The positions in the log of the span's parent and of its linked spans.
     causes: Vec<usize>,
 }
 
 enum Time {
-    /// Only the order within its node is known.
+    /// The event has no timestamp, and is ordered only by its position in its node's log.
     Position,
-    /// A vector clock, indexed by the numbers of the clock's names.
+    /// A vector clock, with one entry per process name in the log.
     Clock(Box<[u64]>),
     Interval {
         start: u64,
@@ -135,7 +135,8 @@ impl<'a> Partitions<'a> {
 }
 
 impl Event {
-    /// Returns whether this event comes before another, by their times alone. The relation is transitive.
+    /// Returns whether this event happens before `other`, judging only by clocks, timestamps and positions. The
+    /// relation is transitive.
     fn precedes(&self, other: &Event) -> bool {
         let is_earlier_line = self.node == other.node && self.position < other.position;
         let is_within = |one: &[u64], other: &[u64]| {
@@ -283,8 +284,8 @@ impl Loaded {
         Ok(loaded)
     }
 
-    /// Moves each span behind the start of its causes on the same host. A clock that was set back would otherwise put a
-    /// span both before and after its parent.
+    /// Delays each span's start to that of its parent and links on the same host. A clock that was set back would
+    /// otherwise put a span both before and after its parent.
     fn start_after_causes(&mut self) {
         for _ in 0..MAX_NESTING {
             let mut has_moved = false;
@@ -308,7 +309,8 @@ impl Loaded {
         }
     }
 
-    /// Covers these events, and those that link them, with chains.
+    /// Splits the events in `own`, and those that order them, into chains: sequences in which each event happens before
+    /// the next.
     fn chains(&self, own: &[usize], clock: &Clock<'_>) -> Result<Chains, Halt> {
         let mut indices = [own, &self.links].concat();
         indices.sort_unstable();
@@ -392,11 +394,11 @@ impl Loaded {
 
 #[derive(Default)]
 struct Chain<'a> {
-    /// The node of its lines, and the entry of their clocks that they advance.
+    /// The node that wrote the chain's lines, and the vector clock entry that these lines increment.
     owner: (usize, Option<usize>),
     events: Vec<&'a Event>,
     lines: Vec<Line>,
-    /// For each chain, the number of its lines that come before the last line of this one.
+    /// For each other chain, the number of its lines that must come before the last line of this chain.
     required: Vec<usize>,
 }
 

@@ -1,4 +1,5 @@
-//! Finds paths in patterns that the model does not have. A misspelled field would otherwise match as absent.
+//! Detects field paths that a log's patterns use but the model does not have. A misspelled field would otherwise match
+//! as absent.
 
 use std::collections::VecDeque;
 use std::hash::BuildHasher as _;
@@ -17,15 +18,15 @@ use super::{LogError, Place, Specification};
 use crate::model::{Description, State};
 use crate::search::limits::{Clock, Stop};
 
-/// The maximum number of paths that are remembered, in each of the two tables.
+/// The maximum number of known field paths that are remembered, and also of missing ones.
 const MAX_PATHS: usize = 1 << 14;
 
-/// The default number of states that are searched for a path.
+/// The default maximum number of model states that are searched for a missing field path.
 const MAX_STATES: usize = 20_000;
 const WALKS: usize = 100;
 const WALK_DEPTH: usize = 50;
 
-/// The value that a pattern describes.
+/// The subject of a pattern: a state or an action's arguments.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Root {
     State,
@@ -34,9 +35,9 @@ pub(super) enum Root {
 
 #[derive(Default)]
 pub(super) struct Paths {
-    /// Hashes of the paths that some compared value had.
+    /// The hashes of the field paths that were found in some state or action.
     known: HashSet<u64>,
-    /// The other paths, by hash.
+    /// The field paths that were not found in any state or action yet, by hash.
     missing: IndexMap<u64, Missing, FixedState>,
 }
 
@@ -44,12 +45,13 @@ struct Missing {
     root: Root,
     names: Vec<String>,
     misses: usize,
-    /// The first line with this path.
+    /// The location of the first log line that uses this field path.
     place: Option<Place>,
 }
 
 impl Paths {
-    /// Records which paths of a pattern a view has. Returns whether all are known by now.
+    /// Records each field path of a pattern as known or missing, depending on whether `view` has it. Returns whether
+    /// all of the pattern's paths are now known.
     pub(super) fn record(
         &mut self,
         root: Root,
@@ -96,8 +98,8 @@ impl Paths {
         are_known
     }
 
-    /// Looks for the missing paths in the model's own states: random walks reach deep ones, and a breadth-first search
-    /// all that are near. Returns the limit that ended the search, if one did.
+    /// Searches the model's states for the missing field paths, by random walks for deep states and breadth first for
+    /// shallow ones. Returns the limit that ended the search, if one did.
     pub(super) fn verify(
         mut self,
         specification: &Specification,
@@ -156,7 +158,7 @@ impl Paths {
         ))
     }
 
-    /// Drops the paths that a state or its actions have, and returns its successors.
+    /// Removes the field paths of a state and its actions from the missing ones, and returns the state's successors.
     fn visit(&mut self, model: &Description<'_>, state: &State) -> Vec<State> {
         let wants = |paths: &Self, root| paths.missing.values().any(|missing| missing.root == root);
         if wants(self, Root::State) {
@@ -180,7 +182,7 @@ impl Paths {
     }
 }
 
-/// Visits the path of each leaf with its hash. Elements of lists are named `has`.
+/// Visits the field path of each leaf of a pattern, with the path's hash. List elements have the name `has`.
 fn for_each_leaf(
     pattern: &Value,
     path: &Path<'_>,
@@ -204,7 +206,7 @@ fn for_each_leaf(
     }
 }
 
-/// Returns whether a value has a path. Any position of a list and any key of a map count as present.
+/// Returns whether a value has the field path `names`. Any position of a list and any key of a map count as present.
 fn has(view: &View, value: &Value, names: &[String], path: &Path<'_>, knows_maps: bool) -> bool {
     let Some((name, rest)) = names.split_first() else {
         return true;

@@ -1,8 +1,8 @@
-//! Patterns: values that describe part of another value.
+//! Matches JSON values against patterns, which are partial descriptions of values.
 //!
-//! An object constrains only the fields that it has. For a list these are positions, or `has` for some element; `len` is
-//! the length of either. A list gives all elements, in order unless it describes a set. Other values are compared by
-//! their text, since logs often have numbers as strings.
+//! An object pattern constrains only the fields that it has. For a list, these fields are positions, or `has` for some
+//! element; `len` is the length of a list or an object. A list pattern gives all elements, in order unless it describes
+//! a set. Other values are compared by their text, since logs often have numbers as strings.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -16,7 +16,7 @@ use crate::readable::{self, short};
 /// The magnitude (2^53) above which a number with a fraction or an exponent is not exact.
 const EXACT: f64 = (1_u64 << 53) as f64;
 
-/// A state or an action's arguments, as patterns are matched against it.
+/// A state or an action's arguments as JSON, with the type information that pattern matching needs.
 pub(super) struct View {
     pub(super) value: Value,
     /// The names of maps whose missing keys are 0.
@@ -60,21 +60,21 @@ impl View {
         Matcher(Some(self)).matches(pattern, &self.value, &Path::ROOT)
     }
 
-    /// Returns a sentence for each part that does not match.
+    /// Returns a sentence for each difference between this value and `pattern`.
     pub(super) fn differences(&self, name: &str, pattern: &Value) -> Vec<String> {
         let mut all = Vec::new();
         Matcher(Some(self)).differences(name, pattern, &self.value, &Path::ROOT, &mut all);
         all
     }
 
-    /// Returns whether the part at this path is a map of counters.
+    /// Returns whether the value at this path is a map whose missing keys count as 0.
     pub(super) fn is_counters(&self, path: &Path<'_>) -> bool {
         path.0
             .is_some_and(|(name, _)| self.counters.contains(&name))
     }
 
-    /// Returns whether the part at this path is a set or a map. A model may rearrange its logged state, so the part of
-    /// the `Debug` text whose path has the longest common suffix decides.
+    /// Returns whether the value at this path is a set or a map. A model may rearrange its logged state, so the answer
+    /// comes from the value in the `Debug` text whose path has the longest common suffix.
     pub(super) fn is_unordered(&self, path: &Path<'_>) -> bool {
         let groups = self
             .groups
@@ -147,7 +147,8 @@ impl Matcher<'_> {
         }
     }
 
-    /// Returns whether each value can be paired with a pattern of its own. Repeated patterns may count once.
+    /// Returns whether a set's elements can be paired one to one with matching patterns. Repeated patterns may count
+    /// once.
     fn set_matches(self, patterns: &[Value], values: &[Value], path: &Path<'_>) -> bool {
         if patterns.len() < values.len() {
             return false;
@@ -220,7 +221,8 @@ impl Matcher<'_> {
     }
 }
 
-/// Returns whether `size` rows can be paired with as many columns, by augmenting paths.
+/// Returns whether the bipartite graph with `size` vertices per side and the edges `fits` has a perfect matching. Uses
+/// augmenting paths.
 fn has_perfect_matching(size: usize, fits: impl Fn(usize, usize) -> bool) -> bool {
     let (mut row_of, mut column_of) = (vec![None; size], vec![None; size]);
     (0..size).all(|first| {
@@ -285,7 +287,7 @@ pub(super) fn child<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
         .or_else(|| elements(value)?.get(name.parse::<usize>().ok()?))
 }
 
-/// Returns the text by which scalars are compared: `1`, `1.0` and `"1"` have the same.
+/// Returns the text by which scalars are compared. `1`, `1.0` and `"1"` give equal texts.
 pub(super) fn text(value: &Value) -> Cow<'_, str> {
     match (value, value.as_f64()) {
         (Value::String(text), _) => text.into(),

@@ -1,4 +1,4 @@
-//! Turns the records of a log into lines, and collects the warnings about them.
+//! Converts the records of a log to the lines that the search consumes, and collects warnings about them.
 
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
@@ -35,7 +35,8 @@ pub(super) struct Line {
     /// The ids of the messages that the line sends.
     pub(super) sends: Vec<Value>,
     pub(super) receives: Vec<Value>,
-    /// Other chains, each with the number of its lines that come before this one.
+    /// The line's predecessors in other chains (sequences of lines): each chain's index, and the number of its lines
+    /// that must come first.
     pub(super) after: Vec<(u32, u32)>,
     /// The line's priority: lower ranks are tried first.
     pub(super) rank: u64,
@@ -46,11 +47,11 @@ pub(super) struct Line {
 #[derive(Clone)]
 enum Stored {
     Parsed(Box<Constraint>),
-    /// JSON text, which takes a tenth of the memory.
+    /// The constraint as JSON text, which takes a tenth of the memory of the parsed form.
     Packed(Box<str>),
 }
 
-/// A line with the data that determines its position in the order.
+/// A log line with the data that orders and partitions it: its node, key, vector clock and span.
 pub(super) struct Entry {
     pub(super) line: Line,
     /// The line's node, or `None` if its file identifies the node.
@@ -63,19 +64,19 @@ pub(super) struct Entry {
 pub(super) enum Read<T> {
     Line(T),
     Ignored,
-    /// A file ends within this line.
+    /// The location of a truncated last line of a file.
     Torn(Place),
 }
 
 pub(super) type Reader<'a, T> = Box<dyn Iterator<Item = Result<Read<T>, LogError>> + 'a>;
 
-/// A log that is being read, possibly more than once.
+/// The state of reading a log, shared by all passes over its files: options, used rules and warnings.
 pub(super) struct Reading<'a> {
     pub(super) log: &'a Log,
     /// Whether the model's code needs the fields of each record.
     keeps_fields: bool,
     max_memory: Option<usize>,
-    /// For each rule of the mapping, whether it has applied.
+    /// For each rule of the mapping, whether it has matched a record.
     used: Vec<Cell<bool>>,
     empty: RefCell<BTreeSet<Arc<str>>>,
     warnings: RefCell<IndexMap<(Arc<str>, String), Occurrences, FixedState>>,
@@ -83,7 +84,7 @@ pub(super) struct Reading<'a> {
 
 struct Occurrences {
     first: Place,
-    /// The number of the last record, so that another pass over the file counts nothing twice.
+    /// The number of the last record with this warning, so that a second pass over the file counts no record twice.
     last: u64,
     count: usize,
 }
@@ -100,7 +101,7 @@ impl Line {
         self.constraint.is_some()
     }
 
-    /// Returns a text that is equal for equal constraints.
+    /// Returns the line's constraint as text, by which constraints can be compared.
     pub(super) fn packed(&self) -> Cow<'_, str> {
         match &self.constraint {
             None => "".into(),
@@ -332,7 +333,7 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Returns the warnings. Unused rules are known only once every line was read.
+    /// Returns the warnings about the log. Unused rules are reported only if the whole log was read (`is_whole`).
     pub(super) fn warnings(&self, is_whole: bool) -> Vec<String> {
         let (rules, empty, warnings) =
             (&self.log.rules, self.empty.borrow(), self.warnings.borrow());
@@ -354,7 +355,8 @@ impl<'a> Reading<'a> {
     }
 }
 
-/// The first state of an ITF trace is an initial state, and each further one follows by a step.
+/// Converts a state of an ITF trace to a log line: the first is an initial state, and each later one the result of a
+/// step.
 fn itf_step(variables: &mut Map<String, Value>, is_first: bool) -> Value {
     variables.retain(|name, _| name != "#meta" && !name.starts_with("mbt::"));
     match is_first {

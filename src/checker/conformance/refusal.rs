@@ -24,28 +24,30 @@ use crate::model::{Description, Kind, PropertyInfo, State};
 use crate::readable::{changes, compact, cut, visible};
 use crate::search::limits::{Clock, Limits};
 
-/// Maximum length of a saved prefix.
+/// The maximum number of steps in the explained prefix that is saved with a refusal.
 const MAX_STEPS: usize = 100_000;
 
-/// The maximum number of states to examine. The next constants limit the states, steps and characters that are shown.
+/// The maximum number of states that a diagnosis examines. The next constants limit the states, steps and characters
+/// that it shows.
 const EXAMINED: usize = 1_000;
 const STATES: usize = 3;
 const ALLOWED: usize = 8;
 const LENGTH: usize = 400;
 
-/// The maximum number of further hidden steps that are tried for a refused line, and of states to try them from.
+/// The maximum number of additional hidden steps that are tried to explain a refused line. `EXTRA_STATES` limits the
+/// states that they start from.
 const EXTRA_HIDDEN: u16 = 8;
 const EXTRA_STATES: usize = 1_000;
 
-/// The first line that no behaviour explains.
+/// The diagnosis of the first log line that no behavior of the model explains.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Refusal {
     #[serde(flatten)]
     pub place: Place,
-    /// The line's content, or the event that it waits for.
+    /// The reason for the refusal: the constraint that no step satisfies, or the event that the line waits for.
     pub why: String,
-    /// A description of the next line of each other node.
+    /// For each other node, the location of its next line and the reason why that line cannot be explained either.
     pub others: Vec<String>,
     /// The number of states that the system can be in before the line.
     pub state_count: usize,
@@ -55,14 +57,14 @@ pub struct Refusal {
     pub allowed: Vec<Allowed>,
     /// The number of further allowed steps that are not listed.
     pub more_allowed: usize,
-    /// A number of hidden steps that would explain the line, if slightly more than the maximum do.
+    /// The number of hidden steps that would explain the line, if a number slightly above the configured maximum does.
     pub hidden_needed: Option<u16>,
     /// The longest explained prefix of the log, unless it has over 100,000 steps or a limit is reached.
     #[serde(skip)]
     pub prefix: Option<Saved>,
 }
 
-/// A step that the model allows in place of a line.
+/// A step that the model allows in place of the refused log line.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[non_exhaustive]
 pub struct Allowed {
@@ -71,14 +73,14 @@ pub struct Allowed {
     pub differences: Vec<String>,
 }
 
-/// The rejected line as a counterexample stores it, so that it can be checked again.
+/// A refused log line with the allowed hidden steps. Counterexamples store it, so that it can be checked again.
 #[derive(Serialize, Deserialize)]
 struct Unexplained {
     line: Constraint,
     hidden: Hidden,
 }
 
-/// Returns whether a previously rejected line can now be explained from this state.
+/// Returns whether a previously refused line can now be explained from this state.
 pub(crate) fn is_explained(model: &Description<'_>, state: &State, unexplained: &Value) -> bool {
     Unexplained::deserialize(unexplained).is_ok_and(|Unexplained { line, hidden }| {
         let limits = Limits::default();
@@ -90,7 +92,8 @@ pub(crate) fn is_explained(model: &Description<'_>, state: &State, unexplained: 
     })
 }
 
-/// Returns whether a line fits after up to `most` hidden steps, and how many states these reach. Returns `None` at a limit.
+/// Returns whether the model explains a line after up to `most` hidden steps, and the number of states that these steps
+/// reach. Returns `None` if a limit is reached.
 fn explains(
     stepper: &mut Stepper<'_>,
     states: &States,
@@ -104,7 +107,7 @@ fn explains(
 }
 
 impl Refusal {
-    /// Returns the diagnosis of a search, or `None` if all lines are explained.
+    /// Diagnoses the line at which a search stopped. Returns `None` if the search explained all lines.
     pub(super) fn of(
         mut search: Search<'_>,
         specification: &Specification,
@@ -204,7 +207,7 @@ impl Refusal {
             .collect();
     }
 
-    /// Searches once more, and keeps paths this time.
+    /// Repeats the search while recording actions, to obtain the longest explained prefix of the log.
     fn find_prefix(
         &self,
         specification: &Specification,
@@ -242,8 +245,8 @@ impl Refusal {
     }
 }
 
-/// Returns the steps that are possible in a state, each with its distance from a line: in kind, in arguments, and in
-/// total.
+/// Returns the steps that are possible in a state, each with a measure of how much it differs from the refused line: in
+/// kind, in arguments, and in total.
 fn alternatives(
     space: &mut Space<'_>,
     state: u32,

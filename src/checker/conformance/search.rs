@@ -1,8 +1,9 @@
-//! The search for an explanation of a log.
+//! The search for an explanation of a log: a model behavior that matches every line.
 //!
-//! It begins breadth-first: a layer has every cut through the log with the same number of lines, each with its states.
-//! Only one layer is kept, so memory does not grow with the log, and all explanations are counted. If that takes too
-//! much work, it starts again [depth-first](super::depth_first) and settles for one explanation.
+//! It begins breadth first. A *layer* has every cut (a consistent prefix of the log) with the same number of lines,
+//! each with its possible states. Only one layer is kept, so memory does not grow with the log, and all explanations
+//! are counted. If that takes too much work, the search restarts [depth first](super::depth_first) and stops at the
+//! first explanation.
 
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
@@ -15,7 +16,8 @@ use super::{Log, LogError, Specification};
 use crate::model::NO_SYMMETRY;
 use crate::search::limits::{Clock, Stop};
 
-/// The initial number of states that the breadth-first search may expand. The next constant is added per line.
+/// The number of states that the breadth-first search may expand before it switches to depth first. `VISITS_PER_LINE`
+/// is added for each explained line.
 const VISITS: usize = 10_000;
 const VISITS_PER_LINE: usize = 64;
 
@@ -25,30 +27,30 @@ pub(super) type Layer = IndexMap<Cut, States, FixedState>;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Goal {
     Verdict,
-    /// Also keeps the actions of an explanation.
+    /// Finds the verdict, and also records the actions of one explanation.
     Path,
-    /// Lifts the model's bounds, and ends once it has passed more than this many lines.
+    /// Ignores the model's bounds, and ends once more than this number of lines are explained.
     Beyond(usize),
 }
 
-/// A search that has explained as many lines as it can.
+/// A search for model behaviors that explain a log, and the progress that it has made.
 pub(super) struct Search<'a> {
     pub(super) stepper: Stepper<'a>,
     pub(super) order: Order<'a>,
     pub(super) goal: Goal,
     pub(super) is_symmetric: bool,
-    /// The deepest layer reached, which always has at least one cut.
+    /// The longest explained prefixes of the log, each with its possible states. Never empty.
     pub(super) layer: Layer,
-    /// The number of lines in each cut of `layer`.
+    /// The number of lines in each log prefix of `layer`.
     pub(super) depth: usize,
-    /// The maximum number of lines of each chain in any cut so far.
+    /// For each chain (a sequence of ordered lines), the maximum number of its lines that any behavior has explained.
     pub(super) furthest: Cut,
     /// Whether the search has counted all explanations.
     pub(super) is_exhaustive: bool,
     pub(super) stop: Option<Stop>,
 }
 
-/// The findings of reading a log.
+/// The by-products of reading a log: its warnings and its number of ignored lines.
 pub(super) struct Summary<'a> {
     pub(super) reading: Reading<'a>,
     /// The number of ignored lines, if the log was read whole before the search.
@@ -56,7 +58,8 @@ pub(super) struct Summary<'a> {
 }
 
 impl Specification {
-    /// Visits the partitions of a log until `visit` returns false. Also returns the limit that reading it has reached.
+    /// Visits the partitions of a log until `visit` returns `false`. Returns a summary, and the limit that ended the
+    /// reading, if one did.
     pub(super) fn for_each_partition<'a>(
         &self,
         log: &'a Log,
@@ -148,7 +151,7 @@ impl<'a> Search<'a> {
         })
     }
 
-    /// Returns whether a search beyond the bounds has reached its goal.
+    /// Returns whether a search with [`Goal::Beyond`] has explained more lines than that goal's number.
     pub(super) fn is_beyond(&self) -> bool {
         matches!(self.goal, Goal::Beyond(depth) if self.depth > depth)
     }
@@ -225,8 +228,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Returns the cut to report and, unless all lines are explained, the node whose line is rejected. A line that no
-    /// behavior has passed is the most likely cause, and one that waits for another the least likely.
+    /// Returns the log prefix to report and, unless all lines are explained, the node whose next line is refused.
+    /// Prefers a line that no behavior has explained; a line that waits for another is the least likely cause.
     pub(super) fn end(&self) -> (&Cut, Option<usize>) {
         let lines = self.layer.keys().flat_map(|cut| {
             self.order
@@ -239,7 +242,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Returns the path to the reported cut with the fewest hidden steps, or `None` if the model has no initial state.
+    /// Returns the explanation of the reported log prefix that has the fewest hidden steps, or `None` if the model has
+    /// no initial state.
     pub(super) fn simplest(&self) -> Option<&PathSummary> {
         self.layer[self.end().0]
             .values()

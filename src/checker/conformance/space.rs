@@ -11,7 +11,7 @@ use super::pattern::View;
 use crate::model::logged::Request;
 use crate::model::{Action, Description, State};
 
-/// The number of states and steps that are cached in addition to those in use.
+/// The number of states that are cached in addition to those in use. `STEPS` limits the cached transitions.
 const STATES: usize = 1 << 12;
 const STEPS: usize = 1 << 20;
 
@@ -23,7 +23,7 @@ pub(super) struct Space<'a> {
     nodes: IndexMap<State, Node, FixedState>,
     pub(super) labels: Labels,
     steps: usize,
-    /// Whether log lines can construct actions.
+    /// Whether the model can build actions from log lines, in addition to listing its enabled actions.
     constructs: bool,
     constructed: usize,
 }
@@ -38,9 +38,10 @@ pub(super) struct Step {
     pub(super) action: Action,
     pub(super) label: u32,
     is_listed: bool,
-    /// The bound that the step exceeds. Crossing the boundary is known only once the target is computed.
+    /// The name of the bound that the step exceeds, if any. `within_boundary` is checked only once the target is
+    /// computed.
     pub(super) exceeds: Cell<Option<&'static str>>,
-    /// The cached target: the outer `None` means not computed yet, and the inner one disabled.
+    /// The cached id of the target state: `None` if it is not computed yet, and `Some(None)` if the action is disabled.
     target: Cell<Option<Option<u32>>>,
 }
 
@@ -86,7 +87,7 @@ impl<'a> Space<'a> {
         &self.labels.all[label as usize]
     }
 
-    /// Returns the actions that a state lists.
+    /// Returns the steps for the actions that the model lists as enabled in a state.
     pub(super) fn listed(&mut self, id: u32) -> Rc<[Step]> {
         if let Some(steps) = &self.nodes[id as usize].steps {
             return Rc::clone(steps);
@@ -99,7 +100,8 @@ impl<'a> Space<'a> {
         Rc::clone(self.nodes[id as usize].steps.insert(steps))
     }
 
-    /// Returns the actions that a line constructs in a state, or `None` if the listed ones apply.
+    /// Returns the steps that the model builds from a log line in a state, or `None` if the enabled actions apply
+    /// instead.
     pub(super) fn constructed(&mut self, id: u32, request: &Request<'_>) -> Option<Rc<[Step]>> {
         if !self.constructs {
             return None;
@@ -124,7 +126,7 @@ impl<'a> Space<'a> {
         }
     }
 
-    /// Returns the target of a step, even if that is beyond the boundary.
+    /// Returns the id of a step's target state, even if that state is outside `within_boundary`.
     pub(super) fn target(&mut self, id: u32, step: &Step) -> Option<u32> {
         if let Some(target) = step.target.get() {
             return target;
@@ -143,7 +145,8 @@ impl<'a> Space<'a> {
         target
     }
 
-    /// Returns the label and the target of a listed step that was taken before.
+    /// Returns the ids of the action and the target state of a state's step with index `number`, which was taken
+    /// before.
     pub(super) fn retake(&mut self, id: u32, number: u32) -> (u32, u32) {
         let step = &self.listed(id)[number as usize];
         (step.label, self.target(id, step).expect(DETERMINISTIC))
@@ -155,7 +158,8 @@ impl<'a> Space<'a> {
             || self.constructed > 16 * needed + STATES
     }
 
-    /// Forgets all but these states, whose ids become their positions. They are sorted and distinct.
+    /// Evicts all states except `ids`, which must be sorted and distinct. Each kept state's new id is its index in
+    /// `ids`.
     pub(super) fn keep(&mut self, ids: &[u32]) {
         let old = std::mem::replace(self, Space::new(self.model));
         for (_, node) in (0..)

@@ -1,4 +1,4 @@
-//! Applies lines and hidden steps to sets of states.
+//! Computes the model states that are possible after a log line or after hidden steps.
 
 use std::borrow::Cow;
 use std::rc::Rc;
@@ -18,10 +18,10 @@ use crate::model::logged::Request;
 use crate::model::{Action, Description, State};
 use crate::search::limits::{Clock, Stop};
 
-/// The number of states that are stepped from between two checks of the limits.
+/// The number of states that are expanded between two checks of the time and memory limits.
 const CHECK_EVERY: usize = 64;
 
-/// States by their ids in a [`Space`].
+/// A set of possible model states, keyed by their ids in a [`Space`], each with a summary of the paths to it.
 pub(super) type States = IndexMap<u32, PathSummary, FixedState>;
 
 /// A summary of the paths by which the system can have reached a state.
@@ -89,7 +89,7 @@ pub(super) fn join(states: &mut States, state: u32, ways: PathSummary) {
 /// The reason why stepping a set of states was interrupted.
 pub(super) enum Interruption {
     Limit(Stop),
-    /// The breadth-first search has used up its share of work.
+    /// The breadth-first search has expanded its maximum number of states, so the search switches to depth first.
     Budget,
 }
 
@@ -100,26 +100,27 @@ pub(super) struct Stepper<'a> {
     clock: &'a Clock<'a>,
     goal: Goal,
     max_states: usize,
-    /// The largest size of a set or a layer.
+    /// The maximum number of states that were possible at once so far.
     pub(super) width: usize,
-    /// The number of states that were stepped from, and its maximum.
+    /// The number of states that were expanded.
     pub(super) visits: usize,
     pub(super) max_visits: usize,
-    /// The number of visits that ends the search, unlike `max_visits`.
+    /// The number of expanded states at which the whole search ends as inconclusive.
     pub(super) max_work: usize,
-    /// Whether a step was left out because it crosses the boundary.
+    /// Whether a step was skipped because its target is outside the model's bounds.
     pub(super) is_cut: bool,
-    /// For each label, the number of the last constraint that it was compared with, and the result.
+    /// A cache with, for each distinct action, the serial number of the last constraint that it was matched against,
+    /// and the result.
     answers: Vec<(u64, bool)>,
     constraints: u64,
 }
 
-/// A constraint while it is applied.
+/// A log line's constraint while it is matched against a set of states.
 struct Applied<'a> {
     constraint: &'a Constraint,
     place: Option<&'a Place>,
     is_hidden: bool,
-    /// Whether the paths of `args`, `before` and `after` are known to exist.
+    /// Whether the field paths in the patterns `args`, `before` and `after` are known to exist in the model.
     are_known: [bool; 3],
 }
 
@@ -187,7 +188,8 @@ impl<'a> Stepper<'a> {
         Ok(all)
     }
 
-    /// Adds to `next` the states that the system can be in after a line. Without a constraint they are unchanged.
+    /// Adds to `next` the states that are possible after a log line. A line without a constraint leaves the states
+    /// unchanged.
     pub(super) fn step(
         &mut self,
         states: &States,
@@ -271,7 +273,7 @@ impl<'a> Stepper<'a> {
         Ok(())
     }
 
-    /// Matches a state against `before` (part 1) or `after` (part 2).
+    /// Matches a state against the constraint's pattern `before` (if `part` is 1) or `after` (if it is 2).
     fn state_matches(&mut self, applied: &mut Applied<'_>, part: usize, state: u32) -> bool {
         let constraint = applied.constraint;
         let pattern: &Option<Value> = if part == 1 {
@@ -329,7 +331,7 @@ impl<'a> Stepper<'a> {
             .ok_or(Interruption::Budget)
     }
 
-    /// Fails if the system can be in too many states at once.
+    /// Records the number of states that are possible at once, and fails if it exceeds the maximum.
     pub(super) fn measure(&mut self, states: usize) -> Result<(), Interruption> {
         self.width = self.width.max(states);
         (states <= self.max_states)

@@ -1,4 +1,4 @@
-//! The verdict on a log.
+//! Validates a log against a model, and reports the verdict.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display};
@@ -12,10 +12,10 @@ use super::{Log, LogError, Place, Refusal, Specification};
 use crate::readable::{counted, visible};
 use crate::search::limits::{Clock, Stop};
 
-/// The maximum count of explanations, low enough for every JSON parser to read it exactly.
+/// The cap on the number of explanations of a log, low enough for every JSON parser to read it exactly.
 const MAX_WAYS: u64 = 1_000_000_000;
 
-/// Whether a log is a behaviour of a model.
+/// Whether a log is a behavior of a model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -34,13 +34,14 @@ pub enum Conformance {
 pub struct Validated {
     pub files: Vec<String>,
     pub verdict: Conformance,
-    /// The number of explained lines.
+    /// The number of log lines that the model explains.
     pub lines: usize,
     /// The number of lines that were read but do not constrain the model.
     pub ignored: usize,
-    /// The number of explanations, which differ in the order of lines or the choice of steps. Capped at a billion.
+    /// The number of explanations: model behaviors that match the log, and differ in the order of lines or the choice
+    /// of steps. Capped at a billion.
     pub ways: u64,
-    /// The minimum number of hidden steps in any explanation.
+    /// The minimum number of hidden (unlogged) steps in any behavior that explains the log.
     pub hidden: usize,
     /// The maximum number of states that the system could be in at once.
     pub width: usize,
@@ -51,9 +52,9 @@ pub struct Validated {
     pub refusal: Option<Refusal>,
     /// The bound of the model that may be the reason for `refusal`, which makes the verdict inconclusive.
     pub bound: Option<String>,
-    /// The key whose lines do not conform, if the mapping partitions the log.
+    /// The key of the partition whose lines do not conform, if the mapping partitions the log.
     pub key: Option<String>,
-    /// Empty files, dropped records, and rules that applied to no line.
+    /// Warnings about empty files, dropped records, and rules that applied to no line.
     pub warnings: Vec<String>,
     /// The limit that ended the search, if one did.
     #[serde(skip)]
@@ -61,16 +62,16 @@ pub struct Validated {
     /// The number of lines before the refusal, ignored ones included.
     #[serde(skip)]
     pub(super) depth: usize,
-    /// The number of states that the search stepped from before the refusal.
+    /// The number of states that the search expanded before the refusal.
     #[serde(skip)]
     pub(super) work: usize,
-    /// The bounds for which a refusal holds.
+    /// The names and values of the model's bounds under which the log was refused.
     #[serde(skip)]
     pub(super) bounds: Vec<Bound>,
-    /// The numbers in the lines that could come next.
+    /// The numbers that the refused lines mention, which are tried as larger values of the bounds.
     #[serde(skip)]
     pub(super) sizes: BTreeSet<u64>,
-    /// Values of the exhausted bounds at which the model explains more.
+    /// The bounds that were too small, each with a value at which the model explains more lines.
     #[serde(skip)]
     pub(super) sufficient: Vec<Bound>,
 }
@@ -78,8 +79,9 @@ pub struct Validated {
 impl Specification {
     /// Checks whether some behavior of the model explains every line of a log.
     ///
-    /// A refusal holds for the model's parameters as they are, and names them. [`Specification::validate_raising`] and
-    /// [`Check::observed_by`](crate::Check::observed_by) also try larger values.
+    /// A refusal holds only for the current values of the model's parameters, which it lists.
+    /// [`Specification::validate_raising`] and [`Check::observed_by`](crate::Check::observed_by) also try larger
+    /// values.
     ///
     /// # Errors
     ///
@@ -201,7 +203,7 @@ impl Validated {
     ///
     /// # Panics
     ///
-    /// With the reason, if the verdict is any other.
+    /// If the log does not conform. The message has the reason.
     #[track_caller]
     pub fn assert_conforms(&self) {
         assert!(self.verdict == Conformance::Conforms, "{self}");

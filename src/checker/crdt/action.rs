@@ -1,4 +1,5 @@
-//! Actions as reports show them and files store them. They name messages by sender and number, not by history.
+//! The actions of a CRDT check, as reports show them and counterexample files store them. They identify a message by
+//! its sender and number, not by a history id.
 
 use std::fmt::{self, Display};
 use std::mem::discriminant;
@@ -15,10 +16,10 @@ use crate::cluster::letter;
 pub(super) enum Kind {
     Apply,
     Receive,
-    /// Receives a message whose content has already arrived.
+    /// A replica receives a message whose content it already has.
     Duplicate,
     SendState,
-    /// Receives a full state.
+    /// A replica receives and merges another replica's full state.
     Merge,
     SendDelta,
     Request,
@@ -41,7 +42,7 @@ impl Kind {
         Kind::Reload,
     ];
 
-    /// Returns the kind of an input, without telling duplicates and merges from other receipts.
+    /// Returns the action kind of an input. Duplicates and merges are classified as `Receive`.
     pub(super) fn of(input: Input) -> Self {
         match input {
             Input::Apply(_) => Kind::Apply,
@@ -70,7 +71,7 @@ impl Kind {
         }
     }
 
-    /// Returns whether no other replica can observe such an action until its replica sends again.
+    /// Returns whether actions of this kind are local: invisible to other replicas until their replica sends again.
     pub(super) fn is_local(self) -> bool {
         matches!(
             self,
@@ -78,7 +79,7 @@ impl Kind {
         )
     }
 
-    /// Returns the maximum number of such actions in one execution.
+    /// Returns the maximum number of actions of this kind in one execution.
     pub(super) fn budget(self, bounds: &Bounds) -> usize {
         match self {
             Kind::Apply => bounds.operations,
@@ -98,17 +99,18 @@ impl Kind {
 pub(super) struct MessageName {
     pub(super) sender: u8,
     pub(super) kind: Kind,
-    /// Counts the sender's messages of this kind, from 1. For a state, counts the sender's inputs.
+    /// The message's number among the sender's messages of this kind, from 1. For a full state, the number counts the
+    /// sender's inputs instead.
     pub(super) number: u16,
 }
 
 impl MessageName {
-    /// Returns the name of the message that a history's last input sent.
+    /// Returns the name of the message that the last input of a replica's history sent.
     pub(super) fn of(table: &Histories, id: HistoryId) -> Self {
         Self::next(table, table[id].inputs.parent, table[id].inputs.last)
     }
 
-    /// Returns the name of the message that `input` sends after `parent`.
+    /// Returns the name of the message that a replica with the history `parent` sends on `input`.
     fn next(table: &Histories, parent: HistoryId, input: Input) -> Self {
         let is_alike = |id: &_| discriminant(&table[*id].inputs.last) == discriminant(&input);
         let number = match input {
@@ -137,7 +139,7 @@ impl Display for MessageName {
     }
 }
 
-/// One input to one replica.
+/// An action of a CRDT check: one input to one replica, such as applying an operation or receiving a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Action {
     pub(super) kind: Kind,
@@ -147,7 +149,7 @@ pub struct Action {
     /// The index of the operation in `ops`, and its `Debug` text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) op: Option<(u32, Arc<str>)>,
-    /// The receiver of a delta, or the other side of a session.
+    /// The receiver of a delta, or the other replica of a sync session.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) peer: Option<u8>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -188,7 +190,8 @@ impl Action {
         action
     }
 
-    /// Returns this action in an execution without the `removed` ones. It is disabled if it needs one of them.
+    /// Returns this action, renumbered for an execution from which the `removed` actions are deleted. The result is
+    /// disabled if the action depends on one of them.
     pub(super) fn renumbered(&self, removed: &[Action], bounds: &Bounds) -> Self {
         let renumber = |name: MessageName| {
             let is_counted = |action: &&Action| match (name.kind, action.sends) {
@@ -216,7 +219,7 @@ impl Action {
         action
     }
 
-    /// Returns the text without its subject, such as `receives a1`.
+    /// Describes the action without naming its replica, as in `receives a1`.
     pub(super) fn predicate(&self) -> String {
         let text = |name: Option<MessageName>| name.map_or_else(String::new, |it| it.to_string());
         let (sent, received) = (text(self.sends), text(self.receives));

@@ -1,11 +1,11 @@
-//! The size of the explored executions, and the network that they assume.
+//! The bounds of a CRDT check: the size of its executions, and the delivery order that it assumes.
 
 use std::fmt::{self, Display};
 
 use crate::readable::counted;
 
 pub(super) const MAX_REPLICAS: usize = 8;
-/// The maximum of `replicas * operations`: each possible operation has a bit and a fresh character.
+/// The maximum of `replicas * operations`. Each possible operation needs a bit in a `u64` and a unique character.
 const OPERATION_SLOTS: usize = 64;
 const MAX_BUDGET: usize = 100;
 const FRESH: &[u8; OPERATION_SLOTS] =
@@ -16,7 +16,7 @@ const FRESH: &[u8; OPERATION_SLOTS] =
 /// States, deltas and replies arrive in any order under every setting.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Delivery {
-    /// An operation arrives after every operation that its author had.
+    /// Causal delivery: an operation arrives after every operation that its author had applied or received.
     #[default]
     Causal,
     /// The operations of each author arrive in order (FIFO).
@@ -28,10 +28,10 @@ pub enum Delivery {
 }
 
 impl Delivery {
-    /// The orders from strongest to weakest, and then `Never`.
+    /// All delivery orders from strongest to weakest, followed by `Never`.
     pub(super) const ALL: [Delivery; 4] = [Self::Causal, Self::PerSender, Self::Any, Self::Never];
 
-    /// The name among the bounds of reports and counterexamples.
+    /// Returns the name of this delivery order in reports and counterexamples.
     pub(super) fn name(self) -> &'static str {
         match self {
             Delivery::Causal => "causal",
@@ -53,7 +53,8 @@ impl Display for Delivery {
     }
 }
 
-/// Maximum counts over all replicas of one execution. A count is `None` if the type has no such callback.
+/// The bounds of one execution. Each count is a maximum over all replicas together, or `None` if the type has no
+/// callback for that kind of step.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
     pub(super) replicas: usize,
@@ -130,7 +131,7 @@ impl Bounds {
         mechanisms.iter().any(Option::is_some)
     }
 
-    /// Returns the bit of a replica's operation. Operations are numbered from 1.
+    /// Returns the bit index in an `OpSet` of a replica's operation with this number, counted from 1.
     pub(super) fn slot(&self, replica: u8, number: u8) -> usize {
         let (replica, index) = (usize::from(replica), usize::from(number) - 1);
         // Each replica's first eight characters are consecutive, which keeps short counterexamples readable.

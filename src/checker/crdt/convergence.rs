@@ -31,7 +31,7 @@ pub struct Convergence<R: Replicated> {
 }
 
 impl<R: Replicated + 'static> Convergence<R> {
-    /// Creates a check of 3 replicas under causal delivery. `new` constructs the replica with an index from 0.
+    /// Creates a check of 3 replicas under causal delivery. `new` constructs a replica from its index, counted from 0.
     #[must_use]
     pub fn new(new: impl Fn(usize) -> R + Send + Sync + 'static) -> Self {
         Convergence {
@@ -67,7 +67,8 @@ impl<R: Replicated + 'static> Convergence<R> {
 
     /// Sets the maximum number of operations. `replicas * operations` must not exceed 64.
     ///
-    /// Without it, [`run`](Convergence::run) raises the number within the [time budget](Convergence::timeout).
+    /// By default, [`run`](Convergence::run) increases the number until the [time budget](Convergence::timeout) is
+    /// spent.
     #[must_use]
     pub fn operations(mut self, operations: usize) -> Self {
         self.bounds.operations = operations;
@@ -82,8 +83,8 @@ impl<R: Replicated + 'static> Convergence<R> {
         self
     }
 
-    /// Allows `count` receipts of a message that has already arrived. An operation that came with a state counts as
-    /// arrived.
+    /// Allows up to `count` duplicate deliveries of messages. Delivering an operation that has already arrived within a
+    /// full state also counts as a duplicate.
     #[must_use]
     pub fn duplicates(mut self, count: usize) -> Self {
         self.bounds.duplicates = count;
@@ -151,8 +152,8 @@ impl<R: Replicated + 'static> Convergence<R> {
         self
     }
 
-    /// Replaces a replica by the result of `reload`, `count` times: saving and loading, or compaction. That must change
-    /// neither its value nor its future behavior.
+    /// Allows up to `count` steps that replace a replica by the result of `reload`, such as saving and loading, or
+    /// compaction. A reload must change neither the replica's value nor its future behavior.
     #[must_use]
     pub fn reloads(
         mut self,
@@ -164,7 +165,7 @@ impl<R: Replicated + 'static> Convergence<R> {
         self
     }
 
-    /// Adds a [specification](super::spec), at most 8.
+    /// Adds a [specification](super::spec) of the values that replicas must read. A check can have at most 8.
     #[must_use]
     pub fn satisfies(mut self, specification: Specification<R::Op, R::Value>) -> Self {
         self.callbacks.specifications.push(specification);
@@ -173,8 +174,8 @@ impl<R: Replicated + 'static> Convergence<R> {
 
     /// Sets the maximum time of a run.
     ///
-    /// With [`operations`](Convergence::operations), there is no default, and a search that times out is inconclusive.
-    /// Without, this is the time budget for searches and walks, 10 seconds by default.
+    /// If [`operations`](Convergence::operations) is set, there is no default, and a search that times out is
+    /// inconclusive. Otherwise this is the time budget for searches and walks, 10 seconds by default.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.plan.limits.timeout = Some(timeout);
@@ -225,8 +226,8 @@ impl<R: Replicated + 'static> Convergence<R> {
         run(&self.model(), &self.plan)
     }
 
-    /// Runs the check under causal, per-sender and any order, each without and with duplicates. The rows share the
-    /// timeout. Under [`Delivery::Never`], only duplicates vary.
+    /// Runs the check under causal, per-sender and arbitrary delivery order, each with and without duplicates. These
+    /// runs share the timeout. Under [`Delivery::Never`], only duplicates vary.
     #[must_use]
     pub fn networks(&self) -> NetworkTable {
         NetworkTable::new(&self.model(), &self.plan)
@@ -236,7 +237,7 @@ impl<R: Replicated + 'static> Convergence<R> {
     ///
     /// # Errors
     ///
-    /// The first violation, without the steps that it does not need.
+    /// Returns the first violation, shrunk to the steps that it needs.
     ///
     /// # Panics
     ///
@@ -253,7 +254,8 @@ impl<R: Replicated + 'static> Convergence<R> {
         self.model().rerun(recorded)
     }
 
-    /// Returns the model with these bounds, and 3 operations unless they are set. Limits and walks are not part of it.
+    /// Returns the check as a model with the configured bounds, by default 3 operations. Limits and walks do not apply
+    /// to it.
     #[must_use]
     pub fn model(&self) -> ConvergenceModel {
         let specifications = self.callbacks.specifications.iter();
@@ -268,7 +270,7 @@ impl<R: Replicated + 'static> Convergence<R> {
     }
 }
 
-/// Lets `concord::model` register the type for the command.
+/// Lets `concord::model` register a `Convergence`, so that the command line can check it.
 impl<R: Replicated + 'static> From<Convergence<R>> for Check<ConvergenceModel> {
     fn from(convergence: Convergence<R>) -> Self {
         convergence.model().check()

@@ -14,13 +14,14 @@ use crate::cluster::letter;
 const DETERMINISM: &str = "Derive identifiers, timestamps and random seeds from the replica's index, share no state \
     between replicas, and do not depend on the iteration order of a `HashMap`";
 
-/// Maximum length of a sentence that has both diverging values.
+/// The maximum length of a one-line message with both diverging values. Longer values get a line each.
 const MAX_SENTENCE: usize = 96;
 
-/// Each round sends from every replica to every other. The second one shows that the result is stable.
+/// The number of rounds of a full sync, in each of which every replica sends to every other. The second round shows
+/// that the result is stable.
 const SYNC_ROUNDS: usize = 2;
 
-/// Returns the error for a history whose replay behaved differently.
+/// Returns the error message for a replica that behaved differently when its inputs were replayed.
 pub(super) fn nondeterminism(table: &Histories, id: HistoryId, replay: &str) -> String {
     let (replica, value) = (letter(table[id].inputs.replica), table.text(id));
     let inputs = inputs(table, id);
@@ -29,8 +30,8 @@ pub(super) fn nondeterminism(table: &Histories, id: HistoryId, replay: &str) -> 
     )
 }
 
-/// Checks that a counterexample recurs without any replay. A replayed replica that draws new identifiers does not match
-/// its own earlier messages, which would look like a divergence.
+/// Checks that a violation recurs on new replicas that are never replayed. A replayed replica that draws new
+/// identifiers does not match its own earlier messages, which would look like a divergence.
 pub(super) fn confirm(
     model: &ConvergenceModel,
     last: &State,
@@ -47,7 +48,7 @@ pub(super) fn confirm(
     ))
 }
 
-/// Returns the lines that explain the last state. Empty if it violates nothing.
+/// Returns the lines that explain the violation in a counterexample's last state, or none if it violates no property.
 pub(super) fn conclusion(
     model: &ConvergenceModel,
     states: &[State],
@@ -122,7 +123,7 @@ pub(super) fn diverging_values(state: &State) -> String {
     }
 }
 
-/// Returns the names of a history's operations.
+/// Returns the names of the operations in a replica's history, as text.
 fn operations(table: &Histories, id: HistoryId) -> String {
     let names = table.operations(id).into_iter();
     let mut names = Vec::from_iter(names.map(|id| MessageName::of(table, id)));
@@ -133,7 +134,7 @@ fn operations(table: &Histories, id: HistoryId) -> String {
     }
 }
 
-/// Returns the inputs of a history, in order.
+/// Returns the inputs of a replica's history in order, as text.
 fn inputs(table: &Histories, id: HistoryId) -> String {
     let mut texts = Vec::from_iter(table.prefixes(id).map(|prefix| {
         let (parent, input) = (table[prefix].inputs.parent, table[prefix].inputs.last);
@@ -146,7 +147,7 @@ fn inputs(table: &Histories, id: HistoryId) -> String {
     }
 }
 
-/// Returns the strongest network that allows an execution.
+/// Returns the strongest network assumption under which an execution is possible.
 pub(super) fn network(states: &[State], actions: &[Action]) -> Network {
     let allows = |delivery: &Delivery| {
         states.iter().zip(actions).all(|(state, action)| {
@@ -170,13 +171,14 @@ pub(super) fn network(states: &[State], actions: &[Action]) -> Network {
     }
 }
 
-/// The result of a further full sync.
+/// The result of syncing all replicas after a violation, to see whether it is permanent.
 pub(super) struct Healing {
     pub(super) heals: bool,
     text: String,
 }
 
-/// Syncs all replicas, unless one has panicked. Without a sync mechanism, delivers every operation again.
+/// Tests whether a full sync repairs a violation. Without a sync mechanism, delivers every operation again. Returns
+/// `None` if a replica has panicked.
 pub(super) fn heal(model: &ConvergenceModel, last: &State) -> Option<Healing> {
     if last.has_panicked() {
         return None;

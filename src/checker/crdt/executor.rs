@@ -1,7 +1,8 @@
 //! Runs the user's code. This is the only part of the search that is compiled for each type.
 //!
-//! Replicas, messages and values need not be `Send`, so each thread has an executor of its own. It recomputes whatever
-//! another thread produced by replaying the history that produced it.
+//! Replicas, messages and values need not be `Send`, so each thread has its own executor. To get a value that another
+//! thread produced, an executor replays the inputs that produced it. A *reaction* is the result of giving one input to
+//! a replica.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -23,7 +24,7 @@ const CONFIGURED: &str = "the bounds enable only inputs that have a callback";
 
 type Callback<F> = Option<Arc<F>>;
 
-/// The closures that a `Convergence` was given.
+/// The user's closures that were passed to a `Convergence`: the constructor, the sync callbacks and the specifications.
 #[expect(clippy::type_complexity, reason = "each signature occurs once")]
 pub(super) struct Callbacks<R: Replicated> {
     pub(super) new: Arc<dyn Fn(usize) -> R + Send + Sync>,
@@ -51,18 +52,19 @@ impl<R: Replicated> Clone for Callbacks<R> {
     }
 }
 
-/// A replicated type with its types erased.
+/// A type-erased [`Replicated`] type, which creates an executor for each thread.
 pub(super) trait DataType: Send + Sync {
     fn executor(self: Arc<Self>) -> Box<dyn Executor>;
 }
 
 pub(super) trait Executor {
-    /// Executes a reaction and memoizes it. Replays it `repeats` times, and unwinds if a replay differs.
+    /// Gives the last of `inputs` to a replica, and memoizes the resulting history. Replays it `repeats` times, and
+    /// unwinds if a replay differs.
     fn execute(&mut self, table: &Histories, inputs: Inputs, repeats: usize) -> HistoryId;
 }
 
 thread_local! {
-    /// This thread's executor, with the id of the table that its caches refer to.
+    /// This thread's executor, with the id of the [`Histories`] table that its caches refer to.
     static CURRENT: RefCell<Option<(u64, Box<dyn Executor>)>> = const { RefCell::new(None) };
 }
 
@@ -80,7 +82,7 @@ pub(super) fn execute(
     id
 }
 
-/// Drops this thread's replicas and messages if they belong to the table with this id.
+/// Drops this thread's cached replicas and messages if they belong to the [`Histories`] table with this id.
 pub(super) fn release(table: u64) {
     drop(CURRENT.try_with(|current| current.borrow_mut().take_if(|(id, _)| *id == table)));
 }
@@ -101,17 +103,18 @@ impl<R: Replicated + 'static> DataType for Callbacks<R> {
 
 struct TypedExecutor<R: Replicated> {
     callbacks: Arc<Callbacks<R>>,
-    /// The latest instance of each replica. A reaction that extends its history needs no replay.
+    /// The latest instance of each replica, with its history. An input that extends that history needs no replay.
     live: [Option<(HistoryId, Live<R>)>; super::bounds::MAX_REPLICAS],
     outputs: HashMap<HistoryId, Rc<Output<R>>>,
     values: HashMap<ValueId, Rc<R::Value>>,
     value_ids: HashMap<Rc<R::Value>, ValueId>,
     op_texts: HashMap<Vec<R::Op>, Arc<[Arc<str>]>>,
-    /// The operations and the value that last satisfied the specifications. Consecutive reactions often share them.
+    /// The last operations and value that satisfied the specifications, cached because consecutive steps often share
+    /// them.
     satisfying: (Vec<HistoryId>, Option<ValueId>),
 }
 
-/// A replica with the results of reading it.
+/// A replica instance, with its current value and its possible operations.
 struct Live<R: Replicated> {
     /// Boxed, because replays nest and a replica can be large.
     replica: Box<R>,
@@ -125,7 +128,7 @@ impl<R: Replicated> Live<R> {
     }
 }
 
-/// The result of an input that sends.
+/// The operation, message or request that a replica produced on an input.
 enum Output<R: Replicated> {
     Operation(R::Op, Option<R::Message>),
     Message(R::Message),
@@ -145,7 +148,7 @@ impl<R: Replicated> Output<R> {
 struct Reaction<R: Replicated> {
     live: Live<R>,
     output: Option<Output<R>>,
-    /// The other side of a session, not yet read.
+    /// The other replica after a sync session, before its value is read.
     peer: Option<Box<R>>,
 }
 
@@ -177,7 +180,8 @@ impl<R: Replicated> Executor for TypedExecutor<R> {
 }
 
 impl<R: Replicated> TypedExecutor<R> {
-    /// Gives the last input to a replica that has all earlier ones, or constructs one. Fails with the message of a panic.
+    /// Gives the last of `inputs` to a replica that has had all earlier ones, or constructs the replica for `Start`.
+    /// Returns the message of a panic as the error.
     fn react(
         &mut self,
         table: &Histories,
@@ -259,7 +263,7 @@ impl<R: Replicated> TypedExecutor<R> {
         Some(output)
     }
 
-    /// Adds a reaction to the table.
+    /// Adds the history that results from an input to the table, and returns its id.
     fn record(
         &mut self,
         table: &Histories,
@@ -298,7 +302,8 @@ impl<R: Replicated> TypedExecutor<R> {
         published
     }
 
-    /// Returns a replica with this history. Replays the inputs that the live one lacks, or all of them.
+    /// Returns a replica instance with this history. Replays the inputs that the cached instance lacks, or else all
+    /// inputs.
     fn restore(&mut self, table: &Histories, id: HistoryId) -> Live<R> {
         let replica = table[id].inputs.replica;
         let (mut missing, mut live) = (Vec::new(), None);
@@ -316,7 +321,7 @@ impl<R: Replicated> TypedExecutor<R> {
         live.expect("a history is live or has an input")
     }
 
-    /// Repeats the last input of a history. Unwinds if the reaction differs from the recorded one.
+    /// Replays the last input of a history. Unwinds if the replica behaves differently than the first time.
     fn replay(&mut self, table: &Histories, id: HistoryId, before: Option<Live<R>>) -> Live<R> {
         let history = &table[id];
         let differs = |now: String| -> ! { refuse(diagnosis::nondeterminism(table, id, &now)) };
@@ -361,7 +366,7 @@ impl<R: Replicated> TypedExecutor<R> {
         value
     }
 
-    /// Returns a number that only values equal by `==` share, on any thread.
+    /// Returns the id of a value. Ids are valid on all threads, and only values that are equal by `==` share one.
     fn intern(&mut self, table: &Histories, value: &R::Value, witness: HistoryId) -> ValueId {
         if let Some(id) = self.value_ids.get(value) {
             return *id;

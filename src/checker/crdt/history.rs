@@ -1,4 +1,4 @@
-//! Input histories: the identity of a replica, and the table that memoizes its reactions.
+//! The memoization table of a CRDT check. A replica's state is identified by its *history*: the sequence of its inputs.
 //!
 //! The table holds no value of the user's types, so all threads share it.
 
@@ -17,14 +17,14 @@ use super::executor;
 
 const SHARDS: usize = 64;
 
-/// The index of a history. The empty history of replica `r` has the index `r`.
+/// The index of a replica's input history in [`Histories`]. The empty history of replica `r` has the index `r`.
 pub(super) type HistoryId = u32;
-/// The index of a distinct value.
+/// The id of an interned value that a replica has read.
 pub(super) type ValueId = u32;
-/// A set of operations, by [`Bounds::slot`].
+/// A bit set of operations, indexed by [`Bounds::slot`].
 pub(super) type OpSet = u64;
 
-/// An input to a replica. A message is named by the history whose last input produced it.
+/// An input to a replica. A message is identified by the history whose last input produced it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Input {
     /// Constructs the replica.
@@ -32,13 +32,13 @@ pub(super) enum Input {
     /// Applies the operation with this index in `ops`.
     Apply(u32),
     Receive(HistoryId),
-    /// Reads the full state. The replica does not change, so its history continues from before this input.
+    /// Sends the replica's full state. The replica does not change, so its history continues from before this input.
     SendState,
     /// Computes a delta for the replica with this history.
     SendDelta(HistoryId),
     Request,
     Reply(HistoryId),
-    /// Runs a session with the replica that has this history. The flag is set on the initiator's side.
+    /// Runs a sync session with the replica that has this history. The flag is set on the initiator's side.
     Session(HistoryId, bool),
     Reload,
 }
@@ -53,24 +53,24 @@ impl Input {
     }
 }
 
-/// A sequence of inputs to one replica, with the facts that follow from the inputs alone.
+/// A sequence of inputs to one replica, with derived data that does not depend on the user's code.
 #[derive(Clone, Copy)]
 pub(super) struct Inputs {
     /// The history before the last input. An empty history is its own parent.
     pub(super) parent: HistoryId,
     pub(super) last: Input,
     pub(super) replica: u8,
-    /// The number of inputs.
+    /// The number of inputs in the sequence.
     pub(super) len: u16,
-    /// The number of own operations.
+    /// The number of operations that the replica itself has applied.
     pub(super) applied: u8,
-    /// The longest proper prefix that ends with sending a message.
+    /// The longest proper prefix of this history whose last input sends a message.
     previous_send: Option<HistoryId>,
     /// The operations that the replica has applied or received.
     pub(super) seen: OpSet,
-    /// The causal closure of `seen`.
+    /// The operations in `seen` and all their causal predecessors.
     pub(super) past: OpSet,
-    /// Whether the author of every operation in `past` had a causally closed set.
+    /// Whether every operation in `past` was applied by a replica whose own operations were causally closed.
     pub(super) is_causal: bool,
     /// Whether any input came from another replica.
     pub(super) has_received: bool,
@@ -84,16 +84,17 @@ impl Inputs {
     }
 }
 
-/// The inputs of a replica, and its reaction to the last one.
+/// A replica's sequence of inputs, and the memoized result of the last input.
 pub(super) struct History {
     pub(super) inputs: Inputs,
     /// Whether the last input produced a message.
     pub(super) has_message: bool,
-    /// A hash of the value and the operations, against which replays are checked.
+    /// A hash of the replica's value and possible operations. A replay that gives another hash is nondeterministic.
     pub(super) checksum: u32,
-    /// The texts of the possible operations. `None` if the bounds allow no further operation.
+    /// The `Debug` texts of the operations that the replica can apply next, or `None` if the bounds allow no more.
     pub(super) ops: Option<Arc<[Arc<str>]>>,
-    /// Set before the history is published, unless the replica panicked.
+    /// The replica's value after the last input. It is set before other threads see the history, unless the replica
+    /// panicked.
     pub(super) value: OnceLock<ValueId>,
     pub(super) failure: OnceLock<Box<Failure>>,
 }
@@ -120,7 +121,8 @@ impl History {
     }
 }
 
-/// A distinct value. Values cannot cross threads, so another thread gets its copy by replaying `witness`.
+/// An interned value of a replica. User values cannot cross threads, so another thread gets its copy by replaying the
+/// history `witness`.
 pub(super) struct Value {
     pub(super) text: Box<str>,
     pub(super) witness: HistoryId,
@@ -128,9 +130,9 @@ pub(super) struct Value {
 
 type Shard = Mutex<HashMap<(HistoryId, Input), HistoryId>>;
 
-/// The histories of one search or one walk.
+/// The table of all replica histories and values of one search or one random walk.
 pub(super) struct Histories {
-    /// Unique in the process.
+    /// The table's id, which is unique in the process.
     pub(super) id: u64,
     pub(super) bounds: Bounds,
     all: boxcar::Vec<History>,
@@ -152,7 +154,7 @@ impl Histories {
         }
     }
 
-    /// Returns the facts about `parent` followed by `input`.
+    /// Returns the input sequence that consists of the history `parent` followed by `input`.
     pub(super) fn extend(&self, parent: HistoryId, input: Input) -> Inputs {
         if input == Input::Start {
             return Inputs {
@@ -216,7 +218,7 @@ impl Histories {
         xxh3_128([before.digest, [tag; 16], argument].as_flattened()).to_le_bytes()
     }
 
-    /// Returns the replica's latest own operation.
+    /// Returns the set that contains only the last operation that the replica itself applied.
     pub(super) fn operation(&self, inputs: &Inputs) -> OpSet {
         1 << self.bounds.slot(inputs.replica, inputs.applied)
     }
@@ -234,7 +236,8 @@ impl Histories {
         successors(first, |id| self[*id].inputs.previous_send)
     }
 
-    /// Returns the histories that end with the operations in a history's causal past, in causal order.
+    /// Returns the operations in a history's causal past, in causal order. Each is given as the history that ends by
+    /// applying it.
     pub(super) fn operations(&self, id: HistoryId) -> Vec<HistoryId> {
         let (mut found, mut operations, mut pending) = (0, Vec::new(), vec![id]);
         while let Some(id) = pending.pop() {
@@ -261,7 +264,8 @@ impl Histories {
         (inputs.past.count_ones(), inputs.replica)
     }
 
-    /// Returns the history that a replica has after this one's last input.
+    /// Returns the history from which the replica continues: `id` itself, or its parent if the last input only sent the
+    /// state.
     pub(super) fn continuation(&self, id: HistoryId) -> HistoryId {
         let (history, parent) = (&self[id], self[id].inputs.parent);
         // Sending a state that changes the value, or panics, is a violation and must stay visible.
@@ -276,12 +280,13 @@ impl Histories {
         self.shard(parent).get(&(parent, input)).copied()
     }
 
-    /// Adds a history that [`Histories::child`] does not return yet.
+    /// Appends a history to the table and returns its id. [`Histories::child`] finds it only once it is published.
     pub(super) fn push(&self, history: History) -> HistoryId {
         HistoryId::try_from(self.all.push(history)).expect("memory ends before 2^32 histories")
     }
 
-    /// Memoizes a history. Returns the equal one of another thread if that came first.
+    /// Makes a history visible to [`Histories::child`] and returns its id. If another thread published an equal history
+    /// first, returns that one's id.
     pub(super) fn publish(&self, id: HistoryId) -> HistoryId {
         let Inputs { parent, last, .. } = self[id].inputs;
         *self.shard(parent).entry((parent, last)).or_insert(id)
@@ -296,13 +301,13 @@ impl Histories {
         &self.values[id as usize]
     }
 
-    /// Returns the `Debug` text of a history's value.
+    /// Returns the `Debug` text of the value that a replica with this history reads.
     pub(super) fn text(&self, id: HistoryId) -> &str {
         let value = self[id].value.get();
         value.map_or("(panicked)", |value| &self.value(*value).text)
     }
 
-    /// Returns the `nth` distinct value with this hash. Adds `new` if there are only `nth` of them.
+    /// Returns the id of the `nth` interned value with this hash, counted from 0. Interns `new()` if there is none yet.
     pub(super) fn nth_value(&self, hash: u64, nth: usize, new: impl FnOnce() -> Value) -> ValueId {
         let by_hash = self.values_by_hash.lock();
         let mut by_hash = by_hash.unwrap_or_else(PoisonError::into_inner);

@@ -1,4 +1,4 @@
-//! A replicated type as a model of the checker.
+//! Adapts a replicated data type to the checker's model interface.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,10 +22,12 @@ use crate::readable;
 use crate::search::audit;
 use crate::search::invalid::refuse;
 
-/// The audit repeats a new reaction less often than a model's transition: most reactions are replayed later anyway.
+/// The maximum number of times that the determinism audit repeats a new input. It is lower than for other models,
+/// because most inputs are replayed later anyway.
 const MAX_REPEATS: usize = 4;
 
-/// The executions of a replicated type within fixed bounds. [`Convergence::model`](super::Convergence::model) builds it.
+/// A model of all executions of a replicated type within fixed bounds.
+/// [`Convergence::model`](super::Convergence::model) builds it.
 #[derive(Clone)]
 pub struct ConvergenceModel {
     pub(super) name: String,
@@ -33,9 +35,9 @@ pub struct ConvergenceModel {
     /// The name and the statement of each specification.
     pub(super) specifications: Vec<(&'static str, &'static str)>,
     pub(super) bounds: Bounds,
-    /// Cleared only by the tests of the reduction.
+    /// Whether partial-order reduction is enabled. Only the tests of the reduction disable it.
     pub(super) is_reduced: bool,
-    /// The number of reactions that this model and its clones have executed, without replays.
+    /// The number of replica inputs that this model and its clones have executed, not counting replays.
     pub(super) reactions: Arc<AtomicUsize>,
 }
 
@@ -74,7 +76,8 @@ impl ConvergenceModel {
         self.bounds.validate()
     }
 
-    /// Returns the initial state, with an empty table. The table is freed with the last state that descends from it.
+    /// Returns the initial state, with a new table of histories. The table is freed with the last state that refers to
+    /// it.
     pub(super) fn start(&self) -> State {
         self.validate().unwrap_or_else(|why| refuse(why));
         let mut state = State {
@@ -91,7 +94,7 @@ impl ConvergenceModel {
         state
     }
 
-    /// Returns the history that extends `parent` by `input`. Executes the reaction unless it is memoized.
+    /// Returns the history that extends `parent` by `input`. Runs the user's code unless the result is memoized.
     pub(super) fn react(&self, table: &Histories, parent: HistoryId, input: Input) -> HistoryId {
         let known = table.child(parent, input);
         known.unwrap_or_else(|| self.execute(table, parent, input))
@@ -103,7 +106,7 @@ impl ConvergenceModel {
         executor::execute(&self.data_type, table, table.extend(parent, input), repeats)
     }
 
-    /// Takes a step, whether or not the bounds allow it.
+    /// Returns the state after a step, without checking that the bounds allow the step.
     pub(super) fn take(&self, state: &State, step: Step) -> State {
         let (table, parent, mut next) = (&*state.table, state.id(step.replica), state.clone());
         let id = self.react(table, parent, step.input);
@@ -133,7 +136,8 @@ impl ConvergenceModel {
         claims.iter().map(|claim| claim.name).collect()
     }
 
-    /// Executes actions on new replicas, one instance of each, and returns the states from the initial one on.
+    /// Executes actions on one new instance of each replica, without replays. Returns all states, including the initial
+    /// one.
     pub(super) fn execute_directly(&self, actions: &[Action]) -> Option<Vec<State>> {
         let mut states = vec![self.start()];
         for action in actions {

@@ -1,4 +1,4 @@
-//! The verdict under each network assumption.
+//! Checks a replicated type under each network assumption, and tabulates the verdicts.
 
 use std::fmt::{self, Debug, Display};
 
@@ -9,7 +9,7 @@ use super::run::{DEFAULT_TIME, Plan, run};
 use crate::model::Verdict;
 use crate::readable::counted;
 
-/// An assumption about the network.
+/// An assumption about the network: its delivery order, and whether it duplicates messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Network {
@@ -33,7 +33,8 @@ impl Display for Network {
     }
 }
 
-/// A report for each network. [`Convergence::networks`](super::Convergence::networks) returns it.
+/// The reports on a replicated type under each network assumption.
+/// [`Convergence::networks`](super::Convergence::networks) returns it.
 #[derive(Clone)]
 pub struct NetworkTable {
     rows: Vec<(Network, Report)>,

@@ -26,7 +26,8 @@ pub(super) fn catch<T>(call: impl FnOnce() -> T) -> Result<T, String> {
     })
 }
 
-/// A search can meet one panic thousands of times. All other panics go to the previous hook.
+/// Installs a panic hook that is silent within [`catch`], because a search can hit the same panic thousands of times.
+/// All other panics go to the previous hook.
 fn install_hook() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {

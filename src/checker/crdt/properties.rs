@@ -1,4 +1,4 @@
-//! The properties of every replicated type.
+//! The properties that every CRDT check has: convergence, absence of panics, and the user's specifications.
 
 use super::diagnosis;
 use super::history::Input;
@@ -8,13 +8,14 @@ use crate::model::{Claim, Predicate, Stated};
 
 pub(super) const CONVERGES: &str = "converges";
 pub(super) const NO_PANIC: &str = "no_panic";
-/// The name of the witness that replicas were compared. For `concord-cli`; not part of the public API.
+/// The name of the `sometimes` property that two replicas were compared. For `concord-cli`; not part of the public API.
 #[doc(hidden)]
 pub const COMPARED: &str = "replicas_compared";
 
 type Explainer = fn(&ConvergenceModel, &State) -> String;
 
-/// Predicates are function pointers, so a specification's index must be part of the function.
+/// The predicate and the explainer for each specification index. Both are function pointers, so the index must be a
+/// const parameter.
 pub(super) const SPECIFICATIONS: [(Predicate<ConvergenceModel>, Explainer); 8] = [
     (satisfies::<0>, mismatch::<0>),
     (satisfies::<1>, mismatch::<1>),
@@ -55,7 +56,7 @@ pub(super) fn properties(model: &ConvergenceModel) -> Vec<Stated<ConvergenceMode
 /// A set of properties: one bit each, with [`CONVERGES`] lowest.
 pub(super) type PropertySet = u16;
 
-/// Returns the invariants that a state violates, and [`COMPARED`] if it reaches that.
+/// Returns the set of invariants that a state violates, plus [`COMPARED`] if the state satisfies that property.
 pub(super) fn decided(state: &State) -> PropertySet {
     let flags = [
         divergence(state).is_some(),
@@ -73,7 +74,7 @@ pub(super) fn decided(state: &State) -> PropertySet {
 /// A violation of [`CONVERGES`].
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Divergence {
-    /// Two replicas differ.
+    /// These two replicas have the same operations, but read different values.
     Between(u8, u8),
     /// An input without a new operation changed this replica's value.
     Within(u8),

@@ -10,8 +10,8 @@
 //! that argument fails: if an operation travels only by sync, or after a delta or a reply, which depends on its
 //! receiver's operations without carrying them.
 //!
-//! **Endings are not stored.** Once nothing can be sent, the remaining states form a tree. It is traversed depth first,
-//! so that most reactions extend a live replica, and only a shortest path for each property becomes a transition.
+//! **Final local steps are not stored.** Once no replica can send, the remaining states form a tree. It is traversed
+//! depth first, so that most inputs need no replay, and only a shortest path for each property becomes a transition.
 
 use std::collections::BTreeMap;
 
@@ -21,10 +21,11 @@ use super::model::ConvergenceModel;
 use super::properties::{PropertySet, decided};
 use super::state::{ReplicaSet, State, Step};
 
-/// A larger tree is left to the search, which checks its limits between states.
+/// The maximum number of states in one lookahead. A larger tree is left to the main search, which checks its limits
+/// between states.
 const MAX_LOOKAHEAD: usize = 4096;
 
-/// Appends the transitions that the search takes.
+/// Appends the actions that the reduced search explores from a state.
 pub(super) fn actions(model: &ConvergenceModel, state: &State, actions: &mut Vec<Action>) {
     let mut lookahead = Lookahead {
         model,
@@ -55,7 +56,7 @@ fn steps(state: &State, messages: &[HistoryId]) -> Vec<Step> {
     }
 }
 
-/// Returns the replicas that may take a local step.
+/// Returns the replicas that the reduction allows to take a local step, such as receiving a message.
 fn receivers(state: &State, messages: &[HistoryId]) -> ReplicaSet {
     let Some(last) = state.active.checked_ilog2() else {
         return !0;
@@ -80,21 +81,22 @@ fn are_deliverable(state: &State, messages: &[HistoryId]) -> bool {
     messages.iter().filter(deliverable).count() == usize::from(state.taken[Kind::Apply as usize])
 }
 
-/// A traversal of the local steps that follow one state.
+/// A depth-first traversal of the local steps from one state, which looks for violations without storing states.
 struct Lookahead<'a> {
     model: &'a ConvergenceModel,
     messages: &'a [HistoryId],
     fuel: usize,
-    /// The properties that the first state decides.
+    /// The properties that the root state already violates or, for `sometimes` properties, satisfies.
     decided: PropertySet,
-    /// The steps to the current state, each with the history that takes it.
+    /// The steps from the root to the current state, each with the history of its replica before the step.
     path: Vec<(HistoryId, Step)>,
-    /// The shortest path that decides each further property, by its bit, as one transition.
+    /// For each property that a descendant of the root decides, by its bit, the shortest path there as one combined
+    /// action.
     found: BTreeMap<u32, Action>,
 }
 
 impl Lookahead<'_> {
-    /// Visits the descendants of a state. Returns `None` if they are too many.
+    /// Visits the descendants of a state. Returns `None` once more than [`MAX_LOOKAHEAD`] states were visited.
     fn visit(&mut self, state: &State) -> Option<()> {
         self.fuel = self.fuel.checked_sub(1)?;
         for step in steps(state, self.messages) {
@@ -107,7 +109,8 @@ impl Lookahead<'_> {
         Some(())
     }
 
-    /// Completes the witness, if exactly one replica has every operation. Two such replicas are compared directly.
+    /// If exactly one replica has every operation, delivers the missing operations to a second one (the witness) to
+    /// compare them. Two replicas that have every operation are compared directly.
     fn visit_witness(&mut self, state: &State) -> Option<()> {
         let (table, issued, depth) = (&*state.table, state.issued(), self.path.len());
         let is_complete = |replica: &u8| state.history(*replica).inputs.seen == issued;
@@ -130,7 +133,7 @@ impl Lookahead<'_> {
         Some(())
     }
 
-    /// Extends the path, and keeps it for each property that no shorter path decides.
+    /// Takes a step and appends it to the path. Records the path for each property that no shorter path decides.
     fn take(&mut self, state: &State, step: Step) -> State {
         self.path.push((state.id(step.replica), step));
         let next = self.model.take(state, step);
@@ -148,7 +151,7 @@ impl Lookahead<'_> {
     }
 }
 
-/// Returns the receipt of the causally first operation that a history lacks.
+/// Returns the step that delivers the first operation, in causal order, that the replica with this history lacks.
 fn next_operation(state: &State, messages: &[HistoryId], id: HistoryId) -> Option<Step> {
     let (table, seen) = (&*state.table, state.table[id].inputs.seen);
     let missing = messages.iter().filter(|message| {

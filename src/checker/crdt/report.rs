@@ -21,25 +21,26 @@ pub struct Report {
 pub(super) enum Outcome {
     Holds,
     Violated(Violation),
-    /// A limit ended the search, or it compared nothing.
+    /// The check is inconclusive for this reason: a limit ended the search, or no two replicas were compared.
     Inconclusive(String),
     /// The type or the bounds cannot be checked.
     Error(String),
 }
 
-/// The largest search that finished without a violation.
+/// The size of the largest exhaustive search that finished without a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Exhaustive {
-    /// Every execution with at most this many operations is covered.
+    /// The search covered every execution with at most this number of operations.
     pub operations: usize,
-    /// The global states that the search visited.
+    /// The number of global states that the search visited.
     pub states: usize,
-    /// The distinct reactions that it executed. With several threads, a few are counted twice.
+    /// The number of distinct replica input sequences that the search executed. With several threads, a few are counted
+    /// twice.
     pub reactions: usize,
 }
 
-/// The random walks that followed the search. They prove nothing.
+/// Statistics of the random walks that followed the exhaustive search. Walks can find violations, but prove nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Sampled {
@@ -60,7 +61,7 @@ impl Report {
     ///
     /// # Panics
     ///
-    /// With the whole report, if it does not.
+    /// If the type does not hold. The message has the whole report.
     #[track_caller]
     pub fn assert_holds(&self) {
         assert!(self.holds(), "{self}");
@@ -77,7 +78,7 @@ impl Report {
         }
     }
 
-    /// Returns the violation. One that the search found has the fewest possible operations.
+    /// Returns the violation, if any. If the exhaustive search found it, it has the fewest possible operations.
     #[must_use]
     pub fn violation(&self) -> Option<&Violation> {
         match &self.outcome {
@@ -95,13 +96,13 @@ impl Report {
         }
     }
 
-    /// Returns the part that was searched completely.
+    /// Returns the size of the largest exhaustive search that finished without a violation, if any.
     #[must_use]
     pub fn exhaustive(&self) -> Option<Exhaustive> {
         self.exhaustive
     }
 
-    /// Returns the part that was sampled.
+    /// Returns statistics of the random walks, if there were any.
     #[must_use]
     pub fn sampled(&self) -> Option<Sampled> {
         self.sampled

@@ -1,4 +1,4 @@
-//! One run: searches with a rising number of operations, then random walks.
+//! Runs a CRDT check: exhaustive searches with an increasing number of operations, then random walks.
 
 use std::cell::RefCell;
 use std::sync::atomic::Ordering;
@@ -23,20 +23,21 @@ const DEFAULT_MEMORY: usize = 4 << 30;
 const DEFAULT_WALKS: u64 = 10_000;
 /// The share of the time budget that searches may take. Walks get the rest.
 const SEARCH_SHARE: f64 = 0.7;
-/// A pass must cover at least two concurrent operations.
+/// The minimum number of operations that a search must cover to pass, so that two operations can be concurrent.
 const MIN_OPERATIONS: usize = 2;
 
-/// The time is checked between batches of this many walks, so that it never cuts shrinking short.
+/// The number of random walks per batch. The timeout is checked only between batches, so it never interrupts shrinking.
 const BATCH: u64 = 32;
-/// The operations per walk, batch by batch. Short walks matter because a later operation can hide a divergence.
+/// The maximum number of operations per walk, for successive batches. Short walks matter because a later operation can
+/// hide a divergence.
 const WALK_OPERATIONS: [usize; 4] = [6, 10, 16, usize::MAX];
-/// A walk may use each enabled sync mechanism at least this often, so that its replicas meet.
+/// The minimum budget of each enabled sync mechanism in a walk, so that replicas reach the same set of operations.
 const WALK_SYNCS: usize = 6;
 
-/// The settings of a run that are no bounds of the model.
+/// The settings of a run other than the model's bounds: limits, random walks and their seed.
 #[derive(Clone, Default)]
 pub(super) struct Plan {
-    /// `None` lets the time budget decide.
+    /// The number of operations to search up to, or `None` to increase it until the time budget is spent.
     pub(super) operations: Option<usize>,
     pub(super) limits: Limits,
     pub(super) walks: Option<u64>,
@@ -93,7 +94,8 @@ impl Run<'_> {
         Some(deadline.ok()?.saturating_sub(self.started.elapsed()))
     }
 
-    /// Searches with one more operation at a time. Returns why the result is no pass, if it is none.
+    /// Runs searches with 1, 2, ... operations. Returns the reason if the result is inconclusive, and fails with a
+    /// violation or an error.
     fn deepen(&mut self) -> Result<Option<String>, Outcome> {
         let max = (self.plan.operations).unwrap_or(self.model.bounds.max_operations());
         let required = self.plan.operations.unwrap_or(MIN_OPERATIONS);
@@ -241,7 +243,7 @@ fn stopped(stop: Stop, operations: usize) -> String {
     format!("{limit} ended the search with {operations}")
 }
 
-/// Keeps the first reason why the engine could not check the model.
+/// An observer that keeps the first error that the engine reports about the model.
 #[derive(Default)]
 struct Errors(RefCell<Option<String>>);
 

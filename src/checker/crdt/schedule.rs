@@ -1,4 +1,4 @@
-//! Single executions that a property test or a fuzzer chooses.
+//! Runs single executions of a replicated type, chosen by a property test or a fuzzer.
 
 use super::action::Kind;
 use super::model::ConvergenceModel;
@@ -9,7 +9,8 @@ use crate::engine::simulation::shrink::shrink;
 use crate::search::invalid::refuse;
 use crate::search::limits::{Clock, Limits};
 
-/// A list of choices that selects one execution of any type. [`Convergence::replay`](super::Convergence::replay) runs it.
+/// A list of choices that selects one execution of a replicated type.
+/// [`Convergence::replay`](super::Convergence::replay) runs it.
 ///
 /// Each choice selects a kind of step among the enabled kinds, and then a step of that kind. Every list is valid, so a
 /// schedule can be shrunk freely.
@@ -29,7 +30,7 @@ pub fn schedules(max_steps: usize) -> impl proptest::strategy::Strategy<Value = 
     proptest::collection::vec(any::<(u8, u16)>(), 0..=max_steps).prop_map(Schedule)
 }
 
-/// Takes the chosen steps, and then delivers every outstanding message.
+/// Takes the steps that a schedule chooses, and then delivers every outstanding message. Fails at the first violation.
 pub(super) fn replay(model: &ConvergenceModel, schedule: &Schedule) -> Result<(), Violation> {
     let description = describe(model);
     let (mut state, mut choices) = (model.start(), schedule.0.iter());

@@ -1,4 +1,4 @@
-//! A global state, and the steps that the network and the bounds allow in it.
+//! The global state of a CRDT check, and the steps that the network and the bounds allow in it.
 
 use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
@@ -15,17 +15,17 @@ use crate::cluster::letter;
 /// A set of replicas, one bit each.
 pub(super) type ReplicaSet = u8;
 
-/// The history of each replica. Every message that a history has sent stays available to the others.
+/// A global state of a CRDT check: the input history of each replica. Every sent message stays available for delivery.
 #[derive(Clone)]
 pub struct State {
     pub(super) table: Arc<Histories>,
     pub(super) histories: [HistoryId; MAX_REPLICAS],
-    /// The full states that were sent, by sender and then in the order of sending. One pointer keeps the state within
-    /// 64 bytes, up to which the search balances its threads in small batches.
+    /// The full states that were sent, by sender and then in the order of sending. It is a single pointer to keep
+    /// `State` within 64 bytes, the size up to which the search balances its threads in small batches.
     pub(super) sent_states: Option<Arc<Vec<HistoryId>>>,
     /// The number of steps so far, by [`Kind`].
     pub(super) taken: [u8; Kind::ALL.len()],
-    /// The replicas that took a [local](Kind::is_local) step after the last step of another kind.
+    /// The replicas that have taken a [local](Kind::is_local) step since the last non-local step.
     pub(super) active: ReplicaSet,
 }
 
@@ -80,7 +80,7 @@ impl State {
         usize::from(self.taken[kind as usize]) < kind.budget(self.bounds())
     }
 
-    /// Returns the operations of all replicas.
+    /// Returns the set of operations that any replica has applied.
     pub(super) fn issued(&self) -> OpSet {
         let seen = self.replicas().map(|r| self.history(r).inputs.seen);
         seen.fold(0, |all, seen| all | seen)
@@ -152,7 +152,8 @@ impl State {
         })
     }
 
-    /// Returns the enabled steps. Only `receivers` take local steps, and any other step must involve all of `senders`.
+    /// Returns the enabled steps. Only `receivers` may take local steps, and any other step must involve all of
+    /// `senders`.
     pub(super) fn steps(
         &self,
         messages: &[HistoryId],
@@ -213,7 +214,8 @@ impl State {
         Action::new(&self.table, step.kind, self.id(step.replica), step.input)
     }
 
-    /// Returns the step of an action, or `None` if this state lacks something that the action names.
+    /// Resolves an action to a step, or returns `None` if its replica, operation or message does not exist in this
+    /// state.
     pub(super) fn step(&self, action: &Action) -> Option<Step> {
         let id = |replica: u8| self.replicas().contains(&replica).then(|| self.id(replica));
         let message = || {
@@ -262,7 +264,8 @@ impl PartialEq for State {
 
 impl Eq for State {}
 
-/// Hashes digests instead of indices, which depend on thread timing. Checkpoints and other processes rely on that.
+/// Hashes the histories' digests instead of their ids, which depend on thread timing. Checkpoints and distributed
+/// searches need stable hashes.
 impl Hash for State {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.digests().for_each(|digest| hasher.write(digest));

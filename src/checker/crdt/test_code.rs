@@ -5,7 +5,8 @@ use super::properties::{CONVERGES, Divergence, NO_PANIC, divergence};
 use super::state::State;
 use crate::cluster::letter;
 
-/// The helpers read after every input, as the checker does: a read can fill a cache that the violation depends on.
+/// The source code of the helper functions in a generated test. They read the value after every input, as the checker
+/// does, because a read can fill a cache that the violation depends on.
 const HELPERS: &str = r#"    use concord::crdt::Replicated;
 
     fn value<R: Replicated>(replica: &R) -> R::Value {
@@ -23,7 +24,7 @@ const HELPERS: &str = r#"    use concord::crdt::Replicated;
     }
 "#;
 
-/// A test without its constructor.
+/// The source code of a generated test, into which the replica's constructor is inserted later.
 #[derive(Clone)]
 pub(super) struct TestCode {
     name: String,

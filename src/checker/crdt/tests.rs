@@ -1,4 +1,5 @@
-//! The reduced search agrees with the unreduced one, and with a brute-force search on clones, on random types.
+//! Tests on random replicated types that the reduced search agrees with the unreduced one and with a brute-force
+//! search.
 
 use std::collections::{BTreeSet, HashSet};
 use std::hash::{BuildHasher, Hash};
@@ -18,14 +19,15 @@ fn mix(value: impl Hash) -> u64 {
     FixedState::default().hash_one(value)
 }
 
-/// A grow-only set that a few random input histories corrupt. A search that loses one of them can get another verdict.
+/// A grow-only set that becomes corrupt after a few randomly chosen input histories. A reduction that skips such a
+/// history can change the verdict.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Trapped {
     items: BTreeSet<char>,
     history: u64,
     is_corrupt: bool,
     seed: u64,
-    /// About one history in this many is a trap.
+    /// The average number of input histories per history that corrupts the set.
     rarity: u64,
 }
 
@@ -37,7 +39,7 @@ impl Trapped {
         self.is_corrupt = is_trap || self.is_corrupt && !self.history.is_multiple_of(3);
     }
 
-    /// Returns a copy as a message, after noting that it was sent.
+    /// Records the send in the replica's history, and returns a copy of the replica as the message.
     fn send(&mut self, input: impl Hash) -> Trapped {
         self.note(input);
         self.clone()
@@ -168,13 +170,13 @@ type Operations = BTreeSet<char>;
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Replica {
     data: Trapped,
-    /// The messages that it has received, by their history.
+    /// The messages that the replica has received, identified by their history hashes.
     received: BTreeSet<u64>,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Content {
-    /// An operation, with those that its author had, and its message.
+    /// An operation, the operations that its author had, and its message.
     Operation(char, Operations, Option<Trapped>),
     State(Trapped),
     /// A delta or a reply, with its receiver.
@@ -186,7 +188,7 @@ enum Content {
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct World {
     replicas: Vec<Replica>,
-    /// By sender.
+    /// The sent messages, indexed by sender.
     sent: Vec<Vec<Content>>,
     /// The remaining operations, duplicates, sent states, merges, deltas, requests, sessions and reloads.
     left: [usize; 8],
@@ -216,7 +218,7 @@ impl World {
         }
     }
 
-    /// Returns whether both have the same causally closed set of operations, but not the same value.
+    /// Returns whether two replicas have the same causally closed set of operations, but different values.
     fn differ(&self, one: &Trapped, other: &Trapped) -> bool {
         let is_closed = self.sent.iter().flatten().all(|content| match content {
             Content::Operation(op, had, _) => !one.items.contains(op) || had.is_subset(&one.items),

@@ -35,7 +35,7 @@ struct Details {
 }
 
 impl Violation {
-    /// Returns `None` if the counterexample's steps cannot be taken.
+    /// Builds the violation by replaying a counterexample. Returns `None` if one of its steps is not enabled.
     pub(super) fn new(
         model: &ConvergenceModel,
         description: &Description<'_>,
@@ -79,7 +79,7 @@ impl Violation {
         &self.0.values
     }
 
-    /// Returns the strongest network that allows this execution.
+    /// Returns the strongest network assumption under which this execution is possible.
     #[must_use]
     pub fn network(&self) -> Network {
         self.0.network
@@ -87,14 +87,14 @@ impl Violation {
 
     /// Returns whether all replicas read one correct value after a further full sync, or `None` after a panic.
     ///
-    /// The sync uses merges, deltas, requests or sessions, whichever the type has first. Without any, every operation
-    /// is delivered again.
+    /// The sync uses the first mechanism that the type has among merges, deltas, requests and sessions. Without any,
+    /// every operation is delivered again.
     #[must_use]
     pub fn heals(&self) -> Option<bool> {
         self.0.heals
     }
 
-    /// Returns the steps, for [`Convergence::rerun`](super::Convergence::rerun).
+    /// Returns the counterexample, which [`Convergence::rerun`](super::Convergence::rerun) can replay.
     #[must_use]
     pub fn counterexample(&self) -> &Counterexample {
         &self.0.counterexample

@@ -31,56 +31,56 @@ use parts::{Loaded, Parts};
 pub(super) struct Memoized<'a, P: Protocol> {
     cluster: &'a Cluster<P>,
     wanted: Wanted<'a, Cluster<P>>,
-    /// The bit mask of the predicates to evaluate.
+    /// The bit mask of the property predicates to evaluate.
     open: u64,
-    /// For each predicate, the bit mask of the parts that it has read so far.
+    /// For each property predicate, the bit mask of the state parts that it has read so far.
     read: Vec<u64>,
     parts: Parts<P>,
     loaded: Loaded<P>,
     asks: HashMap<Question, Rc<Computation<P>>>,
     questions: HashMap<KeyOf<P>, Question, FixedState>,
-    /// The moves, keyed by action, host and number of calls made. A node's step depends on nothing else, unless it
-    /// receives a query's answer.
+    /// The ids of the memoized transitions (moves), keyed by action, node state and number of calls made. A node's step
+    /// depends on nothing else, unless it receives a query's answer.
     moves: HashMap<(Action<P>, u32, u8), u32, FixedState>,
     events: Vec<Option<Rc<Event<P>>>>,
     survey: Question,
 }
 
-/// The computation that a memoized question stands for.
+/// The function of the state that a memoization table (a [`Question`]) caches.
 enum Computation<P: Protocol> {
-    /// The list of a node's own actions and faults.
+    /// Lists a node's enabled local actions and faults.
     Node(u8),
-    /// The list of the actions that end a query.
+    /// Lists the actions that end a node's outstanding query. The flag says whether the query may time out.
     Query(u8, P::Query, bool),
-    /// The list with the step in which a node receives a query's answer.
+    /// Computes the transition in which a node receives a query's answer.
     Act(Action<P>),
-    /// The list of the enabled client calls.
+    /// Lists the enabled client calls.
     Calls,
-    /// The list of the deliveries and faults of the messages to a node.
+    /// Lists the deliveries and faults of the messages to a node.
     Arrivals(u8),
-    /// Whether a crash or a backup may happen during a step.
+    /// Computes whether a crash or a backup may happen during a step.
     MayCrash,
-    /// The list of the crashes during the step of a move.
+    /// Lists the crashes that can interrupt the memoized transition with this id.
     Crashes(u32),
-    /// A node's inbox after this network change.
+    /// Computes a node's inbox after this network change.
     Inbox(u8, Traffic<P::Message>),
-    /// The counts after this change.
+    /// Computes the client progress and fault counts after this change.
     Counts(Tally),
-    /// The history variables after this move.
+    /// Computes the history variables after the memoized transition with this id.
     Ghost(u32),
-    /// The history variables after [`Protocol::survey`].
+    /// Computes the history variables after [`Protocol::survey`].
     Survey,
-    /// The value of [`View::SENDERS`].
+    /// Computes which nodes have sent messages that are in flight ([`View::SENDERS`]).
     Senders,
-    /// The value of [`View::takes`].
+    /// Computes the senders from which a node can receive a message now ([`View::takes`]).
     Takes(u8),
-    /// The value of [`View::NEXT_PAIR`], with 0 for no pair.
+    /// Computes the first pair of nodes with a deliverable message ([`View::NEXT_PAIR`]), or 0 if there is none.
     NextPair,
-    /// The values of these predicates.
+    /// Evaluates the property predicates in this bit mask.
     Holds(u64),
 }
 
-/// The key by which a recurring question is deduplicated.
+/// Identifies a parameterized computation, so that all its uses share one memoization table.
 #[derive(PartialEq, Eq, Hash)]
 enum Key<A, Q, M> {
     Query(u8, Q, bool),
@@ -99,13 +99,13 @@ struct Event<P: Protocol> {
     after: Arc<Host<P>>,
     /// The node's step, or `None` if the node took none.
     step: Option<Rc<Step<P>>>,
-    /// The number of effects that were executed.
+    /// The number of the step's effects that were executed.
     effects: usize,
     tally: Tally,
 }
 
 impl<'a, P: Protocol> Memoized<'a, P> {
-    /// Registers the questions that apply to every state with `machine`.
+    /// Creates the memoizer, and registers with `machine` the computations that apply to every state.
     pub(super) fn new(
         cluster: &'a Cluster<P>,
         wanted: Wanted<'a, Cluster<P>>,
@@ -157,7 +157,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         question
     }
 
-    /// Returns the question with this key, creating it if necessary.
+    /// Returns the memoization table for this key, creating it if necessary.
     fn ask_again(&mut self, key: KeyOf<P>, machine: &mut Machine) -> Question {
         if let Some(question) = self.questions.get(&key) {
             return *question;
@@ -181,7 +181,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         machine.tables.views[usize::from(view.number())] = Seen::Answer(question);
     }
 
-    /// Groups the predicates by the parts that they read.
+    /// Groups the property predicates by the state parts that they read, with one memoization table per group.
     fn group(&mut self, machine: &mut Machine) {
         for (bits, question) in machine.group(&self.read, self.open) {
             self.asks
@@ -189,7 +189,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         }
     }
 
-    /// Returns the answer to a question, computing it if it is not memoized.
+    /// Returns a computation's result for the state `row`, computing it if it is not memoized.
     fn answer(&mut self, question: Question, row: &[u32], machine: &mut Machine) -> u32 {
         loop {
             match machine.tables.answer(question, &mut RowLookup::about(row)) {
@@ -199,7 +199,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         }
     }
 
-    /// Returns the value of a view that is computed by a question.
+    /// Returns the value of a derived view, such as [`View::NEXT_PAIR`], in the state `row`.
     fn view(&mut self, view: View, row: &[u32], machine: &mut Machine) -> u32 {
         match machine.tables.views[usize::from(view.number())] {
             Seen::Answer(question) => self.answer(question, row, machine),
@@ -213,7 +213,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         Some(((pair >> 8) as u8, pair as u8))
     }
 
-    /// Converts actions of the loaded state to moves.
+    /// Converts actions that are enabled in the loaded state to memoized transitions.
     fn entries(&mut self, actions: Vec<Action<P>>, machine: &mut Machine) -> Vec<Entry> {
         actions
             .into_iter()
@@ -256,8 +256,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         added
     }
 
-    /// Adds the move by which `action` makes `change` to the loaded state. `cause` is that action or the step that it
-    /// interrupts.
+    /// Memoizes the transition in which `action` makes `change` to the loaded state. `cause` is that action or the step
+    /// that it interrupts.
     fn add(
         &mut self,
         action: &Action<P>,
@@ -320,7 +320,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         })
     }
 
-    /// Returns the crashes and backups within the step of a move, and the views that were read.
+    /// Returns the crashes and backups during a memoized transition, and the views of the state that were read.
     fn crashes(&mut self, number: u32, machine: &mut Machine) -> (u32, Vec<u8>) {
         let event = self.event(number);
         let step = event.step.as_ref().expect("only steps are cut short");
@@ -349,7 +349,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         Rc::clone(event.expect("the move is a node's transition"))
     }
 
-    /// Returns the interned history variables after a move, and the views that were read.
+    /// Returns the id of the history variables after a memoized transition, and the views of the state that were read.
     fn ghost(&mut self, number: u32) -> (u32, Vec<u8>) {
         let event = self.event(number);
         let (cluster, node) = (self.cluster, event.node);
@@ -387,7 +387,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         (self.number_ghost(ghost), reads)
     }
 
-    /// Interns the successor of the loaded history variables, which is usually unchanged.
+    /// Interns the updated history variables and returns their id. They usually equal those of the loaded state.
     fn number_ghost(&mut self, ghost: P::Ghost) -> u32 {
         let number = self.loaded.row[usize::from(self.parts.ghost())];
         if ghost == *self.parts.ghosts[number] {
@@ -396,8 +396,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         self.parts.number_ghost(Arc::new(ghost))
     }
 
-    /// Returns the values of the predicates in `bits` and the views that they read. If one reads a part for the first
-    /// time, regroups the predicates and returns `None`.
+    /// Evaluates the property predicates in `bits`, and returns their values and the views that they read. If a
+    /// predicate reads a state part for the first time, regroups the predicates and returns `None`.
     fn holds(&mut self, bits: u64, machine: &mut Machine) -> Option<(u64, Vec<u8>)> {
         let (cluster, state) = (self.cluster, &self.loaded.state);
         let mut values = 0;
@@ -408,7 +408,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let ((), reads) = reads_of(|| {
             for ((bit, predicate), known) in open.filter(|((bit, _), _)| bits >> bit & 1 == 1) {
                 let (value, parts) = parts_read_by(of, || {
-                    // The protocol's promise covers its own predicates only.
+                    // `claims_note_reads` covers only the protocol's own predicates.
                     if !notes_reads || matches!(predicate, Condition::Added(_)) {
                         note(View::GHOST);
                         note(View::COUNTS);

@@ -10,9 +10,10 @@ use super::super::reads::{MAX_NODES, View};
 use super::super::state::{Client, Counts, Host, State};
 use crate::search::memo::{Contents, Decoder, Interner, Machine, View as Seen};
 
-/// The interned values of each part of a state, and the classes derived from them.
+/// The interners for the parts of cluster states, and for the coarser values (classes) derived from them.
 ///
-/// A row has one part per node, one per inbox, one for the history variables, and one for the counts.
+/// A state is stored as a row of ids: one per node, one per inbox, one for the history variables and one for the
+/// counts.
 pub(super) struct Parts<P: Protocol> {
     nodes: usize,
     initial: State<P>,
@@ -26,7 +27,7 @@ pub(super) struct Parts<P: Protocol> {
     clients: Interner<Vec<Client>>,
 }
 
-/// The indices of the classes of a host, an inbox and the counts in a machine's tables.
+/// The first of the indices under which the memoization tables store values derived from hosts, inboxes and counts.
 const DISK: usize = 0;
 const RUNS: usize = MAX_NODES;
 const SENDERS: usize = 2 * MAX_NODES;
@@ -104,7 +105,7 @@ impl<P: Protocol> Parts<P> {
         self.ghost() + 1
     }
 
-    /// Returns the bit mask of the parts that a view reads.
+    /// Returns the bit mask of the state parts on which a view depends.
     pub(super) fn of(&self, machine: &Machine, view: u8) -> u64 {
         match machine.tables.views[usize::from(view)] {
             Seen::Part(part) | Seen::Class(part, _) => 1 << part,
@@ -167,7 +168,7 @@ impl<P: Protocol> Parts<P> {
         number
     }
 
-    /// Returns the row of interned parts for a state.
+    /// Interns the parts of a state and returns their ids.
     pub(super) fn row(
         &mut self,
         protocol: &P,
@@ -188,7 +189,7 @@ impl<P: Protocol> Parts<P> {
     }
 }
 
-/// A state that is assembled from parts, with the row that it was last loaded from.
+/// A state that is rebuilt from interned parts, with the row of ids that it was last loaded from.
 pub(super) struct Loaded<P: Protocol> {
     pub(super) state: State<P>,
     pub(super) row: Vec<u32>,
@@ -205,7 +206,7 @@ impl<P: Protocol> Loaded<P> {
         }
     }
 
-    /// Loads every part of a row except the network, which few questions read.
+    /// Loads the state with the part ids in `row`, except its network, which few computations read.
     pub(super) fn load(&mut self, parts: &Parts<P>, row: &[u32]) {
         let changed = |part: u8| {
             let value = row[usize::from(part)];

@@ -1,4 +1,4 @@
-//! The cluster model under a toy protocol.
+//! Tests of the cluster model, with a replicated register as the protocol.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -32,7 +32,7 @@ fn claims(_: &Toy) -> Vec<Claim<Toy>> {
     ]
 }
 
-/// What a node acknowledged it still has: in its machine or, while stopped, on its disk.
+/// Returns whether every node still has the value that it acknowledged, in memory or, while stopped, on disk.
 fn acknowledged_survives(model: &Toy, state: &State<Register>) -> bool {
     let hosts = state.hosts.iter().zip(state.ghost.acknowledged);
     hosts.into_iter().all(|(host, acknowledged)| {
@@ -76,7 +76,7 @@ pub(crate) fn restarting() -> impl Checkable {
     })
 }
 
-/// Two running nodes; the first client sets `values` on node a.
+/// Returns bounds with two running nodes and one client, which sets `values` on node a.
 fn bounds(values: &[u8], faults: Faults) -> ClusterBounds<Register> {
     ClusterBounds {
         started: true,
@@ -93,7 +93,7 @@ fn initial(model: &Toy) -> State<Register> {
     model.init_states().remove(0)
 }
 
-/// Executes actions, each of which must be among the enabled ones.
+/// Executes actions from the initial state, and asserts that each is enabled.
 fn run(model: &Toy, steps: &[Step]) -> State<Register> {
     let mut state = initial(model);
     for step in steps {
@@ -159,7 +159,7 @@ fn explore(model: &Toy, mut visit: impl FnMut(&State<Register>)) -> Explored {
     }
 }
 
-/// Explores by our loop and twice by stateright: all must find the same number of states.
+/// Asserts that [`explore`] and two runs of stateright each find `states` states.
 #[track_caller]
 fn assert_states(protocol: fn() -> Register, bounds: &ClusterBounds<Register>, states: usize) {
     let model = toy(protocol(), bounds.clone());
@@ -171,8 +171,8 @@ fn assert_states(protocol: fn() -> Register, bounds: &ClusterBounds<Register>, s
     }
 }
 
-/// Stateright finds a violation (not always the shortest: it overwrites discoveries), and `steps`
-/// are one.
+/// Asserts that stateright finds a violation, and that `steps` lead to one. Stateright's path is not always the
+/// shortest, because it overwrites discoveries.
 #[track_caller]
 fn assert_violated_by(protocol: fn() -> Register, steps: &[Step]) {
     let faults = Faults {
@@ -231,7 +231,7 @@ fn kinds_follow_the_bounds() {
     ];
     assert_eq!(quiet.kinds(), kinds);
 
-    // Nobody stops, so whatever is announced can be fetched.
+    // No node stops, so every announced value can be fetched.
     let never = ClusterBounds {
         never: &["give_up"],
         started: false,
@@ -269,7 +269,7 @@ fn state_counts_are_pinned() {
     assert_states(|| Register::CORRECT, &bounds(&[1, 2], crashes(1)), 2161);
 }
 
-/// What is in flight of node a and of node b whenever a timer of node a may fire.
+/// Returns whether messages from node a, and from node b, can be in flight while a timer of node a may fire.
 fn in_flight_at_timers(timers: Timers) -> (bool, bool) {
     let bounds = ClusterBounds {
         timers,
@@ -465,7 +465,7 @@ fn an_identical_message_in_flight_is_one() {
     assert_eq!(model.next_state(&state, announce), Some(state));
 }
 
-/// The toy on ordered links, with no repetition and plain announcements.
+/// Returns a register cluster with FIFO links, whose nodes announce each value once, by plain messages.
 fn ordered(faults: Faults) -> Toy {
     let protocol = Register {
         repeats: false,
@@ -814,7 +814,7 @@ fn stateright_is_given_safety_only() {
     assert_eq!(Checkable::claims(&model).len(), 3);
 }
 
-/// A claim of a protocol that does not promise to note its reads.
+/// Properties may read a state's fields directly, unless the protocol sets `claims_note_reads`.
 #[test]
 fn claims_may_read_the_fields_of_a_state() {
     type ToyClaim = Claim<Toy>;
@@ -879,7 +879,7 @@ fn a_state_can_be_written_down_and_taken_apart() {
     assert_eq!(rebuilt, state);
 }
 
-/// So do the states of a cluster that somebody checks with no model of ours.
+/// The `{:#?}` text of a state is readable without the cluster's own display methods.
 #[test]
 fn the_alternate_text_of_a_state_names_nodes_and_messages() {
     let model = toy(Register::CORRECT, bounds(&[1], Faults::default()));

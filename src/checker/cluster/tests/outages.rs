@@ -1,4 +1,4 @@
-//! Backups, death, one-way links and restarts.
+//! Tests of the lasting faults: backups, permanent death, one-way links and restarts.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +30,7 @@ fn offered(model: &Toy, state: &State<Register>) -> BTreeSet<String> {
         .collect()
 }
 
-/// Takes the enabled actions with these descriptions.
+/// Executes the actions with these descriptions from the initial state, and returns the last state.
 fn play(model: &Toy, steps: &[&str]) -> State<Register> {
     steps.iter().fold(initial(model), |state, step| {
         let action = enabled(model, &state)

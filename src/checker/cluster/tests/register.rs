@@ -1,4 +1,4 @@
-//! A toy: a replicated register that only grows, as a core of its own and as a protocol.
+//! A grow-only replicated register for the cluster tests: its state machine and its `Protocol`.
 
 use std::collections::BTreeSet;
 
@@ -6,30 +6,30 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::{Cause, Effect, Event, Protocol, Seen};
 
-/// When a call is acknowledged.
+/// The time at which a node acknowledges a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Acknowledge {
-    /// By the flush that synced its write.
+    /// Acknowledges a call in the flush that syncs its write.
     AfterSync,
-    /// At once, before anything is synced.
+    /// Acknowledges a call immediately, before its write is synced.
     AtOnce,
-    /// In the step that writes, before the sync of the same step.
+    /// Acknowledges a call in a step that writes and syncs, but before the sync.
     BeforeSyncOfStep,
 }
 
-/// The protocol, with its faults.
+/// The register protocol, with switches for its features and seeded bugs.
 #[derive(Debug)]
 pub(super) struct Register {
     pub(super) acknowledge: Acknowledge,
-    /// Whether a timer announces the value again and again.
+    /// Whether a timer announces the value periodically.
     pub(super) repeats: bool,
-    /// Whether a node that looks for content takes in no further announcement.
+    /// Whether a node defers further announcements while it fetches a value.
     pub(super) one_at_a_time: bool,
     /// Whether a call announces by plain messages instead of a publication.
     pub(super) plain: bool,
-    /// Breaks the contract of a protocol: its image changes without a write.
+    /// Whether the node changes its disk image without emitting a write, which violates the `Protocol` contract.
     pub(super) forgets_to_write: bool,
-    /// Whether lost disks come back from backups.
+    /// Whether a lost disk is restored from a backup.
     pub(super) has_backups: bool,
     /// Whether a call writes every number up to its value.
     pub(super) counts_up: bool,
@@ -68,11 +68,11 @@ pub(super) struct Node {
     unflushed: Vec<u32>,
     unpublished: BTreeSet<u8>,
     wanted: BTreeSet<u8>,
-    /// Values announced to this node, in order of arrival; only without repetition.
+    /// The values announced to this node, in order of arrival. Recorded only if `repeats` is off.
     pub(super) heard: Vec<u8>,
 }
 
-/// Only the content's address travels.
+/// An announcement of a value's address. The receiver fetches the value with a query.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct Announce(pub(super) u8);
 

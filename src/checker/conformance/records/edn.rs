@@ -82,7 +82,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Parses one form that is within `depth` collections or tags.
+    /// Parses one EDN form at the nesting depth `depth`. Returns `None` for a form that `#_` discards.
     fn form(&mut self, depth: usize) -> Result<Option<Value>, ParseError> {
         let first = self.skip_space()?;
         if !matches!(first, b'#' | b'\\') && !is_delimiter(first) {
@@ -132,7 +132,7 @@ impl<'a> Parser<'a> {
         }))
     }
 
-    /// Returns the next element and its offset, or consumes `close`.
+    /// Returns the next element of a collection and its offset, or consumes the bracket `close` and returns `None`.
     fn element(&mut self, close: u8, depth: usize) -> Result<Option<(Value, usize)>, ParseError> {
         while self.skip_space()? != close {
             let start = self.offset;

@@ -15,7 +15,7 @@ use crate::readable::cut;
 /// The format of a log.
 #[derive(Clone, Debug, Default)]
 pub(crate) enum Format {
-    /// JSON Lines, a JSON array, EDN, Jepsen's text log, OTLP or ITF, as the first bytes indicate.
+    /// Detects the format from the first bytes: JSON Lines, a JSON array, EDN, Jepsen's text log, OTLP or ITF.
     #[default]
     Auto,
     /// JSON Lines or one JSON array.
@@ -144,7 +144,7 @@ impl Format {
     }
 }
 
-/// Begins the part of an error message that says which mapping would read the log.
+/// The text in an error message that introduces the advice on which mapping would read the log.
 pub(crate) const ADVICE: &str = ": read it with";
 
 /// The format that the first bytes of a log indicate.

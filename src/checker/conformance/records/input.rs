@@ -13,13 +13,13 @@ const BLOCK: usize = 64 << 10;
 /// The reason why a parser of byte slices fails.
 #[derive(Debug)]
 pub(super) enum ParseError {
-    /// More bytes are needed.
+    /// The input ends before the value is complete.
     Cut,
-    /// The offset of the error, and its description.
+    /// A syntax error, with its byte offset and its description.
     Invalid(usize, String),
 }
 
-/// A value and the number of bytes that it takes.
+/// The result of a parser: a value and the number of bytes that it consumed.
 pub(super) type Parsed<T> = Result<(T, usize), ParseError>;
 
 /// A line and a column, both from 1.
@@ -51,9 +51,9 @@ pub(super) struct Input<'a> {
     /// The offset in `buffer` of the first byte that is not consumed.
     start: usize,
     location: Location,
-    /// Whether the text ends in zeros, as a killed writer leaves them. They are not in `buffer`.
+    /// Whether the input ends in NUL bytes, as a killed writer can leave them. They are not in `buffer`.
     ends_in_zeros: bool,
-    /// Whether the memory limit kept the window from growing the last time.
+    /// Whether the last attempt to grow the buffer failed because of the memory limit.
     pub(super) is_at_limit: bool,
 }
 
@@ -73,7 +73,7 @@ impl<'a> Input<'a> {
         }
     }
 
-    /// Returns the line of the next byte.
+    /// Returns the line number of the next unconsumed byte.
     pub(super) fn line(&self) -> Position {
         (self.location.line, "line")
     }
@@ -82,7 +82,8 @@ impl<'a> Input<'a> {
         &self.buffer[self.start..]
     }
 
-    /// Doubles the window, so that parsing a record again takes linear time in total. Returns `false` at the end.
+    /// Doubles the buffered input, so that reparsing a growing record takes linear time in total. Returns `false` at
+    /// the end of the input.
     fn grow(&mut self) -> Result<bool, Stop> {
         self.buffer.drain(..self.start);
         self.start = 0;
@@ -141,7 +142,8 @@ impl<'a> Input<'a> {
         }
     }
 
-    /// Runs `parse` on a sufficient window and consumes nothing. Returns `None` if [`MAX_RECORD`] is not sufficient.
+    /// Runs `parse` without consuming input, and buffers more input as needed. Returns `None` if the value is larger
+    /// than [`MAX_RECORD`].
     pub(super) fn peek<T>(
         &mut self,
         parse: impl Fn(&[u8]) -> Parsed<T>,
@@ -176,7 +178,7 @@ impl<'a> Input<'a> {
         Ok(value)
     }
 
-    /// Returns an error at `offset` in the window.
+    /// Returns a syntax error with the line and column of `offset` in the buffered input.
     pub(super) fn error(&self, offset: usize, why: &str) -> Stop {
         let mut location = self.location;
         location.advance(self.window().get(..offset).unwrap_or(self.window()));

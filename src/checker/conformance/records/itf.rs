@@ -1,4 +1,4 @@
-//! The Informal Trace Format of Apalache and Quint (Apalache ADR-015).
+//! Reads traces in the Informal Trace Format (ITF) of Apalache and Quint (Apalache ADR-015).
 
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
@@ -9,7 +9,7 @@ use super::{Output, Position, Reader, Stop, value};
 
 const META: &str = "#meta";
 
-/// Returns whether an object with these first keys is a trace, and not the first line of JSON Lines.
+/// Returns whether a JSON object that starts with these keys is an ITF trace, rather than a record of JSON Lines.
 pub(super) fn is_trace(keys: &[String], is_complete: bool) -> bool {
     let has = |name| keys.iter().any(|key| key == name);
     let is_known = |key: &String| [META, "params", "vars", "states", "loop"].contains(&&**key);

@@ -1,4 +1,4 @@
-//! Jepsen's text log and `history.txt`: process, type, function, value and an optional error on each line.
+//! Reads Jepsen's text log and `history.txt`. Each line has a process, type, function, value and an optional error.
 
 use concord_trace::internal::TextLine;
 use serde_json::{Map, Value};
@@ -7,7 +7,7 @@ use super::input::ParseError;
 use super::{Output, Position, Stop, edn, lines};
 use crate::readable::cut;
 
-/// The loggers that print operations.
+/// The names of the Jepsen loggers that print operations.
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 
 pub(super) fn read_line(

@@ -1,4 +1,4 @@
-//! JSON: values with their duplicate keys, records, and a cursor for documents that are too large to hold.
+//! Parses JSON logs. Detects duplicate keys, and has a cursor for documents that are too large to hold in memory.
 
 use std::fmt;
 
@@ -10,14 +10,14 @@ use serde_json::{Map, Value};
 use super::input::{Input, ParseError, Parsed};
 use super::{Output, Position, Stop, lines, tracing, value};
 
-/// A JSON value and the distinct keys that its objects repeat.
+/// A parsed JSON value, with the keys that occur more than once in one of its objects.
 pub(super) struct Checked {
     pub(super) value: Value,
     pub(super) duplicates: Vec<String>,
 }
 
 impl Checked {
-    /// Returns the value if no key is repeated.
+    /// Returns the value, or an error if it has a duplicate key.
     pub(super) fn unique(self) -> Result<Value, String> {
         match self.duplicates.first() {
             Some(key) => Err(value::duplicate(key)),
@@ -98,7 +98,7 @@ impl<'de> Visitor<'de> for Builder<'_> {
     }
 }
 
-/// The writer of a JSON log.
+/// The variety of a JSON log: plain, or written by `tracing-subscriber`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {
     Plain,
@@ -162,7 +162,7 @@ pub(super) fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Parsed<T> {
     Err(ParseError::Invalid(offset, why))
 }
 
-/// A position among the members of an object in a byte slice.
+/// A scanner over the members of a JSON object in a byte slice.
 struct Members<'a> {
     bytes: &'a [u8],
     offset: usize,
@@ -243,13 +243,13 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Enters an object or an array. `expected` describes it in the error.
+    /// Consumes the opening bracket of an object or an array. `expected` describes the value in the error message.
     pub(super) fn enter(&mut self, open: u8, expected: &str) -> Result<(), Stop> {
         self.is_at_start = true;
         self.expect(open, expected)
     }
 
-    /// Moves to the next member, or leaves the object or array that `close` ends and returns `false`.
+    /// Advances to the next member of the current object or array. At its end, consumes `close` and returns `false`.
     pub(super) fn has_next(&mut self, close: u8) -> Result<bool, Stop> {
         let is_first = std::mem::take(&mut self.is_at_start);
         if self.eat(close)? {
@@ -263,7 +263,7 @@ impl<'a> Cursor<'a> {
         Ok(true)
     }
 
-    /// Moves to the next value of an object and returns its key, or leaves the object.
+    /// Advances to the next member of the current object and returns its key, or consumes `}` and returns `None`.
     pub(super) fn next_key(&mut self) -> Result<Option<String>, Stop> {
         if !self.has_next(b'}')? {
             return Ok(None);

@@ -7,7 +7,7 @@ use concord_trace::internal::{TextLine, TextLines};
 
 use super::{Output, Position, Reader, Stop};
 
-/// Calls a function for each line that is not blank.
+/// A reader that calls `read_line` for each line that is not blank.
 pub(super) struct ByLine<'a, F> {
     lines: TextLines<'a>,
     read_line: F,
@@ -52,7 +52,7 @@ pub(super) fn stop(position: Position, flaw: &Flaw) -> Stop {
     }
 }
 
-/// Returns a line as text.
+/// Decodes a line as UTF-8. Fails on invalid bytes and on NUL.
 pub(super) fn text<'a>(line: &TextLine<'a>, position: Position) -> Result<&'a str, Stop> {
     match str::from_utf8(line.text) {
         Ok(text) if !text.contains('\0') => Ok(text),

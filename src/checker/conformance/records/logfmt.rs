@@ -1,4 +1,4 @@
-//! logfmt: `key=value` pairs whose keys and values may be quoted as Go's `strconv.Quote` does it.
+//! Reads logfmt: `key=value` pairs whose keys and values may be quoted as by Go's `strconv.Quote`.
 //!
 //! The `logfmt` crate has not left version 0.0.2, and slog needs all of Go's escapes, also in keys.
 
@@ -42,7 +42,7 @@ pub(super) fn read_line(
 
 const UNCLOSED: &str = "a quoted string does not end";
 
-/// Consumes one pair. A key without a value is `true`.
+/// Consumes one `key=value` pair. A key without a value gets the value `true`.
 fn pair(rest: &mut &str) -> Result<(String, Value), &'static str> {
     let key = match quoted(rest)? {
         Some(key) => key,

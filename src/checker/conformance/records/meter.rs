@@ -4,13 +4,13 @@ use std::cell::Cell;
 use std::io::{self, Read};
 use std::rc::Rc;
 
-/// The approximate bytes in memory for a map, a list, a further element, and any other byte.
+/// The approximate memory of a parsed map in bytes. The next constants are for a list, an element and any other byte.
 const MAP: usize = 700;
 const LIST: usize = 150;
 const ELEMENT: usize = 80;
 const BYTE: usize = 3;
 
-/// Estimates the memory that the text since the last record takes once it is parsed.
+/// A reader that estimates how much memory the current record will take once it is parsed, and fails above a maximum.
 pub(super) struct Meter<R> {
     text: R,
     /// The estimated size in bytes, which the owner resets after each record.

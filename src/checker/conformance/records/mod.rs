@@ -1,6 +1,6 @@
 //! Reads logs of every supported format as streams of flat records.
 //!
-//! Memory is bounded by the size of one record. A stream ends after its first error or torn record.
+//! Memory is bounded by the size of one record. A stream ends after its first error or truncated record.
 
 mod edn;
 mod format;
@@ -33,19 +33,19 @@ pub(crate) use format::{ADVICE, Format};
 use meter::Meter;
 pub(crate) use value::SET;
 
-/// Number of bytes from which the format is detected.
+/// The number of bytes at the start of a log from which its format is detected.
 const HEAD: u64 = 16 << 10;
 
-/// One result of reading a log.
+/// An item of a log reader's output: a record, a truncated record, or a notice of dropped data.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Item {
     Record(Record),
-    /// The file ends within this record.
+    /// A truncated record, within which the file ends.
     Torn {
         number: u64,
         unit: &'static str,
     },
-    /// Data that is in no record. The record with this number may still follow.
+    /// A notice of data that was dropped at this position. The record with this number may still follow.
     Dropped {
         number: u64,
         unit: &'static str,
@@ -56,7 +56,7 @@ pub(crate) enum Item {
 /// A line, span, state or other entry of a log.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Record {
-    /// The record's number, from 1, counted separately for each unit.
+    /// The record's number, from 1, counted separately for each `unit`, such as lines or spans.
     pub(crate) number: u64,
     pub(crate) unit: &'static str,
     pub(crate) fields: Map<String, Value>,
@@ -71,7 +71,7 @@ pub(crate) struct Span {
     pub(crate) instance: String,
     /// The span's id, or `None` for log records, span events, and spans with an empty or all-zero id.
     pub(crate) id: Option<String>,
-    /// The ids of the parent and the links. For a log record or span event, the id of its span.
+    /// The ids of the span's parent and linked spans. For a log record or span event, the id of its span.
     pub(crate) causes: Vec<String>,
     /// The start time, or 0 if it is unknown.
     pub(crate) start: u64,
@@ -82,12 +82,12 @@ pub(crate) struct Span {
 /// The reason why a log cannot be read further.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ReadError {
-    /// The number and unit of the record at fault.
+    /// The position of the invalid record, such as `(3, "line")`.
     pub(crate) at: Option<(u64, &'static str)>,
     pub(crate) why: String,
 }
 
-/// The number and unit of a record.
+/// The position of a record in a log, as a number and its unit, such as `(3, "line")`.
 type Position = (u64, &'static str);
 
 /// The reason why a reader stops early.
@@ -121,7 +121,7 @@ impl From<io::Error> for Stop {
     }
 }
 
-/// Items that were read and not yet returned.
+/// A queue of the items that a reader has produced and that were not returned yet.
 #[derive(Default)]
 struct Output(VecDeque<Item>);
 
@@ -150,17 +150,17 @@ impl Output {
     }
 }
 
-/// The reader of one format.
+/// A streaming parser for one log format.
 trait Reader {
-    /// Reads a bounded part of the input. Returns `false` at the end.
+    /// Reads a bounded part of the input and appends its items to `output`. Returns `false` at the end of the input.
     fn advance(&mut self, output: &mut Output) -> Result<bool, Stop>;
 
-    /// Returns the position of the record in which the input was cut.
+    /// Returns the position of the current record, to report it if the input is truncated.
     fn position(&self) -> Position;
 }
 
-/// Returns the records of a log, which may be compressed or in UTF-16. A record that would take more than `max_memory` bytes
-/// is an error.
+/// Returns the records of a log, which may be compressed or in UTF-16. A record that would take more than `max_memory`
+/// bytes is an error.
 pub(crate) fn read<'a>(
     input: Box<dyn BufRead + 'a>,
     format: &Format,
@@ -176,7 +176,7 @@ struct Items<'a> {
     reader: Option<Box<dyn Reader + 'a>>,
     output: Output,
     error: Option<ReadError>,
-    /// The error for a log that appears to have another format, until a record is read.
+    /// The error to report if the log appears to have another format. It applies only until a record is read.
     mismatch: Option<String>,
     has_dropped: bool,
     /// The [`Meter`]'s estimate of the current record's size in memory.

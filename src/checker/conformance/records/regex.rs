@@ -1,4 +1,4 @@
-//! Text logs read by a regular expression with named groups, as ShiViz reads them.
+//! Reads text logs with a regular expression whose named groups become fields, as ShiViz does.
 
 use std::io::BufRead;
 
@@ -31,7 +31,7 @@ impl Pattern {
         Ok(Pattern(regex))
     }
 
-    /// Returns the groups that took part in a match. Numbers, booleans and JSON become values.
+    /// Returns the named groups of a match as a record's fields. Numbers, booleans and JSON are parsed.
     fn fields(&self, captures: &Captures<'_>) -> Result<Map<String, Value>, String> {
         let groups = self.0.capture_names().zip(captures.iter());
         let groups = groups.filter_map(|(name, group)| Some((name?, group?.as_str())));
@@ -76,7 +76,8 @@ fn from_javascript(pattern: &str) -> String {
     translated
 }
 
-/// Searches a window of whole lines that extends at least [`MAX_MATCH`] beyond the start of each accepted match.
+/// A reader that yields one record per match of a pattern. It searches a window of whole lines that extends at least
+/// [`MAX_MATCH`] bytes beyond the start of each accepted match.
 pub(super) struct Matches<'a> {
     lines: TextLines<'a>,
     pattern: Pattern,
@@ -131,7 +132,7 @@ impl<'a> Matches<'a> {
         self.start = end;
     }
 
-    /// Consumes the text before `end`, and reports each line of it that is not blank.
+    /// Consumes the unmatched text before `end`, and reports each of its non-blank lines as dropped.
     fn skip(&mut self, end: usize, output: &mut Output) {
         for (number, text) in (self.line..).zip(self.window[self.start..end].lines()) {
             if !text.trim().is_empty() {
@@ -145,7 +146,7 @@ impl<'a> Matches<'a> {
         self.consume(end);
     }
 
-    /// Returns the offset of the line that contains `offset`, or of the first byte that is not consumed.
+    /// Returns the start of the line that contains `offset`, but no offset before the first unconsumed byte.
     fn line_start(&self, offset: usize) -> usize {
         let before = &self.window[..self.window.floor_char_boundary(offset)];
         let start = before.rfind('\n').map_or(0, |end| end + 1);

@@ -7,7 +7,7 @@ use super::input::{Input, ParseError};
 use super::json::{Checked, Cursor, Dialect};
 use super::{Output, Position, Reader, Stop, edn};
 
-/// Numbers records by line, or by count if the first two share a line.
+/// Assigns positions to records: line numbers, or a running count if the first two records share a line.
 #[derive(Default)]
 struct Numbering {
     count: u64,
@@ -15,7 +15,8 @@ struct Numbering {
 }
 
 impl Numbering {
-    /// Counts a record that starts on `line`. `is_alone` is used only for the first record.
+    /// Returns the position of a new record that starts on `line`. `is_alone` says whether it has the line to itself,
+    /// and matters only for the first record.
     fn count(&mut self, line: Position, is_alone: bool) -> Position {
         self.is_by_line |= self.count == 0 && is_alone;
         let position = self.next(line);

@@ -1,11 +1,11 @@
-//! The JSON lines of `tracing-subscriber`, with or without `flatten_event`.
+//! Reads the JSON lines of `tracing-subscriber`, with or without `flatten_event`.
 
 use serde_json::{Map, Value};
 
 use super::value;
 use crate::readable;
 
-/// The fields that the subscriber writes around an event's own.
+/// The metadata fields that `tracing-subscriber` adds to each event.
 const ENVELOPE: [&str; 9] = [
     "timestamp",
     "level",
@@ -18,9 +18,10 @@ const ENVELOPE: [&str; 9] = [
     "threadId",
 ];
 
-/// Returns the event's fields over those of the envelope, over those of the spans from the innermost outward.
+/// Flattens a `tracing` line into one record. The event's fields take precedence, then the metadata fields, then the
+/// fields of the spans from the innermost outward.
 ///
-/// `fields`, `span` and `spans` keep the original text. An envelope field that the event shadows moves to `#name`.
+/// `fields`, `span` and `spans` keep the original text. A metadata field that the event shadows moves to `#name`.
 pub(super) fn flatten(mut line: Map<String, Value>) -> Map<String, Value> {
     let spans = line.get("spans").and_then(Value::as_array);
     let spans = spans.into_iter().flatten().chain(line.get("span"));
@@ -75,7 +76,7 @@ impl Scanner<'_> {
         rest.is_some()
     }
 
-    /// Consumes a word: a name, a number, or a value with its own form, such as `1.5ms`.
+    /// Consumes an unquoted token: a name, a number, or a value with a custom `Debug` form, such as `1.5ms`.
     fn word(&mut self) -> &str {
         let end = self.0.find(|char| " ,()[]{}\"'".contains(char));
         let word = &self.0[..end.unwrap_or(self.0.len())];
@@ -84,8 +85,8 @@ impl Scanner<'_> {
         word
     }
 
-    /// Consumes one value. Within a named value (`is_named`) any word is valid, because UUIDs and addresses have their
-    /// own form.
+    /// Consumes one `Debug` value. Inside a named struct or variant (`is_named`), any token is valid, because UUIDs and
+    /// addresses have custom forms.
     fn value(&mut self, depth: usize, is_named: bool) -> Option<()> {
         if self.eat("\"") {
             return self.quoted("\"").map(drop);

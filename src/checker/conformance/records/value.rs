@@ -51,7 +51,7 @@ pub(super) fn duplicate(key: &str) -> String {
     format!("duplicate key `{}`", cut(key.to_owned(), 100))
 }
 
-/// Inserts a field whose key must be new.
+/// Inserts a field, or fails if its key is already present.
 pub(super) fn insert_new(
     fields: &mut Map<String, Value>,
     key: String,
@@ -66,7 +66,7 @@ pub(super) fn insert_new(
     }
 }
 
-/// Inserts a field, and returns its key if that was taken. The first value that a key had moves to `#key`.
+/// Inserts a field. If its key is already present, keeps the first value under `#key` and returns the key.
 pub(super) fn insert_shadowing(
     fields: &mut Map<String, Value>,
     key: String,
@@ -85,7 +85,7 @@ pub(super) fn insert_shadowing(
     }
 }
 
-/// Returns the report for a key that the format allows to repeat.
+/// Returns the warning for a duplicate key, in a format that allows duplicates.
 pub(super) fn repeated(key: &str) -> String {
     let key = cut(key.to_owned(), 100);
     format!("duplicate key `{key}`: it has the last value, and `#{key}` has the first")

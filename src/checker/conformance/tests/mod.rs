@@ -1,4 +1,4 @@
-//! Validation against an oracle that enumerates behaviours, and what people are told.
+//! Tests log validation against an oracle that enumerates behaviors, and tests its messages.
 
 #![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
 
@@ -18,7 +18,7 @@ use super::pattern::matches;
 use super::{Conformance, Cover, Log, Mapping, Specification, Validated};
 use crate::Check;
 
-/// A number that is set, and ticks up to a limit.
+/// A model of a number that can be set, or incremented up to a limit.
 struct Dial(u32);
 
 #[derive(Clone, Debug, PartialEq)]
@@ -53,7 +53,7 @@ fn dial() -> Specification {
         .specification()
 }
 
-/// A list of lines for each node.
+/// Builds a log from a JSON array that has a list of lines for each node.
 fn log(nodes: Value) -> Log {
     let text = |lines: &Value| {
         lines
@@ -73,13 +73,13 @@ fn judged(log: Log) -> Validated {
     dial().validate(&log).unwrap()
 }
 
-/// Skips the breadth-first search.
+/// Makes the validation of a log skip the breadth-first search.
 fn depth_first(mut log: Log) -> Log {
     log.max_visits = Some(0);
     log
 }
 
-/// Counts behaviours one by one.
+/// Counts the behaviors that explain the nodes' lines, by brute force.
 fn ways(nodes: &[&[Value]], sent: &[&Value], at: u32, hidden: u16, most: u16) -> u64 {
     if nodes.iter().all(|lines| lines.is_empty()) {
         return 1;
@@ -332,7 +332,7 @@ fn cases_take_every_pair_and_conform() {
         .iter()
         .flat_map(|case| case[1..].windows(2))
         .map(|pair| format!("{}{}", pair[0]["text"], pair[1]["text"]));
-    // Of nine, only a setting cannot follow itself.
+    // Of the nine pairs of actions, only the two that repeat a `Set` cannot occur.
     assert_eq!(pairs.collect::<BTreeSet<_>>().len(), 7);
     let walks = |seed| Vec::from_iter(dial.cases(Cover::Kinds).0.and_walks(seed, 3, 10));
     assert!(walks(1) == walks(1) && walks(1) != walks(2));

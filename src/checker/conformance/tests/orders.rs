@@ -1,4 +1,4 @@
-//! Partially ordered logs against an oracle that tries every permutation of their lines.
+//! Tests partially ordered logs against an oracle that tries every permutation of their lines.
 
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -11,7 +11,7 @@ use crate::Check;
 
 const SEEDS: u64 = 600;
 
-/// Returns whether some order of the remaining lines that respects `precedes` is a behaviour of the dial.
+/// Returns whether some order of the remaining lines that respects `precedes` is a behavior of the `Dial` model.
 fn has_order(
     lines: &[Value],
     precedes: &[Vec<bool>],
@@ -69,7 +69,8 @@ const RULES: &str = "
     tick = 'Tick'
     set = 'Set'";
 
-/// Compares both searches with the oracle. `write` returns the text of a log and its order.
+/// Asserts that the breadth-first and depth-first searches agree with the oracle on random logs. `write` returns the
+/// text of a log and its happens-before relation.
 fn agree(head: &str, write: impl Fn(&mut Vec<Value>, &mut ChaCha8Rng) -> (String, Vec<Vec<bool>>)) {
     let mut verdicts = [0; 2];
     for seed in 0..SEEDS {
@@ -241,7 +242,7 @@ fn one_explanation_is_enough() {
     assert_eq!(counted.verdict, Conformance::Inconclusive);
 }
 
-/// A bit set in which each step sets any bit, or none.
+/// A model of a bit set, in which each step sets one bit or none.
 struct Bits;
 
 impl Model for Bits {

@@ -1,4 +1,4 @@
-//! Sets, unknown paths, bounds, constructed actions and warnings.
+//! Tests of verdicts that involve sets, unknown field paths, bounds, constructed actions and warnings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use super::{Conformance, Dial, Log, Turn, Validated, dial, judged, log};
 use crate::Check;
 use crate::conformance::LogError;
 
-/// A bag that holds each number it was given in several forms.
+/// A model that stores each added number in several collection types.
 struct Bag;
 
 #[derive(Clone, Debug, Default, Hash, PartialEq)]
@@ -125,7 +125,7 @@ fn a_path_that_no_state_has_is_an_error() {
     bag(json!({ "state": absent })).unwrap().assert_conforms();
 }
 
-/// A dial whose boundary is 2.
+/// The `Dial` model with a `within_boundary` that allows values up to 2.
 struct Bounded;
 
 impl Model for Bounded {
@@ -192,7 +192,7 @@ fn an_exhausted_parameter_is_inconclusive_only_if_it_matters() {
     assert_eq!(verdict(3), (Conformance::Refused, None));
 }
 
-/// Tanks of one capacity, into which an amount is poured.
+/// A model of `count` tanks of equal capacity. Each action pours an amount into one tank.
 struct Tanks {
     count: u32,
     capacity: u32,

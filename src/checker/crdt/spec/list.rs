@@ -20,7 +20,7 @@ impl Edit {
 
 type ListEvent<'a> = Event<'a, Edit, String>;
 
-/// The strong list specification (Attiya et al., 2016). The list may start with any items.
+/// Returns the strong list specification (Attiya et al., 2016). The list may start with any items.
 #[must_use]
 pub fn list() -> Specification<Edit, String> {
     let check = |events: &[ListEvent<'_>], value: &String| {
@@ -67,7 +67,7 @@ fn check_items(events: &[ListEvent<'_>], value: &str) -> Result<(), String> {
     ensure(actual == items, || format!("expected the items {items:?}"))
 }
 
-/// Checks that the order of neighbors, over all reads, has no cycle.
+/// Checks that all reads agree on one order of the items: the graph of adjacent items has no cycle.
 fn check_order(events: &[ListEvent<'_>], value: &str) -> Result<(), String> {
     let reads = events.iter().flat_map(|it| [&**it.before, &**it.after]);
     let mut pairs = Vec::new();
@@ -88,7 +88,8 @@ fn check_order(events: &[ListEvent<'_>], value: &str) -> Result<(), String> {
     })
 }
 
-/// Forward non-interleaving (Weidner and Kleppmann, 2023): runs that are typed left to right stay together.
+/// Returns the specification of forward non-interleaving (Weidner and Kleppmann, 2023): runs of characters that are
+/// typed left to right stay together.
 ///
 /// Sets of operations with a delete are skipped, because an insert's left neighbor may then be a tombstone.
 #[must_use]

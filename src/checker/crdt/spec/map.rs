@@ -13,7 +13,7 @@ pub enum MapOp<K, T> {
 }
 
 impl<K: Clone, T: Clone> MapOp<K, T> {
-    /// Returns a put of `item` under each of `keys`, and a remove of each key of `map`.
+    /// Returns the operations to try on `map`: a put of `item` under each of `keys`, and a remove of each present key.
     pub fn all<V>(keys: impl IntoIterator<Item = K>, item: T, map: &BTreeMap<K, V>) -> Vec<Self> {
         let puts = keys.into_iter().map(|key| MapOp::Put(key, item.clone()));
         puts.chain(map.keys().cloned().map(MapOp::Remove)).collect()
@@ -34,7 +34,8 @@ impl<K, T> MapOp<K, T> {
     }
 }
 
-/// A map with one value per key. Any one of several concurrent operations on a key may win.
+/// Returns the specification of a map with one value per key. Any one of several concurrent operations on a key may
+/// win.
 #[must_use]
 pub fn map<K, T>() -> Specification<MapOp<K, T>, BTreeMap<K, T>>
 where
@@ -57,7 +58,7 @@ where
     )
 }
 
-/// An observed-remove map of multi-value registers. A key without values is absent.
+/// Returns the specification of an observed-remove map of multi-value registers. A key without values is absent.
 #[must_use]
 pub fn multi_value_map<K, T>() -> Specification<MapOp<K, T>, BTreeMap<K, BTreeSet<T>>>
 where

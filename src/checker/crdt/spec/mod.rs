@@ -1,4 +1,4 @@
-//! Specifications: which value a replica must read, given the operations that it has and which of them saw which.
+//! Specifications of replicated types: the value that a replica must read, given its operations and their visibility.
 //!
 //! Convergence alone accepts a counter that always reads 0. Add a specification with
 //! [`Convergence::satisfies`](super::Convergence::satisfies). Each built-in one has a standard operation and value type;
@@ -24,19 +24,19 @@ use super::history::OpSet;
 /// An operation that a replica has applied or received.
 #[derive(Debug)]
 pub struct Event<'a, O, V> {
-    /// The index of its author.
+    /// The index of the replica that applied the operation (its author).
     pub replica: usize,
     pub op: &'a O,
-    /// The value that its author read before it.
+    /// The value that the author read just before applying the operation.
     pub before: &'a V,
-    /// The value that its author read after it.
+    /// The value that the author read just after applying the operation.
     pub after: &'a V,
     pub(super) id: OpSet,
     pub(super) seen: OpSet,
 }
 
 impl<O, V> Event<'_, O, V> {
-    /// The visibility relation: returns whether the author had `other` when it applied this operation.
+    /// Returns whether `other` is visible to this operation: its author had `other` when it applied this one.
     #[must_use]
     pub fn saw(&self, other: &Self) -> bool {
         self.seen & other.id != 0
@@ -45,10 +45,11 @@ impl<O, V> Event<'_, O, V> {
 
 type CheckFn<O, V> = dyn Fn(&[Event<'_, O, V>], &V) -> Result<(), String> + Send + Sync;
 
-/// A condition on a replica's events and its value. Events are in an order that respects visibility.
+/// A condition on a replica's value, given its operations as [`Event`]s in an order that respects visibility.
 ///
-/// An author with a gap in its operations may have buffered some of them, so visibility is unknown for its operation.
-/// Sets with such an operation are skipped, except by [`counter`], [`list()`] and [`non_interleaving`].
+/// A replica that received operations out of causal order may have buffered some, so the visibility of its own
+/// operations is unknown. Sets with such an operation are skipped, except by [`counter`], [`list()`] and
+/// [`non_interleaving`].
 pub struct Specification<O, V> {
     pub(super) name: &'static str,
     pub(super) statement: &'static str,
@@ -66,7 +67,7 @@ impl<O, V> Clone for Specification<O, V> {
 }
 
 impl<O: 'static, V: 'static> Specification<O, V> {
-    /// Creates a specification that accepts a value or returns why it is wrong.
+    /// Creates a specification from a function that accepts a replica's value or returns why it is wrong.
     pub fn new(
         name: &'static str,
         check: impl Fn(&[Event<'_, O, V>], &V) -> Result<(), String> + Send + Sync + 'static,
@@ -79,7 +80,7 @@ impl<O: 'static, V: 'static> Specification<O, V> {
         }
     }
 
-    /// Creates a specification that computes the only correct value.
+    /// Creates a specification from a function that computes the only correct value from a replica's operations.
     pub fn expecting(
         name: &'static str,
         expected: impl Fn(&[Event<'_, O, V>]) -> V + Send + Sync + 'static,
@@ -107,7 +108,7 @@ impl<O: 'static, V: 'static> Specification<O, V> {
         self
     }
 
-    /// Adapts the specification to other types. Operations that `op` maps to `None` are left out.
+    /// Adapts the specification to other operation and value types. Operations that `op` maps to `None` are left out.
     pub fn project<P, W>(
         self,
         op: impl Fn(&P) -> Option<O> + Send + Sync + 'static,
@@ -143,7 +144,7 @@ impl<O: 'static, V: 'static> Specification<O, V> {
     }
 }
 
-/// A counter that starts at 0. An operation is the amount to add.
+/// Returns the specification of a counter that starts at 0. An operation is the amount to add.
 #[must_use]
 pub fn counter() -> Specification<i64, i64> {
     Specification::expecting("counter", |events| {
@@ -157,7 +158,7 @@ fn ensure(condition: bool, why: impl FnOnce() -> String) -> Result<(), String> {
     if condition { Ok(()) } else { Err(why()) }
 }
 
-/// Returns the selected events that no other selected event saw.
+/// Returns the causally latest of the selected events: those that are visible to no other selected event.
 fn latest<'a, 'e, O, V>(
     events: &'a [Event<'e, O, V>],
     selects: impl Fn(&O) -> bool,

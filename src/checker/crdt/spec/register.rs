@@ -5,7 +5,7 @@ use std::fmt::Debug;
 
 use super::{Event, Specification, ensure, latest};
 
-/// A multi-value register.
+/// Returns the specification of a multi-value register, which holds the values of all causally latest writes.
 #[must_use]
 pub fn multi_value_register<T: Clone + Ord + Debug + 'static>() -> Specification<T, BTreeSet<T>> {
     Specification::expecting("multi_value_register", |events: &[Event<'_, T, _>]| {
@@ -15,7 +15,7 @@ pub fn multi_value_register<T: Clone + Ord + Debug + 'static>() -> Specification
     .stated("The values are those of the writes that no other write saw.")
 }
 
-/// A last-writer-wins register, with any rule for ordering concurrent writes.
+/// Returns the specification of a last-writer-wins register. It accepts any rule for ordering concurrent writes.
 #[must_use]
 pub fn last_writer_wins<T: PartialEq + Debug + 'static>() -> Specification<T, Option<T>> {
     Specification::new("last_writer_wins", has_write_order).stated(
@@ -23,7 +23,8 @@ pub fn last_writer_wins<T: PartialEq + Debug + 'static>() -> Specification<T, Op
     )
 }
 
-/// Builds the order from the last write to the first. Placing a write only removes constraints, so any choice will do.
+/// Checks that one total order of the writes explains every read. Builds the order greedily from the last write to the
+/// first, which suffices because placing a write only removes constraints.
 fn has_write_order<T: PartialEq + Debug>(
     events: &[Event<'_, T, Option<T>>],
     value: &Option<T>,

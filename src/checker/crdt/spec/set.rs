@@ -13,7 +13,7 @@ pub enum SetOp<T> {
 }
 
 impl<T: Clone> SetOp<T> {
-    /// Returns an add of each of `items`, and a remove of each member of `set`.
+    /// Returns the operations to try on `set`: an add of each of `items`, and a remove of each member.
     pub fn all(items: impl IntoIterator<Item = T>, set: &BTreeSet<T>) -> Vec<Self> {
         let removes = set.iter().cloned().map(SetOp::Remove);
         items.into_iter().map(SetOp::Add).chain(removes).collect()
@@ -27,7 +27,7 @@ impl<T: Clone> SetOp<T> {
 
 type SetEvent<'a, T> = Event<'a, SetOp<T>, BTreeSet<T>>;
 
-/// An add-wins (observed-remove) set.
+/// Returns the specification of an add-wins (observed-remove) set.
 #[must_use]
 pub fn add_wins_set<T: Clone + Ord + Debug + 'static>() -> Specification<SetOp<T>, BTreeSet<T>> {
     Specification::expecting("add_wins_set", |events: &[SetEvent<'_, T>]| {
@@ -44,7 +44,7 @@ pub fn add_wins_set<T: Clone + Ord + Debug + 'static>() -> Specification<SetOp<T
     .stated("An item is a member if it has an add that no remove of it saw.")
 }
 
-/// A remove-wins set.
+/// Returns the specification of a remove-wins set.
 ///
 /// Published definitions differ if every remove was seen by an add, but no single add saw them all. Both results are
 /// accepted then.

@@ -1,4 +1,4 @@
-//! OpenTelemetry's OTLP JSON: one export or several, of any size.
+//! Reads OpenTelemetry's OTLP JSON: one export or several, of any size.
 //!
 //! An export lists resources, a resource lists scopes, and a scope lists spans, log records or metrics.
 
@@ -37,7 +37,7 @@ fn signal(key: &str) -> Option<Signal> {
     signals.find(|signal| signal.list(Level::Export) == key)
 }
 
-/// Translates the names from before OTLP 0.15.
+/// Translates a key from before OTLP 0.15 to its current name. Other keys are returned unchanged.
 fn current_name(key: &str) -> &str {
     match key {
         "instrumentationLibrary" => "scope",
@@ -60,7 +60,7 @@ enum Level {
 }
 
 impl Level {
-    /// Returns the key of the member that describes all children.
+    /// Returns the key of this level's header, `resource` or `scope`, which applies to all its children.
     fn header(self) -> Option<&'static str> {
         match self {
             Level::Export => None,
@@ -70,10 +70,10 @@ impl Level {
     }
 }
 
-/// An object that the cursor is in.
+/// The parsing state of an open OTLP object: an export, a resource or a scope.
 struct Frame {
     level: Level,
-    /// Whether the cursor is in the list of children.
+    /// Whether the cursor is inside this object's list of children.
     is_in_list: bool,
     header: Header,
     has_list: bool,
@@ -83,7 +83,7 @@ struct Frame {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Header {
     Unseen,
-    /// The header follows the children, and was read in advance.
+    /// The `resource` or `scope` member comes after the list of children, and was read by looking ahead.
     Ahead,
     Read,
 }

@@ -10,7 +10,7 @@ use super::super::{Output, Position, Span, Stop, value};
 pub(super) const SPAN: &str = "span";
 pub(super) const LOG_RECORD: &str = "log record";
 
-/// The resource attributes that identify one clock.
+/// The resource attributes that identify a service instance or host, within which timestamps are comparable.
 const INSTANCE: [&str; 8] = [
     "service.namespace",
     "service.name",
@@ -24,7 +24,7 @@ const INSTANCE: [&str; 8] = [
 
 type Fields = Map<String, Value>;
 
-/// The number of records of each unit that were read.
+/// The numbers of spans, log records, metrics and span events that were read.
 #[derive(Default)]
 pub(super) struct Counts {
     pub(super) spans: u64,
@@ -70,7 +70,7 @@ impl Context {
         Ok(())
     }
 
-    /// Returns a record's own fields over its attributes, those of its scope and those of its resource.
+    /// Merges a record's fields with its attributes and those of its scope and resource, in that order of precedence.
     fn flatten(&self, own: Fields) -> Fields {
         let mut fields = self.resource.clone();
         for holder in [&self.scope, &own] {
@@ -201,7 +201,7 @@ pub(super) fn report_losses(holder: &Value, position: Position, output: &mut Out
     }
 }
 
-/// Returns the fields of a message, with its attributes as an object.
+/// Returns the fields of an OTLP message, with its list of attributes converted to an object.
 fn decoded(message: Value) -> Result<Fields, String> {
     let Value::Object(mut fields) = message else {
         return Err(format!("{}, expected an OTLP object", kind(&message)));
@@ -211,7 +211,7 @@ fn decoded(message: Value) -> Result<Fields, String> {
     Ok(fields)
 }
 
-/// Returns the id in `field`, qualified by its trace. Empty and all-zero ids are invalid.
+/// Returns the span id in `field`, combined with its trace id. Returns `None` for an empty or all-zero id.
 fn span_id(holder: &Value, field: &str) -> Option<String> {
     // OTLP has case-insensitive hex. Generic protobuf encoders write Base64, whose zero is `A`.
     let normalized = |field| {

@@ -1,4 +1,4 @@
-//! ITF traces, read and written.
+//! Tests of reading and writing ITF traces.
 
 use serde_json::{Value, json};
 

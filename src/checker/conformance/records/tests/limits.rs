@@ -1,4 +1,4 @@
-//! Streaming, and the maximum size and depth of a record.
+//! Tests that readers stream their input, and limit the size and depth of a record.
 
 use std::io::{self, BufReader, Read};
 

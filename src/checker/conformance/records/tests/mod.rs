@@ -1,4 +1,4 @@
-//! Tests of the readers.
+//! Tests of the log readers.
 
 mod fuzz;
 mod itf;
@@ -11,15 +11,15 @@ use serde_json::Value;
 
 use super::{Format, Item, ReadError, Record, read};
 
-/// The items of one log, by kind.
+/// The result of reading one log: its records, dropped data, truncation and error.
 #[derive(Debug, Default, PartialEq)]
 struct Outcome {
     records: Vec<Record>,
-    /// Each as `unit number: why`.
+    /// The notices of dropped data, each formatted as `unit number: why`.
     dropped: Vec<String>,
-    /// As `unit number`.
+    /// The position of the truncated record, formatted as `unit number`.
     torn: Option<String>,
-    /// As `unit number: why`.
+    /// The error that ended the reading, formatted as `unit number: why`.
     error: Option<String>,
 }
 
@@ -63,7 +63,7 @@ impl Outcome {
     }
 }
 
-/// Returns the format with this name, or the pattern if it has a named group.
+/// Returns the format with this name. A name that contains a named group is used as a regular expression.
 fn format(name: &str) -> Format {
     match name.contains("(?<") {
         true => Format::named(None, Some(name)).unwrap(),

@@ -1,4 +1,4 @@
-//! OTLP JSON.
+//! Tests of the OTLP JSON reader.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! JSON and its dialects, EDN, and the detection of formats.
+//! Tests of the JSON and EDN readers, and of format detection.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! Jepsen's text log, logfmt and patterns.
+//! Tests of the readers of Jepsen's text log, logfmt and regular expressions.
 
 use serde_json::json;
 
