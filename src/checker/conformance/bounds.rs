@@ -19,7 +19,7 @@ const MAX_SIZE: u64 = 1 << 16;
 /// The maximum number of values that are tried for one bound, in addition to its value plus 1.
 const MAX_TRIES: usize = 8;
 /// A search with guessed bounds may expand twice as many states as the original search, plus this number.
-const EXTRA_WORK: usize = 200;
+const EXTRA_VISITS: usize = 200;
 /// A bound is not raised further once the model has more initial states than this, or more actions in the first one.
 const MAX_CHOICES: usize = 10_000;
 /// A bound is not raised further once the `Debug` text of an initial state is longer than this, in bytes.
@@ -150,10 +150,11 @@ impl Trials<'_> {
             let mut bound = [(name.clone(), *first)];
             let targets = targets.into_iter().filter(|target| target > first);
             for target in targets.take(MAX_TRIES) {
-                if !self.can_raise(&bound[0], target) {
+                let raised = [(name.clone(), target)];
+                if !self.can_raise(bound.to_vec(), &raised) {
                     break;
                 }
-                bound[0].1 = target;
+                bound = raised;
                 if self.passes(&bound, true)? == Some(true) {
                     return Ok(bound.into());
                 }
@@ -161,7 +162,9 @@ impl Trials<'_> {
             largest.extend(bound);
         }
         for mut all in [next, largest].into_iter().filter(|all| all.len() > 1) {
-            if self.grows_moderately(&all) && self.passes(&all, true)? == Some(true) {
+            let mut original = self.refused.bounds.clone();
+            original.retain(|(name, _)| all.iter().any(|bound| bound.0 == *name));
+            if self.can_raise(original, &all) && self.passes(&all, true)? == Some(true) {
                 for index in (0..all.len()).rev() {
                     let bound = all.remove(index);
                     if self.passes(&all, true)? != Some(true) {
@@ -174,28 +177,17 @@ impl Trials<'_> {
         Ok(Vec::new())
     }
 
-    /// Returns whether the model stays small on the way from a bound's value to `target`.
-    fn can_raise(&mut self, (name, from): &Bound, target: u64) -> bool {
-        steps(*from, target).all(|value| self.is_small(&[(name.clone(), value)]))
-    }
-
-    /// Returns whether the model stays small while all bounds are raised together.
-    fn grows_moderately(&mut self, targets: &[Bound]) -> bool {
-        let original = |name| self.refused.bounds.iter().find(|bound| bound.0 == name);
-        let mut bounds = Vec::from_iter(targets.iter().filter_map(|it| original(&*it.0).cloned()));
+    /// Returns whether the model stays small while `bounds` are raised together to `targets`, by 50 % at a time.
+    fn can_raise(&mut self, mut bounds: Vec<Bound>, targets: &[Bound]) -> bool {
         while bounds != targets {
-            for (bound, target) in bounds.iter_mut().zip(targets) {
-                bound.1 = steps(bound.1, target.1).next().unwrap_or(target.1);
+            for ((_, value), (_, target)) in bounds.iter_mut().zip(targets) {
+                *value = value.saturating_add((*value / 2).max(1)).min(*target);
             }
-            if !self.is_small(&bounds) {
+            if self.with_model(&bounds, |model| model.is_small()) != Some(true) {
                 return false;
             }
         }
         true
-    }
-
-    fn is_small(&mut self, bounds: &[Bound]) -> bool {
-        self.with_model(bounds, |model| model.is_small()) == Some(true)
     }
 
     /// Returns whether the model explains more lines with these bounds, or `None` if it rejects them. A guess is
@@ -205,7 +197,7 @@ impl Trials<'_> {
         let (log, refused) = (self.log, self.refused);
         let passes = self.with_model(bounds, |mut model| {
             if is_guess {
-                model.max_work = 2 * refused.work + EXTRA_WORK;
+                model.max_visits = 2 * refused.visits + EXTRA_VISITS;
             }
             model.passes(log, refused)
         });
@@ -220,14 +212,6 @@ impl Trials<'_> {
         // A model may panic under a bound that the user did not request.
         catch_unwind(AssertUnwindSafe(|| (self.raise)(bounds).map(run))).ok()?
     }
-}
-
-/// Returns increasing values after `from` up to `target`. Each exceeds the previous one by 50 %, and by at least 1.
-fn steps(from: u64, target: u64) -> impl Iterator<Item = u64> {
-    let next = move |last: &u64| {
-        (*last < target).then(|| target.min(last.saturating_add((last / 2).max(1))))
-    };
-    std::iter::successors(next(&from), next)
 }
 
 impl Validated {

@@ -17,9 +17,10 @@ use super::LogError;
 use super::order::Cut;
 use super::read::Line;
 use super::search::Search;
-use super::stepper::{Interruption, PathSummary, States};
+use super::stepper::{PathSummary, States};
 use crate::model::State;
 use crate::search::fingerprint::{Fingerprint, Hashing};
+use crate::search::limits::Stop;
 
 /// The number of dead ends after which the depth-first search first restarts.
 const FIRST_RESTART: usize = 256;
@@ -62,7 +63,7 @@ struct Visited {
 impl Search<'_> {
     /// Searches depth first for one explanation of the log. Afterwards, `layer` has the states that explain the most
     /// lines.
-    pub(super) fn depth_first(&mut self) -> Result<Result<(), Interruption>, LogError> {
+    pub(super) fn depth_first(&mut self) -> Result<Result<(), Stop>, LogError> {
         (self.is_exhaustive, self.order.packs) = (false, true);
         let mut visited = Visited {
             dead_ends: HashSet::new(),
@@ -90,7 +91,7 @@ impl Search<'_> {
         &mut self,
         visited: &mut Visited,
         round: u32,
-    ) -> Result<Result<bool, Interruption>, LogError> {
+    ) -> Result<Result<bool, Stop>, LogError> {
         let (mut cut, mut dead_ends) = (vec![0; self.furthest.len()], 0);
         // The line after the next shows whether the next is the last of its chain.
         (0..cut.len()).try_for_each(|chain| self.order.read(chain, 2))?;
@@ -178,7 +179,7 @@ impl Search<'_> {
 
     /// Generates further successors of a stack frame, by trying one more log line, or all lines after more hidden
     /// steps.
-    fn expand(&mut self, frame: &mut Frame, cut: &Cut, round: u32) -> Result<(), Interruption> {
+    fn expand(&mut self, frame: &mut Frame, cut: &Cut, round: u32) -> Result<(), Stop> {
         if self.stepper.space.is_crowded(0) {
             self.stepper.space.keep(&[]);
         }
@@ -257,12 +258,7 @@ impl Search<'_> {
     }
 
     /// Returns the successors of `states` that match the next log line of a chain.
-    fn take(
-        &mut self,
-        chain: usize,
-        cut: &Cut,
-        states: &States,
-    ) -> Result<Vec<Successor>, Interruption> {
+    fn take(&mut self, chain: usize, cut: &Cut, states: &States) -> Result<Vec<Successor>, Stop> {
         let mut next = States::default();
         if let Some(line) = self.order.line(chain, cut[chain]) {
             (self.stepper).step(

@@ -48,7 +48,7 @@ pub struct Specification {
     variant: String,
     limits: Limits,
     /// The maximum number of states that one search may expand.
-    max_work: usize,
+    max_visits: usize,
     /// The settings, such as bounds, with which the registry configured the model.
     pub(crate) settings: Settings,
 }
@@ -77,7 +77,7 @@ impl Specification {
             name: name.to_owned(),
             variant: variant.unwrap_or(CORRECT).to_owned(),
             limits: Limits::default(),
-            max_work: usize::MAX,
+            max_visits: usize::MAX,
             settings: Settings::default(),
         }
     }

@@ -11,7 +11,7 @@ use indexmap::IndexMap;
 use super::order::{Cut, Order};
 use super::partition::{Halt, Partition, Partitions};
 use super::read::Reading;
-use super::stepper::{Interruption, PathSummary, States, Stepper};
+use super::stepper::{PathSummary, States, Stepper};
 use super::{Log, LogError, Specification};
 use crate::model::NO_SYMMETRY;
 use crate::search::limits::{Clock, Stop};
@@ -98,18 +98,11 @@ impl<'a> Search<'a> {
         let max_visits = partition.reading.log.max_visits;
         let mut search = Search::new(specification, partition, clock, goal)?;
         let mut result = search.breadth_first(max_visits)?;
-        if max_visits != Some(usize::MAX)
-            && matches!(
-                result,
-                Err(Interruption::Budget | Interruption::Limit(Stop::States))
-            )
-        {
+        if max_visits != Some(usize::MAX) && result == Err(Stop::States) {
             search = Search::new(specification, partition, clock, goal)?;
             result = search.depth_first()?;
         }
-        if let Err(Interruption::Limit(stop)) = result {
-            search.stop = Some(stop);
-        }
+        search.stop = result.err();
         Ok(search)
     }
 
@@ -121,7 +114,7 @@ impl<'a> Search<'a> {
     ) -> Result<Self, LogError> {
         let (model, hidden) = (&specification.model, &partition.reading.log.rules.hidden);
         let mut stepper = Stepper::new(model, hidden, clock, specification.limits.max_states, goal);
-        stepper.max_work = specification.max_work;
+        stepper.max_visits = specification.max_visits;
         let order = Order::of(partition, model)?;
         let (furthest, is_symmetric) = (vec![0; order.nodes()], partition.reading.log.is_symmetric);
         if is_symmetric
@@ -156,15 +149,14 @@ impl<'a> Search<'a> {
         matches!(self.goal, Goal::Beyond(depth) if self.depth > depth)
     }
 
-    fn breadth_first(
-        &mut self,
-        max_visits: Option<usize>,
-    ) -> Result<Result<(), Interruption>, LogError> {
+    fn breadth_first(&mut self, max_visits: Option<usize>) -> Result<Result<(), Stop>, LogError> {
+        let total = self.stepper.max_visits;
         while !self.is_beyond() {
             self.order.slide(self.layer.keys())?;
-            self.stepper.max_visits = max_visits.unwrap_or(VISITS + VISITS_PER_LINE * self.depth);
+            let budget = max_visits.unwrap_or(VISITS + VISITS_PER_LINE * self.depth);
+            self.stepper.max_visits = total.min(budget);
             let next = self.next_layer();
-            self.stepper.max_visits = usize::MAX;
+            self.stepper.max_visits = total;
             match next {
                 Ok(next) if !next.is_empty() => (self.layer, self.depth) = (next, self.depth + 1),
                 last => return Ok(last.map(drop)),
@@ -176,7 +168,7 @@ impl<'a> Search<'a> {
         Ok(Ok(()))
     }
 
-    fn next_layer(&mut self) -> Result<Layer, Interruption> {
+    fn next_layer(&mut self) -> Result<Layer, Stop> {
         let (mut layer, mut width) = (Layer::default(), 0);
         for (cut, states) in &self.layer {
             let mut with_hidden = None;

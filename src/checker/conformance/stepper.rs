@@ -86,13 +86,6 @@ pub(super) fn join(states: &mut States, state: u32, ways: PathSummary) {
     }
 }
 
-/// The reason why stepping a set of states was interrupted.
-pub(super) enum Interruption {
-    Limit(Stop),
-    /// The breadth-first search has expanded its maximum number of states, so the search switches to depth first.
-    Budget,
-}
-
 pub(super) struct Stepper<'a> {
     pub(super) space: Space<'a>,
     pub(super) paths: Paths,
@@ -104,9 +97,8 @@ pub(super) struct Stepper<'a> {
     pub(super) width: usize,
     /// The number of states that were expanded.
     pub(super) visits: usize,
+    /// The maximum number of states to expand. Exceeding it fails with [`Stop::States`].
     pub(super) max_visits: usize,
-    /// The number of expanded states at which the whole search ends as inconclusive.
-    pub(super) max_work: usize,
     /// Whether a step was skipped because its target is outside the model's bounds.
     pub(super) is_cut: bool,
     /// A cache with, for each distinct action, the serial number of the last constraint that it was matched against,
@@ -142,7 +134,6 @@ impl<'a> Stepper<'a> {
             width: 0,
             visits: 0,
             max_visits: usize::MAX,
-            max_work: usize::MAX,
             is_cut: false,
             answers: Vec::new(),
             constraints: 0,
@@ -163,7 +154,7 @@ impl<'a> Stepper<'a> {
         &mut self,
         states: &'s States,
         most: u16,
-    ) -> Result<Cow<'s, States>, Interruption> {
+    ) -> Result<Cow<'s, States>, Stop> {
         let (mut all, mut last) = (Cow::Borrowed(states), Cow::Borrowed(states));
         if self.hidden.kinds.is_empty() {
             return Ok(all);
@@ -196,7 +187,7 @@ impl<'a> Stepper<'a> {
         constraint: Option<&Constraint>,
         place: Option<&Place>,
         next: &mut States,
-    ) -> Result<(), Interruption> {
+    ) -> Result<(), Stop> {
         let Some(constraint) = constraint else {
             return states.iter().try_for_each(|(state, ways)| {
                 join(next, *state, ways.clone());
@@ -213,7 +204,7 @@ impl<'a> Stepper<'a> {
         place: Option<&Place>,
         is_hidden: bool,
         next: &mut States,
-    ) -> Result<(), Interruption> {
+    ) -> Result<(), Stop> {
         self.constraints += 1;
         let mut applied = Applied {
             constraint,
@@ -316,26 +307,23 @@ impl<'a> Stepper<'a> {
             || (space.model).line_holds(&constraint.line(), space.state(before), space.state(after))
     }
 
-    fn visit(&mut self) -> Result<(), Interruption> {
+    fn visit(&mut self) -> Result<(), Stop> {
         if self.visits.is_multiple_of(CHECK_EVERY)
             && let Some(stop) = self.clock.stop_growing()
         {
-            return Err(Interruption::Limit(stop));
+            return Err(stop);
         }
         self.visits += 1;
-        if self.visits > self.max_work {
-            return Err(Interruption::Limit(Stop::States));
-        }
         (self.visits <= self.max_visits)
             .then_some(())
-            .ok_or(Interruption::Budget)
+            .ok_or(Stop::States)
     }
 
     /// Records the number of states that are possible at once, and fails if it exceeds the maximum.
-    pub(super) fn measure(&mut self, states: usize) -> Result<(), Interruption> {
+    pub(super) fn measure(&mut self, states: usize) -> Result<(), Stop> {
         self.width = self.width.max(states);
         (states <= self.max_states)
             .then_some(())
-            .ok_or(Interruption::Limit(Stop::States))
+            .ok_or(Stop::States)
     }
 }

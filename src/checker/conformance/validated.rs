@@ -64,7 +64,7 @@ pub struct Validated {
     pub(super) depth: usize,
     /// The number of states that the search expanded before the refusal.
     #[serde(skip)]
-    pub(super) work: usize,
+    pub(super) visits: usize,
     /// The names and values of the model's bounds under which the log was refused.
     #[serde(skip)]
     pub(super) bounds: Vec<Bound>,
@@ -103,7 +103,7 @@ impl Specification {
             warnings: Vec::new(),
             stop: None,
             depth: 0,
-            work: 0,
+            visits: 0,
             bounds: Vec::new(),
             sizes: BTreeSet::new(),
             sufficient: Vec::new(),
@@ -183,10 +183,12 @@ impl Specification {
             || stop.is_some_and(|stop| stop != Stop::States)
         {
             (all.verdict, all.stop, all.bound) = (verdict, stop, bound.map(str::to_owned));
-            (all.depth, all.work) = (search.depth, search.stepper.visits);
-            let lines = search.order.next(search.end().0);
-            let lines = lines.filter_map(|(_, line, _)| line.constraint());
-            all.sizes = lines.flat_map(|line| bounds::sizes(&line)).collect();
+            (all.depth, all.visits) = (search.depth, search.stepper.visits);
+            if verdict == Conformance::Refused {
+                let lines = search.order.next(search.end().0);
+                let lines = lines.filter_map(|(_, line, _)| line.constraint());
+                all.sizes = lines.flat_map(|line| bounds::sizes(&line)).collect();
+            }
             all.refusal = match search.stop {
                 None => Refusal::of(search, self, partition)?,
                 Some(_) => None,
