@@ -14,13 +14,13 @@ use super::state::{Counts, Host};
 pub(super) struct Change<P: Protocol> {
     /// The changed node and its new state.
     pub(super) host: Option<(usize, Host<P>)>,
-    pub(super) traffic: Traffic<P::Message>,
-    pub(super) tally: Tally,
+    pub(super) traffic: NetworkChange<P::Message>,
+    pub(super) tally: CountsChange,
 }
 
 /// A change to the network.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(super) struct Traffic<M> {
+pub(super) struct NetworkChange<M> {
     /// The packet that is removed from the network.
     pub(super) taken: Option<Packet<M>>,
     /// The packets that are added to the network, in the order of sending.
@@ -31,7 +31,7 @@ pub(super) struct Traffic<M> {
 
 /// A change to the [`Counts`]: client progress, fault budgets, isolated nodes and recorded crash points.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct CountsChange {
     /// The amount spent from each fault budget.
     pub(super) cost: Faults,
     /// The client that makes its next call.
@@ -67,9 +67,9 @@ impl CrashUpdate {
     }
 }
 
-impl<M> Default for Traffic<M> {
+impl<M> Default for NetworkChange<M> {
     fn default() -> Self {
-        Traffic {
+        NetworkChange {
             taken: None,
             sent: Vec::new(),
             silenced: None,
@@ -77,7 +77,7 @@ impl<M> Default for Traffic<M> {
     }
 }
 
-impl<M: Clone + Ord> Traffic<M> {
+impl<M: Clone + Ord> NetworkChange<M> {
     /// Applies the change to a network.
     pub(super) fn apply(
         &self,
@@ -106,16 +106,16 @@ impl<M: Clone + Ord> Traffic<M> {
     /// Returns the change to one node's inbox, or `None` if the inbox is unchanged.
     pub(super) fn to(&self, node: u8) -> Option<Self> {
         let is_to = |packet: &&Packet<M>| packet.to == node;
-        let traffic = Traffic {
+        let traffic = NetworkChange {
             taken: self.taken.as_ref().filter(is_to).cloned(),
             sent: self.sent.iter().filter(is_to).cloned().collect(),
             silenced: self.silenced.filter(|(to, _)| *to == node),
         };
-        (traffic != Traffic::default()).then_some(traffic)
+        (traffic != NetworkChange::default()).then_some(traffic)
     }
 }
 
-impl Tally {
+impl CountsChange {
     /// Applies the change and returns the tokens of the abandoned calls, or `None` if a budget is exceeded.
     pub(super) fn apply<P: Protocol>(
         &self,
@@ -163,6 +163,6 @@ impl Tally {
 
     /// Returns whether the change is empty.
     pub(super) fn is_none(&self) -> bool {
-        *self == Tally::default()
+        *self == CountsChange::default()
     }
 }

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::Cluster;
 use super::actions::{Action, ActionOf};
-use super::change::{Change, Tally, Traffic};
+use super::change::{Change, CountsChange, NetworkChange};
 use super::protocol::{Effect, Protocol};
 use super::state::{Host, State, Writes};
 use super::transition::{Interruption, Step};
@@ -240,11 +240,11 @@ impl<P: Protocol> Cluster<P> {
         };
         Some(Change {
             host: Some((node.into(), after.with_outages(outages))),
-            traffic: Traffic {
+            traffic: NetworkChange {
                 silenced: (silenced != 0).then_some((node, silenced)),
-                ..Traffic::default()
+                ..NetworkChange::default()
             },
-            tally: Tally::default(),
+            tally: CountsChange::default(),
         })
     }
 }

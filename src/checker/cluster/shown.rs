@@ -147,7 +147,7 @@ impl<P: Protocol> Cluster<P> {
     }
 
     pub(super) fn all_marks(&self, states: &[State<P>], actions: &[Action<P>]) -> Vec<Vec<Mark>> {
-        let mut sent = Sent::default();
+        let mut sent = SendSteps::default();
         sent.note(&states[0], 0);
         let mut all = Vec::new();
         for (step, (action, pair)) in actions.iter().zip(states.windows(2)).enumerate() {
@@ -168,7 +168,7 @@ impl<P: Protocol> Cluster<P> {
         all
     }
 
-    fn mark(&self, sent: &Sent<P::Message>, action: &Action<P>, marks: &mut Vec<Mark>) {
+    fn mark(&self, sent: &SendSteps<P::Message>, action: &Action<P>, marks: &mut Vec<Mark>) {
         let lane = |node: &u8| letter(*node).to_string();
         let travels = |kind, to: &u8, from: &u8, message: &P::Message, arrives: &P::Message| {
             Mark::new(kind, lane(to))
@@ -234,15 +234,15 @@ impl<P: Protocol> Cluster<P> {
 }
 
 /// For each message in flight, the index of the step that sent it. Equal messages on a link share the oldest index.
-struct Sent<M>(BTreeMap<Packet<M>, usize>);
+struct SendSteps<M>(BTreeMap<Packet<M>, usize>);
 
-impl<M> Default for Sent<M> {
+impl<M> Default for SendSteps<M> {
     fn default() -> Self {
         Self(BTreeMap::new())
     }
 }
 
-impl<M: Ord + Clone> Sent<M> {
+impl<M: Ord + Clone> SendSteps<M> {
     fn note<P: Protocol<Message = M>>(&mut self, state: &State<P>, after: usize) {
         let packets = state.network.packets();
         self.0.retain(|packet, _| packets.contains(packet));

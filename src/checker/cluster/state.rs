@@ -269,7 +269,7 @@ impl<P: Protocol> State<P> {
 
 /// The way in which a node's step ends: normally, by a shutdown or by a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum StepEnd {
     /// The node keeps running.
     Runs,
     /// The node shut down gracefully, so all its writes reach the disk.
@@ -415,11 +415,11 @@ impl<P: Protocol> Host<P> {
         machine: P::Machine,
         lives: u8,
         effects: &[Effect<P>],
-        end: End,
+        end: StepEnd,
     ) -> Self {
         let (backup, outages) = (self.backup.clone(), self.outages);
         let writes = Writes::of(self, effects);
-        if end == End::Runs && writes.unsynced() == 0 {
+        if end == StepEnd::Runs && writes.unsynced() == 0 {
             return Self {
                 backup,
                 outages,
@@ -427,20 +427,20 @@ impl<P: Protocol> Host<P> {
             };
         }
         let survive = match end {
-            End::Runs => writes.synced,
-            End::Closed => writes.all.len(),
-            End::Crashed(kept) => writes.synced + kept,
+            StepEnd::Runs => writes.synced,
+            StepEnd::Closed => writes.all.len(),
+            StepEnd::Crashed(kept) => writes.synced + kept,
         };
         let mut synced = self.durable(protocol).clone();
         for write in &writes.all[..survive] {
             protocol.apply(&mut synced, write);
         }
         let (machine, unsynced) = match end {
-            End::Runs => (
+            StepEnd::Runs => (
                 Some(machine),
                 writes.all[survive..].iter().map(|&w| w.clone()).collect(),
             ),
-            End::Closed | End::Crashed(_) => (None, Vec::new()),
+            StepEnd::Closed | StepEnd::Crashed(_) => (None, Vec::new()),
         };
         Self {
             backup,

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use super::Cluster;
 use super::actions::{Action, ActionOf, budget};
 use super::bounds::{Faults, Links, Publications};
-use super::change::{Change, CrashUpdate, Tally, Traffic};
+use super::change::{Change, CountsChange, CrashUpdate, NetworkChange};
 use super::network::{Network, Packet};
 use super::outage::{BACK_UP, Outage};
 use super::protocol::{Cause, Effect, Event, Protocol, Seen, token};
-use super::state::{Client, End, Host, State, Writes};
+use super::state::{Client, Host, State, StepEnd, Writes};
 
 /// A node's step whose effects have not been executed yet.
 pub(super) struct Step<P: Protocol> {
@@ -190,10 +190,10 @@ impl<P: Protocol> Cluster<P> {
     pub(super) fn outside(&self, action: &Action<P>) -> Change<P> {
         let mut change = Change {
             host: None,
-            traffic: Traffic::default(),
-            tally: Tally {
+            traffic: NetworkChange::default(),
+            tally: CountsChange {
                 cost: cost(action),
-                ..Tally::default()
+                ..CountsChange::default()
             },
         };
         match action {
@@ -224,7 +224,7 @@ impl<P: Protocol> Cluster<P> {
             (ActionOf::Crash { node, kept }, Some(machine)) => {
                 let kept = usize::from(*kept);
                 (kept <= host.unsynced().len()).then_some(())?;
-                let end = End::Crashed(kept);
+                let end = StepEnd::Crashed(kept);
                 let machine = machine.clone();
                 let after = host.after(&self.protocol, machine, host.lives, &[], end);
                 let is_busy = self.has_begun(host);
@@ -235,12 +235,12 @@ impl<P: Protocol> Cluster<P> {
         };
         Some(Change {
             host: Some((usize::from(node), after)),
-            traffic: Traffic::default(),
-            tally: Tally {
+            traffic: NetworkChange::default(),
+            tally: CountsChange {
                 cost: cost(action),
                 stopped: Some(node),
                 strikes,
-                ..Tally::default()
+                ..CountsChange::default()
             },
         })
     }
@@ -257,9 +257,9 @@ impl<P: Protocol> Cluster<P> {
     /// Returns the state change of a step that runs to completion.
     pub(super) fn whole(&self, host: &Host<P>, action: &Action<P>, step: &Step<P>) -> Change<P> {
         let end = match action {
-            ActionOf::Close { .. } => End::Closed,
-            _ if self.protocol.has_failed(&step.machine) => End::Closed,
-            _ => End::Runs,
+            ActionOf::Close { .. } => StepEnd::Closed,
+            _ if self.protocol.has_failed(&step.machine) => StepEnd::Closed,
+            _ => StepEnd::Runs,
         };
         let strikes = match step.cause {
             Cause::Start => CrashUpdate::Forgotten,
@@ -288,7 +288,7 @@ impl<P: Protocol> Cluster<P> {
             return change;
         }
         let strikes = CrashUpdate::During(self.struck_bit(interruption.point));
-        let end = End::Crashed(interruption.kept);
+        let end = StepEnd::Crashed(interruption.kept);
         let mut change = self.conclude(host, action, step, effects, end, strikes);
         change.tally.cost.crashes += 1;
         change
@@ -337,16 +337,16 @@ impl<P: Protocol> Cluster<P> {
         action: &Action<P>,
         step: &Step<P>,
         effects: &[Effect<P>],
-        end: End,
+        end: StepEnd,
         strikes: CrashUpdate,
     ) -> Change<P> {
         let node = step.node as u8;
-        let mut traffic = Traffic::default();
-        let mut tally = Tally {
+        let mut traffic = NetworkChange::default();
+        let mut tally = CountsChange {
             cost: cost(action),
-            stopped: (end != End::Runs).then_some(node),
+            stopped: (end != StepEnd::Runs).then_some(node),
             strikes,
-            ..Tally::default()
+            ..CountsChange::default()
         };
         match action {
             ActionOf::Call { client, .. } => tally.calls = Some(*client),
@@ -387,7 +387,7 @@ impl<P: Protocol> Cluster<P> {
                 after = after.with_backup(Some(host.durable(&self.protocol).clone()));
             }
         }
-        outages.has_failed = end == End::Closed && self.protocol.has_failed(&step.machine);
+        outages.has_failed = end == StepEnd::Closed && self.protocol.has_failed(&step.machine);
         let after = after.with_outages(outages);
         Change {
             host: Some((step.node, after)),
@@ -447,7 +447,7 @@ impl<P: Protocol> Cluster<P> {
     pub(super) fn carry(
         &self,
         last: &State<P>,
-        traffic: &Traffic<P::Message>,
+        traffic: &NetworkChange<P::Message>,
         network: &mut Arc<Network<P::Message>>,
     ) {
         let stream = |message: &P::Message| self.protocol.stream(message);

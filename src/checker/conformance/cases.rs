@@ -9,8 +9,8 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use super::graph::StateGraph;
-use super::model::Numbers;
-use super::space::Space;
+use super::model::IndexPath;
+use super::space::StateCache;
 use super::{Coverage, Specification};
 
 /// The maximum number of steps that are appended to a test case to cover further goals. Short cases are easier to
@@ -33,8 +33,8 @@ pub enum Cover {
 /// conforming [`Log`](super::Log).
 pub struct Cases<'a> {
     model: String,
-    space: Space<'a>,
-    paths: Box<dyn Iterator<Item = Numbers> + 'a>,
+    space: StateCache<'a>,
+    paths: Box<dyn Iterator<Item = IndexPath> + 'a>,
     made: usize,
 }
 
@@ -43,7 +43,7 @@ impl Specification {
     #[must_use]
     pub fn cases(&self, cover: Cover) -> (Cases<'_>, Coverage) {
         let graph = StateGraph::of(self);
-        let mut paths: Vec<Numbers> = covering(&graph, cover)
+        let mut paths: Vec<IndexPath> = covering(&graph, cover)
             .iter()
             .map(|path| graph.numbers(path))
             .collect();
@@ -111,7 +111,7 @@ impl<'a> Cases<'a> {
     pub fn none(specification: &'a Specification) -> Self {
         Cases {
             model: specification.name(),
-            space: Space::new(&specification.model),
+            space: StateCache::new(&specification.model),
             paths: Box::new(std::iter::empty()),
             made: 0,
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use serde::Serialize;
 
 use super::graph::StateGraph;
-use super::model::Trail;
+use super::model::ActionPath;
 use super::search::{Goal, Search};
 use super::stepper::PathSummary;
 use super::{Log, LogError, Specification};
@@ -88,7 +88,7 @@ impl Specification {
     pub(super) fn coverage(
         &self,
         mut graph: StateGraph,
-        paths: impl Iterator<Item = Trail>,
+        paths: impl Iterator<Item = ActionPath>,
     ) -> Coverage {
         let model = &self.model;
         let properties = model.properties.iter().zip(&model.compiled.claims);

@@ -7,7 +7,7 @@ use foldhash::fast::FixedState;
 use indexmap::{IndexMap, IndexSet};
 
 use super::Specification;
-use super::model::{Labels, Numbers};
+use super::model::{IndexPath, Labels};
 use crate::search::fingerprint::Fingerprint;
 use crate::search::identifier::restarting;
 use crate::search::limits::Clock;
@@ -139,7 +139,7 @@ impl StateGraph {
     }
 
     /// Converts a path from an initial state to the action indices that replay it.
-    pub(super) fn numbers(&self, path: &[usize]) -> Numbers {
+    pub(super) fn numbers(&self, path: &[usize]) -> IndexPath {
         let Arrival::Initial(initial) = self.states[self.steps[path[0]].source as usize] else {
             unreachable!("paths begin in initial states");
         };

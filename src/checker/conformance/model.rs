@@ -12,11 +12,11 @@ use crate::model::{Action, Description, State};
 use crate::readable;
 
 /// A path as indices: that of its initial state, then that of each action among the enabled actions of its state.
-pub(super) type Numbers = Vec<u32>;
+pub(super) type IndexPath = Vec<u32>;
 
 /// A path as an initial state and a list of actions. It may have actions that a log line constructed, and that the
 /// model does not list as enabled.
-pub(super) struct Trail {
+pub(super) struct ActionPath {
     /// The index of the initial state.
     pub(super) initial: u32,
     pub(super) actions: Vec<Action>,
@@ -103,14 +103,14 @@ impl Description<'_> {
     }
 
     /// Converts a path of action indices to a path of actions.
-    pub(super) fn trail(&self, numbers: &Numbers) -> Trail {
+    pub(super) fn trail(&self, numbers: &IndexPath) -> ActionPath {
         let mut state = self.initial().swap_remove(numbers[0] as usize);
         let actions = numbers[1..].iter().map(|number| {
             let action = self.listed(&state).swap_remove(*number as usize);
             state = self.successor(&state, &action).expect(DETERMINISTIC);
             action
         });
-        Trail {
+        ActionPath {
             initial: numbers[0],
             actions: actions.collect(),
         }

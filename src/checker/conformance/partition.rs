@@ -11,7 +11,7 @@ use foldhash::fast::FixedState;
 use indexmap::IndexSet;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::read::{Entry, Line, MIXED_CLOCKS, Read, Reader, Reading};
+use super::read::{Entry, Line, LogReader, MIXED_CLOCKS, Read, Reader};
 use super::{LogError, Place};
 use crate::search::limits::{Clock, Stop};
 
@@ -43,7 +43,7 @@ type Chains = Vec<Vec<Rc<Line>>>;
 
 /// A part of a log that is validated as a separate run: the lines with one key, or all lines if there is no key.
 pub(super) struct Partition<'a> {
-    pub(super) reading: &'a Reading<'a>,
+    pub(super) reading: &'a LogReader<'a>,
     pub(super) key: Option<&'a str>,
     /// The partition's lines as ordered chains, and the locations of truncated lines. `None` if the log is streamed.
     loaded: Option<(Chains, &'a [Place])>,
@@ -51,13 +51,13 @@ pub(super) struct Partition<'a> {
 
 /// A log that is ready to be partitioned.
 pub(super) struct Partitions<'a> {
-    reading: &'a Reading<'a>,
+    reading: &'a LogReader<'a>,
     /// The whole log in memory, or `None` if the log is streamed.
-    pub(super) loaded: Option<Loaded>,
+    pub(super) loaded: Option<LoadedLog>,
 }
 
 #[derive(Default)]
-pub(super) struct Loaded {
+pub(super) struct LoadedLog {
     /// The events, sorted so that each follows all that precede it in time.
     events: Vec<Event>,
     /// For each partition key, the indices of the events that constrain the model.
@@ -105,8 +105,8 @@ impl Partition<'_> {
 }
 
 impl<'a> Partitions<'a> {
-    pub(super) fn of(reading: &'a Reading<'a>, clock: &Clock<'_>) -> Result<Self, Halt> {
-        let loaded = (!reading.is_streamable()?).then(|| Loaded::read(reading, clock));
+    pub(super) fn of(reading: &'a LogReader<'a>, clock: &Clock<'_>) -> Result<Self, Halt> {
+        let loaded = (!reading.is_streamable()?).then(|| LoadedLog::read(reading, clock));
         let loaded = loaded.transpose()?;
         Ok(Partitions { reading, loaded })
     }
@@ -165,9 +165,9 @@ impl Event {
     }
 }
 
-impl Loaded {
-    fn read(reading: &Reading<'_>, clock: &Clock<'_>) -> Result<Self, Halt> {
-        let (mut loaded, mut details) = (Loaded::default(), Vec::new());
+impl LoadedLog {
+    fn read(reading: &LogReader<'_>, clock: &Clock<'_>) -> Result<Self, Halt> {
+        let (mut loaded, mut details) = (LoadedLog::default(), Vec::new());
         let (mut nodes, mut names) = (
             IndexSet::<_, FixedState>::default(),
             IndexSet::<_, FixedState>::default(),

@@ -71,7 +71,7 @@ pub(super) enum Read<T> {
 pub(super) type Reader<'a, T> = Box<dyn Iterator<Item = Result<Read<T>, LogError>> + 'a>;
 
 /// The state of reading a log, shared by all passes over its files: options, used rules and warnings.
-pub(super) struct Reading<'a> {
+pub(super) struct LogReader<'a> {
     pub(super) log: &'a Log,
     /// Whether the model's code needs the fields of each record.
     keeps_fields: bool,
@@ -138,9 +138,9 @@ impl<T> Read<T> {
     }
 }
 
-impl<'a> Reading<'a> {
+impl<'a> LogReader<'a> {
     pub(super) fn new(log: &'a Log, keeps_fields: bool, max_memory: Option<usize>) -> Self {
-        Reading {
+        LogReader {
             log,
             keeps_fields,
             max_memory,

@@ -11,7 +11,7 @@ use super::event::{Constraint, Hidden};
 use super::partition::Partition;
 use super::pattern::View;
 use super::search::{Goal, Search};
-use super::space::{Space, Step};
+use super::space::{StateCache, Step};
 use super::stepper::{PathSummary, States, Stepper};
 use super::{LogError, Place, Specification};
 use crate::counterexample::explanation::Saved;
@@ -173,7 +173,12 @@ impl Refusal {
         Ok(Some(refusal))
     }
 
-    fn examine(&mut self, space: &mut Space<'_>, states: &[u32], constraint: Option<&Constraint>) {
+    fn examine(
+        &mut self,
+        space: &mut StateCache<'_>,
+        states: &[u32],
+        constraint: Option<&Constraint>,
+    ) {
         let (mut allowed, mut nearest) = (BTreeMap::new(), Vec::new());
         for (at, &state) in states.iter().enumerate().take(EXAMINED) {
             let steps = constraint
@@ -248,14 +253,14 @@ impl Refusal {
 /// Returns the steps that are possible in a state, each with a measure of how much it differs from the refused line: in
 /// kind, in arguments, and in total.
 fn alternatives(
-    space: &mut Space<'_>,
+    space: &mut StateCache<'_>,
     state: u32,
     line: &Constraint,
 ) -> Vec<([usize; 3], Allowed)> {
     let compare = |name, pattern: &Option<Value>, view: &View| {
         (pattern.as_ref()).map_or_else(Vec::new, |pattern| view.differences(name, pattern))
     };
-    let violated = |space: &Space<'_>, target| {
+    let violated = |space: &StateCache<'_>, target| {
         let holds = line.fields.is_none()
             || (space.model).line_holds(&line.line(), space.state(state), space.state(target));
         Vec::from_iter((!holds).then(|| "a line constraint does not hold".to_owned()))

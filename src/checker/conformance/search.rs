@@ -10,7 +10,7 @@ use indexmap::IndexMap;
 
 use super::order::{Cut, Order};
 use super::partition::{Halt, Partition, Partitions};
-use super::read::Reading;
+use super::read::LogReader;
 use super::stepper::{PathSummary, States, Stepper};
 use super::{Log, LogError, Specification};
 use crate::model::NO_SYMMETRY;
@@ -52,7 +52,7 @@ pub(super) struct Search<'a> {
 
 /// The by-products of reading a log: its warnings and its number of ignored lines.
 pub(super) struct Summary<'a> {
-    pub(super) reading: Reading<'a>,
+    pub(super) reading: LogReader<'a>,
     /// The number of ignored lines, if the log was read whole before the search.
     pub(super) ignored: Option<usize>,
 }
@@ -66,7 +66,7 @@ impl Specification {
         mut visit: impl FnMut(&Partition<'_>, &Clock<'_>) -> Result<bool, LogError>,
     ) -> Result<(Summary<'a>, Option<Stop>), LogError> {
         let (reading, mut ignored) = (
-            Reading::new(log, self.model.model.reads_lines(), self.limits.memory),
+            LogReader::new(log, self.model.model.reads_lines(), self.limits.memory),
             None,
         );
         let clock = Clock::start(&self.limits);

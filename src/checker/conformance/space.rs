@@ -18,7 +18,7 @@ const STEPS: usize = 1 << 20;
 /// The name of the bound that [`Model::within_boundary`](stateright::Model::within_boundary) sets.
 const BOUNDARY: &str = "within_boundary";
 
-pub(super) struct Space<'a> {
+pub(super) struct StateCache<'a> {
     pub(super) model: &'a Description<'a>,
     nodes: IndexMap<State, Node, FixedState>,
     pub(super) labels: Labels,
@@ -45,9 +45,9 @@ pub(super) struct Step {
     target: Cell<Option<Option<u32>>>,
 }
 
-impl<'a> Space<'a> {
+impl<'a> StateCache<'a> {
     pub(super) fn new(model: &'a Description<'a>) -> Self {
-        Space {
+        StateCache {
             model,
             nodes: IndexMap::default(),
             labels: Labels::default(),
@@ -161,7 +161,7 @@ impl<'a> Space<'a> {
     /// Evicts all states except `ids`, which must be sorted and distinct. Each kept state's new id is its index in
     /// `ids`.
     pub(super) fn keep(&mut self, ids: &[u32]) {
-        let old = std::mem::replace(self, Space::new(self.model));
+        let old = std::mem::replace(self, StateCache::new(self.model));
         for (_, node) in (0..)
             .zip(old.nodes.into_values())
             .filter(|(id, _)| ids.binary_search(id).is_ok())

@@ -9,10 +9,10 @@ use indexmap::map::Entry;
 use serde_json::Value;
 
 use super::event::{Constraint, Hidden};
-use super::model::Trail;
+use super::model::ActionPath;
 use super::paths::{Paths, Root};
 use super::search::Goal;
-use super::space::Space;
+use super::space::StateCache;
 use super::{Place, Specification};
 use crate::model::logged::Request;
 use crate::model::{Action, Description, State};
@@ -21,7 +21,7 @@ use crate::search::limits::{Clock, Stop};
 /// The number of states that are expanded between two checks of the time and memory limits.
 const CHECK_EVERY: usize = 64;
 
-/// A set of possible model states, keyed by their ids in a [`Space`], each with a summary of the paths to it.
+/// A set of possible model states, keyed by their ids in a [`StateCache`], each with a summary of the paths to it.
 pub(super) type States = IndexMap<u32, PathSummary, FixedState>;
 
 /// A summary of the paths by which the system can have reached a state.
@@ -63,12 +63,12 @@ impl PathSummary {
         }
     }
 
-    pub(super) fn trail(&self) -> Trail {
+    pub(super) fn trail(&self) -> ActionPath {
         let links = std::iter::successors(self.last.as_deref(), |link| link.before.as_deref());
         let mut actions = Vec::from_iter(links.map(|link| link.action.clone()));
         actions.reverse();
         let initial = self.initial;
-        Trail { initial, actions }
+        ActionPath { initial, actions }
     }
 }
 
@@ -87,7 +87,7 @@ pub(super) fn join(states: &mut States, state: u32, ways: PathSummary) {
 }
 
 pub(super) struct Stepper<'a> {
-    pub(super) space: Space<'a>,
+    pub(super) space: StateCache<'a>,
     pub(super) paths: Paths,
     pub(super) hidden: &'a Hidden,
     clock: &'a Clock<'a>,
@@ -108,7 +108,7 @@ pub(super) struct Stepper<'a> {
 }
 
 /// A log line's constraint while it is matched against a set of states.
-struct Applied<'a> {
+struct AppliedConstraint<'a> {
     constraint: &'a Constraint,
     place: Option<&'a Place>,
     is_hidden: bool,
@@ -125,7 +125,7 @@ impl<'a> Stepper<'a> {
         goal: Goal,
     ) -> Self {
         Stepper {
-            space: Space::new(model),
+            space: StateCache::new(model),
             paths: Paths::default(),
             hidden,
             clock,
@@ -206,7 +206,7 @@ impl<'a> Stepper<'a> {
         next: &mut States,
     ) -> Result<(), Stop> {
         self.constraints += 1;
-        let mut applied = Applied {
+        let mut applied = AppliedConstraint {
             constraint,
             place,
             is_hidden,
@@ -265,7 +265,12 @@ impl<'a> Stepper<'a> {
     }
 
     /// Matches a state against the constraint's pattern `before` (if `part` is 1) or `after` (if it is 2).
-    fn state_matches(&mut self, applied: &mut Applied<'_>, part: usize, state: u32) -> bool {
+    fn state_matches(
+        &mut self,
+        applied: &mut AppliedConstraint<'_>,
+        part: usize,
+        state: u32,
+    ) -> bool {
         let constraint = applied.constraint;
         let pattern: &Option<Value> = if part == 1 {
             &constraint.before
@@ -280,7 +285,7 @@ impl<'a> Stepper<'a> {
         view.matches(pattern)
     }
 
-    fn label_matches(&mut self, applied: &mut Applied<'_>, label: u32) -> bool {
+    fn label_matches(&mut self, applied: &mut AppliedConstraint<'_>, label: u32) -> bool {
         if self.answers.len() <= label as usize {
             self.answers.resize(label as usize + 1, (0, false));
         }
@@ -300,7 +305,7 @@ impl<'a> Stepper<'a> {
         answer.1
     }
 
-    fn holds(&self, applied: &Applied<'_>, before: u32, after: u32) -> bool {
+    fn holds(&self, applied: &AppliedConstraint<'_>, before: u32, after: u32) -> bool {
         let (space, constraint) = (&self.space, applied.constraint);
         applied.is_hidden
             || constraint.fields.is_none()

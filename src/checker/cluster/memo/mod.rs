@@ -15,7 +15,7 @@ use foldhash::fast::FixedState;
 use super::Cluster;
 use super::actions::{Action, ActionOf};
 use super::bounds::{ClientProgram, Links};
-use super::change::{Change, Tally, Traffic};
+use super::change::{Change, CountsChange, NetworkChange};
 use super::protocol::Protocol;
 use super::reads::{View, note, parts_read_by, reads_of};
 use super::state::Host;
@@ -25,7 +25,7 @@ use crate::search::memo::{
     Decoder, Entry, Learner, Machine, Missing, Move, NewValue, Question, RowLookup, Sample,
     View as Seen,
 };
-use parts::{Loaded, Parts};
+use parts::{LoadedState, Parts};
 
 /// Computes the missing entries of a cluster's memoization tables.
 pub(super) struct Memoized<'a, P: Protocol> {
@@ -36,7 +36,7 @@ pub(super) struct Memoized<'a, P: Protocol> {
     /// For each property predicate, the bit mask of the state parts that it has read so far.
     read: Vec<u64>,
     parts: Parts<P>,
-    loaded: Loaded<P>,
+    loaded: LoadedState<P>,
     asks: HashMap<Question, Rc<Computation<P>>>,
     questions: HashMap<KeyOf<P>, Question, FixedState>,
     /// The ids of the memoized transitions (moves), keyed by action, node state and number of calls made. A node's step
@@ -63,9 +63,9 @@ enum Computation<P: Protocol> {
     /// Lists the crashes that can interrupt the memoized transition with this id.
     Crashes(u32),
     /// Computes a node's inbox after this network change.
-    Inbox(u8, Traffic<P::Message>),
+    Inbox(u8, NetworkChange<P::Message>),
     /// Computes the client progress and fault counts after this change.
-    Counts(Tally),
+    Counts(CountsChange),
     /// Computes the history variables after the memoized transition with this id.
     Ghost(u32),
     /// Computes the history variables after [`Protocol::survey`].
@@ -85,8 +85,8 @@ enum Computation<P: Protocol> {
 enum Key<A, Q, M> {
     Query(u8, Q, bool),
     Act(A),
-    Inbox(u8, Traffic<M>),
-    Counts(Tally),
+    Inbox(u8, NetworkChange<M>),
+    Counts(CountsChange),
 }
 
 type KeyOf<P> = Key<Action<P>, <P as Protocol>::Query, <P as Protocol>::Message>;
@@ -101,7 +101,7 @@ struct Event<P: Protocol> {
     step: Option<Rc<Step<P>>>,
     /// The number of the step's effects that were executed.
     effects: usize,
-    tally: Tally,
+    tally: CountsChange,
 }
 
 impl<'a, P: Protocol> Memoized<'a, P> {
@@ -119,7 +119,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             read: vec![0; wanted.conditions.len()],
             wanted,
             parts: Parts::new(&cluster.bounds, state.clone(), machine),
-            loaded: Loaded::new(state),
+            loaded: LoadedState::new(state),
             asks: HashMap::new(),
             questions: HashMap::default(),
             moves: HashMap::default(),

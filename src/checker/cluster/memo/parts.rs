@@ -190,16 +190,16 @@ impl<P: Protocol> Parts<P> {
 }
 
 /// A state that is rebuilt from interned parts, with the row of ids that it was last loaded from.
-pub(super) struct Loaded<P: Protocol> {
+pub(super) struct LoadedState<P: Protocol> {
     pub(super) state: State<P>,
     pub(super) row: Vec<u32>,
     in_flight: Vec<u32>,
 }
 
-impl<P: Protocol> Loaded<P> {
+impl<P: Protocol> LoadedState<P> {
     pub(super) fn new(state: State<P>) -> Self {
         let (row, in_flight) = Default::default();
-        Loaded {
+        LoadedState {
             state,
             row,
             in_flight,
@@ -239,11 +239,11 @@ impl<P: Protocol> Loaded<P> {
 
 impl<P: Protocol> Decoder for Parts<P> {
     fn scratch(&self) -> Box<dyn Any + Send> {
-        Box::new(Loaded::new(self.initial.clone()))
+        Box::new(LoadedState::new(self.initial.clone()))
     }
 
     fn decode<'s>(&self, row: &[u32], scratch: &'s mut dyn Any) -> &'s dyn Any {
-        let loaded: &mut Loaded<P> = scratch.downcast_mut().expect("it comes from `scratch`");
+        let loaded: &mut LoadedState<P> = scratch.downcast_mut().expect("it comes from `scratch`");
         loaded.load(self, row);
         loaded.load_network(self, row);
         &loaded.state

@@ -4,7 +4,7 @@ use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 
 use super::input::Input;
-use super::json::{Checked, Cursor};
+use super::json::{Cursor, ParsedJson};
 use super::{Output, Position, Reader, Stop, value};
 
 const META: &str = "#meta";
@@ -84,7 +84,7 @@ impl Reader for Trace<'_> {
     }
 }
 
-fn state(state: Checked) -> Result<Map<String, Value>, String> {
+fn state(state: ParsedJson) -> Result<Map<String, Value>, String> {
     let Value::Object(mut variables) = state.unique()? else {
         return Err("expected an object with the variables of an ITF state".to_owned());
     };

@@ -11,12 +11,12 @@ use super::input::{Input, ParseError, Parsed};
 use super::{Output, Position, Stop, lines, tracing, value};
 
 /// A parsed JSON value, with the keys that occur more than once in one of its objects.
-pub(super) struct Checked {
+pub(super) struct ParsedJson {
     pub(super) value: Value,
     pub(super) duplicates: Vec<String>,
 }
 
-impl Checked {
+impl ParsedJson {
     /// Returns the value, or an error if it has a duplicate key.
     pub(super) fn unique(self) -> Result<Value, String> {
         match self.duplicates.first() {
@@ -26,13 +26,13 @@ impl Checked {
     }
 }
 
-impl<'de> Deserialize<'de> for Checked {
+impl<'de> Deserialize<'de> for ParsedJson {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut duplicates = Vec::new();
         let value = Builder(&mut duplicates).deserialize(deserializer)?;
         duplicates.sort_unstable();
         duplicates.dedup();
-        Ok(Checked { value, duplicates })
+        Ok(ParsedJson { value, duplicates })
     }
 }
 
@@ -131,7 +131,7 @@ pub(super) fn read_line(
     output: &mut Output,
 ) -> Result<(), Stop> {
     let mut duplicates = Vec::new();
-    let parsed = serde_json::from_slice(line.text).map(|checked: Checked| {
+    let parsed = serde_json::from_slice(line.text).map(|checked: ParsedJson| {
         duplicates = checked.duplicates;
         checked.value
     });
@@ -280,7 +280,7 @@ impl<'a> Cursor<'a> {
 
     /// Returns the value of a later member of the current object, if it is within the maximum size of a record and the
     /// memory limit.
-    pub(super) fn look_ahead(&mut self, name: &str) -> Result<Option<Checked>, Stop> {
+    pub(super) fn look_ahead(&mut self, name: &str) -> Result<Option<ParsedJson>, Stop> {
         let found = self.input.peek(|bytes| {
             let mut members = Members { bytes, offset: 0 };
             loop {

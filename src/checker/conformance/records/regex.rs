@@ -6,7 +6,7 @@ use concord_trace::internal::TextLines;
 use regex_lite::{Captures, Regex, RegexBuilder};
 use serde_json::{Map, Value};
 
-use super::json::Checked;
+use super::json::ParsedJson;
 use super::{Output, Position, Reader, Stop, lines, value};
 use crate::readable::cut;
 
@@ -36,7 +36,7 @@ impl Pattern {
         let groups = self.0.capture_names().zip(captures.iter());
         let groups = groups.filter_map(|(name, group)| Some((name?, group?.as_str())));
         let field = |text: &str| match text.starts_with(['{', '[']) {
-            true => serde_json::from_str(text).map_or_else(|_| Ok(text.into()), Checked::unique),
+            true => serde_json::from_str(text).map_or_else(|_| Ok(text.into()), ParsedJson::unique),
             false => Ok(value::scalar(text)),
         };
         groups

@@ -4,7 +4,7 @@ use concord_trace::internal::kind;
 use serde_json::{Map, Value};
 
 use super::input::{Input, ParseError};
-use super::json::{Checked, Cursor, Dialect};
+use super::json::{Cursor, Dialect, ParsedJson};
 use super::{Output, Position, Reader, Stop, edn};
 
 /// Assigns positions to records: line numbers, or a running count if the first two records share a line.
@@ -80,7 +80,7 @@ impl Reader for JsonArray<'_> {
             return self.cursor.finish("the JSON array").map(|()| false);
         }
         let line = self.cursor.input.line();
-        let Checked { value, duplicates } = self.cursor.value()?;
+        let ParsedJson { value, duplicates } = self.cursor.value()?;
         let is_alone = is_first && ends_line(&mut self.cursor.input)?;
         let position = self.numbering.count(line, is_alone);
         let fields = object(value, position, "a JSON object")?;

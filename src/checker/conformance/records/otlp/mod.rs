@@ -7,7 +7,7 @@ mod record;
 use serde_json::Value;
 
 use super::input::{Input, MAX_RECORD};
-use super::json::{Checked, Cursor};
+use super::json::{Cursor, ParsedJson};
 use super::{Output, Position, Reader, Stop, value};
 use record::{Context, Counts};
 
@@ -134,7 +134,7 @@ impl<'a> Exports<'a> {
         result.map_err(|why| self.error(why))
     }
 
-    fn unique(&self, checked: Checked) -> Result<Value, Stop> {
+    fn unique(&self, checked: ParsedJson) -> Result<Value, Stop> {
         checked.unique().map_err(|why| self.error(why))
     }
 
@@ -160,7 +160,7 @@ impl<'a> Exports<'a> {
             return self.cursor.enter(b'[', "OTLP JSON, which has a list here");
         }
         let line = self.cursor.input.line();
-        let member: Checked = self.cursor.value()?;
+        let member: ParsedJson = self.cursor.value()?;
         if frame.level.header() != Some(key) {
             frame.has_other_key |= !is_list;
             if member.value.as_array().is_some_and(|list| !list.is_empty()) {
@@ -180,7 +180,7 @@ impl<'a> Exports<'a> {
     }
 
     fn read_record(&mut self, output: &mut Output) -> Result<(), Stop> {
-        let record: Checked = self.cursor.value()?;
+        let record: ParsedJson = self.cursor.value()?;
         let position = self.position();
         let result = record.unique().and_then(|record| match self.signal {
             Signal::Traces => self.context.span(record, &mut self.counts, output),
