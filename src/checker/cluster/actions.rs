@@ -81,7 +81,7 @@ pub enum ActionOf<C, M, Q, T> {
     ///
     /// | `point` | `action` | meaning |
     /// |---|---|---|
-    /// | `back_up` | a step, or `Crash` at rest | the node keeps running; the disk that this crash would leave is copied |
+    /// | `back_up` | a step, or `Crash` at rest | the node keeps running; backs up the disk that a crash would leave |
     /// | `die` | `LoseData` | the node never starts again |
     /// | `cut_link` | `Crash` | the link from node number `effects` to that node fails |
     CrashDuring {

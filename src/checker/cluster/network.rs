@@ -90,8 +90,8 @@ impl<M> Network<M> {
         self.senders(|_| false) == 0
     }
 
-    /// Returns the bit mask of the nodes with a message in flight that delays their timers. Bit 8 is set if any message is
-    /// in flight.
+    /// Returns the bit mask of the nodes with a message in flight that delays their timers. Bit 8 is set if any message
+    /// is in flight.
     pub(super) fn senders(&self, delays_timers: impl Fn(&M) -> bool) -> u16 {
         if self.watched > 0 {
             note(View::SENDERS);

@@ -248,8 +248,8 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     }
 
     /// Returns whether the sender's timers wait for `message` under
-    /// [`Timers::AfterOwnDelivery`](super::Timers::AfterOwnDelivery). If they wait for replies, a steady stream of requests
-    /// can starve them.
+    /// [`Timers::AfterOwnDelivery`](super::Timers::AfterOwnDelivery). If they wait for replies, a steady stream of
+    /// requests can starve them.
     fn delays_timers(&self, _message: &Self::Message) -> bool {
         true
     }

@@ -26,8 +26,8 @@ pub(super) enum Audience {
 }
 
 impl<P: Protocol> Cluster<P> {
-    /// Returns the sequence diagram of a path as SVG: a line for each node, dotted while the node is stopped, an arrow for
-    /// each message and answer, a mark for each local event, and the steps beside them.
+    /// Returns the sequence diagram of a path as SVG: a line for each node, dotted while the node is stopped, an arrow
+    /// for each message and answer, a mark for each local event, and the steps beside them.
     ///
     /// Each element of `path` is a state and the action taken in it; the last has none.
     #[must_use]

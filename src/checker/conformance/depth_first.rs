@@ -7,8 +7,8 @@
 //! - A line that changes no state and fits now is taken at once. Taking it later could enable nothing more.
 //! - Of enabled lines with equal constraints and equal successors, only one is tried.
 //!
-//! One early wrong choice can hide an explanation behind exponentially many dead ends. So the search restarts at doubling
-//! intervals with another order of successors. It remembers the dead ends, and therefore stays complete.
+//! One early wrong choice can hide an explanation behind exponentially many dead ends. So the search restarts at
+//! doubling intervals with another order of successors. It remembers the dead ends, and therefore stays complete.
 
 use foldhash::{HashSet, HashSetExt as _};
 use xxhash_rust::xxh3::xxh3_128;

@@ -138,8 +138,8 @@ impl Log {
         self
     }
 
-    /// Enables symmetry reduction with the model's [representative](crate::Check::representative). Lines may then give only
-    /// kinds, and neither kinds nor line constraints may distinguish interchangeable nodes.
+    /// Enables symmetry reduction with the model's [representative](crate::Check::representative). Lines may then give
+    /// only kinds, and neither kinds nor line constraints may distinguish interchangeable nodes.
     #[must_use]
     pub fn symmetric(mut self) -> Self {
         self.is_symmetric = true;

@@ -91,8 +91,8 @@ impl<R: Replicated + 'static> Convergence<R> {
         self
     }
 
-    /// Lets replicas merge `count` full states, each sent by another replica at any earlier time. `state` must not change
-    /// the replica.
+    /// Lets replicas merge `count` full states, each sent by another replica at any earlier time. `state` must not
+    /// change the replica.
     ///
     /// With a count of 0, states only serve to test whether a divergence [heals](Violation::heals).
     #[must_use]

@@ -1,7 +1,7 @@
 //! The partial-order reduction of the search. It preserves every verdict within the bounds.
 //!
-//! **Receipts are postponed.** A local step commutes with the steps of other replicas, so any execution can be reordered
-//! until each replica takes its local steps just before it sends, or at the end. That keeps every history.
+//! **Receipts are postponed.** A local step commutes with the steps of other replicas, so any execution can be
+//! reordered until each replica takes its local steps just before it sends, or at the end. That keeps every history.
 //!
 //! **Only one replica finishes in every order.** A divergence needs two replicas with the same operations. Dropping all
 //! steps outside their causal past leaves an execution in which both have every operation. If operations are

@@ -1,8 +1,8 @@
 //! Specifications of replicated types: the value that a replica must read, given its operations and their visibility.
 //!
 //! Convergence alone accepts a counter that always reads 0. Add a specification with
-//! [`Convergence::satisfies`](super::Convergence::satisfies). Each built-in one has a standard operation and value type;
-//! [`Specification::project`] adapts it to other types.
+//! [`Convergence::satisfies`](super::Convergence::satisfies). Each built-in one has a standard operation and value
+//! type; [`Specification::project`] adapts it to other types.
 //!
 //! A specification is checked whenever a replica's set of operations is causally closed.
 
