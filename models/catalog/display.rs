@@ -1,4 +1,4 @@
-//! Keys, routes, deltas and engines for counterexamples.
+//! Formats keys, routes, deltas and engines for counterexamples.
 
 use concord_systems::catalog::{Change, Delta, Engine, EngineRoute, Route};
 use serde_json::Value;
@@ -42,7 +42,7 @@ pub(super) fn route(route: &Route) -> String {
     format!("#{} {range} {owner}{parent}{split_at}", route.id)
 }
 
-/// As [`route`]. Routes that are not durable have no id.
+/// Formats an engine's route like [`route`], with its load. Routes that are not durable have no id.
 pub(super) fn engine_route(route: &EngineRoute) -> String {
     let range = range(&route.start, route.end.as_deref());
     let owner = owner(Some((route.group, route.state)));
@@ -79,7 +79,7 @@ pub(super) fn delta(delta: &Delta) -> String {
     format!("delta {} to {} {changes}", delta.previous, delta.version)
 }
 
-/// Formats the table that an engine routes by.
+/// Formats an engine's version and routing table.
 pub(super) fn view(engine: &Engine) -> String {
     format!(
         "version {} {}",

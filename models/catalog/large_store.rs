@@ -1,4 +1,5 @@
-//! Splits on a store that is large enough to keep a summary of its routes, against a scan of all route records.
+//! Compares route splits on a store that is large enough to keep a summary of its routes with a scan of all route
+//! records.
 
 use std::sync::Arc;
 
@@ -14,13 +15,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::lockstep::{Comparison, Pair, compare};
 
-/// The number of splits that a summary remembers.
+/// The maximum number of recent splits in a store's route summary.
 const REMEMBERED: u8 = 64;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
-    /// This node splits the first route.
+    /// The node under test splits the first route.
     Split,
     /// Another node splits the first route this number of times.
     RemoteSplits(u8),
@@ -46,7 +47,8 @@ pub(super) enum Difference {
     Backdated,
 }
 
-/// A copy of a store forgets which engines follow it, so the state is the history, and each step replays it.
+/// The state of `catalog/large_store`. A cloned store forgets which engines follow it, so the state holds only the
+/// actions, and each step replays them.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct LargeStore {
     settings: Settings,
@@ -59,7 +61,7 @@ struct World {
     settings: Settings,
     store: Memory,
     engine: Engine,
-    /// The table after the first split.
+    /// The id of the route table after the initial split.
     origin: Option<TableId>,
     /// The splits since `origin`, or `None` once another change has happened.
     splits: Option<Vec<Arc<[Route; 2]>>>,

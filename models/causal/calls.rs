@@ -1,10 +1,10 @@
-//! Calls of the models.
+//! Constructors of the client calls in the causal models' workloads.
 
 use concord_systems::causal::{FramedRequest, Name, Request, TextRequest};
 
 use super::protocol::{Call, Wire};
 
-/// The user of every call of a workload.
+/// The user who owns the mailboxes of a workload.
 pub(super) const USER: &str = "u";
 
 /// Returns `call` for repetition `round` of its program. Each round has its own user, and thus its
@@ -42,7 +42,7 @@ fn user_of(request: &mut Request) -> Option<&mut Name> {
     }
 }
 
-/// Calls of the text profile.
+/// Constructors of calls in the text profile.
 pub(super) mod text {
     use concord_systems::causal::{Request, TextRequest};
 
@@ -52,7 +52,7 @@ pub(super) mod text {
         Call::Submit(Request::Text(request))
     }
 
-    /// Creates a mailbox.
+    /// Returns a call that creates a mailbox.
     pub(in crate::causal) fn create(mailbox: &str, tag: &str) -> Call {
         submit(TextRequest::Create {
             user: USER.into(),
@@ -61,7 +61,7 @@ pub(super) mod text {
         })
     }
 
-    /// Deletes a mailbox.
+    /// Returns a call that deletes a mailbox.
     pub(in crate::causal) fn delete(mailbox: &str) -> Call {
         submit(TextRequest::Delete {
             user: USER.into(),
@@ -69,7 +69,7 @@ pub(super) mod text {
         })
     }
 
-    /// Appends a mail.
+    /// Returns a call that appends a mail to a mailbox.
     pub(in crate::causal) fn append(mailbox: &str, value: &str, tag: &str) -> Call {
         submit(TextRequest::Append {
             user: USER.into(),
@@ -80,7 +80,7 @@ pub(super) mod text {
         })
     }
 
-    /// Expunges a mail.
+    /// Returns a call that expunges a mail from a mailbox.
     pub(in crate::causal) fn expunge(mailbox: &str, value: &str) -> Call {
         submit(TextRequest::Expunge {
             user: USER.into(),
@@ -89,7 +89,7 @@ pub(super) mod text {
         })
     }
 
-    /// Stores a mail under another name.
+    /// Returns a call that replaces the mail `value` by the mail `new`.
     pub(in crate::causal) fn store(mailbox: &str, value: &str, new: &str, tag: &str) -> Call {
         submit(TextRequest::Store {
             user: USER.into(),
@@ -101,7 +101,7 @@ pub(super) mod text {
         })
     }
 
-    /// Renames a mailbox with one mail.
+    /// Returns a call that renames a mailbox with one mail.
     pub(in crate::causal) fn rename(mailbox: &str, new: &str, tag: &str, mail_tag: &str) -> Call {
         submit(TextRequest::Rename {
             user: USER.into(),
@@ -112,7 +112,7 @@ pub(super) mod text {
         })
     }
 
-    /// Sends a payload.
+    /// Returns a call that broadcasts a raw payload.
     pub(in crate::causal) fn send(payload: &'static str) -> Call {
         submit(TextRequest::Send {
             payload: payload.into(),
@@ -130,7 +130,7 @@ pub(super) mod text {
     }
 }
 
-/// Calls of the framed profile.
+/// Constructors of calls in the framed profile.
 pub(super) mod framed {
     use concord_systems::causal::{FramedRequest, Request, framed};
 
@@ -140,7 +140,7 @@ pub(super) mod framed {
         Call::Submit(Request::Framed(request))
     }
 
-    /// Creates a mailbox.
+    /// Returns a call that creates a mailbox.
     pub(in crate::causal) fn create(mailbox: &str, tag: &str) -> Call {
         submit(FramedRequest::Create {
             user: USER.into(),
@@ -149,7 +149,7 @@ pub(super) mod framed {
         })
     }
 
-    /// Deletes a mailbox.
+    /// Returns a call that deletes a mailbox.
     pub(in crate::causal) fn delete(mailbox: &str) -> Call {
         submit(FramedRequest::Delete {
             user: USER.into(),
@@ -157,7 +157,7 @@ pub(super) mod framed {
         })
     }
 
-    /// Appends a mail, whose file name is its tag.
+    /// Returns a call that appends a mail, whose file name is its tag.
     pub(in crate::causal) fn append(mailbox: &str, tag: &str) -> Call {
         submit(FramedRequest::Append {
             user: USER.into(),
@@ -167,7 +167,7 @@ pub(super) mod framed {
         })
     }
 
-    /// Expunges a mail.
+    /// Returns a call that expunges a mail from a mailbox.
     pub(in crate::causal) fn expunge(mailbox: &str, tag: &str, add_tag: &str) -> Call {
         submit(FramedRequest::Expunge {
             user: USER.into(),
@@ -177,7 +177,7 @@ pub(super) mod framed {
         })
     }
 
-    /// Stores a mail under another name.
+    /// Returns a call that replaces the mail `tag` by the mail `add_tag`.
     pub(in crate::causal) fn store(mailbox: &str, tag: &str, add_tag: &str) -> Call {
         submit(FramedRequest::Store {
             user: USER.into(),
@@ -188,7 +188,7 @@ pub(super) mod framed {
         })
     }
 
-    /// Sends an operation without its sub-message.
+    /// Returns a call that broadcasts a message that names an operation but lacks its arguments.
     pub(in crate::causal) fn send_empty(operation: &str) -> Call {
         submit(FramedRequest::Send(Box::new(framed::Msg {
             operation: operation.into(),
@@ -196,7 +196,7 @@ pub(super) mod framed {
         })))
     }
 
-    /// Returns a call in which a non-member sends a malformed bulk.
+    /// Returns a call in which a non-member sends a malformed frame.
     pub(in crate::causal) fn garbage() -> Call {
         bulk("x;")
     }

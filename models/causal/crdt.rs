@@ -1,4 +1,4 @@
-//! The OR-set as a replicated data type: any operations on one mailbox and one mail, under causal delivery.
+//! Checks the OR-set as a CRDT: arbitrary operations on one mailbox and one mail, under causal delivery.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,10 +16,10 @@ use crate::registry::{Budget, Status, VariantOf};
 const USER: &str = "u";
 const MAILBOX: &str = "M";
 const MAIL: &str = "m";
-/// The length of every clock: the most replicas that `--bound` can ask for.
+/// The length of every vector clock, which is the maximum number of replicas that `--bound` accepts.
 const MEMBERS: usize = 8;
 
-/// The character of a create or an append is the tag of its pair.
+/// An operation on the mailbox or its mail. The `char` is the OR-set tag of the added element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Call {
     Create(char),
@@ -79,7 +79,7 @@ impl Member {
 impl Replicated for Member {
     type Op = Call;
     type Message = Packet;
-    /// The mailbox if it is visible, and the mail if it is present.
+    /// The names of the mailbox and the mail, each if it is present.
     type Value = BTreeSet<&'static str>;
 
     fn ops(&self, fresh: char) -> Vec<Call> {

@@ -1,7 +1,7 @@
-//! The index of waiting messages against the plain scan of the receive log (spec 6.4).
+//! Compares the index of undelivered messages with a linear scan of the receive log (spec 6.4).
 //!
-//! The group sizes select each implementation of the clock comparison, and a burst of messages outgrows the first
-//! word of the index's queue.
+//! Each group size selects a different implementation of the clock comparison. One burst of messages overflows the
+//! first 64-bit word of the index's queue.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::lockstep::{Comparison, Pair, compare};
 use crate::readable;
 use crate::violation::braced;
 
-/// The clock entries of the three members that send.
+/// A vector timestamp, reduced to the three members that send messages.
 type Stamp = [u64; 3];
 
 /// Consecutive messages of one sender, which arrive in reverse order.
@@ -33,7 +33,7 @@ const TRANSFERS: [(usize, Stamp, u64); 7] = [
     (0, [2, 0, 1], 1),
     (1, [1, 1, 0], 2),
     (2, [1, 1, 1], 1),
-    // Only a faulty sender uses one number with two stamps.
+    // Only a faulty sender gives one sequence number two different timestamps.
     (2, [0, 0, 1], 1),
     (2, [1, 1, 2], 66),
 ];
@@ -42,13 +42,13 @@ const TRANSFERS: [(usize, Stamp, u64); 7] = [
 pub(super) struct Delivery {
     members: u16,
     scan: Scan,
-    /// Whether the second delivery of each run fails once and is put back.
+    /// Whether the second delivery after each transfer fails once, so that its message returns to the index.
     retries: bool,
-    /// Determines the layout of the index, which `Pending` leaves out of its equality.
+    /// The transfers so far. They determine the layout of the index, which `Pending` omits from its equality.
     received: Vec<Transfer>,
     #[serde(skip)]
     pending: Pending<Arc<Message>>,
-    /// The id, sender and stamp of each waiting message.
+    /// The reference receive log: the id, sender and timestamp of each undelivered message.
     log: Vec<(u64, usize, Stamp)>,
     delivered: Stamp,
 }
@@ -64,7 +64,7 @@ impl Delivery {
         Clock::from_entries(entries)
     }
 
-    /// Applies rule 4 of the specification.
+    /// Returns whether a message is deliverable, a duplicate or must wait (rule 4 of the specification).
     fn deliverability(&self, sender: usize, stamp: Stamp) -> Deliverability {
         let mut needed = stamp;
         needed[sender] -= 1;

@@ -1,4 +1,4 @@
-//! Decoded states for counterexamples.
+//! Formats the states of the causal models for counterexamples.
 
 use bytes::Bytes;
 use concord_systems::causal::text::{Action, Operation as Text, parse_op};
@@ -23,7 +23,7 @@ pub(super) fn ids<'a>(all: impl IntoIterator<Item = &'a Id>) -> String {
     braced(all.into_iter().copied().map(id))
 }
 
-/// Formats a number. Some variants start their clocks just below 2^63.
+/// Formats a sequence number, relative to 2^63 if it is close. Some variants start their clocks there.
 fn number(number: u64) -> String {
     match i128::from(number) - (1 << 63) {
         offset @ -99..=99 => format!("(2^63{offset:+})"),
@@ -159,7 +159,7 @@ pub(super) fn record(settings: &Settings, record: &Bytes) -> String {
     }
 }
 
-/// Formats a framed message by its own names, which need not be those of members.
+/// Formats a framed message with the node names that it contains, which may include non-members.
 pub(super) fn foreign(body: &Bytes) -> Option<String> {
     let message = framed::Msg::decode(body)
         .ok()

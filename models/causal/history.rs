@@ -25,13 +25,13 @@ pub struct History {
     pub delivered: Vec<SortedSet<Id>>,
     /// Every message that any node delivered or submitted.
     pub messages: SortedMap<Id, Arc<Message>>,
-    /// The causal past of each message: those that its sender had delivered or submitted before.
+    /// The causal past of each message: the messages that its sender had delivered or submitted earlier.
     past: SortedMap<Id, SortedSet<Id>>,
     /// The bytes of each message when it was first sent.
     wires: SortedMap<Id, Bytes>,
-    /// Messages whose submit was acknowledged, or whose record is complete in the send log.
+    /// The messages that must not be lost: their submit was acknowledged, or their send log record is complete.
     pub promised: SortedSet<Id>,
-    /// The clock of each node when it last ran and was not crashing.
+    /// Each node's clock after the last step that it survived.
     clocks: Vec<Option<Clock>>,
     pub(super) broken: Broken,
 }
@@ -39,25 +39,25 @@ pub struct History {
 /// One flag per property, which stays set once the property is violated.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Broken {
-    /// A message was delivered before one that its sender had delivered first.
+    /// A message was delivered before one of its causal predecessors.
     pub causal_order: bool,
     /// A message was delivered twice.
     pub exactly_once: bool,
-    /// A message was delivered that is not next from its sender.
+    /// A message was delivered before its sender's previous message.
     pub no_gap: bool,
-    /// A clock entry fell.
+    /// An entry of a vector clock decreased.
     pub clock_monotone: bool,
     /// Two messages were sent with one sequence number, or a number was skipped.
     pub stamp_unique: bool,
-    /// A run of apply left a deliverable or duplicate entry in the receive log.
+    /// A node applied its receive log, but left a deliverable or duplicate message in it.
     pub log_drains: bool,
     /// A flush sent nothing to a peer with unconfirmed messages.
     pub flush_offers_all: bool,
     /// A sent message differs from the submitted one.
     pub codec_round_trip: bool,
-    /// A promised message left the send log before every peer had stored it.
+    /// A message left the send log before every peer had stored it.
     pub no_loss: bool,
-    /// An ack cursor exceeded the messages that its peer has durably stored.
+    /// A node recorded a confirmation of messages that the peer has not durably stored.
     pub ack_honest: bool,
 }
 
@@ -273,7 +273,7 @@ impl History {
         }
     }
 
-    /// Checks `log_drains` after a run of apply.
+    /// Checks `log_drains` after a node has applied its receive log.
     fn note_run(&mut self, seen: &Seen<'_, Causal>) {
         if let Some(machine) = seen.after {
             flag!(

@@ -1,5 +1,5 @@
-//! The handshake of earlier releases (spec 6.8), under the assumptions that it needs. [`super::replicas`] shows that
-//! it fails without them.
+//! A model of the incarnation handshake of earlier releases (spec 6.8), within the assumptions that make it safe.
+//! [`super::replicas`] shows that it fails without them.
 
 use std::sync::Arc;
 
@@ -28,15 +28,15 @@ pub(super) type Cluster = cluster::Cluster<Lives>;
 type GlobalState = cluster::State<Lives>;
 type Effects = Vec<Effect<Lives>>;
 
-/// Members of a group that greet each other.
+/// The handshake as a cluster protocol: each new incarnation of a node greets its peers.
 #[derive(Clone, Debug)]
 pub(super) struct Lives {
     pub(super) settings: Vec<Arc<Settings>>,
-    /// The number of starts in a row that one restart stands for.
+    /// The number of consecutive process starts that one restart action represents.
     pub(super) starts: u64,
     /// Whether nodes greet each other. Otherwise each treats its peers as nodes of an older release.
     greets: bool,
-    /// Whether all nodes have met in the initial state.
+    /// Whether the nodes know each other's incarnations in the initial state.
     acquainted: bool,
     fair: bool,
 }
@@ -58,25 +58,25 @@ pub(super) struct Running {
 /// An atomic write to a node's disk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Write {
-    /// An ordinary write of the core.
+    /// A write of the causal core to its logs or state record.
     Step(causal::Write),
-    /// Replaces the node's state by the one taken over from its peers.
+    /// Replaces the node's state by the state that it recovered from its peers.
     Disk(Box<Disk>),
     Incarnations(Incarnations),
 }
 
-/// A message between two nodes. A connection ends with either of its incarnations, so later packets are ignored. Nodes
-/// that do not greet use 0 for both incarnations.
+/// A message between two nodes. It names incarnations because a connection ends when either node restarts, and later
+/// packets on it are ignored. Nodes that do not greet use 0 for both incarnations.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Packet {
     Greeting(Wire),
-    /// The answer to a greeting of the incarnation `to`.
+    /// The reply to a greeting that incarnation `to` sent.
     Welcome {
         to: u64,
         wire: Wire,
     },
-    /// A transfer with the messages up to `upto`.
+    /// A transfer of the sender's messages up to sequence number `upto`.
     Transfer {
         from: u64,
         to: u64,
@@ -88,7 +88,7 @@ pub(super) enum Packet {
         to: u64,
         upto: u64,
     },
-    /// The transfer's connection has ended.
+    /// The rejection of a transfer whose connection has ended.
     Closed {
         to: u64,
     },
@@ -105,17 +105,17 @@ pub(super) enum Tick {
 /// The history variables.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct History {
-    /// The calls that were acknowledged by a directory that has not been lost since.
+    /// The acknowledged calls, except those whose node has since lost its data directory.
     acknowledged: Vec<u32>,
-    /// A node took over its peers' state.
+    /// Whether a node replaced its state by the state of its peers.
     took_over: bool,
-    /// A node that took over submitted messages again.
+    /// Whether a node resubmitted its own messages after it adopted the state of its peers.
     resubmitted: bool,
 }
 
-/// Node `a` submits before and after it loses its directory, or the part written since its last start. In the full
-/// budget, a third member may miss messages that only the lost directory had. All nodes have met there, because peers
-/// that never met an earlier incarnation cannot detect its loss.
+/// Returns the check of `causal/incarnations`. Node `a` submits before and after it loses its data directory, or the
+/// part written since its last start. In the full budget, a third member may miss messages that only the lost directory
+/// had. There, all nodes have met initially, because a peer that never met an incarnation cannot detect its loss.
 pub(super) fn check(budget: Budget) -> Check<Cluster> {
     let (replicas, crashes) = match budget {
         Budget::Quick => (2, 2),
@@ -235,7 +235,7 @@ fn acknowledged_is_everywhere(cluster: &Cluster, state: &GlobalState) -> bool {
         })
 }
 
-/// Returns whether every live node runs, as part of a liveness goal.
+/// Returns whether every node that has not died permanently is running.
 pub(super) fn all_run<P: Protocol>(
     cluster: &cluster::Cluster<P>,
     state: &cluster::State<P>,
@@ -250,7 +250,7 @@ pub(super) fn all_run<P: Protocol>(
     )
 }
 
-/// Returns the incarnation number for a node's start number `life`.
+/// Returns the unique incarnation id of a node after `life` restarts.
 fn incarnation(node: usize, life: u8) -> u64 {
     16 * (node as u64 + 1) + u64::from(life)
 }
@@ -285,7 +285,7 @@ impl Lives {
         }
     }
 
-    /// Takes a step. An error stops a real node.
+    /// Handles an event at a node. Returns an error if a real node would stop.
     pub(super) fn try_step(
         &self,
         running: &mut Running,
@@ -658,7 +658,7 @@ impl Protocol for Lives {
     }
 }
 
-/// Turns each list field into one text, so that a change shows its entries in their positions.
+/// Converts each list field to a string, so that a diff shows the whole list.
 fn with_whole_lists(mut value: Value) -> Value {
     let fields = value
         .as_object_mut()

@@ -1,4 +1,4 @@
-//! Models of causal: nodes of one group on a cluster, one model per profile.
+//! Models of causal broadcast: a group of nodes on a simulated cluster, in the text and framed wire profiles.
 
 mod history;
 mod incarnations;
@@ -154,7 +154,8 @@ fn group(profile: Profile, members: usize, preset: u64) -> Causal {
     }
 }
 
-/// One node submits an operation and an opaque payload, and a second node submits an operation.
+/// Returns the check of `causal/text`. One node submits an operation and an opaque payload, and a second node submits
+/// an operation.
 fn text(budget: Budget) -> Check<Cluster> {
     use calls::text::{create, send};
     let mut group = group(Profile::Text, MEMBERS, 0);
@@ -167,7 +168,8 @@ fn text(budget: Budget) -> Check<Cluster> {
     check(group, bounds)
 }
 
-/// The workload of [`text()`] in the framed profile. The full budget allows a second crash, also during recovery.
+/// Returns the check of `causal/framed`, which has the workload of [`text()`]. The full budget allows a second crash,
+/// also during recovery.
 fn framed(budget: Budget) -> Check<Cluster> {
     use calls::framed::{create, send_empty};
     let mut bounds = bounds(
@@ -203,10 +205,10 @@ const FAULTY: &str = "crash_between_faulty_writes";
 /// A crash in recovery requires an earlier crash.
 const NEVER_WITH_ONE_CRASH: &[&str] = &[FAULTY, "crash_in_recovery"];
 
-/// Sets the budget of crashes, and declares the kinds of action that they make possible.
+/// Sets the maximum number of crashes, and updates the action kinds that are declared unreachable.
 const fn allow_crashes(bounds: &mut Bounds, count: u8) {
     bounds.faults.crashes = count;
-    // Variants with a faulty strategy declare all kinds.
+    // Variants with a faulty strategy declare no kind unreachable.
     if count > 0 && !bounds.never.is_empty() {
         bounds.never = match count {
             1 => NEVER_WITH_ONE_CRASH,
@@ -215,7 +217,7 @@ const fn allow_crashes(bounds: &mut Bounds, count: u8) {
     }
 }
 
-/// Returns the check of a cluster, whose declared kinds follow `--bound crashes`.
+/// Returns the check of a cluster. `--bound crashes` also updates the action kinds that are declared unreachable.
 fn declared(cluster: Cluster) -> Check<Cluster> {
     Check::declared(cluster).parameter_fn(
         "crashes",
@@ -234,7 +236,7 @@ fn check(group: Causal, bounds: Bounds) -> Check<Cluster> {
     declared(cluster).documented(properties)
 }
 
-/// Every operation of the text profile except copy, without faults. Only the full budget deletes.
+/// Returns a fault-free check of every text-profile operation except copy. Only the full budget includes delete.
 fn text_operations(budget: Budget) -> Check<Cluster> {
     use calls::text::{append, create, delete, expunge, rename, send, store};
     let first = [
@@ -251,7 +253,7 @@ fn text_operations(budget: Budget) -> Check<Cluster> {
     operations(Profile::Text, &first, &second)
 }
 
-/// Every operation of the framed profile, without faults. Only the full budget deletes.
+/// Returns a fault-free check of every framed-profile operation. Only the full budget includes delete.
 fn framed_operations(budget: Budget) -> Check<Cluster> {
     use calls::framed::{append, create, delete, expunge, send_empty, store};
     let mut first = vec![create("M", "t1"), append("M", "t2"), store("M", "t2", "t3")];

@@ -10,7 +10,7 @@ use concord_systems::causal::framed::Operation as Framed;
 use concord_systems::causal::text::{Action, Triple};
 use concord_systems::causal::{Contents, Message, Name, Operation, Pair, Set, Sets};
 
-/// The location of a pair among a node's sets.
+/// The key of an OR-set element: the set that contains it, and its value and tag.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Place {
     /// The user who owns the set.
@@ -21,7 +21,7 @@ pub struct Place {
     pub pair: Pair,
 }
 
-/// The adds and the contents of one pair.
+/// The state of an OR-set element: the messages that added it, and its contents.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Element {
     /// The sender's index and the sequence number of each surviving add.
@@ -30,7 +30,7 @@ pub struct Element {
     pub contents: Contents,
 }
 
-/// All elements of a node's sets.
+/// All elements of a node's OR-sets.
 pub type Elements = BTreeMap<Place, Element>;
 
 /// Returns the expected elements after these messages are delivered in any causal order.
@@ -136,7 +136,7 @@ fn added(message: &Message) -> Vec<(Place, Contents)> {
     }
 }
 
-/// Returns the pairs that a message lists for removal.
+/// Returns the elements that a message explicitly lists for removal.
 fn listed(message: &Message) -> Vec<Place> {
     match &message.operation {
         None => Vec::new(),

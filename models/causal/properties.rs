@@ -12,12 +12,13 @@ use super::display;
 use super::history::{Id, backlog, is_actionable};
 use super::protocol::{Call, Causal};
 
-/// Causal on a cluster.
+/// The cluster model of the causal protocol.
 pub(super) type Cluster = cluster::Cluster<Causal>;
 type Claim = crate::checker::Claim<Cluster>;
 pub(super) type GlobalState = cluster::State<Causal>;
 
-/// Stopped nodes restart and apply, and a message that is flushed infinitely often arrives.
+/// The fairness of the liveness properties: stopped nodes restart and apply their logs, and a message that is sent
+/// infinitely often arrives.
 const FAIR: Fairness = Fairness {
     weak: &["start"],
     strong: &["flush", "deliver", "apply"],
@@ -218,7 +219,7 @@ pub(super) fn of_operations(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         "opaque_delivered",
         "rest_after_work",
     ];
-    // No variant of the framed profile's operations violates these.
+    // No variant of `causal/framed_operations` violates these properties.
     const OF_TEXT: &[&str] = &["exactly_once", "codec_round_trip"];
     let is_text = cluster.protocol.settings[0].profile == Profile::Text;
     let mut properties = properties(cluster);
@@ -235,7 +236,7 @@ pub(super) fn of_operations(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     properties
 }
 
-/// One `sometimes` per crash point in the midst of a step.
+/// One `sometimes` property for each crash point within a step.
 const CRASHED: &[Crashed<Causal>] = crashed!(
     "",
     "send_torn",

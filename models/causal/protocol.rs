@@ -17,7 +17,7 @@ use crate::readable;
 use super::history::{self, History};
 use super::{calls, display, records, text};
 
-/// Causal on a cluster.
+/// The causal core as a protocol of the cluster model.
 #[derive(Clone, Debug)]
 pub struct Causal {
     /// Each node's fixed settings.
@@ -31,10 +31,10 @@ pub struct Causal {
 /// When nodes apply received messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Applies {
-    /// In a separate action, at any time.
+    /// Nodes apply received messages in a separate action, at any time.
     Anytime,
-    /// In the step that stores and confirms them, or in a separate action after a recovery. A crash can still come
-    /// between storing and applying.
+    /// Nodes apply messages in the step that stores and confirms them, or in a separate action after recovery. A crash
+    /// can still occur between storing and applying.
     AtOnce,
 }
 
@@ -42,7 +42,7 @@ pub enum Applies {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Call {
-    /// Submits a request.
+    /// Submits an operation or a raw payload for broadcast.
     Submit(Request),
     /// A non-member sends these bytes to the node's port.
     Stranger(Wire),
@@ -52,12 +52,11 @@ pub enum Call {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Wire(pub Bytes);
 
-/// A message on a connection between two nodes. A real connection knows which transfer a confirmation belongs to; here
-/// the packet says so.
+/// A message between two nodes. A confirmation names its transfer, which a real connection identifies implicitly.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Packet {
-    /// Messages for a peer (spec 6.3).
+    /// A transfer of the sender's unconfirmed messages (spec 6.3).
     Transfer {
         /// The sequence number of the transfer's last message.
         upto: u64,
@@ -80,7 +79,7 @@ pub enum Tick {
     Apply,
 }
 
-/// A write with the crash point after it.
+/// A write of the core, labeled with the crash point that follows it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Durable {
     pub write: causal::Write,
@@ -203,7 +202,7 @@ impl Causal {
         }
     }
 
-    /// Applies the receive log.
+    /// Delivers all deliverable messages of the receive log.
     fn run(&self, machine: &mut State, effects: &mut Vec<Effect<Self>>) {
         let input = Input::Apply { limit: None };
         self.drive(machine, During::Apply, input, effects, |_, _| {});

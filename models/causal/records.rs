@@ -1,4 +1,4 @@
-//! Records and transfers, decoded by the codecs of the system.
+//! Decodes log records and transfers with the system's own codecs.
 
 use bytes::Bytes;
 use concord_systems::causal::{Message, Profile, Settings, framed, text};

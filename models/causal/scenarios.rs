@@ -20,8 +20,8 @@ pub(super) fn models() -> [Named; 4] {
     ]
 }
 
-/// Every member creates a mailbox. The names differ, so no call is refused and the three messages
-/// can have any causal order.
+/// Returns a model in which every member creates a mailbox. The names differ, so no call is refused and the three
+/// messages can have any causal order.
 fn three_writers(name: &'static str, profile: Profile) -> Named {
     let check = move |budget| {
         let writes = [("M", "t1"), ("N", "t2"), ("O", "t3")];
@@ -61,7 +61,7 @@ fn writer_properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     subset::properties(all, NAMES)
 }
 
-/// While one member writes, another receives malformed bytes and a message whose clock names a
+/// Returns a model in which one member writes while another receives malformed bytes and a message whose clock names a
 /// non-member.
 fn strangers(name: &'static str, profile: Profile) -> Named {
     let check = move |budget| {

@@ -1,4 +1,4 @@
-//! Descriptions of messages and calls.
+//! Formats the messages and calls of the causal models for step labels.
 
 use bytes::Bytes;
 use concord_systems::causal::incarnation::{Greeting, Holdings, Welcome};
@@ -100,7 +100,7 @@ fn operation(operation: Option<&Operation>) -> &'static str {
     }
 }
 
-/// Describes a call in the terms of spec 7.3.
+/// Describes a client's call, with the operation names of spec 7.3.
 pub(super) fn call(call: &Call) -> String {
     match call {
         Call::Stranger(wire) => {

@@ -36,7 +36,7 @@ fn choose(cluster: &mut Cluster, change: impl Fn(&mut Strategies)) {
     }
 }
 
-/// Variants of both profiles.
+/// Returns the variants that both wire profiles share.
 fn common(profile: Profile) -> Vec<Variant> {
     vec![
         Variant::upstream(
@@ -181,7 +181,7 @@ fn common(profile: Profile) -> Vec<Variant> {
     ]
 }
 
-/// Variants of `causal/text`.
+/// Returns the variants of `causal/text`.
 pub(super) fn text() -> Vec<Variant> {
     use calls::text::{append, create, delete, rename};
     let mut variants = vec![
@@ -312,7 +312,7 @@ pub(super) fn text() -> Vec<Variant> {
     variants
 }
 
-/// Variants of `causal/framed`.
+/// Returns the variants of `causal/framed`.
 pub(super) fn framed() -> Vec<Variant> {
     use calls::framed::{append, create, expunge, store};
     let mut variants = vec![
@@ -402,7 +402,7 @@ pub(super) fn framed() -> Vec<Variant> {
     variants
 }
 
-/// Variants of `causal/text_operations`: those of `causal/text` that concern operations.
+/// Returns the variants of `causal/text_operations`: those of `causal/text` that concern OR-set operations.
 pub(super) fn text_operations() -> Vec<Variant> {
     let broken: &[(&str, &[&str])] = &[
         ("rename_wrong_list", &["no_poison"]),
@@ -413,7 +413,7 @@ pub(super) fn text_operations() -> Vec<Variant> {
     subset::variants(text(), broken)
 }
 
-/// Variants of `causal/framed_operations`: those of `causal/framed` that concern operations.
+/// Returns the variants of `causal/framed_operations`: those of `causal/framed` that concern OR-set operations.
 pub(super) fn framed_operations() -> Vec<Variant> {
     let broken: &[(&str, &[&str])] = &[
         ("remove_by_tag", &["convergence"]),
@@ -422,7 +422,7 @@ pub(super) fn framed_operations() -> Vec<Variant> {
     subset::variants(framed(), broken)
 }
 
-/// Variants of the models with three writers.
+/// Returns the variants of the models with three writers.
 pub(super) fn three_writers(profile: Profile) -> Vec<Variant> {
     let broken: &[(&str, &[&str])] = &[
         ("create_resets", &["convergence"]),
@@ -448,7 +448,7 @@ pub(super) fn three_writers(profile: Profile) -> Vec<Variant> {
     variants
 }
 
-/// Variants of the models with input from outside the group.
+/// Returns the variants of the models with input from outside the group.
 pub(super) fn strangers(profile: Profile) -> Vec<Variant> {
     let broken: &[(&str, &[&str])] = &[
         ("fatal_payload", &["no_poison"]),
@@ -461,7 +461,7 @@ fn keep_torn_tail(cluster: &mut Cluster) {
     choose(cluster, |how| how.torn_tail = TornTail::Kept);
 }
 
-/// Gives a node one more client.
+/// Adds a client that makes one call to this node.
 fn call(cluster: &mut Cluster, node: usize, call: Call) {
     let calls = vec![call];
     cluster.bounds.clients.push(ClientProgram { node, calls });

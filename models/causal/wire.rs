@@ -1,4 +1,5 @@
-//! A peer builds a framed message field by field, and each prefix must decode as sections 4.1 and 4.2 prescribe.
+//! A model of the framed decoder. A peer builds a message field by field, and each prefix must decode as spec 4.1 and
+//! 4.2 prescribe.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ use crate::protobuf::{self, Field, MAX_NUMBER, Value, delimited};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Wire {
-    /// The bytes of a torn frame before the first complete one.
+    /// The bytes of a torn frame that precede the first complete frame. Empty in the correct model.
     torn: &'static str,
     fields: Vec<Field>,
     error: Option<Error>,
@@ -60,7 +61,7 @@ fn texts(fields: &[Field], number: u64) -> Vec<Name> {
     texts.collect()
 }
 
-/// Returns the last value of each of the fields 1 to `N`.
+/// Returns the last string value of each protobuf field from 1 to `N`.
 fn last_texts<const N: usize>(fields: &[Field]) -> [Name; N] {
     std::array::from_fn(|at| texts(fields, at as u64 + 1).pop().unwrap_or_default())
 }
@@ -79,7 +80,7 @@ fn merged(fields: &[Field], number: u64) -> Option<Vec<Field>> {
         .reduce(|all, more| [all, more].concat())
 }
 
-/// Returns the message that well-formed fields stand for.
+/// Returns the message that these well-formed fields encode.
 fn message(fields: &[Field]) -> Msg {
     let [replica, _, operation] = last_texts(fields);
     let entries = messages(fields, 2).map(|entry| {
@@ -130,7 +131,7 @@ fn message(fields: &[Field]) -> Msg {
     }
 }
 
-/// Compares the messages that carry a bulk, a greeting and a status.
+/// Checks the codecs of the transport messages: bulk, greeting and confirmation.
 fn compare_transport(payload: &Bytes) -> Comparison {
     let (bulk, greeting) = (
         framed::encode_bulk(payload),

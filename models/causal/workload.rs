@@ -1,4 +1,4 @@
-//! Seeded random histories of a group, for property tests, models and benchmarks.
+//! Generates seeded random message histories of a group, for property tests, models and benchmarks.
 //!
 //! There are few users, mailboxes, values and tags, so that messages conflict: tags are reused, removes list absent
 //! pairs, and one message may list a pair twice.
@@ -15,7 +15,7 @@ use concord_systems::causal::{
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-/// The profile and size of a history.
+/// The wire profile and size of a generated message history.
 #[derive(Clone, Copy, Debug)]
 pub struct Shape {
     /// The profile of the payloads.
@@ -25,7 +25,7 @@ pub struct Shape {
     pub messages: usize,
 }
 
-/// A group whose nodes submit and deliver: state records only, without logs.
+/// A simulated group whose nodes submit and deliver messages. Nodes have state records but no logs.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     profile: Profile,

@@ -1,4 +1,4 @@
-//! Numbers and ranges for counterexamples.
+//! Formats bin IDs and their ranges for counterexamples.
 
 use crate::violation::braced;
 

@@ -1,4 +1,4 @@
-//! Interval sets that are large enough to be held as bits or in blocks, against a sorted list.
+//! Compares large interval sets, which are stored as bitmaps or in blocks, with a sorted list of ranges.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
@@ -14,16 +14,17 @@ use crate::pullsync::display::range;
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
     Add(u64, u64),
-    /// Adds 40 separate numbers from this one on, which splits a block.
+    /// Adds 40 non-adjacent numbers starting at this one, which splits a block of ranges.
     Scatter(u64),
-    /// Merges the set of this setup.
+    /// Merges the initial set of the named setup into the set.
     Merge(String),
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct LargeSet {
     strategies: Intervals,
-    /// Determines the representation, which `IntervalSet` leaves out of its equality.
+    /// The setup and the actions so far. They determine the representation, which `IntervalSet` omits from its
+    /// equality.
     history: (String, Vec<Action>),
     set: IntervalSet,
     reference: Vec<(u64, u64)>,
@@ -144,7 +145,7 @@ impl Pair for LargeSet {
             Action::Scatter(range(20).1 + 2),
             Action::Scatter(last + 2),
         ];
-        // These lengths lie around a word, and the first block ends with range 47.
+        // These lengths are close to a 64-bit word, and the first block ends with range 47.
         actions.extend(
             [61, 62, 64].map(|length| Action::Add(range(9).1 + 1, range(9).1 + 1 + length)),
         );

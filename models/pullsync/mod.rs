@@ -1,4 +1,4 @@
-//! Models of pullsync: chains of nodes, one exchange as bytes, interval sets on their own.
+//! Models of pullsync: chains of nodes, one exchange at the byte level, and the interval set data structure.
 
 pub mod chain;
 mod display;

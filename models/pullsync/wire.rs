@@ -1,4 +1,5 @@
-//! A peer builds a message field by field, and the frame reader must decode each prefix as section 6 prescribes.
+//! A model of the frame reader. A peer builds a message field by field, and each prefix must decode as spec 6
+//! prescribes.
 
 use bytes::Bytes;
 use concord_systems::pullsync::Epoch;
@@ -49,7 +50,7 @@ impl Wire {
             .map(|field| &field.1)
     }
 
-    /// Returns the message that well-formed fields stand for.
+    /// Returns the message that the fields encode, if they are well-formed.
     fn message(&self) -> Message {
         let number = |number| match self.values(number).last() {
             Some(Value::Varint(value)) => *value,
@@ -180,7 +181,7 @@ impl Pair for Wire {
         "partial_body_decoded",
         "The reader decodes a body before all of it has arrived.",
     );
-    /// In the order of [`Kind::ALL`].
+    /// One setup per message kind, in the order of [`Kind::ALL`].
     const SETUPS: &[&str] = &[
         "syn",
         "ack",

@@ -1,5 +1,5 @@
-//! The commit guard (level 2) checks transactions while keys move between two groups. Each node applies the deltas of
-//! the moves at its own pace.
+//! A model of the commit guard (level 2), which checks transactions while keys move between two groups. Each node
+//! applies the deltas of the moves at its own pace.
 
 mod oracle;
 mod properties;
@@ -27,10 +27,10 @@ pub(super) fn models() -> Vec<Named> {
 /// The names of the nodes. Each checks commits against its own engine.
 const NODES: [&str; 2] = ["n", "m"];
 
-/// The kinds of transaction: its group, and whether it pins the version that it observes.
+/// The kinds of transaction: the group that it runs on, and whether it pins the catalog version that it observes.
 const KINDS: [(u64, bool); 4] = [(1, true), (2, true), (1, false), (0, true)];
 
-/// Two nodes and their clients.
+/// The settings and bounds of the model `catalog/commits`.
 #[derive(Debug)]
 struct Commits {
     settings: Settings,
@@ -45,7 +45,7 @@ struct Commits {
 struct Process {
     moves: Moves,
     nodes: [Node; NODES.len()],
-    /// Sorted, because clients are interchangeable.
+    /// The open transactions, sorted because clients are interchangeable.
     transactions: Vec<Transaction>,
     restarts: u8,
     registrations: u8,
@@ -55,7 +55,7 @@ struct Process {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Node {
     engine: Engine,
-    /// A bit for each version that the node has had since it started, except for a table without routes.
+    /// One bit for each catalog version that the node has had since it started, except for a table without routes.
     had: u8,
 }
 
@@ -68,7 +68,7 @@ struct Transaction {
     keys: u8,
 }
 
-/// Observations about the last step.
+/// Flags for the violations and witnesses that the last step produced.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Note {
     /// A committed key belonged to another group at the observed version.
@@ -84,17 +84,17 @@ struct Note {
     refused_at_observed: bool,
     /// The guard refused a key that left the group after the observed version.
     refused_at_current: bool,
-    /// The guard refused a version that the node does not remember.
+    /// The guard refused a transaction whose observed version is not in the node's history ring.
     refused_forgotten: bool,
     /// The guard refused a commit without a valid reason.
     refused_wrongly: bool,
-    /// A node refused the delta that follows its version.
+    /// A node refused the delta that directly follows its version.
     delta_refused: bool,
-    /// A node applied a delta that was not the newest.
+    /// A node applied a delta and is still behind the catalog.
     caught_up: bool,
     /// A node's history ring has a wrong or missing table.
     history_wrong: bool,
-    /// A node remembers that a key belonged to another group.
+    /// A node's history ring shows that a key used to belong to another group.
     recalled: bool,
     /// A node's lookup and its commit guard disagree on a key's group.
     routed_elsewhere: bool,
@@ -102,23 +102,23 @@ struct Note {
     routed_to_new: bool,
 }
 
-/// An action. Nodes, transactions and keys are indices.
+/// An action of the commit guard model. Nodes, transactions and keys are given by index.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
-    /// A transaction of this kind observes the version of a node.
+    /// Begins a transaction at a node (first field), of a kind in [`KINDS`] (second field).
     Begin(u8, u8),
-    /// A transaction writes a key.
+    /// Adds a key (second field) to the writes of a transaction (first field).
     Write(u8, u8),
-    /// A transaction asks a node to commit it.
+    /// Commits a transaction (first field) at a node (second field).
     Commit(u8, u8),
-    /// A node moves a key to the other group, and takes the delta at once.
+    /// A node moves a key to the other group, and immediately applies the resulting delta.
     Move(u8, u8),
-    /// A node is given the delta of a version.
+    /// Delivers the delta of a version (second field) to a node (first field).
     Deliver(u8, u8),
     /// A node restarts from a snapshot.
     Restart(u8),
-    /// A route is registered on a node by hand.
+    /// Registers a route directly with a node's engine, bypassing the catalog.
     Register(u8),
     /// Queries a node's history ring and the owner of each key.
     Ask(u8),
@@ -375,7 +375,7 @@ impl Model for Commits {
         }]
     }
 
-    /// `next_state` rejects the actions that are not enabled.
+    /// Lists the candidate actions. `next_state` rejects those that are not enabled.
     fn actions(&self, process: &Process, actions: &mut Vec<Action>) {
         let nodes = 0..NODES.len() as u8;
         let keys = 0..KEYS.len() as u8;

@@ -3,10 +3,10 @@
 use concord_systems::catalog::EngineRoute;
 use serde::Serialize;
 
-/// Keys that move, each with a route of its own.
+/// The keys that move between groups. Each has its own route.
 pub(super) const KEYS: [&[u8]; 2] = [b"a", b"b"];
 
-/// The index of the moved key for each move so far. Each move creates a version.
+/// The history of moves, as the index of each moved key. Each move creates a catalog version.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Moves(Vec<u8>);
 

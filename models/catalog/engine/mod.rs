@@ -1,5 +1,5 @@
-//! One engine of level 1, on which threads count accesses and apply snapshots. Both operations have two phases, and any
-//! step may run between them.
+//! A model of one routing engine (level 1), on which threads count accesses and apply snapshots. Both operations have
+//! two phases, and any step may run between them.
 
 mod oracle;
 mod properties;
@@ -28,7 +28,7 @@ pub(super) fn models() -> Vec<Named> {
     ]
 }
 
-/// Keys that are accessed.
+/// The keys that threads access.
 const KEYS: [&[u8]; 3] = [b"a", b"b", b"c"];
 
 /// Keys at and next to every possible route boundary.
@@ -36,7 +36,7 @@ const PROBES: [&[u8]; 9] = [
     b"", b"a", b"a\0", b"a\0\0", b"b", b"b\0", b"c", b"c\0", b"z",
 ];
 
-/// The number of accesses that make a route hot.
+/// The number of accesses at which a route becomes hot and is split.
 const THRESHOLD: u64 = 2;
 
 /// Returns a route without a parent.
@@ -74,7 +74,7 @@ fn tables() -> Vec<Vec<Route>> {
 /// The ranges that can be registered. The second lies within the first.
 const RANGES: [(&[u8], &[u8]); 2] = [(b"a", b"z"), (b"b", b"c")];
 
-/// An engine that threads share.
+/// The settings and bounds of the model `catalog/engine`.
 #[derive(Debug)]
 struct Engines {
     settings: Settings,
@@ -91,9 +91,9 @@ struct Engines {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Process {
     engine: Engine,
-    /// Sorted, because threads are interchangeable.
+    /// The accesses between their two phases, sorted because threads are interchangeable.
     waiting: Vec<Waiting>,
-    /// Ascending by version.
+    /// The snapshots that are validated but not yet installed, in ascending order of version.
     prepared: Vec<Prepared>,
     accesses: u8,
     registrations: u8,
@@ -106,7 +106,7 @@ struct Process {
     note: Note,
 }
 
-/// An access whose second phase is due.
+/// An access that found its route hot, and has yet to run its second phase, the split.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 struct Waiting {
     key: u8,
@@ -114,7 +114,7 @@ struct Waiting {
     version: u64,
 }
 
-/// Observations about the last step.
+/// Flags for the violations and witnesses that the last step produced.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Note {
     /// A route was split although none had become hot.
@@ -125,7 +125,7 @@ struct Note {
     fenced_split: bool,
     /// The load of a hot route that could not be split was reset.
     split_refused: bool,
-    /// A half was split again, and the accessed key is again in the right half.
+    /// A child of a hotspot split was split again, and the accessed key is again in the right child.
     hot_key_stayed: bool,
     /// A split discarded accesses that were counted after the one that made the route hot.
     accesses_lost: bool,
@@ -137,22 +137,22 @@ struct Note {
     late_install_refused: bool,
     /// A snapshot with overlapping routes was refused.
     overlap_refused: bool,
-    /// A snapshot replaced the halves of a hotspot split.
+    /// A snapshot replaced the child routes of a hotspot split.
     halves_vanished: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
-    /// An access of this key is counted.
+    /// Runs the first phase of an access, which counts it, on the key with this index.
     Begin(u8),
     /// Runs the second phase of the waiting access with this index.
     Finish(u8),
-    /// The snapshot of this version is checked.
+    /// Validates the snapshot of this version, without installing it.
     Prepare(u8),
     /// Installs the prepared snapshot with this index.
     Install(u8),
-    /// This range is registered.
+    /// Registers the range with this index directly with the engine.
     Register(u8),
 }
 
@@ -308,7 +308,7 @@ impl Model for Engines {
         }]
     }
 
-    /// `next_state` rejects the actions that are not enabled.
+    /// Lists the candidate actions. `next_state` rejects those that are not enabled.
     fn actions(&self, process: &Process, actions: &mut Vec<Action>) {
         actions.extend((0..KEYS.len() as u8).map(Action::Begin));
         actions.extend((0..process.waiting.len() as u8).map(Action::Finish));

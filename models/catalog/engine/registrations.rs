@@ -1,4 +1,4 @@
-//! One engine of level 1 that issues timestamps and gets its routes only from `update_route`.
+//! A model of one routing engine (level 1) that issues timestamps and gets its routes only from `update_route`.
 
 use bytes::Bytes;
 use concord_systems::catalog::strategy::EqualStarts;
@@ -24,7 +24,7 @@ const RANGES: [(&[u8], Option<&[u8]>); 4] = [
 /// Keys at and next to every range boundary.
 const PROBES: [&[u8]; 6] = [b"", b"a", b"b", b"b\0", b"c", b"d"];
 
-/// The settings and bounds of the model.
+/// The settings and bounds of the model `catalog/registrations`.
 #[derive(Debug)]
 struct Registry {
     settings: Settings,
@@ -47,7 +47,7 @@ struct Process {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
-    /// This range is registered.
+    /// Registers the range with this index in [`RANGES`].
     Register(u8),
     /// The engine issues a timestamp.
     NextTimestamp,

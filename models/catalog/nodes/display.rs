@@ -1,4 +1,4 @@
-//! Decoded states of a store and its nodes for counterexamples.
+//! Formats the states of a store and its nodes for counterexamples.
 
 use std::fmt::Debug;
 
@@ -13,7 +13,7 @@ use crate::catalog::display::{self, route, table};
 use crate::cluster::letter;
 use crate::readable::{self, counted};
 
-/// The maximum number of deltas that are listed one by one.
+/// The maximum number of deltas that a counterexample lists. Longer logs are shown as a count.
 const MAX_DELTAS: usize = 8;
 
 pub(super) fn cluster(model: &Nodes, state: &Cluster) -> Value {

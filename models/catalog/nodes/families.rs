@@ -45,7 +45,7 @@ pub(crate) fn models() -> Vec<Named> {
     ]
 }
 
-/// Returns `count` bootstrapped nodes with watchers and without clients.
+/// Returns a model of `count` bootstrapped nodes, with watchers and without clients.
 fn nodes(count: usize, level: Level, claimed: &'static [&'static str]) -> Nodes {
     Nodes {
         settings: Settings::strict(level),
@@ -144,7 +144,7 @@ const TABLES: &[&str] = &[
     "stale_lookup",
 ];
 
-/// Clients save tables that strict admission refuses.
+/// Returns the model `catalog/tables`, whose clients save tables that strict admission refuses.
 fn tables(budget: Budget) -> Nodes {
     let mut model = nodes(2, Level::One, TABLES);
     model.clients = vec![
@@ -169,7 +169,7 @@ const PERMISSIVE: &[&str] = &[
     "sync_fails_again",
 ];
 
-/// Nodes use upstream's permissive admission.
+/// Returns the model `catalog/permissive`, whose nodes use upstream's permissive admission.
 fn permissive(budget: Budget) -> Nodes {
     let mut model = tables(budget);
     model.settings.admission = Admission::Permissive;
@@ -192,7 +192,7 @@ const BOOTSTRAPS: &[&str] = &[
     "empty_node_seeds",
 ];
 
-/// Nodes that start on an empty store, one of them without routes.
+/// Returns the model `catalog/bootstraps`: nodes start on an empty store, one of them without a default route.
 fn bootstraps(budget: Budget) -> Nodes {
     let mut model = nodes(3, Level::One, BOOTSTRAPS);
     model.defaults = vec![true, true, false];
@@ -231,7 +231,7 @@ const DELTAS: &[&str] = &[
     "version_three",
 ];
 
-/// As [`saves`], with the delta log.
+/// Returns the model `catalog/deltas`: the workload of [`saves`], with the delta log.
 fn deltas(budget: Budget) -> Nodes {
     let mut model = saves(budget);
     model.settings = Settings::strict(Level::Two);
@@ -247,7 +247,7 @@ const ROLLBACKS: &[&str] = &[
     "same_version_other_table",
 ];
 
-/// The store is rolled back, as if restored from a backup.
+/// Returns the model `catalog/rollbacks`, whose store is rolled back as if restored from a backup.
 fn rollbacks(budget: Budget) -> Nodes {
     let count = if budget == Budget::Full { 2 } else { 1 };
     let mut model = nodes(count, Level::One, ROLLBACKS);
@@ -280,7 +280,7 @@ const FOREIGN: &[&str] = &[
     "compacted_past_the_newest",
 ];
 
-/// A foreign writer modifies the catalog's reserved keys.
+/// Returns the model `catalog/foreign_writes`, in which a writer outside the catalog modifies its reserved keys.
 fn foreign_writes(budget: Budget) -> Nodes {
     let mut model = nodes(1, Level::One, FOREIGN);
     model.seeded = false;
@@ -305,7 +305,8 @@ const FOREIGN_DELTAS: &[&str] = &[
     "hole_in_the_log",
 ];
 
-/// A foreign writer skips the delta log, and a route is registered with only one engine.
+/// Returns the model `catalog/foreign_deltas`: a writer outside the catalog skips the delta log, and a route is
+/// registered with only one engine.
 fn foreign_deltas(budget: Budget) -> Nodes {
     let mut model = nodes(1, Level::Two, FOREIGN_DELTAS);
     model.clients = vec![
@@ -326,7 +327,7 @@ const CLEAN_UP: &[&str] = &[
     "reset_to_a_snapshot",
 ];
 
-/// A version that jumps past the window of the delta log.
+/// Returns the model `catalog/clean_up`, in which the version jumps past the delta log's retention window.
 fn clean_up(_: Budget) -> Nodes {
     let mut model = nodes(1, Level::Two, CLEAN_UP);
     model.clients = vec![client(0, &[Edit::Move("a", 2)])];

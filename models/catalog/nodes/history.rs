@@ -17,7 +17,7 @@ use crate::violation::{braced, describe};
 use super::oracle::{self, Op, Raw, Ret, Sequential};
 use super::state::State;
 
-/// Keys whose owners are compared.
+/// The keys whose owners the properties compare.
 pub(super) const PROBES: [&[u8]; 3] = [b"", b"a", b"b"];
 
 /// A kind of safety violation.
@@ -33,17 +33,17 @@ pub(super) enum Wrong {
     TornSnapshot,
     /// A retired route id was used again.
     ReusedId,
-    /// The next-id counter fell, or is not above all ids.
+    /// The next-id counter decreased, or is not above all route ids.
     Counter,
     /// A committed table has overlapping routes.
     Overlap,
     /// A split changed the owner of a key.
     Coverage,
-    /// An engine's version fell.
+    /// An engine's version decreased.
     EngineVersion,
     /// The catalog could not be read, or a read missed the last commit.
     Unreadable,
-    /// A bootstrap failed because another node was faster.
+    /// A bootstrap failed because another node bootstrapped first.
     Bootstrap,
     /// A durable split was reported as failed only because the engine had a newer version.
     DurableSplit,
@@ -85,37 +85,37 @@ macro_rules! wrong {
 }
 pub(super) use wrong;
 
-/// The property whose cause lists the clients' calls and results.
+/// The name of the linearizability property, whose cause lists the clients' calls and results.
 pub(super) const LINEARIZABLE: &str = "saves_linearizable";
 
 /// A situation that a `sometimes` property looks for.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Met {
-    /// A foreign write came between preparing a save and applying it.
+    /// A write from outside the catalog occurred between preparing a save and applying it.
     WriteWithin,
     /// A save or split was refused because of a competing commit.
     Refused,
-    /// A split found a newer version in its engine.
+    /// A committed split found that its node's engine already had a newer version.
     NewerEngine,
-    /// A sync found a newer version in the engine than it had read.
+    /// A watcher read a version that its engine had already passed.
     StaleSync,
-    /// A save was refused for an overlap.
+    /// A save was refused because its routes overlap.
     OverlapRefused,
-    /// A save was refused for a retired id.
+    /// A save was refused because it reused a retired route id.
     RetiredRefused,
     /// A fenced route was split.
     FencedSplit,
-    /// A crash came between the steps of a save or split.
+    /// A node crashed between the steps of a save or split.
     CrashWithin,
-    /// A bootstrap failed as stale after it had saved (H7).
+    /// A bootstrap saved its table, but then failed because its engine had a newer version (H7).
     SavedThenStale,
     /// A split that is durable was reported as failed (H15).
     SplitFailed,
     /// Two syncs of one node in a row failed in the same way (H16).
     SyncFails,
-    /// A bootstrap found routes of version 0 (H6).
+    /// A bootstrap found routes although the catalog's version is 0 (H6).
     RoutesWithoutVersion,
-    /// An operation failed on a foreign writer's record (H11).
+    /// An operation failed on an undecodable record from a writer outside the catalog (H11).
     BadRecord,
     /// A read was refused after a compaction past the newest commit (H12).
     Compacted,
@@ -131,15 +131,15 @@ pub(super) struct History {
     pub(super) tables: Part<Arc<Vec<Arc<Vec<Route>>>>>,
     /// The route ids that were ever stored.
     ids: Part<u64>,
-    /// The newest commit.
+    /// The catalog's records after the newest commit.
     pub(super) last: Part<Arc<Raw>>,
     last_ts: Part<u64>,
-    /// Versions of the engines, 0 for a node that is down.
+    /// The version of each node's engine, or 0 if the node is down.
     engines: Part<Arc<Vec<u64>>>,
     tester: Part<Option<Arc<LinearizabilityTester<u8, Sequential>>>>,
 }
 
-/// The commit that a client intended.
+/// The assumptions under which a client prepared its commit.
 pub(super) struct Intent<'a> {
     /// The version that the client expects to replace.
     pub(super) expected: u64,
@@ -173,7 +173,7 @@ impl History {
         *self.tester = Some(Arc::new(LinearizabilityTester::new(now)));
     }
 
-    /// Clears the last step's situations, because keeping them would multiply the states.
+    /// Clears the [`Met`] flags of the last step, because keeping them would multiply the states.
     pub(super) fn begin_step(&mut self) {
         self.met.set(0);
     }
@@ -381,7 +381,8 @@ impl History {
         self.tables.get(at).map(|table| &**table)
     }
 
-    /// Notes the new version of a node's engine, or `None` if the node went down.
+    /// Records the new version of a node's engine and checks that it did not decrease. `None` means that the node
+    /// crashed.
     pub(super) fn engine(&mut self, node: u8, version: Option<u64>) {
         let engines = Arc::make_mut(&mut self.engines);
         let was = std::mem::replace(&mut engines[usize::from(node)], version.unwrap_or(0));
@@ -395,7 +396,7 @@ impl History {
         );
     }
 
-    /// Records a foreign write, whose timestamp counts as committed.
+    /// Records a write from outside the catalog, whose timestamp counts as committed.
     pub(super) fn foreign(&mut self, next: &State) {
         let ts = next.store().last_commit_ts().unwrap_or(0);
         *self.last_ts = ts.max(*self.last_ts);

@@ -1,5 +1,5 @@
-//! Nodes on one store. Each atomic operation is an action: a step of a save, split, bootstrap, sync or snapshot, a
-//! start, a crash, or a foreign write.
+//! Models of catalog nodes that share one store. Each atomic operation is an action: a step of a save, split,
+//! bootstrap, sync or snapshot, a start, a crash, or a write from outside the catalog.
 
 mod display;
 mod families;
@@ -50,11 +50,11 @@ pub struct Nodes {
     rollbacks: u8,
     /// The maximum number of route registrations on the first node.
     registrations: u8,
-    /// Whether nodes bootstrap again, at any time.
+    /// Whether a node may bootstrap again at any time.
     rebootstraps: bool,
     /// Whether all nodes have bootstrapped in the initial state.
     seeded: bool,
-    /// Whether the history of calls is kept for the consistency tester.
+    /// Whether calls and results are recorded for the linearizability check.
     linear: bool,
     fair: bool,
     /// The names of the properties to check.
@@ -66,9 +66,9 @@ pub struct Nodes {
 pub struct Cluster {
     core: State,
     clients: Vec<Part<Progress>>,
-    /// The durable version when the bootstrap of each node began; none once it is done.
+    /// For each node: the durable version when its bootstrap began, or `None` once the bootstrap is done.
     booting: Part<Arc<Vec<Option<u64>>>>,
-    /// Nodes whose last sync failed, as bits.
+    /// One bit for each node whose last sync failed.
     failing: Part<u8>,
     written: Part<u8>,
     crashes: Part<u8>,
@@ -86,7 +86,7 @@ struct Progress {
     seen: Option<Arc<Snapshot>>,
 }
 
-/// An action. Nodes, tasks and clients are indices.
+/// An action of the nodes model. Nodes, tasks and clients are given by index.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Action {
@@ -96,21 +96,21 @@ pub enum Action {
     Crash(u8),
     /// A node begins to bootstrap.
     Bootstrap(u8),
-    /// A watcher begins to sync.
+    /// This node's watcher begins to sync its engine with the store.
     Tick(u8),
     /// A client begins to read the catalog.
     Read(u8),
-    /// A client makes its edit of this index: it prepares a save or plans a split.
+    /// A client (first field) prepares the save or split for one of its edits (second field).
     Edit(u8, u8),
-    /// A task of a node takes its next step, which is of this kind.
+    /// A node (first field) runs the next step of a task (second field).
     Step(u8, u8, Stage),
-    /// A foreign writer makes its write of this index.
+    /// A writer outside the catalog performs the write with this index.
     Write(u8),
-    /// The state of the store is saved.
+    /// A checkpoint of the store is taken.
     Checkpoint,
     /// The store is rolled back to the checkpoint.
     Rollback,
-    /// A route is registered on the first node.
+    /// A route is registered directly with the first node's engine.
     Register,
 }
 
@@ -120,17 +120,17 @@ pub enum Action {
 pub enum Stage {
     /// Reads the routes of a snapshot.
     Routes,
-    /// Commits a save or split. Variants take several steps.
+    /// Commits a save or split. In some variants, this takes several steps.
     Commit,
     /// Applies a committed split to the engine.
     Adopt,
-    /// Advances a bootstrap.
+    /// Runs the next step of a node's bootstrap.
     Bootstrap,
-    /// Advances a sync.
+    /// Runs the next step of a watcher's sync.
     Sync,
 }
 
-/// The ids of a node's tasks. Client `n` has the id `CLIENTS + n`.
+/// The task id of a node's bootstrap. Its watcher has the id `SYNC`, and client `n` has `CLIENTS + n`.
 const BOOTSTRAP: u8 = 0;
 const SYNC: u8 = 1;
 const CLIENTS: u8 = 2;
@@ -570,8 +570,8 @@ impl Model for Nodes {
     }
 }
 
-/// A node is three processes, which read different parts: its triggers, its tasks and its crash. The clients and the
-/// environment follow.
+/// Splits each node into three processes, which read different parts of the state: one begins tasks, one advances them,
+/// and one crashes the node. The clients and the environment are the remaining processes.
 impl Processes for Nodes {
     fn processes(&self) -> usize {
         3 * self.defaults.len() + self.clients.len() + 1

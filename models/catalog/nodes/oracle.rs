@@ -7,10 +7,10 @@ use stateright::semantics::SequentialSpec;
 /// The catalog's newest records, decoded.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Raw {
-    /// 0 if there is no version record.
+    /// The catalog's version, or 0 if there is no version record.
     pub(super) version: u64,
     pub(super) next_id: Option<u64>,
-    /// Sorted by start, end and id. `None` if a record cannot be decoded.
+    /// The routes, sorted by start, end and id, or `None` if a record cannot be decoded.
     pub(super) routes: Option<Vec<Route>>,
 }
 
@@ -117,7 +117,7 @@ pub(super) enum Op {
 pub(super) enum Ret {
     /// The save created this version.
     Saved(u64),
-    /// The save expected another version.
+    /// The save was refused because it expected another version.
     Refused,
     /// The version and the table that were read.
     Snapshot(u64, Vec<Route>),

@@ -1,4 +1,4 @@
-//! The store and its nodes in [`Part`]s, so that a step depends only on the node that takes it.
+//! Holds the store and its nodes in separate [`Part`]s, so that a memoized step depends only on the node that takes it.
 
 use std::sync::Arc;
 
@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use crate::processes::{Part, Parts};
 
-/// Has the debug and JSON forms of [`concord_systems::catalog::State`], and runs its code.
+/// The store and its nodes, split into [`Part`]s. It runs the code of [`concord_systems::catalog::State`], and has the
+/// same `Debug` and JSON forms.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct State {
     settings: Settings,
@@ -17,7 +18,7 @@ pub(super) struct State {
 }
 
 impl State {
-    /// Returns an empty store, and nodes that are down.
+    /// Returns a state with an empty store, in which all nodes are down.
     pub(super) fn new(settings: Settings, nodes: usize) -> Self {
         State {
             settings,

@@ -1,4 +1,4 @@
-//! Descriptions of actions and bounds.
+//! Formats the actions and bounds of the nodes models.
 
 use concord_systems::catalog::{Admission, Level};
 

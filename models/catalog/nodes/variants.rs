@@ -16,7 +16,7 @@ use Status::{Fixed, Present};
 
 type Variant = VariantOf<Nodes>;
 
-/// Variants of `catalog/saves`.
+/// Returns the variants of `catalog/saves`.
 pub(super) fn saves() -> Vec<Variant> {
     vec![
         timestamp_before_write(&[
@@ -62,7 +62,7 @@ pub(super) fn saves() -> Vec<Variant> {
     ]
 }
 
-/// Variants of `catalog/histories`.
+/// Returns the variants of `catalog/histories`.
 pub(super) fn histories() -> Vec<Variant> {
     vec![
         timestamp_before_write(&["saves_linearizable"]),
@@ -78,7 +78,7 @@ pub(super) fn histories() -> Vec<Variant> {
     ]
 }
 
-/// Variants of `catalog/tables`.
+/// Returns the variants of `catalog/tables`.
 pub(super) fn tables() -> Vec<Variant> {
     vec![
         Variant::upstream(
@@ -110,7 +110,7 @@ pub(super) fn tables() -> Vec<Variant> {
     ]
 }
 
-/// Variants of `catalog/permissive`.
+/// Returns the variants of `catalog/permissive`.
 pub(super) fn permissive() -> Vec<Variant> {
     vec![
         timestamp_before_write(&[
@@ -122,7 +122,7 @@ pub(super) fn permissive() -> Vec<Variant> {
     ]
 }
 
-/// Variants of `catalog/bootstraps`.
+/// Returns the variants of `catalog/bootstraps`.
 pub(super) fn bootstraps() -> Vec<Variant> {
     vec![
         Variant::upstream(
@@ -139,7 +139,7 @@ pub(super) fn bootstraps() -> Vec<Variant> {
     ]
 }
 
-/// Variants of `catalog/deltas`.
+/// Returns the variants of `catalog/deltas`.
 pub(super) fn deltas() -> Vec<Variant> {
     vec![
         timestamp_before_write(&["commit_ts_increases"]),
@@ -186,12 +186,12 @@ pub(super) fn deltas() -> Vec<Variant> {
     ]
 }
 
-/// Variants of the models with rollbacks or foreign writes to reserved keys.
+/// Returns the variants of the models with rollbacks or foreign writes to reserved keys.
 pub(super) fn rollbacks() -> Vec<Variant> {
     vec![stale_installed()]
 }
 
-/// Variants of `catalog/clean_up`.
+/// Returns the variants of `catalog/clean_up`.
 pub(super) fn clean_up() -> Vec<Variant> {
     vec![Variant::upstream(
         "unbounded_clean_up",

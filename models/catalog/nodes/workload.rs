@@ -1,10 +1,10 @@
-//! The clients' edits and the foreign writes.
+//! The workloads of the nodes models: clients' edits, and writes from outside the catalog.
 
 use bytes::Bytes;
 use concord_systems::catalog::{Call, Route, Settings, Snapshot, StoreCall, codec, keys};
 use serde::{Deserialize, Serialize};
 
-/// A client of one node. It makes its edits one after the other, each on a snapshot that it reads first.
+/// A client of one node. It makes its edits in order, and reads a snapshot before each.
 #[derive(Clone, Debug)]
 pub(super) struct Client {
     pub(super) node: u8,
@@ -14,17 +14,17 @@ pub(super) struct Client {
 /// A client's change to the table that it read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Edit {
-    /// Only reads the table.
+    /// Reads the table without changing it.
     Read,
-    /// Gives the route that owns this key to another group.
+    /// Assigns the route that contains this key to this group.
     Move(&'static str, u64),
     /// Write-fences the route that owns this key.
     Fence(&'static str),
-    /// Splits the route that owns this key there.
+    /// Splits the route that contains this key at the key.
     Split(&'static str),
-    /// Saves one route in place of all.
+    /// Replaces all routes by one that covers every key.
     Merge,
-    /// Saves two routes, of which the second has a low id, which may have been stored before.
+    /// Saves two routes. The second has a low id, which may be retired.
     Revive,
     /// Saves two routes that overlap.
     Overlap,
@@ -72,11 +72,11 @@ pub(super) fn route(id: u64, start: &'static str, end: Option<&'static str>, gro
     Route::new(id, start.into(), end.map(Into::into), group)
 }
 
-/// A write to the store by a foreign writer.
+/// A direct write to the store by a foreign writer, that is, one that bypasses the catalog.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Write {
-    /// Writes a user key, two timestamps after the last commit.
+    /// Writes a key outside the catalog's reserved keys, two timestamps after the last commit.
     User,
     /// Writes a route record with this id without raising the version.
     Route(u64),

@@ -1,4 +1,4 @@
-//! Decoded records for counterexamples.
+//! Formats the values and records of the codec models for counterexamples.
 
 use concord_systems::catalog::Error;
 

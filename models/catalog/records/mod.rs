@@ -1,4 +1,4 @@
-//! The record codec: a value is written, its bytes may be damaged, and the record is read.
+//! Models of the record codec: a value is encoded, its bytes may be damaged, and the record is decoded.
 
 mod display;
 mod oracle;
@@ -35,23 +35,23 @@ pub(super) fn models() -> Vec<Named> {
     ]
 }
 
-/// The version of every delta.
+/// The catalog version of every delta in the model.
 const VERSION: u64 = 5;
 
-/// The route id that a delta deletes. No draft has it.
+/// The route id that a delta deletes. No drafted route has this id.
 const DELETED: u64 = 2;
 
-/// A model that writes and reads one record at one level.
+/// A model that encodes and decodes one record at catalog level 1 or 2.
 #[derive(Debug)]
 struct Records {
     settings: Settings,
     /// The possible values of each route field.
     fields: Fields,
-    /// All routes with those field values.
+    /// The routes with every combination of the values in `fields`.
     universe: Vec<Route>,
     /// The maximum number of upserts in a delta, which has at most two changes.
     upserts: usize,
-    /// Whether altered records are cut as well.
+    /// Whether a record can be truncated after one of its bytes was altered.
     combined: bool,
 }
 
@@ -67,7 +67,7 @@ struct Writing {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 enum Outcome {
-    /// Nothing was written.
+    /// The value is still being built, and has not been encoded.
     Nothing,
     /// The encoder refused the value.
     Refused(Value, Error),
@@ -100,28 +100,28 @@ enum Value {
     Number(Number, u64),
 }
 
-/// The meaning of a number record.
+/// The kind of a record that holds a single number.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Number {
     Version,
     NextId,
-    /// Exists only at level 2.
+    /// The oldest version in the delta log. This record exists only at level 2.
     DeltaFloor,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
-    /// A field of the draft gets a value.
+    /// Sets a field of the drafted route.
     Set(Field),
-    /// Adds the draft to the delta as an upsert, and resets the draft.
+    /// Adds the drafted route to the delta as an upsert, and resets the draft.
     Upsert,
-    /// The delta gets a deletion.
+    /// Adds the deletion of route [`DELETED`] to the delta.
     Delete,
     WriteRoute,
     WriteDelta,
-    /// Writes the draft's id as a number record of this kind.
+    /// Encodes the drafted route's id as a number record of this kind.
     WriteNumber(Number),
     /// Truncates the record to this length.
     Cut(u16),
@@ -187,7 +187,7 @@ impl Records {
         }
     }
 
-    /// Returns whether the draft can still be written or added to the delta.
+    /// Returns whether the drafted route can still be encoded or added to the delta.
     fn is_drafting(&self, writing: &Writing) -> bool {
         let upserts = writing
             .changes

@@ -5,7 +5,7 @@ use concord_systems::catalog::Route;
 
 use super::{Field, Value};
 
-/// Values of the fields of a route. The first ones make a valid route.
+/// The possible values of each route field. The first values together form a valid route.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Fields {
     pub(super) ids: &'static [u64],

@@ -1,4 +1,4 @@
-//! Decoded states and answers of a store for counterexamples.
+//! Formats the states and call results of the store model for counterexamples.
 
 use bytes::Bytes;
 use concord_systems::catalog::{Memory, Pair, Store as _};
@@ -9,7 +9,7 @@ use crate::catalog::display::key;
 use crate::readable;
 use crate::violation::braced;
 
-/// The result of a store call.
+/// The result of a store call, which counterexamples can display.
 pub(super) trait Answer {
     fn text(&self) -> String;
 }

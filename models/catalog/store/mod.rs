@@ -1,4 +1,4 @@
-//! The in-memory store alone: two clients write, scan and compact in any order.
+//! A model of the in-memory MVCC store: two clients write, scan and compact in any order.
 
 mod display;
 pub mod oracle;
@@ -27,17 +27,17 @@ const CLIENT_NAMES: [&str; CLIENTS] = ["p", "q"];
 /// The value that each client writes.
 const VALUES: [Bytes; CLIENTS] = [Bytes::from_static(b"p"), Bytes::from_static(b"q")];
 
-/// The store's keys. Bounded scans end at the second.
+/// The two keys that clients write. Bounded scans exclude the second.
 const KEYS: [Bytes; 2] = [Bytes::from_static(b"a"), Bytes::from_static(b"b")];
 const KEY_NAMES: [&str; 2] = ["a", "b"];
 
-/// Single writes, compactions and reads use timestamps below this. Batches may commit above it.
+/// The exclusive upper bound of the timestamps of single writes, compactions and reads. Batches may commit above it.
 const TIMES: u64 = 4;
 
 const UNBOUNDED: KeyRange<'_> = KeyRange::ALL;
 const BOUNDED: KeyRange<'_> = KeyRange::new(b"a", Some(b"b"));
 
-/// The store's strategies and the model's bound.
+/// The settings and bounds of the model `catalog/store`.
 #[derive(Debug)]
 struct Stores {
     strategies: Strategies,
@@ -51,41 +51,41 @@ struct Process {
     store: Memory,
     history: History,
     checkpoint: Option<(Memory, History)>,
-    /// The last commit timestamp as each client has read it for its next batch.
+    /// For each client: the start timestamp of its open batch, which is the last commit timestamp that it read.
     begun: [Option<u64>; CLIENTS],
     left: u8,
     seen: Seen,
 }
 
-/// Observations about the calls so far.
+/// Flags for the violations and witnesses that the calls so far have produced.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Seen {
-    /// A batch was written in part.
+    /// A batch was only partially written.
     torn: bool,
-    /// A batch's result differed from the reference's.
+    /// A batch returned a different result than in the reference store.
     misjudged: bool,
     /// A scan returned a key outside its range.
     beyond: bool,
-    /// A read below the retained timestamps was not refused.
+    /// A read below the minimum retained timestamp was not refused.
     unguarded: bool,
     /// A read returned a wrong result, or a call failed that must succeed.
     wrong: bool,
-    /// A batch was refused for its second mutation, which is of unknown kind.
+    /// A batch was refused because its second mutation has an unknown kind.
     unknown_refused: bool,
     /// A batch was refused for a write conflict.
     conflict_refused: bool,
 }
 
-/// An action. Keys and clients are indices.
+/// An action of the store model. Keys and clients are given by index.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
     Put(u8, u64),
-    /// Puts the first key at this timestamp, to expire at the next.
+    /// Puts the first key at this timestamp, with a value that expires one timestamp later.
     PutExpiring(u64),
     /// Deletes the first key at this timestamp.
     Delete(u64),
-    /// A client reads the last commit timestamp.
+    /// A client begins a batch by reading the last commit timestamp.
     Begin(u8),
     /// A client commits the batch that it began.
     Apply(u8, Kind),
@@ -93,9 +93,9 @@ enum Action {
     Retain(u64),
     Checkpoint,
     Rollback,
-    /// Scans from the first key up to the second, in both directions.
+    /// Scans the range from the first key to the second at this timestamp, in both directions.
     Scan(u64),
-    /// Runs every kind of read on both keys.
+    /// Runs every kind of read on both keys at this timestamp.
     Read(u64),
 }
 
@@ -124,7 +124,7 @@ impl Kind {
 }
 
 impl Process {
-    /// Checks the result of a call that the contract never refuses.
+    /// Flags a violation if a call that must always succeed has failed.
     fn accepts(&mut self, call: &str, result: Result<(), Error>) {
         if let Err(error) = result {
             self.seen.wrong |=

@@ -4,11 +4,11 @@ use bytes::Bytes;
 use concord_systems::catalog::{CommitAt, Mutation, Op, Pair};
 use serde::Serialize;
 
-/// A reference store: the writes that were not replaced or compacted, and two timestamps. Errors are the codes of spec
-/// 15.8.
+/// A reference store: the writes that were not replaced or compacted, the last commit timestamp and the minimum
+/// retained timestamp. Errors are the codes of spec 15.8.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct History {
-    /// Sorted, so that equivalent histories are equal.
+    /// The writes, sorted so that equivalent histories are equal.
     writes: Vec<Write>,
     last_commit_ts: u64,
     min_retained_ts: u64,

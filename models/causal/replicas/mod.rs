@@ -1,6 +1,7 @@
-//! The replica that nodes run, under backups, lost disks, death and one-way links (spec 6.9).
+//! Models of the causal replica that real nodes run, under restored backups, lost disks, permanent node failures and
+//! one-way links (spec 6.9).
 //!
-//! The variant `handshake` runs the earlier design (spec 6.8) under the same bounds.
+//! The variant `handshake` runs the earlier design (spec 6.8) within the same bounds.
 
 mod properties;
 mod protocol;
@@ -71,7 +72,8 @@ fn unfair() -> VariantOf<Cluster> {
     )
 }
 
-/// A backup taken at any instant is restored. The full budget adds an element again that a peer removes.
+/// Returns the check of `causal/backups`: a node is restored from a backup taken at any time. In the full budget, the
+/// node also re-adds an element that a peer removes.
 fn backups(budget: Budget) -> Check<Cluster> {
     let (first, second) = match budget {
         Budget::Quick => (vec![create("A", "1"), create("B", "2")], vec![]),
@@ -83,7 +85,8 @@ fn backups(budget: Budget) -> Check<Cluster> {
     checked(cluster(2, &[&first, &second], 1, 1).with_backups(1))
 }
 
-/// Disks are lost in a group whose members need not have met. The full budget has two losses and three writers.
+/// Returns the check of `causal/lost_disks`: disks are lost in a group whose members may never have connected. The full
+/// budget has two losses and three writers.
 fn lost_disks(budget: Budget) -> Check<Cluster> {
     let (a, b, c) = (
         [create("A", "1"), create("B", "2")],
@@ -98,7 +101,8 @@ fn lost_disks(budget: Budget) -> Check<Cluster> {
     checked(cluster.with_restarts(1))
 }
 
-/// A member dies. The full budget also has a one-way link, and a message that depends on the dead member's.
+/// Returns the check of `causal/relay`: a member fails permanently. The full budget adds a one-way link, and a message
+/// that depends on the failed member's message.
 fn relay(budget: Budget) -> Check<Cluster> {
     let (first, second) = ([create("A", "1")], [create("B", "2")]);
     checked(match budget {
@@ -107,8 +111,9 @@ fn relay(budget: Budget) -> Check<Cluster> {
     })
 }
 
-/// Each restart stands for 65 in a row. In the quick budget, one node writes in two incarnations. In the full budget,
-/// both nodes write, exchanges overlap, and a message may be lost or duplicated.
+/// Returns the check of `causal/restarts`, where each restart represents 65 consecutive restarts. In the quick budget,
+/// one node writes in two incarnations. In the full budget, both nodes write, exchanges overlap, and a message may be
+/// lost or duplicated.
 fn restarts(budget: Budget) -> Check<Cluster> {
     let mut cluster = match budget {
         Budget::Quick => cluster(2, &[&[create("A", "1"), create("B", "2")]], 1, 0),

@@ -100,7 +100,8 @@ fn has_same_heads(one: &Disk, other: &Disk) -> bool {
     }
 }
 
-/// The earlier design claims nothing for a restarted node until every peer has welcomed it.
+/// Returns whether running nodes with equal heads have equal sets. With the handshake design, a restarted node is
+/// exempt until every peer has welcomed it.
 fn convergence(cluster: &Cluster, state: &State) -> bool {
     let is_settled = |(node, running): &(usize, &Running)| match &running.core {
         Core::Replica(_) => true,
@@ -121,7 +122,7 @@ fn convergence(cluster: &Cluster, state: &State) -> bool {
     })
 }
 
-/// Describes a node's elements, and the heads or the clock at which it has them.
+/// Formats a node's OR-set elements together with its heads or clock.
 fn summary((node, disk): (usize, &Disk)) -> String {
     let position = match disk {
         Disk::Replica(store) => format!(

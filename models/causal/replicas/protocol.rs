@@ -1,4 +1,4 @@
-//! Drives a replica, or a member of the earlier design, on a cluster.
+//! Adapts the causal replica, or a node of the earlier handshake design, to the cluster model.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub(super) struct Replicas {
     pub(super) handshake: Lives,
     /// The number of nodes that dial their peers. The others only reply.
     pub(super) dialers: usize,
-    /// Whether writes that only record a peer's heads are synced too. Nodes do not sync them.
+    /// Whether a write that only records a peer's heads is synced. Real nodes do not sync such writes.
     pub(super) syncs_heads: bool,
     pub(super) fair: bool,
 }
@@ -55,7 +55,7 @@ pub(super) enum Disk {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Write {
-    /// A journal entry of `node`. `submitted` only informs the history.
+    /// A journal entry of `node`. Only the history variables read `submitted`.
     Update {
         node: Node,
         wire: Wire,
@@ -82,11 +82,11 @@ pub(super) enum Tick {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct History {
-    /// Every message that a replica submitted, by call.
+    /// Every message that a replica submitted, sorted by the call that caused it.
     pub(super) messages: Vec<Submitted>,
-    /// The calls that were acknowledged by a disk that has not been lost since.
+    /// The acknowledged calls, except those whose node has since lost its disk.
     pub(super) acknowledged: Vec<u32>,
-    /// Whether a member of the earlier design replaced its state by its peers'.
+    /// Whether a node of the handshake design replaced its state by the state of its peers.
     pub(super) has_taken_over: bool,
     /// One bit for each node that stopped with a fatal error on its present disk.
     pub(super) refused: u8,
@@ -96,7 +96,7 @@ pub(super) struct History {
 pub(super) struct Submitted {
     pub(super) call: u32,
     pub(super) id: MessageId,
-    /// The calls whose messages the sender had delivered.
+    /// The causal past: the calls whose messages the sender had delivered before this one.
     pub(super) past: Vec<u32>,
 }
 
@@ -145,7 +145,7 @@ impl Disk {
     }
 }
 
-/// Returns the request of a call. These models have no other calls.
+/// Returns the framed request that a call submits. These models make no other calls.
 pub(super) const fn request(call: &Call) -> Option<&FramedRequest> {
     match call {
         Call::Submit(Request::Framed(request)) => Some(request),
@@ -207,7 +207,7 @@ impl Replicas {
         effects.extend(last);
     }
 
-    /// Returns whether the member can go on.
+    /// Handles an event at a node of the handshake design. Returns `false` after a fatal error.
     fn step_handshake(
         &self,
         member: &mut incarnations::Running,
@@ -551,7 +551,7 @@ impl Protocol for Replicas {
     }
 }
 
-/// Formats a list as one value, so that a change shows it whole.
+/// Formats a list as one string, so that a diff shows the whole list.
 fn list(items: impl IntoIterator<Item: ToString>) -> Value {
     let items: Vec<String> = items.into_iter().map(|it| it.to_string()).collect();
     format!("[{}]", items.join(" ")).into()

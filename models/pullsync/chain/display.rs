@@ -1,4 +1,4 @@
-//! Decoded states of a chain's nodes for counterexamples.
+//! Formats the states of a chain's nodes for counterexamples.
 
 use concord_systems::pullsync::{Disk, Handler, HandlerState, Server, Storage as _, Worker};
 use serde_json::Value;
@@ -17,12 +17,12 @@ pub(super) fn index(disk: &Disk<Ids>) -> String {
     braced(entries.map(|(number, address)| format!("{number}: {}", text::name(address))))
 }
 
-/// Formats the numbers that a node has sealed for the node that it pulls from.
+/// Formats the bin IDs of its source that a node has sealed, that is, recorded as synced.
 pub(super) fn sealed(disk: &Disk<Ids>) -> String {
     ranges(disk.sets().flat_map(|(_, set)| set.ranges()))
 }
 
-/// Formats the chunks in the pull index, whose numbers differ between nodes.
+/// Formats the chunks in the pull index without their bin IDs, which differ between nodes.
 pub(super) fn view(disk: &Disk<Ids>) -> String {
     let indexed = disk.held().filter(|address| is_indexed(disk, **address));
     braced(indexed.map(|address| text::name(*address)))
@@ -61,7 +61,7 @@ pub(super) fn handler((stream, handler): (&Stream, &Handler<Ids>)) -> String {
     format!("{} {state}", text::stream(*stream))
 }
 
-/// Formats the registry as `peer/ruid: stream`.
+/// Formats a server's registry of running requests as `peer/ruid: stream`.
 pub(super) fn registry(server: &Server<Ids>) -> String {
     braced(server.registered().map(|((peer, ruid), stream)| {
         format!(

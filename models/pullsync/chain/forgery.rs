@@ -1,4 +1,4 @@
-//! Damaged and forged messages.
+//! The damaged and forged messages that may replace a real message in the chain models.
 
 use concord_systems::pullsync::{Message, Protocol as Streams, SmallData};
 
@@ -9,21 +9,21 @@ use super::protocol::{End, FOREIGN, LIVE, Part};
 pub enum Forgery {
     /// The stream ends after a prefix of the messages.
     Cut,
-    /// An offer names its first hash twice.
+    /// An offer lists its first hash twice.
     RepeatedHash,
-    /// An offer names the zero hash.
+    /// An offer lists the all-zero hash.
     ZeroHash,
-    /// The topmost of an offer lies below the range.
+    /// An offer's `topmost` bin ID is below the requested range.
     TopmostBelow,
-    /// The topmost of an offer lies above the range.
+    /// An offer's `topmost` bin ID is above the requested range.
     TopmostAbove,
-    /// The topmost of an offer is the largest number.
+    /// An offer's `topmost` bin ID is `u64::MAX`.
     TopmostMax,
-    /// A list of cursors lacks its last one.
+    /// A reply with cursors lacks the last bin's cursor.
     ShortCursors,
-    /// A delivered chunk has other data.
+    /// A delivered chunk's data does not match its address.
     InvalidChunk,
-    /// A delivered chunk has another address.
+    /// A delivered chunk has an address that the puller did not request.
     Unsolicited,
 }
 
@@ -66,7 +66,7 @@ pub(super) fn of(kind: Forgery, part: &Part) -> Vec<Part> {
         .collect()
 }
 
-/// Returns `part` cut after each number of messages. Cancels are lost instead, and clients' streams are never cut.
+/// Returns each truncation of `part`. Cancel streams are lost instead of cut, and streams of clients are never cut.
 fn cuts(part: &Part) -> Vec<Part> {
     if part.opens == Some(Streams::Cancel) || part.stream.1 & FOREIGN != 0 {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! History variables of a chain, and the checks of single steps.
+//! History variables of the chain models, and the properties that are checked on single steps.
 
 use concord_systems::map::SortedMap;
 use concord_systems::pullsync::{
@@ -14,51 +14,53 @@ use crate::violation::{braced, flag};
 use super::protocol::{BIN, Body, Call, Chain, End, Member, Part, Stream};
 use super::{Ids, display, text};
 
-/// The history looks for at least this many numbers in a set, whose ranges a variant may leave unsorted.
+/// The minimum number of bin IDs to probe in an interval set. Its last range is no bound, because a variant may leave
+/// the ranges unsorted.
 const MIN_NUMBERS: u64 = 8;
-/// The highest number that the history tracks. A forged offer can seal up to `u64::MAX`.
+/// The highest bin ID that the history variables track. A forged offer can seal up to `u64::MAX`.
 const MAX_NUMBERS: u64 = 256;
 
-/// The address of the only chunk whose first stamp is not verifiable.
+/// The address of the only chunk whose initial stamp is unverifiable.
 pub(super) const UNSTAMPED: u8 = 0x19;
 
 /// The history variables.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct History {
-    /// The server's entries in the range of each offer when it was made, and whether each was admissible.
+    /// For each open offer: the bin ID and address of the server's entries in its range when it was made, and whether
+    /// each had a verifiable stamp.
     pages: SortedMap<Stream, Vec<(u64, u8, bool)>>,
     /// The chunks that were uploaded again with a verifiable stamp.
     pub(super) restamped: SortedMap<u8, ()>,
-    /// For each node: the sealed numbers whose chunks it must have, with their addresses.
+    /// For each node: the sealed bin IDs whose chunks it must have, with their addresses.
     pub(super) owed: Vec<SortedMap<u64, u8>>,
-    /// For each node: the numbers it sealed since its set was last deleted or it was started.
+    /// For each node: the bin IDs that it sealed since it started or its interval set was last deleted.
     pub(super) sealed: Vec<SortedMap<u64, ()>>,
     /// For each node: the chunks that a client deleted there.
     pub(super) deleted: Vec<SortedMap<u8, ()>>,
-    /// For each node: the highest number that was durably assigned, and the highest cursor.
+    /// For each node: the highest bin ID that it durably assigned, and its highest cursor.
     assigned: Vec<(u64, u64)>,
     pub(super) happened: Happened,
     pub(super) broken: Broken,
 }
 
-/// Flags for the `sometimes` properties.
+/// The events that have occurred so far, for the `sometimes` properties.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Happened {
-    /// A part of a page was stored and nothing sealed.
+    /// An exchange was cut after some of its chunks were stored, and sealed nothing.
     pub partial: bool,
-    /// A pending cancel was consumed by the registration that it overtook.
+    /// A cancel arrived before its request, and ended the request on arrival.
     pub overtook: bool,
-    /// A chunk was rejected for its stamp, and its page was sealed.
+    /// A chunk with an unverifiable stamp was dropped, and its range was still sealed.
     pub rejected: bool,
-    /// A handler was ended by a cancel.
+    /// A cancel message ended a server's request handler.
     pub canceled: bool,
-    /// A wanted chunk was gone, and the others were delivered.
+    /// A wanted chunk was deleted after the offer, and the other chunks were delivered.
     pub vanished: bool,
     /// A request had an invalid bin or range.
     pub absurd: bool,
-    /// An offer was refused.
+    /// A puller refused an invalid offer.
     pub refused: bool,
-    /// A put was refused.
+    /// A puller's storage failed to store delivered chunks.
     pub full: bool,
 }
 
@@ -85,7 +87,7 @@ pub(super) struct Broken {
     pub cursors_asked_anew: bool,
 }
 
-/// Returns whether a chunk's first stamp is verifiable. In these models, the address determines that.
+/// Returns whether a chunk's initial stamp is verifiable, which its address determines in these models.
 pub(super) const fn is_stamped(address: u8) -> bool {
     address != UNSTAMPED
 }
@@ -210,7 +212,7 @@ impl History {
     }
 }
 
-/// One step of a running node that did not crash in it.
+/// A step that a node completed without crashing, with the history variables to update.
 struct Step<'a, 'b> {
     history: &'a mut History,
     seen: &'a Seen<'b, Chain>,
@@ -263,7 +265,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// Returns the part of a stream whose arrival caused the step, if any.
+    /// Returns the batch of stream messages whose arrival caused the step, if any.
     fn part(&self) -> Option<&'a Part> {
         match self.event {
             Event::Deliver { message, .. } => message.part(),
@@ -519,7 +521,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// Returns the range that a stream requested.
+    /// Returns the range of bin IDs that was requested on a stream.
     fn asked(&self, stream: Stream) -> Option<(u64, u64)> {
         if let Some(part) = self.part().filter(|part| part.stream == stream) {
             for message in &part.messages {
@@ -745,7 +747,7 @@ impl<'a, 'b> Step<'a, 'b> {
     }
 }
 
-/// Returns the messages that a step sent, each with its part.
+/// Returns the messages that a step sent, each with the [`Part`] that carries it.
 fn sent<'a>(seen: &'a Seen<'_, Chain>) -> impl Iterator<Item = (&'a Part, &'a Message<Ids>)> {
     let parts = seen.effects.iter().filter_map(|effect| match effect {
         Effect::Send { message, .. } => message.part(),
@@ -787,7 +789,7 @@ fn numbers(set: &IntervalSet) -> SortedMap<u64, ()> {
     found
 }
 
-/// Returns the numbers up to [`MAX_NUMBERS`] that a node has sealed for the node it pulls from.
+/// Returns the bin IDs, up to [`MAX_NUMBERS`], that a node has sealed for the node it pulls from.
 pub(super) fn set_of(disk: &Disk<Ids>, node: usize) -> SortedMap<u64, ()> {
     let peer = node.checked_sub(1);
     let set = peer.and_then(|peer| disk.intervals(&(peer as u8), BIN).ok().flatten());

@@ -1,4 +1,4 @@
-//! A chain of nodes, of which each pulls from the one before it.
+//! Models of a chain of pullsync nodes, in which each node pulls chunks from its predecessor.
 
 mod display;
 mod forgery;
@@ -27,13 +27,13 @@ pub use protocol::{Body, Call, Chain, End, Ids, Member, Packet, Part, Stream, Ti
 
 type Bounds = ClusterBounds<Chain>;
 
-/// The chunks of the models; the stamp of the last one is not verifiable.
+/// A chunk of the workloads. Only [`BAD`] has an unverifiable stamp.
 const X: Chunk<Ids> = chunk(0x11);
 const Y: Chunk<Ids> = chunk(0x12);
 const Z: Chunk<Ids> = chunk(0x13);
 const W: Chunk<Ids> = chunk(0x14);
 const BAD: Chunk<Ids> = chunk(history::UNSTAMPED);
-/// [`BAD`] with a verifiable stamp.
+/// The chunk [`BAD`] with a verifiable stamp.
 const RESTAMPED: Chunk<Ids> = Chunk { stamp: true, ..BAD };
 
 const fn chunk(address: u8) -> Chunk<Ids> {
@@ -44,7 +44,7 @@ const fn chunk(address: u8) -> Chunk<Ids> {
     }
 }
 
-/// Times out the exchange of the live worker.
+/// A call that times out the live worker's exchange.
 const EXPIRE: Call = Call::Expire(Worker::Live);
 
 const fn upload(chunk: Chunk<Ids>) -> Call {
@@ -103,8 +103,8 @@ fn cluster(chain: Chain, bounds: Bounds) -> Cluster {
     Cluster::new(chain, bounds, |cluster| claims(properties(cluster)))
 }
 
-/// Pages hold one chunk. Two chunks exist initially, and one is uploaded later. Streams are cut, an exchange times out,
-/// and its cancel may be lost.
+/// Returns the model `pullsync/cancels`. Pages hold one chunk. Two chunks exist initially, and one is uploaded later.
+/// Streams are cut, an exchange times out, and its cancel may be lost.
 fn cancels(budget: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, Y)];
     let mut bounds = bounds(&[(0, &[upload(Z)]), (1, &[EXPIRE])]);
@@ -117,7 +117,8 @@ fn cancels(budget: Budget) -> Cluster {
     cluster(chain(3, 1, &held, &variants::cancels()), bounds)
 }
 
-/// The chunks of [`cancels`], in pages of two. A chunk is deleted, a stream is cut, and a node crashes.
+/// Returns the model `pullsync/restarts`: the chunks of [`cancels`], in pages of two. A chunk is deleted, a stream is
+/// cut, and a node crashes.
 fn restarts(budget: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, Y)];
     let mut bounds = bounds(&[(0, &[upload(Z)]), (0, &[Call::Delete(X.address)])]);
@@ -129,8 +130,8 @@ fn restarts(budget: Budget) -> Cluster {
     cluster(chain(3, 2, &held, &variants::restarts()), bounds)
 }
 
-/// Pages hold two chunks. One chunk has an unverifiable stamp, and one is cached at the middle node. A peer leaves and
-/// returns, and a put fails.
+/// Returns the model `pullsync/neighbours`. Pages hold two chunks. One chunk has an unverifiable stamp, and one is
+/// cached at the middle node. A peer leaves and returns, and a put fails.
 fn neighbours(budget: Budget) -> Cluster {
     let held = [
         (0, Mode::Upload, X),
@@ -150,8 +151,8 @@ fn neighbours(budget: Budget) -> Cluster {
     cluster(chain, bounds)
 }
 
-/// Two nodes, with pages of two chunks. A chunk with an unverifiable stamp is uploaded again with a verifiable one. A
-/// node crashes, and its store is restored to its initial contents.
+/// Returns the check of `pullsync/stores`: two nodes, with pages of two chunks. A chunk with an unverifiable stamp is
+/// uploaded again with a verifiable one. A node crashes, and its store is restored to its initial contents.
 fn stores(budget: Budget) -> Check<Cluster> {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, BAD)];
     let uploads = [RESTAMPED, Z].map(upload);
@@ -178,7 +179,8 @@ fn stores(budget: Budget) -> Check<Cluster> {
     })
 }
 
-/// A puller resets its sets after its peer's crash, so only a second crash can interrupt the reset.
+/// Sets the maximum number of crashes, and the crash points that are unreachable. A puller resets its interval sets
+/// only after its peer has crashed, so interrupting a reset takes a second crash.
 fn set_crashes(model: &mut Cluster, count: u8) {
     model.bounds.faults.crashes = count;
     model.bounds.never = match count {
@@ -187,7 +189,7 @@ fn set_crashes(model: &mut Cluster, count: u8) {
     };
 }
 
-/// Pages hold two chunks. A server forges one message.
+/// Returns the model `pullsync/forgeries`. Pages hold two chunks, and a server forges one message.
 fn forgeries(_: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, Y)];
     let mut bounds = bounds(&[(0, &[upload(Z)])]);
@@ -197,8 +199,8 @@ fn forgeries(_: Budget) -> Cluster {
     cluster(chain, bounds)
 }
 
-/// Every node uploads, and neighbours upload a common chunk: it can be uploaded while it is being
-/// fetched. Stores keep epochs. In the full budget, a stream is cut.
+/// Returns the model `pullsync/uploaders`. Every node uploads, and neighbours upload a common chunk, possibly while it
+/// is being fetched. Stores keep epochs. In the full budget, a stream is cut.
 fn uploaders(budget: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, Y)];
     let middle = [W, Z].map(upload);
@@ -214,8 +216,8 @@ fn uploaders(budget: Budget) -> Cluster {
     cluster(chain, bounds)
 }
 
-/// The middle node serves two peers. The first one twice uses the ruid of an exchange that the last one
-/// cancels. In the full budget, a node crashes.
+/// Returns the model `pullsync/ruids`. The middle node serves two peers. The first peer twice uses the request ID
+/// (ruid) of an exchange that the last peer cancels. In the full budget, a node crashes.
 fn ruids(budget: Budget) -> Cluster {
     let held = [(1, Mode::Upload, X), (1, Mode::Upload, Y)];
     // The ruid of the last node's first live exchange.
@@ -229,8 +231,8 @@ fn ruids(budget: Budget) -> Cluster {
     cluster(chain(3, 2, &held, &variants::ruids()), bounds)
 }
 
-/// Two nodes. The first one fails a scan and sends invalid requests. The second one fails to open a
-/// stream, and is closed twice.
+/// Returns the model `pullsync/requests`, with two nodes. The first fails an index scan and sends invalid requests. The
+/// second fails to open a stream, and is closed twice.
 fn requests(_: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X)];
     let first = [
@@ -245,7 +247,7 @@ fn requests(_: Budget) -> Cluster {
     cluster(chain(2, 1, &held, &variants::requests()), bounds)
 }
 
-/// Two nodes. The server deletes its newest chunk, and the puller evicts a chunk.
+/// Returns the model `pullsync/removals`. The server deletes its newest chunk, and the puller evicts a chunk.
 fn removals(_: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X)];
     let calls = [upload(Z), Call::Delete(Z.address)];

@@ -14,12 +14,12 @@ use super::history::{is_indexed, runs, set_of, worker};
 use super::protocol::{BIN, Call, Chain, FOREIGN, Member, Tick};
 use super::{Ids, display, text};
 
-/// Pullsync on a chain of nodes.
+/// The cluster model of a chain of pullsync nodes.
 pub(super) type Cluster = cluster::Cluster<Chain>;
 type Claim = crate::checker::Claim<Cluster>;
 pub(super) type GlobalState = cluster::State<Chain>;
 
-/// Messages arrive, nodes restart, timers fire, and failed workers retry.
+/// The fairness of the liveness properties: messages arrive, nodes restart, timers fire, and failed workers retry.
 const FAIR: Fairness = Fairness {
     weak: &["start", "deliver", "retry", "idle"],
     strong: &[],
@@ -543,7 +543,7 @@ fn replicated(_: &Cluster, state: &GlobalState) -> bool {
     })
 }
 
-/// Returns whether the puller has every admissible chunk of the server, except those that it deleted.
+/// Returns whether the puller has every chunk of the server that has a verifiable stamp, except those that it deleted.
 fn holds_all(state: &GlobalState, node: usize, puller: &Member, server: &Member) -> bool {
     server.core.disk().entries(BIN).all(|(_, address)| {
         let is_settled = !state.ghost().is_admissible(address)
@@ -571,7 +571,7 @@ fn chained(_: &Cluster, state: &GlobalState) -> bool {
         return false;
     };
     let last = state.hosts.len() - 1;
-    // A chain with a link that is not connected carries nothing.
+    // Nothing is required of a chain with a disconnected link.
     if pairs.len() < last
         || state.ghost().deleted[1..]
             .iter()

@@ -20,18 +20,18 @@ use super::{display, forgery, repetition, text};
 
 use super::forgery::Forgery;
 
-/// Addresses, chunks and stamps of the model: two bins, of which the second is synced.
+/// The model's small address, chunk and stamp types. There are two bins, and only the second is synced.
 pub type Ids = Small<2>;
 /// A stream's id: the node that opened it, and a number.
 pub type Stream = (u8, u32);
 
 type Effects = Vec<Effect<Chain>>;
 
-/// The bin that is synced.
+/// The index of the only bin that nodes sync.
 pub(super) const BIN: u8 = 1;
-/// Set in the numbers of streams that a client opens to another node.
+/// The bit of a stream number that marks a stream opened by a client's [`Call::Ask`].
 pub(super) const FOREIGN: u32 = 1 << 29;
-/// Set in the numbers of exchanges of live workers.
+/// The bit of a stream number that marks an exchange of a live worker.
 pub(super) const LIVE: u32 = 1 << 11;
 pub(super) const CANCEL: u32 = 1 << 30;
 pub(super) const FETCH: u32 = 1 << 31;
@@ -43,7 +43,7 @@ pub struct Chain {
     pub settings: Vec<Arc<Settings<Ids>>>,
     /// The initial chunks, each with its node and the mode of its put.
     pub held: Vec<(usize, Mode, Chunk<Ids>)>,
-    /// The forgeries that may replace a message.
+    /// The kinds of forgery that may replace a message in flight.
     pub forgeries: &'static [Forgery],
     /// Whether stores keep epochs. Without them, nodes behave as in an earlier release.
     pub epochs: bool,
@@ -62,9 +62,9 @@ pub struct Member {
     /// peer may remember it.
     failures: u8,
     fetches: u8,
-    /// Whether the node that it pulls from is among its neighbours.
+    /// Whether this node's predecessor in the chain is currently its neighbour.
     pub listed: bool,
-    /// Whether the next stream cannot be opened.
+    /// Whether the next attempt to open a stream fails.
     pub(super) unreachable: bool,
     /// The latest known incarnation of each node.
     lives: Vec<Option<u8>>,
@@ -106,7 +106,7 @@ pub struct Part {
     pub stream: Stream,
     /// The stream's protocol, if this part opens it.
     pub opens: Option<Streams>,
-    /// Messages in order.
+    /// The messages, in the order in which they were sent.
     pub messages: Vec<Message<Ids>>,
     /// The stream's state after the messages.
     pub end: End,
@@ -130,20 +130,20 @@ pub enum End {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Call {
-    /// Puts a chunk.
+    /// Stores a chunk in this mode: upload, sync or cache.
     Put(Mode, Chunk<Ids>),
     /// Deletes a chunk, as garbage collection does.
     Delete(u8),
     /// Evicts a chunk that was synced.
     Evict(u8),
-    /// The deadline of the exchange of a worker passes.
+    /// Times out the running exchange of this worker.
     Expire(Worker),
-    /// The node that this one pulls from leaves its neighbourhood.
+    /// Removes the node's predecessor from its neighbours, until `Return`.
     Drop,
     Return,
-    /// The next put or scan of the storage fails.
+    /// Makes the storage's next put or index scan fail.
     Refuse(Failing),
-    /// The next stream cannot be opened.
+    /// Makes the next attempt to open a stream fail.
     Unreachable,
     /// Closes the core. The node keeps running.
     Close,
@@ -151,19 +151,19 @@ pub enum Call {
     Ask {
         /// The node that gets the request.
         to: u8,
-        /// Distinguishes this stream from the client's others.
+        /// The index that distinguishes this stream from the client's other streams.
         nth: u8,
         ruid: u32,
         bin: i32,
-        /// Start of the range.
+        /// The first requested bin ID.
         from: u64,
-        /// End of the range.
+        /// The last requested bin ID.
         until: u64,
     },
 }
 
 impl Call {
-    /// Returns whether the call uploads a chunk with a different stamp than its first.
+    /// Returns whether the call uploads a chunk with a stamp other than its initial one.
     pub(super) const fn restamps(&self) -> bool {
         matches!(self, Self::Put(Mode::Upload, chunk) if chunk.stamp != is_stamped(chunk.address))
     }
@@ -175,11 +175,11 @@ impl Call {
 pub enum Tick {
     /// Rereads the topology, which restarts failed workers and fetches.
     Retry,
-    /// The idle timer of a handler fires.
+    /// Fires the idle timer of this stream's handler, which then offers an incomplete page.
     Idle(Stream),
 }
 
-/// A step's effects and outgoing parts, one per stream in the order of first use.
+/// The effects of one step, and its outgoing messages grouped by stream in order of first use.
 struct Batch<'a> {
     effects: &'a mut Effects,
     parts: Vec<Part>,
@@ -221,7 +221,7 @@ impl Member {
         }
     }
 
-    /// Opens a stream.
+    /// Opens a stream to a peer, and returns the input that reports the result to the core.
     fn open(&mut self, peer: u8, purpose: Purpose, batch: &mut Batch<'_>) -> Input<Ids> {
         if std::mem::take(&mut self.unreachable) {
             return Input::Unopened { peer, purpose };
@@ -283,7 +283,7 @@ impl Member {
         }
     }
 
-    /// Handles a part that arrives on a stream.
+    /// Feeds the messages that arrive on a stream to the core.
     fn take(&mut self, from: u8, part: Part, batch: &mut Batch<'_>) {
         let Part {
             stream,
@@ -416,7 +416,7 @@ impl Member {
         }
     }
 
-    /// Runs `act`, then sends the parts that it collected.
+    /// Runs `act`, then sends the messages that it added to the batch.
     fn batched(&mut self, effects: &mut Effects, act: impl FnOnce(&mut Self, &mut Batch<'_>)) {
         let mut batch = Batch {
             effects,
@@ -706,7 +706,7 @@ impl Protocol for Chain {
         display::memory(member, self.settings.len())
     }
 
-    /// The cause of a violation states the relevant history.
+    /// Omits the history variables, because a violation's cause states the relevant ones.
     fn displayed_history(&self, _: &History) -> Value {
         Value::Null
     }

@@ -7,11 +7,11 @@ use super::{Call, X, Y, Z};
 /// The addresses of the synced bin that no workload or forgery uses.
 const UNUSED: [u8; 10] = [0x15, 0x16, 0x18, 0x1a, 0x1b, 0x1c, 0x1d, 0x1e, 0x1f, 0x10];
 
-/// The maximum number of `Ask` calls in a program.
+/// The maximum number of `Ask` calls in one client's program.
 const MAX_ASKS: usize = 4;
 
-/// Returns `call` for repetition `round` of its program: an upload has a new address, a removal has
-/// a chunk to remove, and a request has its own stream.
+/// Returns `call` adapted to repetition `round` of a client's program: an upload gets a new address, a removal targets
+/// an existing chunk, and a request gets its own stream.
 pub(super) fn repeated(call: &Call, round: usize) -> Call {
     let mut call = call.clone();
     match &mut call {

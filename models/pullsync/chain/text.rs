@@ -1,4 +1,4 @@
-//! Descriptions of streams, packets and calls.
+//! Formats the streams, packets and calls of the chain models for step labels.
 
 use std::fmt::Write as _;
 
@@ -20,7 +20,7 @@ pub(super) fn stream((opener, number): Stream) -> String {
     format!("{}.{purpose}", letter(opener))
 }
 
-/// Names a ruid, which is the number of its exchange's stream.
+/// Formats a request ID (ruid), which equals the number of its exchange's stream, as in `hist1`.
 pub(super) fn ruid(number: u32) -> String {
     let worker = match number & LIVE {
         0 => "hist",
@@ -71,7 +71,7 @@ pub(super) fn message_text(message: &Message<Ids>) -> String {
     }
 }
 
-/// Names a chunk by a letter. The chunk with an unverifiable stamp has a capital.
+/// Returns a chunk's letter, which is uppercase for the chunk with an unverifiable stamp.
 pub(super) fn name(address: u8) -> String {
     match address {
         0 => "zero".to_owned(),

@@ -62,7 +62,7 @@ fn content_unchecked() -> Variant {
     )
 }
 
-/// Variants of `pullsync/cancels`.
+/// Returns the variants of `pullsync/cancels`.
 pub(super) fn cancels() -> Vec<Variant> {
     vec![
         Variant::upstream(
@@ -206,7 +206,7 @@ pub(super) fn cancels() -> Vec<Variant> {
     ]
 }
 
-/// Variants of `pullsync/restarts`.
+/// Returns the variants of `pullsync/restarts`.
 pub(super) fn restarts() -> Vec<Variant> {
     vec![
         Variant::upstream(
@@ -238,7 +238,7 @@ pub(super) fn restarts() -> Vec<Variant> {
             |cluster| {
                 choose(cluster, |how| how.intervals.inside = Inside::Kept);
                 choose(cluster, |how| how.ranges = Ranges::ByCursor);
-                // Live gets beyond the cursor, and starts again from there.
+                // The live worker passes the cursor, and restarts from the cursor after its timeout.
                 let uploads = [Y, Z, W].map(upload);
                 only(cluster, &[(0, &uploads), (1, &[EXPIRE])]);
                 cluster.protocol.held.truncate(1);
@@ -353,7 +353,7 @@ pub(super) fn restarts() -> Vec<Variant> {
     ]
 }
 
-/// Variants of `pullsync/neighbours`.
+/// Returns the variants of `pullsync/neighbours`.
 pub(super) fn neighbours() -> Vec<Variant> {
     vec![
         Variant::upstream(
@@ -432,7 +432,7 @@ pub(super) fn neighbours() -> Vec<Variant> {
     ]
 }
 
-/// Variants of `pullsync/stores`.
+/// Returns the variants of `pullsync/stores`.
 pub(super) fn stores() -> Vec<Variant> {
     vec![
         Variant::mutant(
@@ -469,7 +469,7 @@ pub(super) fn stores() -> Vec<Variant> {
     ]
 }
 
-/// Variants of `pullsync/forgeries`.
+/// Returns the variants of `pullsync/forgeries`.
 pub(super) fn forgeries() -> Vec<Variant> {
     vec![
         Variant::upstream(
@@ -541,7 +541,7 @@ pub(super) fn forgeries() -> Vec<Variant> {
     ]
 }
 
-/// Variants of `pullsync/uploaders`.
+/// Returns the variants of `pullsync/uploaders`.
 pub(super) fn uploaders() -> Vec<Variant> {
     let violations: &[(&str, &[&str])] = &[
         ("numbered_again", &["stored_once"]),
@@ -555,7 +555,7 @@ pub(super) fn uploaders() -> Vec<Variant> {
     variants
 }
 
-/// Variants of `pullsync/ruids`.
+/// Returns the variants of `pullsync/ruids`.
 pub(super) fn ruids() -> Vec<Variant> {
     let violations: &[(&str, &[&str])] = &[
         ("shared_ruids", &["cancel_scoped", "no_leaked_handler"]),
@@ -564,7 +564,7 @@ pub(super) fn ruids() -> Vec<Variant> {
     subset::variants(cancels(), violations)
 }
 
-/// Variants of `pullsync/requests`.
+/// Returns the variants of `pullsync/requests`.
 pub(super) fn requests() -> Vec<Variant> {
     let violations: &[(&str, &[&str])] = &[
         ("cancel_unsent_ruid", &["cancels_own_failures"]),
@@ -577,7 +577,7 @@ pub(super) fn requests() -> Vec<Variant> {
     variants
 }
 
-/// Variants of `pullsync/removals`.
+/// Returns the variants of `pullsync/removals`.
 pub(super) fn removals() -> Vec<Variant> {
     let violations: &[(&str, &[&str])] = &[
         ("surviving_cursor", &["cursors_monotone", "hist_terminates"]),

@@ -1,4 +1,4 @@
-//! Interval sets alone: two sets with different lower limits.
+//! A model of the interval set data structure: operations on two sets with different lower limits.
 
 mod oracle;
 
@@ -31,14 +31,15 @@ const MANY: Spans = &[
     (MAX, MAX),
 ];
 
-/// The index of the span at which each set begins.
+/// The lower limit of each interval set, as an index into the model's spans.
 const LIMITS: [usize; 2] = [0, 2];
 const NAMES: [&str; LIMITS.len()] = ["a", "b"];
 
-/// An encoded set with a limit that neither set has, a valid range and a malformed one.
+/// The text of an interval set that must fail to parse: a lower limit that neither set has, a valid range, and a
+/// malformed range.
 const MALFORMED: &[u8] = b"1;3,3;5";
 
-/// A model of two sets, to which any spans can be added.
+/// A model of two interval sets. Added ranges start and end at the boundaries of `spans`.
 #[derive(Debug)]
 struct Sets {
     intervals: Intervals,
@@ -53,12 +54,12 @@ struct Process {
     seen: Seen,
 }
 
-/// Observations about the calls so far.
+/// Flags for the violations and witnesses that the calls so far have produced.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Seen {
-    /// A number that is in the set was reported as missing.
+    /// A gap query reported a number that is in the set.
     reported: bool,
-    /// A call's result differed from the reference's.
+    /// A call returned a different result than the reference set.
     wrong: bool,
     /// Adjacent ranges were merged.
     joined: bool,
@@ -72,9 +73,9 @@ struct Seen {
 enum Action {
     /// Adds the range from the start of one span to the end of another.
     Add(u8, u8, u8),
-    /// Merges the other set into this one.
+    /// Merges the set with the second index into the set with the first.
     Merge(u8, u8),
-    /// Replaces the set by a parsed text.
+    /// Replaces the set by the result of parsing this text.
     Parse(u8, Text),
     /// Queries the first gap, optionally up to the end of a span.
     Next(u8, Option<u8>),
@@ -83,11 +84,11 @@ enum Action {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Text {
-    /// The set's own encoding.
+    /// The set's own text encoding.
     Own,
-    /// The encoding of an empty set with the same limit.
+    /// The text encoding of an empty set with the same lower limit.
     Empty,
-    /// The text [`MALFORMED`].
+    /// The invalid encoding [`MALFORMED`].
     Malformed,
 }
 
@@ -289,7 +290,7 @@ impl Model for Sets {
         }]
     }
 
-    /// Operations that must change nothing apply only to non-empty sets.
+    /// Lists the enabled actions. Operations that must leave a set unchanged are tried only on non-empty sets.
     fn actions(&self, process: &Process, actions: &mut Vec<Action>) {
         let spans = 0..self.spans.len() as u8;
         let sets = 0..LIMITS.len() as u8;

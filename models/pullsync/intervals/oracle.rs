@@ -5,7 +5,7 @@ use serde::Serialize;
 /// Ascending spans that partition all numbers. A set of the model contains each span wholly or not at all.
 pub(super) type Spans = &'static [(u64, u64)];
 
-/// The spans that a set contains. The lowest bit is the first span.
+/// A reference interval set: one bit for each span that it contains, starting with the lowest bit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Held(u16);
 

@@ -1,4 +1,4 @@
-//! Decoded states of an exchange for counterexamples.
+//! Formats the states of the `pullsync/stream` model for counterexamples.
 
 use concord_systems::pullsync::limits::HASH_SIZE;
 use concord_systems::pullsync::wire::Message;
@@ -11,7 +11,7 @@ use super::{State, Stream};
 use crate::readable::{self, counted};
 use crate::violation::braced;
 
-/// Names a chunk as the step that uploads it does.
+/// Returns a chunk's name, such as `chunk 0`, as in the label of its upload step.
 pub(super) fn chunk(model: &Stream, address: &[u8]) -> String {
     match model.chunks.iter().position(|it| it.address.0 == address) {
         Some(index) => format!("chunk {index}"),

@@ -1,5 +1,5 @@
-//! One exchange between a puller and a server over two byte pipes, each side with its own frame reader. The network
-//! splits the bytes into pieces, and may end either direction.
+//! A model of one exchange between a puller and a server over two byte pipes. Each side has its own frame reader. The
+//! network splits the bytes into pieces, and may cut either direction.
 
 mod display;
 mod pipe;
@@ -23,7 +23,7 @@ use pipe::Pipe;
 use properties::{correct, properties, variants};
 use side::{Client, Serving, Side as _, Stage};
 
-/// The overlay addresses of both sides. All chunks are in bin 0 of both.
+/// The server's overlay address. All chunks are in bin 0 of both the server and the puller.
 const SERVER: Address = Address([0x80; HASH_SIZE]);
 const PULLER: Address = Address([0xc0; HASH_SIZE]);
 
@@ -39,12 +39,12 @@ pub(super) fn model() -> Named {
 /// A model of one exchange between a puller and a server.
 #[derive(Debug)]
 pub(super) struct Stream {
-    /// The strategies of both sides.
+    /// The strategies, correct or defective, that the puller and the server use.
     how: Strategies,
     frames: wire::Strategies,
     /// The number of chunks put on the server, before or after the request. It equals the page size.
     uploads: u8,
-    /// The maximum number of directions that the network cuts.
+    /// The maximum number of pipes that the network cuts.
     cuts: u8,
     /// The chunks that can be uploaded: a page of small ones, and one that exceeds the frame limit.
     chunks: Vec<Chunk<Real>>,
@@ -65,37 +65,37 @@ pub(super) struct State {
     seen: Seen,
 }
 
-/// Observations about the steps so far.
+/// Flags for the violations and witnesses that the steps so far have produced.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Seen {
     /// A written frame was refused, or decoded as a different message.
     misread: bool,
-    /// A direction ended within a frame.
+    /// A pipe ended in the middle of a frame.
     cut: bool,
-    /// An end within a frame was reported as a clean end.
+    /// A reader reported a clean end of stream in the middle of a frame.
     clean_cut: bool,
-    /// Two frames arrived in one piece.
+    /// One read completed two frames.
     together: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
-    /// A chunk is put on the server.
+    /// Uploads the chunk with this index to the server.
     Upload(u8),
     /// The puller requests all chunks.
     Request,
     /// The puller requests all chunks and sends its want without waiting for the offer.
     RequestAndWant,
-    /// This number of bytes arrives at a side.
+    /// Delivers this number of bytes to the puller or the server.
     Deliver(To, u32),
-    /// A side reads the end of its input.
+    /// The puller or the server reads the end of its input.
     End(To),
-    /// The network ends a direction, and its bytes in flight are lost.
+    /// The network cuts a pipe, and its bytes in flight are lost.
     Cut(To),
 }
 
-/// A direction, named after its reader.
+/// A direction of the stream, named after the side that reads it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum To {
@@ -212,7 +212,7 @@ impl Model for Stream {
         }]
     }
 
-    /// `next_state` rejects the actions that are not enabled.
+    /// Lists the candidate actions. `next_state` rejects those that are not enabled.
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         actions.extend((0..self.chunks.len() as u8).map(Action::Upload));
         actions.extend([Action::Request, Action::RequestAndWant]);

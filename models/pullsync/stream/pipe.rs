@@ -1,4 +1,4 @@
-//! One direction of a stream: bytes that arrive in pieces, until it ends.
+//! A byte pipe: one direction of a stream, whose frames arrive in arbitrary pieces.
 
 use std::collections::VecDeque;
 
@@ -12,13 +12,13 @@ pub(super) struct Pipe {
     frames: VecDeque<Bytes>,
     /// The number of bytes of the first frame that have arrived.
     pub(super) arrived: usize,
-    /// The end that the reader sees after the last frame. A reset is seen at once.
+    /// How the pipe ended, if it has. The reader sees a reset immediately, and other endings after the last frame.
     pub(super) ending: Option<Ending>,
     /// The original messages that were written and have not been read.
     pub(super) unread: VecDeque<Message>,
 }
 
-/// How a direction ends.
+/// The way in which one direction of a stream ends.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Ending {
     /// The writer closed the direction.
@@ -60,7 +60,7 @@ impl Pipe {
         Some(())
     }
 
-    /// Returns the ending, if the reader can see it now.
+    /// Returns how the pipe ended, if the reader can already observe that.
     pub(super) fn seen_end(&self) -> Option<Ending> {
         let ending = self.ending?;
         let seen = ending == Ending::Reset || self.frames.is_empty();
@@ -72,8 +72,8 @@ impl Pipe {
         self.arrived > 0
     }
 
-    /// Returns the possible sizes of the next piece. It ends in any frame: after the first or last byte of the length,
-    /// or after the first, second-to-last or last byte of the body.
+    /// Returns the possible sizes of the next read. A read may end in any frame: after the first or last byte of the
+    /// length, or after the first, second-to-last or last byte of the body.
     pub(super) fn pieces(&self) -> Vec<u32> {
         let mut start = 0;
         let mut pieces = Vec::new();
@@ -91,7 +91,7 @@ impl Pipe {
         pieces.map(|cut| (cut - self.arrived) as u32).collect()
     }
 
-    /// Removes a piece, and returns it with the number of frames that it completes.
+    /// Removes the next `bytes` bytes, and returns them with the number of frames that they complete.
     pub(super) fn take(&mut self, bytes: u32) -> Option<(Vec<u8>, usize)> {
         let mut left = bytes as usize;
         let mut piece = Vec::with_capacity(left);

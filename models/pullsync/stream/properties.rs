@@ -1,4 +1,4 @@
-//! Properties and variants of a single stream.
+//! Properties and variants of the `pullsync/stream` model.
 
 use concord_systems::pullsync::{Storage as _, Strategies, wire};
 
@@ -96,7 +96,7 @@ fn is_subset(state: &State) -> bool {
     held.all(|address| ours.chunk(address) == theirs.chunk(address))
 }
 
-/// Returns whether the puller has every chunk up to the topmost of its exchange.
+/// Returns whether the puller has every chunk up to the `topmost` bin ID of its exchange.
 fn is_whole(state: &State) -> bool {
     let entries = state.serving.disk.entries(0);
     let mut entries = entries.take_while(|(number, _)| Some(*number) <= state.client.topmost);

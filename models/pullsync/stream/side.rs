@@ -1,4 +1,4 @@
-//! The two sides of the stream: the system's own exchange and server, fed by its own reader of frames.
+//! The puller and the server of the stream model. Each feeds the system's real code from a real frame reader.
 
 use concord_systems::pullsync::wire::{Kind, Message as Written, Reader, faulty};
 use concord_systems::pullsync::{
@@ -11,19 +11,19 @@ use super::pipe::{Ending, Pipe};
 use super::{PULLER, Seen, Stream, display};
 use crate::violation::violates;
 
-/// One side's frame reader and progress.
+/// The frame reader and the progress of the puller or the server.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Line {
     pub(super) reader: Reader,
     pub(super) stage: Stage,
 }
 
-/// A side's progress in the exchange (spec 6, stream endings).
+/// The progress of the puller or the server in the exchange (spec 6, stream endings).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Stage {
-    /// The side has not begun.
+    /// The puller has not sent its request yet.
     Idle,
-    /// The side reads and writes.
+    /// The exchange is in progress.
     Running,
     /// The side has closed its direction and waits for the other to end.
     Closing,
@@ -44,7 +44,7 @@ impl Line {
     }
 }
 
-/// A side of the stream, driven by its frame reader. The side fails if a step returns `None`.
+/// The puller or the server, driven by its frame reader. It fails if a step returns `None`.
 pub(super) trait Side {
     fn line(&mut self) -> &mut Line;
     /// Returns the kind of message to read next, or `None` if the side reads no more.
@@ -135,15 +135,15 @@ pub(super) trait Side {
     }
 }
 
-/// The puller.
+/// The pulling side of the stream, with its exchange and disk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Client {
     pub(super) line: Line,
     exchange: Option<Exchange<Real>>,
     pub(super) disk: Disk<Real>,
-    /// Whether the want was sent with the request.
+    /// Whether the puller sent its `Want` message together with the request, before the offer.
     pub(super) early: bool,
-    /// The topmost of the exchange, once it has succeeded.
+    /// The highest bin ID that the exchange covered, once it has succeeded.
     pub(super) topmost: Option<u64>,
 }
 
@@ -253,7 +253,7 @@ impl Side for Client {
 /// The stream's id at the server.
 const STREAM: u64 = 1;
 
-/// The server.
+/// The serving side of the stream, with its server and disk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Serving {
     pub(super) line: Line,
@@ -270,7 +270,7 @@ impl Serving {
         }
     }
 
-    /// Puts a chunk, and polls a waiting handler.
+    /// Stores an uploaded chunk, and resumes a handler that waits for one.
     pub(super) fn upload(
         &mut self,
         chunk: Chunk<Real>,
@@ -292,7 +292,7 @@ impl Serving {
         }
     }
 
-    /// Returns whether the server holds a want that arrived before its offer.
+    /// Returns whether the server holds a `Want` message that arrived before its offer.
     pub(super) fn keeps_early_want(&self) -> bool {
         let handler = self.server.handler(&STREAM);
         handler.is_some_and(|handler| handler.early.is_some())
