@@ -313,12 +313,16 @@ impl Pair for LargeStore {
     type Action = Action;
 
     const NAME: &str = "catalog/large_store";
-    const STATEMENT: &str = "A split that uses the store's summary has the result, and leaves the engine with the \
-        table, that a scan of all routes predicts. The summary reports exactly the splits since the last other change.";
-    const WITNESS: (&str, &str) = ("splits_summarized", "The summary reports several splits.");
+    const STATEMENT: &str = "A split that uses the store's route summary returns the same result \
+        and engine table as one that scans all routes. The summary lists exactly the splits \
+        since the last change of another kind.";
+    const WITNESS: (&str, &str) = (
+        "splits_summarized",
+        "The store's route summary lists several splits.",
+    );
     const VARIANT: (&str, &str) = (
         "children_lose_state",
-        "The halves of a route do not inherit its state.",
+        "The children of a split do not inherit the parent route's state.",
     );
     const SETUPS: &[&str] = &["level_1", "level_2"];
     const KINDS: &[&str] = &["split", "foreign_write", "access", "register"];

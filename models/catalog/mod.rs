@@ -45,91 +45,95 @@ fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
 const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     kept(
         "H2",
-        "Kept as it is: catalog/engine reaches it, halves_vanished.",
+        "Allowed behavior, shown by `halves_vanished` in catalog/engine.",
     ),
     kept(
         "H3",
-        "Kept as it is: catalog/engine reaches it, hot_key_stayed.",
+        "Allowed behavior, shown by `hot_key_stayed` in catalog/engine.",
     ),
     kept(
         "H4",
-        "Kept as it is: catalog/engine reaches it, accesses_lost.",
+        "Allowed behavior, shown by `accesses_lost` in catalog/engine.",
     ),
     kept(
         "H5",
-        "Kept as it is: catalog/bootstraps reaches it, empty_node_seeds.",
+        "Allowed behavior, shown by `empty_node_seeds` in catalog/bootstraps.",
     ),
     kept(
         "H6",
-        "Kept as it is: catalog/foreign_writes reaches it, routes_without_version.",
+        "Allowed behavior, shown by `routes_without_version` in catalog/foreign_writes.",
     ),
     kept(
         "H7",
-        "Kept as it is: catalog/rollbacks reaches it, saved_then_stale.",
+        "Allowed behavior, shown by `saved_then_stale` in catalog/rollbacks.",
     ),
     kept(
         "H8",
-        "Kept as it is: catalog/rollbacks reaches it, same_version_other_table.",
+        "Allowed behavior, shown by `same_version_other_table` in catalog/rollbacks.",
     ),
     kept(
         "H10",
-        "Kept as it is: catalog/foreign_writes reaches it, counter_lags.",
+        "Allowed behavior, shown by `counter_lags` in catalog/foreign_writes.",
     ),
     kept(
         "H11",
-        "Kept as it is: catalog/foreign_writes reaches it, bad_record_disables.",
+        "Allowed behavior, shown by `bad_record_disables` in catalog/foreign_writes.",
     ),
     kept(
         "H12",
-        "Kept as it is: catalog/foreign_writes reaches it, compacted_past_the_newest.",
+        "Allowed behavior, shown by `compacted_past_the_newest` in catalog/foreign_writes.",
     ),
     kept(
         "H13",
-        "Kept as it is: catalog/saves and catalog/deltas reach it, fenced_route_split.",
+        "Allowed behavior, shown by `fenced_route_split` in catalog/saves and catalog/deltas.",
     ),
     kept(
         "H14",
-        "Kept as it is: catalog/histories reaches it, id_changes_hands.",
+        "Allowed behavior, shown by `id_changes_hands` in catalog/histories.",
     ),
     kept(
         "H15",
-        "Kept as it is: catalog/permissive reaches it, durable_split_fails.",
+        "Allowed behavior, shown by `durable_split_fails` in catalog/permissive.",
     ),
     kept(
         "H16",
-        "Kept as it is: catalog/permissive reaches it, sync_fails_again.",
+        "Allowed behavior, shown by `sync_fails_again` in catalog/permissive.",
     ),
     kept(
         "H17",
-        "Takes nodes with stores of their own; here all nodes share one.",
+        "Requires nodes with separate stores, but all nodes of the models share one.",
     ),
     kept(
         "H18",
-        "Kept as it is: catalog/foreign_deltas reaches it, older_reader_fails.",
+        "Allowed behavior, shown by `older_reader_fails` in catalog/foreign_deltas.",
     ),
     kept(
         "H20",
-        "Kept as it is: catalog/delta_rollbacks reaches it, engine_ahead_of_the_catalog.",
+        "Allowed behavior, shown by `engine_ahead_of_the_catalog` in catalog/delta_rollbacks.",
     ),
     kept(
         "H21",
-        "Kept as it is: catalog/foreign_deltas reaches it, hole_in_the_log.",
+        "Allowed behavior, shown by `hole_in_the_log` in catalog/foreign_deltas.",
     ),
     kept(
         "C1",
-        "A data race within one engine: loom finds it in a variant of the shell (tests/loom/catalog).",
+        "A data race within one engine. loom finds it in a variant of the shell \
+         (tests/loom/catalog).",
     ),
     kept(
         "C2",
-        "Keys are immutable buffers, so nothing can be changed through them: the compiler rules it out, and a doctest of the shell shows that.",
+        "Keys are immutable buffers, so the compiler rejects any change through them, as a \
+         doctest of the shell shows.",
     ),
     kept(
         "C5",
-        "Which error a caller sees, and a version that the reply carries: neither changes a state. Splits return their own version, and a conflict as one; tests ask for it.",
+        "Affects only the error and the version in a reply, not the state. Tests check that a \
+         split returns its own version, and reports a conflict as such.",
     ),
     kept(
         "C6",
-        "A field of a reply: here the commit timestamp is one of its own.",
+        "Affects only a reply's fields. This implementation returns the commit timestamp in a \
+         separate field.",
     ),
 ];
 

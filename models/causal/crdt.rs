@@ -155,11 +155,14 @@ fn build(budget: Budget, strategies: Strategies) -> ConvergenceModel {
         .replicas(if budget == Budget::Full { 3 } else { 2 })
         .operations(4)
         .merges(1, state)
-        .satisfies(mailboxes.named("mailbox_add_wins").stated(
-            "A mailbox is visible if it has a create that no delete saw.",
-        ))
+        .satisfies(
+            mailboxes
+                .named("mailbox_add_wins")
+                .stated("A mailbox is visible if it has a create that no delete observed."),
+        )
         .satisfies(mails.named("mail_add_wins").stated(
-            "A mail is present if it has an append that no expunge and no delete of its mailbox saw.",
+            "A mail is present if it has an append that was observed by no expunge and no delete \
+             of its mailbox.",
         ))
         .model()
 }
@@ -177,7 +180,7 @@ pub(super) fn model() -> Named {
             &["D25"],
             &["converges", "mail_add_wins"],
             Status::Fixed,
-            "Create empties the mails of its mailbox.",
+            "Creating a mailbox removes the mails that it already has.",
             with(|how| how.create = CreateEffect::ResetsMails),
         ),
         VariantOf::upstream(
@@ -185,7 +188,8 @@ pub(super) fn model() -> Named {
             &["D26"],
             &["converges", "mail_add_wins"],
             Status::Fixed,
-            "Delete drops all mails of its mailbox, including those that its sender had not seen.",
+            "Deleting a mailbox removes all its mails, including those that the sender had not \
+             observed.",
             with(|how| how.delete = DeleteEffect::DropsAll),
         ),
         VariantOf::upstream(
@@ -193,13 +197,14 @@ pub(super) fn model() -> Named {
             &["D29"],
             &["no_panic"],
             Status::Present,
-            "Removing a pair that is already gone halts the node.",
+            "Removing an element that was already removed halts the node.",
             with(|how| how.absent = Absent::Fatal),
         ),
         VariantOf::mutant(
             "joins_tags",
             &["mailbox_add_wins"],
-            "Pairs are identified by their tags, so a state transfer cannot tell an unseen add from a removed one.",
+            "Elements are identified only by their tags, so a state transfer cannot distinguish \
+             an unobserved add from a removed one.",
             with(|how| how.identity = Identity::Tag),
         ),
     ];

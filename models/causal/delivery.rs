@@ -157,8 +157,9 @@ impl Pair for Delivery {
     type Action = Transfer;
 
     const NAME: &str = "causal/delivery";
-    const STATEMENT: &str = "The index delivers and purges the same messages in the same order as a scan of the \
-        receive log, and clocks of every size compare and merge entry by entry.";
+    const STATEMENT: &str = "The index of undelivered messages delivers and purges them in the \
+        same order as a linear scan of the receive log. Vector clocks of every size compare and \
+        merge entry by entry.";
     const WITNESS: (&str, &str) = (
         "burst_delivered",
         "More than 64 messages of one sender were delivered.",

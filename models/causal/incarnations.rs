@@ -152,12 +152,13 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     vec![
         Claim::always("convergence", convergence)
             .stated(
-                "Under the handshake of earlier releases, nodes that greeted all others and have equal clocks \
-                 have equal sets. Assumes one lost directory, which is empty or a copy from before a start, and \
-                 that all members have met if there are more than two.",
+                "With the handshake of earlier releases, nodes that have greeted all peers and \
+                 have equal clocks have equal sets. Assumes that only one data directory is lost, \
+                 that it is replaced by an empty one or a copy from before a start, and that the \
+                 members of a group of more than two have all met.",
             )
             .witness("took_over")
-        .explains_path(cause!("convergence")),
+            .explains_path(cause!("convergence")),
         Claim::leads_to(
             "acknowledged_reaches_all",
             Cluster::clients_done,
@@ -165,15 +166,21 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             fairness,
         )
         .stated(
-            "Every message acknowledged by a directory that was not lost reaches all nodes. Has the \
-             assumptions of `convergence`, and assumes that no member dies.",
+            "Every acknowledged message eventually reaches all nodes, unless its sender's data \
+             directory was lost. Has the assumptions of `convergence`, and assumes that no member \
+             fails permanently.",
         )
         .witness("resubmitted")
         .explains_path(cause!("acknowledged_reaches_all")),
-        Claim::sometimes("took_over", |_: &Cluster, state: &GlobalState| state.ghost().took_over)
-            .stated("A node learns that it lost messages, and takes over what its peer holds."),
-        Claim::sometimes("resubmitted", |_: &Cluster, state: &GlobalState| state.ghost().resubmitted).stated(
-            "A node submits again what it had acknowledged before it learned that it lost messages.",
+        Claim::sometimes("took_over", |_: &Cluster, state: &GlobalState| {
+            state.ghost().took_over
+        })
+        .stated("A node detects that it lost messages, and adopts its peer's state."),
+        Claim::sometimes("resubmitted", |_: &Cluster, state: &GlobalState| {
+            state.ghost().resubmitted
+        })
+        .stated(
+            "A node resubmits the messages that it acknowledged before it detected its data loss.",
         ),
     ]
 }
@@ -183,14 +190,14 @@ pub(super) fn variants() -> Vec<VariantOf<Cluster>> {
         VariantOf::mutant(
             "known_by_name",
             &["convergence", "acknowledged_reaches_all"],
-            "Nodes are known by their names alone: a peer takes new messages of one that lost its \
-             directory for old ones.",
+            "Nodes are identified by name without an incarnation, so a peer treats new messages \
+             from a node that lost its data directory as duplicates.",
             |cluster: &mut Cluster| cluster.protocol.greets = false,
         ),
         VariantOf::mutant(
             "unfair",
             &["acknowledged_reaches_all"],
-            "The scheduler need not be fair: a node may never greet its peer.",
+            "The correct code without fairness: a node may never greet its peer.",
             |cluster: &mut Cluster| cluster.protocol.fair = false,
         ),
     ]

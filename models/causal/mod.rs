@@ -36,7 +36,8 @@ pub use protocol::{Applies, Call, Causal, Packet, Tick, Wire};
 /// Causal's entry in the registry.
 pub const SYSTEM: System = System {
     name: "causal",
-    summary: "Reliable, causally ordered messages with vector clocks, and the OR-set they carry",
+    summary: "Reliable causal broadcast with vector clocks, and an OR-set that is replicated \
+        over it",
     models,
     replay,
     not_expressible: NOT_EXPRESSIBLE,
@@ -79,56 +80,59 @@ fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
 const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     NotExpressible {
         id: "D13",
-        reason: "A race between routines of one process, which a step of the core cannot show: \
-                 loom finds the deadlock (self_signal).",
+        reason: "A race between threads of one process, which the core's atomic steps cannot \
+            express. loom finds the deadlock (self_signal).",
     },
     NotExpressible {
         id: "D14",
-        reason: "A cycle of locks between routines of one process: loom finds the deadlock \
-                 (lock_cycle).",
+        reason: "A lock cycle between threads of one process. loom finds the deadlock \
+            (lock_cycle).",
     },
     NotExpressible {
         id: "D15",
-        reason: "A client that is silent while its call holds a lock. Calls reach a model whole; \
-                 loom finds the deadlock (silent_client).",
+        reason: "A client stalls while its call holds a lock, but calls are atomic in a model. \
+            loom finds the deadlock (silent_client).",
     },
     NotExpressible {
         id: "D21",
-        reason: "Open connections are the transport's. A test of the adapter counts descriptors.",
+        reason: "Open connections belong to the transport, which is not modeled. An adapter test \
+            counts file descriptors.",
     },
     NotExpressible {
         id: "D22",
-        reason: "Errors of reading a connection and of a handshake are the transport's. Tests of \
-                 the adapter send garbage and break handshakes.",
+        reason: "Read and handshake errors belong to the transport, which is not modeled. \
+            Adapter tests send garbage and abort handshakes.",
     },
     NotExpressible {
         id: "D23",
-        reason: "The text of errors of sockets is the transport's. The adapter retries on every \
-                 error; the cluster test cuts connections at any place.",
+        reason: "Socket error messages belong to the transport, which is not modeled. The \
+            adapter retries on every error, and the cluster test cuts connections at arbitrary \
+            points.",
     },
     NotExpressible {
         id: "D24",
-        reason: "Closing under routines that wait or write: loom finds the routine that waits for \
-                 ever (silent_close).",
+        reason: "Closing a node while threads wait or write. loom finds the thread that waits \
+            forever (silent_close).",
     },
     NotExpressible {
         id: "D30",
-        reason: "A failed write counts as a crash here, so nothing is undone in memory.",
+        reason: "The models treat a failed write as a crash, so there is no in-memory state to \
+            roll back.",
     },
     NotExpressible {
         id: "D32",
-        reason: "A lock that stays taken on an error path: the core is owned by one routine and \
-                 has no lock.",
+        reason: "A lock is not released on an error path. The core has a single owner and no \
+            locks.",
     },
     NotExpressible {
         id: "D34",
-        reason: "A model needs every step to be a function. That equal runs give equal bytes is a \
-                 test of the core.",
+        reason: "A model requires deterministic steps. A test of the core checks that equal runs \
+            produce equal bytes.",
     },
     NotExpressible {
         id: "D35",
-        reason: "A missing lock and one that stays taken: the core is owned by one routine and \
-                 has no lock.",
+        reason: "One lock is missing and another is not released. The core has a single owner \
+            and no locks.",
     },
 ];
 

@@ -45,9 +45,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             !state.ghost().broken.causal_order
         })
         .stated(
-            "If a message was delivered or submitted at the sender of another before that was \
-             submitted, no node delivers the other before it. Assumes that no disk is lost or \
-             restored.",
+            "No node delivers a message before its causal predecessors: the messages that its \
+             sender had delivered or submitted earlier. Assumes that no disk is lost or restored.",
         )
         .named_in_spec()
         .witness("waited_for_another")
@@ -56,24 +55,21 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             !state.ghost().broken.exactly_once
         })
         .stated(
-            "No node delivers a message twice, and its sets are those that follow from the \
-             messages it delivered, each taken once. Assumes that no disk is lost or restored.",
+            "No node delivers a message twice, and its sets equal the result of applying each \
+             delivered message once. Assumes that no disk is lost or restored.",
         )
         .named_in_spec()
         .witness("duplicate_at_hand")
         .explains_path(cause!("exactly_once")),
         Claim::always("no_gap", |_, state| !state.ghost().broken.no_gap)
-            .stated(
-                "At each node the numbers of the messages delivered from one sender are \
-                 consecutive.",
-            )
+            .stated("Each node delivers each sender's messages with consecutive sequence numbers.")
             .named_in_spec()
             .witness("waited_for_another")
             .explains_path(cause!("no_gap")),
         Claim::always("clock_is_delivered", clock_is_delivered)
             .stated(
-                "At each node every clock entry is the number of messages delivered from that \
-                 member, plus the preset value. Assumes that no disk is lost or restored.",
+                "Each entry of a node's vector clock equals its initial value plus the number of \
+                 messages delivered from that member. Assumes that no disk is lost or restored.",
             )
             .named_in_spec()
             .witness("converged_after_every_fault")
@@ -83,7 +79,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             !state.ghost().broken.clock_monotone
         })
         .stated(
-            "No clock entry ever decreases, across crash and recovery. Assumes that no disk is \
+            "No entry of a vector clock decreases, even across a crash. Assumes that no disk is \
              lost or restored.",
         )
         .named_in_spec()
@@ -93,33 +89,34 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             !state.ghost().broken.stamp_unique
         })
         .stated(
-            "No two messages travel under one number of one sender, and none is left out. \
-             Assumes that no disk is lost or restored.",
+            "A sender never reuses or skips a sequence number. Assumes that no disk is lost or \
+             restored.",
         )
         .named_in_spec()
         .witness("converged_after_every_fault")
         .explains_path(cause!("stamp_unique")),
         Claim::always("no_loss", |_, state| !state.ghost().broken.no_loss)
             .stated(
-                "A message whose submit answered, or whose record is complete in the send log, \
-                 stays there until every peer has it in its receive log or has delivered it. \
-                 Assumes that no disk is lost or restored.",
+                "A message that was acknowledged, or completely written to the send log, stays in \
+                 that log until every peer has stored or delivered it. Assumes that no disk is \
+                 lost or restored.",
             )
             .named_in_spec()
             .witness("converged_after_every_fault")
             .explains_path(cause!("no_loss")),
         Claim::always("ack_honest", |_, state| !state.ghost().broken.ack_honest)
             .stated(
-                "No ack cursor exceeds what its peer has durably stored. Assumes that no disk is \
-                 lost or restored.",
+                "A node records a message as confirmed only if the peer has durably stored it. \
+                 Assumes that no disk is lost or restored.",
             )
             .named_in_spec()
             .witness("converged_after_every_fault")
             .explains_path(cause!("ack_honest")),
         Claim::always("log_drains", log_drains)
             .stated(
-                "After a run of apply the receive log holds only entries that wait, and at rest \
-                 both logs are empty.",
+                "After a node applies its receive log, only messages with undelivered \
+                 dependencies remain. When the cluster is quiescent, all send and receive logs \
+                 are empty.",
             )
             .named_in_spec()
             .witness("duplicate_at_hand")
@@ -127,10 +124,12 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         Claim::always("no_poison", no_poison)
             .stated(match has_strangers {
                 true => {
-                    "No payload, no malformed input and no clock with a non-member halts a node."
+                    "A node never halts because of a payload, malformed input, or a clock that \
+                     names a non-member."
                 }
                 false => {
-                    "No message of a member halts a node, even if its payload is no operation."
+                    "A member's message never halts a node, even if its payload is not a valid \
+                     operation."
                 }
             })
             .named_in_spec()
@@ -138,8 +137,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .explains_path(cause!("no_poison")),
         Claim::always("convergence", convergence)
             .stated(
-                "Nodes with equal clocks have equal sets, and at rest all clocks and sets are \
-                 equal. Assumes that no disk is lost or restored.",
+                "Nodes with equal clocks have equal sets. When the cluster is quiescent, all \
+                 clocks and sets are equal. Assumes that no disk is lost or restored.",
             )
             .named_in_spec()
             .witness("concurrent_messages")
@@ -148,7 +147,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         Claim::always("codec_round_trip", |_, state| {
             !state.ghost().broken.codec_round_trip
         })
-        .stated("Every message that travels says what was submitted.")
+        .stated("Every sent message decodes to the message that was submitted.")
         .named_in_spec()
         .witness("rest_after_work")
         .explains_path(cause!("codec_round_trip")),
@@ -159,15 +158,18 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             fairness,
         )
         .stated(
-            "Every message whose submit answered or whose record is complete is delivered \
-             everywhere. Assumes that every stopped node, including the sender, restarts on its \
-             own intact disk.",
+            "Every message that was acknowledged, or completely written to the send log, is \
+             eventually delivered at all nodes. Assumes that every stopped node, including the \
+             sender, restarts with its disk intact.",
         )
         .named_in_spec()
         .witness("converged_after_every_fault")
         .explains_path(cause!("eventual_delivery")),
         Claim::leads_to("progress", work_left, no_work_left, fairness)
-            .stated("What can be delivered or purged is, and no node looks at one entry for ever.")
+            .stated(
+                "Every deliverable message in a receive log is eventually delivered, every \
+                 duplicate is purged, and no node loops forever on one entry.",
+            )
             .named_in_spec()
             .witness("converged_after_every_fault")
             .explains_path(cause!("progress")),
@@ -175,37 +177,38 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             !state.ghost().broken.flush_offers_all
         })
         .stated(
-            "A flush sends a transfer to a peer that has unconfirmed messages, whatever other \
-             peers confirm (6.3).",
+            "A flush sends a transfer to a peer that has unconfirmed messages, regardless of the \
+             other peers' confirmations (spec 6.3).",
         )
         .witness("rest_after_work")
         .explains_path(cause!("flush_offers_all")),
-        Claim::sometimes("waited_for_another", waited_for_another).stated(
-            "An entry of a receive log waits for a message of somebody else than its sender.",
-        ),
+        Claim::sometimes("waited_for_another", waited_for_another)
+            .stated("A received message waits for a message from a different sender."),
         Claim::sometimes("duplicate_at_hand", duplicate_at_hand)
-            .stated("A receive log holds a message that its node has delivered."),
+            .stated("A receive log holds a duplicate of a delivered message."),
         Claim::sometimes("concurrent_messages", concurrent_messages)
-            .stated("Two messages are stamped so that neither happened before the other."),
-        Claim::sometimes("opaque_delivered", opaque_delivered)
-            .stated("A payload that is no operation is delivered at another node than its sender."),
+            .stated("Two messages are concurrent: neither happened before the other."),
+        Claim::sometimes("opaque_delivered", opaque_delivered).stated(
+            "A payload that is not a valid operation is delivered at a node other than its \
+             sender.",
+        ),
         Claim::sometimes("rest_after_work", rest_after_work)
-            .stated("All clients are done and no node has anything left to do."),
+            .stated("All clients are done and the cluster is quiescent."),
         Claim::sometimes("converged_after_every_fault", converged_after_every_fault).stated(
-            "Every budgeted fault struck, all clients are done, and all nodes have delivered \
-             everything.",
+            "All budgeted faults have occurred, all clients are done, and every node has \
+             delivered every message.",
         ),
         Claim::sometimes("crashed_idle", crashed_idle)
-            .stated("A crash struck between two operations, with work left in a log.")
+            .stated("A node crashed between two operations while one of its logs was not empty.")
             .when(crashes),
         Claim::sometimes("torn_tail_on_disk", torn_tail_on_disk)
-            .stated("A log ends in the midst of a record.")
+            .stated("A log ends with a torn record.")
             .when(crashes),
     ];
     properties.extend(crashes_reached(
         cluster,
         CRASHED,
-        "A crash struck at this point (6.5) with work in flight.",
+        "A node crashed at this crash point (spec 6.5) during an operation.",
     ));
     properties
 }

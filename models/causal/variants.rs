@@ -44,7 +44,8 @@ fn common(profile: Profile) -> Vec<Variant> {
             &["D1"],
             &["log_drains"],
             Present,
-            "A duplicate whose own entry is below the receiver's is neither purged nor applied.",
+            "A duplicate that is older than the last message delivered from its sender is never \
+             purged from the receive log.",
             |cluster| {
                 choose(cluster, |how| how.duplicates = Duplicates::EqualOnly);
                 cluster.bounds.timers = Timers::Anytime;
@@ -55,7 +56,8 @@ fn common(profile: Profile) -> Vec<Variant> {
             &["D2"],
             &["no_gap", "stamp_unique", "eventual_delivery"],
             Present,
-            "The own clock entry is durable before the message: a crash in between skips a number.",
+            "The sender persists its clock before the message, so a crash in between skips a \
+             sequence number.",
             |cluster| {
                 choose(cluster, |how| how.submit_order = SubmitOrder::ClockFirst);
                 allow_one_crash(cluster);
@@ -66,7 +68,8 @@ fn common(profile: Profile) -> Vec<Variant> {
             &["D5"],
             &["exactly_once", "clock_is_delivered"],
             Present,
-            "The effect is durable before the clock: a crash in between repeats it.",
+            "A delivery persists its effect before the clock, so a crash in between applies the \
+             message twice.",
             |cluster| {
                 choose(cluster, |how| {
                     how.delivery_order = DeliveryOrder::EffectFirst
@@ -79,8 +82,8 @@ fn common(profile: Profile) -> Vec<Variant> {
             &["D6"],
             &["no_poison"],
             Present,
-            "Anything is stored, and what cannot be decoded ends the node when it is applied, \
-             again at every start.",
+            "Received bytes are stored without validation. An undecodable record halts the node \
+             when it is applied, and again after every restart.",
             move |cluster| {
                 choose(cluster, |how| how.malformed = Malformed::Fatal);
                 call(cluster, 2, garbage(profile));
@@ -91,7 +94,7 @@ fn common(profile: Profile) -> Vec<Variant> {
             &["D10"],
             &["clock_monotone"],
             Present,
-            "The clock file is overwritten in place: a crash leaves a prefix of it.",
+            "The clock file is overwritten in place, so a crash can truncate it.",
             move |cluster| {
                 choose(cluster, |how| how.clock_save = ClockSave::InPlace);
                 allow_one_crash(cluster);
@@ -109,8 +112,8 @@ fn common(profile: Profile) -> Vec<Variant> {
             &["D12"],
             &["flush_offers_all"],
             Present,
-            "Peers are served one after the other: one that confirms nothing holds up those \
-             behind it.",
+            "Peers are flushed in a fixed order, so a peer that never confirms blocks all later \
+             peers.",
             |cluster| choose(cluster, |how| how.sending = Sending::InTurn),
         ),
         Variant::upstream(
@@ -118,7 +121,7 @@ fn common(profile: Profile) -> Vec<Variant> {
             &["D18"],
             &["exactly_once", "eventual_delivery"],
             Present,
-            "The clock entry after the largest is 0.",
+            "A clock entry wraps around to 0 after its maximum value.",
             move |cluster| {
                 let members = cluster.bounds.replicas;
                 cluster.bounds.faults = Faults {
@@ -134,8 +137,8 @@ fn common(profile: Profile) -> Vec<Variant> {
             &["D31"],
             &["convergence"],
             Present,
-            "A local operation is durable before its message: after a crash no peer ever hears of \
-             it.",
+            "A local operation is persisted before its message, so after a crash in between no \
+             peer ever receives it.",
             |cluster| {
                 choose(cluster, |how| how.submit_order = SubmitOrder::StateFirst);
                 allow_one_crash(cluster);
@@ -146,7 +149,8 @@ fn common(profile: Profile) -> Vec<Variant> {
             &["D33"],
             &["log_drains"],
             Present,
-            "Messages are stored whose clock names a stranger: they wait for ever.",
+            "A message whose clock names a non-member is stored, and stays in the receive log \
+             forever.",
             move |cluster| {
                 choose(cluster, |how| how.membership = Membership::Unchecked);
                 cluster.bounds.faults = Faults::default();
@@ -156,7 +160,8 @@ fn common(profile: Profile) -> Vec<Variant> {
         Variant::mutant(
             "ignore_other_entries",
             &["causal_order"],
-            "A message is delivered when it is next from its sender: plain FIFO.",
+            "Delivery is only FIFO: a message does not wait for its dependencies from other \
+             senders.",
             |cluster| choose(cluster, |how| how.dependencies = Dependencies::OwnOnly),
         ),
         Variant::mutant(
@@ -171,7 +176,8 @@ fn common(profile: Profile) -> Vec<Variant> {
         Variant::mutant(
             "unfair",
             &["eventual_delivery", "progress"],
-            "The correct group on a network and on nodes that owe nothing.",
+            "The correct code without fairness: messages may never arrive, and nodes may never \
+             restart.",
             |cluster| {
                 choose(cluster, |_| {});
                 cluster.protocol.fair = false;
@@ -197,7 +203,7 @@ pub(super) fn text() -> Vec<Variant> {
                 "codec_round_trip",
             ],
             Fixed,
-            "Text versions as they are, with no remedy.",
+            "The upstream versions with the text protocol, with all their defects.",
             |cluster| choose(cluster, |how| *how = Strategies::UPSTREAM_TEXT),
         ),
         Variant::upstream(
@@ -205,8 +211,8 @@ pub(super) fn text() -> Vec<Variant> {
             &["D3"],
             &["exactly_once"],
             Fixed,
-            "The log keeps payloads unstamped until they are sent: after a crash they go out \
-             under new numbers.",
+            "Payloads get their sequence numbers only when they are sent, so after a crash they \
+             are resent with new numbers.",
             |cluster| {
                 choose(cluster, |how| how.stamping = Stamping::AtSend);
                 allow_one_crash(cluster);
@@ -217,7 +223,7 @@ pub(super) fn text() -> Vec<Variant> {
             &["D4"],
             &["no_loss"],
             Fixed,
-            "What was written to a connection counts as stored by the peer.",
+            "A message counts as stored by the peer as soon as it is written to the connection.",
             |cluster| choose(cluster, |how| how.confirmation = Confirmation::OnWrite),
         ),
         Variant::upstream(
@@ -225,7 +231,7 @@ pub(super) fn text() -> Vec<Variant> {
             &["D7"],
             &["no_loss", "no_poison"],
             Fixed,
-            "An unterminated line stays in the log, and the next one is glued to it.",
+            "Recovery keeps a torn line in the log, and the next record is appended to it.",
             keep_torn_tail,
         ),
         Variant::upstream(
@@ -233,7 +239,8 @@ pub(super) fn text() -> Vec<Variant> {
             &["D9"],
             &["no_poison"],
             Present,
-            "Logs are shortened in place: a crash before the cut leaves the rest twice.",
+            "Log entries are removed in place, so a crash before the file is truncated duplicates \
+             the remaining entries.",
             |cluster| {
                 choose(cluster, |how| how.removal = Removal::InPlace);
                 cluster.protocol.applies = Applies::Anytime;
@@ -246,7 +253,8 @@ pub(super) fn text() -> Vec<Variant> {
             &["D11"],
             &["eventual_delivery"],
             Fixed,
-            "One receiver per peer, each with a clock of its own, all on one socket.",
+            "A node runs one receiver per peer. Each has its own clock, but all read from one \
+             socket.",
             |cluster| {
                 choose(cluster, |how| how.receivers = Receivers::PerPeer);
                 cluster.bounds.faults = Faults::default();
@@ -273,7 +281,7 @@ pub(super) fn text() -> Vec<Variant> {
             &["D20"],
             &["codec_round_trip"],
             Fixed,
-            "Separators in names and payloads are written as they are.",
+            "Separator characters in names and payloads are sent without escaping or validation.",
             |cluster| {
                 choose(cluster, |how| how.representable = Representable::Unchecked);
                 call(cluster, 1, create("N", "t|4"));
@@ -284,7 +292,7 @@ pub(super) fn text() -> Vec<Variant> {
             &["D25"],
             &["convergence"],
             Fixed,
-            "Create empties the mails of its mailbox.",
+            "Creating a mailbox removes the mails that it already has.",
             |cluster| {
                 choose(cluster, |how| how.create = CreateEffect::ResetsMails);
                 cluster.bounds.faults = Faults::default();
@@ -298,7 +306,8 @@ pub(super) fn text() -> Vec<Variant> {
             &["D26"],
             &["convergence"],
             Fixed,
-            "Delete drops all mails of its mailbox, those that its sender had not seen included.",
+            "Deleting a mailbox removes all its mails, including those that the sender had not \
+             observed.",
             |cluster| {
                 choose(cluster, |how| how.delete = DeleteEffect::DropsAll);
                 cluster.bounds.faults = Faults::default();
@@ -329,7 +338,7 @@ pub(super) fn framed() -> Vec<Variant> {
                 "codec_round_trip",
             ],
             Present,
-            "The framed version as it is, with no remedy.",
+            "The upstream version with the framed protocol, with all its defects.",
             |cluster| choose(cluster, |how| *how = Strategies::UPSTREAM_FRAMED),
         ),
         Variant::upstream(
@@ -337,7 +346,7 @@ pub(super) fn framed() -> Vec<Variant> {
             &["D8"],
             &["no_loss", "no_poison"],
             Present,
-            "A short frame stays in the log, and later ones are appended to it.",
+            "Recovery keeps a torn frame in the log, and later frames are appended to it.",
             keep_torn_tail,
         ),
         Variant::upstream(
@@ -345,7 +354,7 @@ pub(super) fn framed() -> Vec<Variant> {
             &["D16"],
             &["progress"],
             Present,
-            "The scan does not move on from an entry that waits.",
+            "The scan of the receive log loops forever on a message that is not yet deliverable.",
             |cluster| {
                 choose(cluster, |how| {
                     how.waiting_entry = WaitingEntry::LookedAtForever
@@ -358,7 +367,7 @@ pub(super) fn framed() -> Vec<Variant> {
             &["D17"],
             &["log_drains"],
             Present,
-            "The receive log is never shortened.",
+            "Delivered messages are never removed from the receive log.",
             |cluster| {
                 choose(cluster, |how| {
                     how.delivered_entries = DeliveredEntries::Kept
@@ -370,7 +379,7 @@ pub(super) fn framed() -> Vec<Variant> {
             &["D27", "D28"],
             &["convergence"],
             Present,
-            "Tags are the only identity of adds, and are used again.",
+            "An add is identified only by its tag, and tags are reused.",
             |cluster| {
                 choose(cluster, |how| how.identity = Identity::Tag);
                 cluster.bounds.faults = Faults::default();
@@ -389,7 +398,7 @@ pub(super) fn framed() -> Vec<Variant> {
             &["D29"],
             &["no_poison"],
             Present,
-            "Removing what is gone already ends the node.",
+            "Removing an element that was already removed halts the node.",
             |cluster| {
                 choose(cluster, |how| how.absent = Absent::Fatal);
                 let first = [create("M", "t1"), expunge("M", "t1", "t2")];
@@ -442,7 +451,7 @@ pub(super) fn three_writers(profile: Profile) -> Vec<Variant> {
     variants.push(Variant::mutant(
         "unfair",
         &["eventual_delivery"],
-        "The correct group without fairness.",
+        "The correct code without fairness.",
         |cluster| cluster.protocol.fair = false,
     ));
     variants

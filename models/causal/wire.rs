@@ -163,12 +163,13 @@ impl Pair for Wire {
     type Action = Field;
 
     const NAME: &str = "causal/wire";
-    const STATEMENT: &str = "A bulk splits into its frames, and each frame decodes to the message that its fields \
-        stand for, or fails with the reason and offset of its first malformed field. Encoding preserves a message.";
+    const STATEMENT: &str = "A transfer splits into its frames. Each frame decodes to the \
+        message that its fields encode, or fails with the reason and offset of its first \
+        malformed field. Encoding and decoding a message returns it unchanged.";
     const WITNESS: (&str, &str) = ("late_error", "A malformed field follows a well-formed one.");
     const VARIANT: (&str, &str) = (
         "torn_frame_sent",
-        "The sender appends its frames to the first byte of a torn frame.",
+        "A transfer starts with the first byte of a torn frame, followed by the complete frames.",
     );
     const SETUPS: &[&str] = &["empty"];
     const KINDS: &[&str] = &["append"];

@@ -115,12 +115,13 @@ impl Pair for LargeSet {
     type Action = Action;
 
     const NAME: &str = "pullsync/large_intervals";
-    const STATEMENT: &str = "A large set holds the ranges of a sorted list, answers queries at the edges of every \
-        range accordingly, and equals its parsed text.";
+    const STATEMENT: &str = "A large interval set has the same ranges as a sorted reference \
+        list, answers queries at every range boundary correctly, and equals the result of \
+        parsing its text encoding.";
     const WITNESS: (&str, &str) = ("many_blocks", "A set has more than 256 ranges.");
     const VARIANT: (&str, &str) = (
         "nested_range_kept",
-        "A range strictly inside another is kept beside it.",
+        "A range that is strictly inside another is kept as a separate entry.",
     );
     const SETUPS: &[&str] = &["flat", "bits", "bits_after_prefix", "blocks"];
     const KINDS: &[&str] = &["add", "scatter", "merge"];

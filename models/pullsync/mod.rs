@@ -16,7 +16,8 @@ use crate::registry::{NotExpressible, Source, Subject, System};
 /// Pullsync's entry in the registry.
 pub const SYSTEM: System = System {
     name: "pullsync",
-    summary: "Chunk replication by intervals: offer, want, delivery, cursors, cancel",
+    summary: "Pull-based chunk replication that tracks synced intervals: offers, wants, \
+        deliveries, cursors and cancels",
     models,
     replay,
     not_expressible: NOT_EXPRESSIBLE,
@@ -38,42 +39,52 @@ fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
 const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     NotExpressible {
         id: "D6",
-        reason: "A set that is merged into itself cannot be borrowed twice: the compiler rules it out.",
+        reason: "Merging a set into itself needs two conflicting borrows, which the compiler \
+            rejects.",
     },
     NotExpressible {
         id: "D8",
-        reason: "Indices of bits come from the lengths of vectors, so no index in a model is too large. Tests of bit vectors ask for every index around the length.",
+        reason: "The models derive bit indices from vector lengths, so none is out of range. Bit \
+            vector tests cover every index around the length.",
     },
     NotExpressible {
         id: "D11",
-        reason: "What writes messages here never writes such a block. Tables of malformed messages and the fuzz targets hold it.",
+        reason: "The encoder in the models never produces such a block. Tests of malformed \
+            messages and the fuzz targets cover it.",
     },
     NotExpressible {
         id: "D18",
-        reason: "Which of two errors is reported changes no state of any node. A test of the node asks for it.",
+        reason: "The choice between two errors changes no node's state. A test of the node \
+            covers it.",
     },
     NotExpressible {
         id: "D19",
-        reason: "The hook reaches no other node and no disk. A test of the node asks for whom it is called.",
+        reason: "The hook affects no other node and no disk. A test of the node checks for which \
+            chunks it is called.",
     },
     NotExpressible {
         id: "D21",
-        reason: "Allowed: two exchanges that overlap in time may both fetch a chunk, and put keeps it single.",
+        reason: "Allowed behavior: two concurrent exchanges may both fetch a chunk, which is \
+            stored only once.",
     },
     NotExpressible {
         id: "D32",
-        reason: "Left as it is: a page may wait for ever, and cancel, disconnect and close end it.",
+        reason: "Allowed behavior: a handler may wait forever for a page, until a cancel, a \
+            disconnect or a shutdown ends it.",
     },
     NotExpressible {
         id: "D34",
-        reason: "A pause: models have no clock, and the reference has no pause.",
+        reason: "The defect is a delay. The models have no clock, and this implementation has no \
+            such delay.",
     },
     NotExpressible {
         id: "D39",
-        reason: "A chain has one peer to fetch from. A test of the node has several, of which one is silent.",
+        reason: "Each node of a chain pulls from only one peer. A test of the node uses several \
+            peers, one of which is unresponsive.",
     },
     NotExpressible {
         id: "D45",
-        reason: "Takes bins of one and of two digits; these models have two bins. A test of the storage contract has them all.",
+        reason: "Requires one-digit and two-digit bin numbers, but the models have two bins. A \
+            test of the storage contract covers all bins.",
     },
 ];

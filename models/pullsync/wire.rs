@@ -174,8 +174,9 @@ impl Pair for Wire {
     type Action = Field;
 
     const NAME: &str = "pullsync/wire";
-    const STATEMENT: &str = "A complete frame decodes to the message that its fields stand for, or fails at its first \
-        malformed field. An incomplete frame waits, and a message is encoded canonically.";
+    const STATEMENT: &str = "A complete frame decodes to the message that its fields encode, or \
+        fails at its first malformed field. The reader waits for the rest of an incomplete \
+        frame. Messages are encoded canonically.";
     const WITNESS: (&str, &str) = ("late_error", "A malformed field follows a well-formed one.");
     const VARIANT: (&str, &str) = (
         "partial_body_decoded",

@@ -17,15 +17,15 @@ pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
     vec![
         Claim::always("composed_1", |_, process| !process.note.foreign_at_observed)
             .stated(
-                "Each key that a pinned transaction of a group commits belonged to the group at \
-                 the observed version.",
+                "If a transaction with a pinned catalog version commits, each of its keys \
+                 belonged to its group at that version.",
             )
             .witness("refused_at_observed")
             .explains_path(cause!("composed_1")),
         Claim::always("composed_1a", |_, process| !process.note.foreign_at_current)
             .stated(
-                "Each key that a pinned transaction of a group commits belongs to the group at \
-                 the version of the node that judges.",
+                "If a transaction with a pinned catalog version commits, each of its keys belongs \
+                 to its group at the committing node's current version.",
             )
             .witness("refused_at_current")
             .explains_path(cause!("composed_1a")),
@@ -33,24 +33,24 @@ pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
             !process.note.refused_wrongly
         })
         .stated(
-            "A commit is refused only for a key of another group, or if the node that judges \
-             never had the observed version. Assumes that all versions fit into the history \
-             ring.",
+            "A commit is refused only if a key belongs to another group, or if the committing \
+             node never had the transaction's version. Assumes that the history ring holds all \
+             versions.",
         )
         .witness("refused_forgotten")
         .explains_path(cause!("refusals_justified")),
         Claim::always("history_matches", |_, process| !process.note.history_wrong)
             .stated(
-                "A node remembers the versions that it had since it started, each with the \
-                 durable table of that version. Assumes that all versions fit into the history \
-                 ring.",
+                "A node's history ring has exactly the versions that the node has had since it \
+                 started, each with that version's durable table. Assumes that the ring holds all \
+                 versions.",
             )
             .witness("recalled")
             .explains_path(cause!("history_matches")),
         Claim::always("deltas_accepted", |_, process| !process.note.delta_refused)
             .stated(
-                "A node takes every delta that follows its version. Assumes that no route is \
-                 registered by hand.",
+                "A node accepts the delta that directly follows its version. Assumes that no \
+                 route is registered manually.",
             )
             .witness("caught_up")
             .explains_path(cause!("deltas_accepted")),
@@ -58,27 +58,34 @@ pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
             !process.note.routed_elsewhere
         })
         .stated(
-            "The guard judges by the owners to whom the node routes. Assumes that no route is \
-             registered by hand.",
+            "A node's commit guard and its route lookup agree on the owner of every key. Assumes \
+             that no route is registered manually.",
         )
         .witness("routed_to_new")
         .explains_path(cause!("judged_as_routed")),
         Claim::sometimes("refused_at_observed", |_, process| {
             process.note.refused_at_observed
         })
-        .stated("A key was refused that was another group's at the observed version."),
+        .stated(
+            "A commit was refused because a key belonged to another group at the transaction's \
+             version.",
+        ),
         Claim::sometimes("refused_at_current", |_, process| {
             process.note.refused_at_current
         })
-        .stated("A key was refused that left the group after it was observed."),
+        .stated(
+            "A commit was refused because a key moved to another group after the transaction \
+             began.",
+        ),
         Claim::sometimes("refused_forgotten", |_, process| {
             process.note.refused_forgotten
         })
         .stated(
-            "A commit was refused since the node that judges does not know the observed version.",
+            "A commit was refused because the transaction's version is not in the node's history \
+             ring.",
         ),
         Claim::sometimes("committed_later", |_, process| process.note.committed_later)
-            .stated("A commit passed although another key had moved since."),
+            .stated("A transaction committed although another key had moved since it began."),
         Claim::sometimes("unpinned_committed", |_, process| {
             process.note.unpinned_committed
         })
@@ -86,11 +93,11 @@ pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
         Claim::sometimes("ungrouped_committed", |_, process| {
             process.note.ungrouped_committed
         })
-        .stated("A transaction of group 0 was committed."),
+        .stated("A transaction without a group (group 0) was committed."),
         Claim::sometimes("caught_up", |_, process| process.note.caught_up)
-            .stated("A node that was behind by more than one version took the next delta."),
+            .stated("A node that was more than one version behind applied the next delta."),
         Claim::sometimes("recalled", |_, process| process.note.recalled)
-            .stated("A node remembers that a key belonged to another group than now."),
+            .stated("A node's history ring shows that a key used to belong to another group."),
         Claim::sometimes("routed_to_new", |_, process| process.note.routed_to_new)
             .stated("A node routes a key to the group to which it moved."),
     ]
@@ -246,32 +253,32 @@ pub(super) fn variants() -> Vec<Variant> {
             &["H19", "H22"],
             &["deltas_accepted", "judged_as_routed"],
             Present,
-            "Routes are registered by hand: the ring does not know them, and deltas collide with \
-             them for ever.",
+            "Routes are registered manually with an engine. They are missing from the history \
+             ring, and permanently conflict with later deltas.",
             |model| model.registrations = 1,
         ),
         Variant::mutant(
             "guard_by_observed",
             &["composed_1a"],
-            "The commit guard judges by the observed version only.",
+            "The commit guard checks key ownership only at the transaction's version.",
             |model| model.settings.strategies.guard = Guard::Observed,
         ),
         Variant::mutant(
             "guard_by_current",
             &["composed_1"],
-            "The commit guard judges by the current version only.",
+            "The commit guard checks key ownership only at the node's current version.",
             |model| model.settings.strategies.guard = Guard::Current,
         ),
         Variant::mutant(
             "ring_of_replaced",
             &["history_matches", "refusals_justified"],
-            "The ring remembers the table before under each version.",
+            "The history ring stores the previous table under each new version.",
             |model| model.settings.strategies.ring = Ring::Replaced,
         ),
         Variant::mutant(
             "delta_base_unchecked",
             &["history_matches"],
-            "A delta is applied to whatever version the engine has.",
+            "An engine applies a delta without checking its base version.",
             |model| model.settings.strategies.delta_base = DeltaBase::Unchecked,
         ),
     ]

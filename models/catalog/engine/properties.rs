@@ -28,8 +28,8 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
             )
         })
         .stated(
-            "The loads are together the accesses that found a route since the last snapshot, less \
-             the loads of routes that were split or could not be.",
+            "The routes' loads sum to the number of routed accesses since the last snapshot, \
+             minus the loads that were reset by a split or a failed split.",
         )
         .witness("accesses_lost")
         .explains_path(cause!("load_accounting")),
@@ -47,8 +47,8 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
             PROBES.iter().all(|key| has_single_owner(process, key))
         })
         .stated(
-            "Every key has at most one owner, and lookups and intersecting routes agree on it. \
-             Assumes that no route is registered by hand.",
+            "At most one route contains each key, and lookups and range queries both return it. \
+             Assumes that no route is registered manually.",
         )
         .witness("hot_key_stayed")
         .explains_path(cause!("single_owner")),
@@ -60,8 +60,8 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
             )
         })
         .stated(
-            "The table of an engine that sees snapshots and hotspot splits only is sorted and \
-             free of overlap.",
+            "An engine's routes are sorted and disjoint, if only snapshots and hotspot splits \
+             change them.",
         )
         .witness("overlap_refused")
         .explains_path(cause!("table_disjoint_ordered")),
@@ -73,35 +73,36 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
                 process.engine.version()
             )
         })
-        .stated("The version of an engine never falls.")
+        .stated("An engine's version never decreases.")
         .witness("late_install_refused")
         .explains_path(cause!("engine_version_monotone")),
         Claim::always("engine_mirrors_snapshot", mirrors)
             .stated(
-                "Every key has the owner group and state that the table of the engine's version \
-                 gives it. Assumes that no route is registered by hand.",
+                "An engine gives every key the same group and state as the snapshot of the \
+                 engine's version. Assumes that no route is registered manually.",
             )
             .witness("halves_vanished")
             .explains_path(cause!("engine_mirrors_snapshot")),
-        Claim::sometimes("accesses_lost", |_, process| process.note.accesses_lost).stated(
-            "Accesses were counted after the one that made a route hot, and went with its split.",
+        Claim::sometimes("accesses_lost", |_, process| process.note.accesses_lost)
+            .stated("A split discarded accesses that were counted after the route became hot."),
+        Claim::sometimes("found_split", |_, process| process.note.found_split).stated(
+            "An access made a route hot, but another thread split the route before the access's \
+             second phase.",
         ),
-        Claim::sometimes("found_split", |_, process| process.note.found_split)
-            .stated("An access that made a route hot found it split when it looked again."),
         Claim::sometimes("fenced_split", |_, process| process.note.fenced_split)
-            .stated("A route that is not active was split."),
+            .stated("An inactive route was split."),
         Claim::sometimes("split_refused", |_, process| process.note.split_refused)
-            .stated("A hot route could not be split, and lost its load."),
+            .stated("A hot route could not be split, and its load was reset."),
         Claim::sometimes("split_later_table", |_, process| {
             process.note.split_later_table
         })
         .stated(
-            "An access found another table when it looked again, with a route that had become hot \
-             on its own, and split that.",
+            "A snapshot replaced the table between the two phases of an access, which then split \
+             a hot route of the new table.",
         ),
         Claim::sometimes("hot_key_stayed", |_, process| process.note.hot_key_stayed).stated(
-            "A half became hot and was split, and the key that is accessed is in the right half \
-             again.",
+            "A child of a hotspot split was split again, and the accessed key is again in the \
+             right child.",
         ),
         Claim::sometimes("halves_vanished", |_, process| process.note.halves_vanished)
             .stated("A snapshot replaced a table in which routes had been split."),
@@ -110,7 +111,7 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
         Claim::sometimes("late_install_refused", |_, process| {
             process.note.late_install_refused
         })
-        .stated("A snapshot was refused since a newer one was installed after it was checked."),
+        .stated("A snapshot was refused because a newer one was installed after its validation."),
     ]
 }
 
@@ -257,7 +258,7 @@ pub(super) fn variants() -> Vec<Variant> {
             &["D8"],
             &["split_preserves_coverage", "engine_mirrors_snapshot"],
             Fixed,
-            "Both halves of a hotspot split are active, whatever the route was.",
+            "Both children of a hotspot split are active, regardless of the parent's state.",
             |model| model.settings.strategies.halves = Halves::Active,
         ),
         Variant::upstream(
@@ -265,20 +266,21 @@ pub(super) fn variants() -> Vec<Variant> {
             &["H1"],
             &["single_owner", "table_disjoint_ordered"],
             Present,
-            "Routes are registered by hand: a narrow one hides the wider one from lookups, but \
-             not from intersecting routes.",
+            "Routes are registered manually with an engine. A narrow route hides a wider one from \
+             lookups, but not from range queries.",
             |model| model.registrations = 2,
         ),
         Variant::mutant(
             "no_second_look",
             &["no_double_split"],
-            "The second phase of an access splits whatever route it finds.",
+            "The second phase of an access splits the route without checking that it is still \
+             hot.",
             |model| model.settings.strategies.second_look = SecondLook::Skipped,
         ),
         Variant::mutant(
             "halves_keep_loads",
             &["load_accounting"],
-            "Both halves of a hotspot split have the load of the route.",
+            "Both children of a hotspot split inherit the parent's load.",
             |model| model.settings.strategies.half_loads = HalfLoads::Kept,
         ),
         Variant::mutant(
@@ -290,13 +292,14 @@ pub(super) fn variants() -> Vec<Variant> {
         Variant::mutant(
             "stale_installed",
             &["engine_version_monotone"],
-            "A snapshot older than the table is installed.",
+            "An engine installs a snapshot that is older than its current table.",
             |model| model.settings.strategies.stale = Stale::Installed,
         ),
         Variant::mutant(
             "version_checked_once",
             &["engine_version_monotone"],
-            "The version is checked before the snapshot only, and not when it is installed.",
+            "A snapshot's version is checked when it is validated, but not again when it is \
+             installed.",
             |model| model.settings.strategies.recheck = Recheck::Skipped,
         ),
     ]

@@ -235,8 +235,9 @@ fn properties(_: &Registry) -> Vec<Stated<Registry>> {
             })
         })
         .stated(
-            "A lookup gives the route that was registered last of those that start last at or \
-             before the key, if it reaches past it, else nobody.",
+            "A lookup selects the route with the greatest start at or before the key, and the \
+             newest registration among equal starts. It returns that route if it contains the \
+             key, and otherwise no route.",
         )
         .witness("registered_again")
         .explains_path(cause!("lookup_is_newest_registered")),
@@ -260,8 +261,8 @@ fn properties(_: &Registry) -> Vec<Stated<Registry>> {
             })
         })
         .stated(
-            "Intersecting routes are all that have a key of the range, by start, and by time \
-             among equal starts.",
+            "A range query returns every route that intersects the range, ordered by start and \
+             then by registration.",
         )
         .witness("cover_not_found")
         .explains_path(cause!("listed_as_registered")),
@@ -275,7 +276,7 @@ fn properties(_: &Registry) -> Vec<Stated<Registry>> {
                 )
             })
         })
-        .stated("A node gives no timestamp twice between restarts.")
+        .stated("A node never issues the same timestamp twice between restarts.")
         .witness("two_timestamps")
         .explains_path(cause!("timestamps_unique")),
         Claim::sometimes("registered_again", |_, process| {
@@ -285,14 +286,14 @@ fn properties(_: &Registry) -> Vec<Stated<Registry>> {
                 covering.windows(2).any(|pair| pair[0].0 == pair[1].0)
             })
         })
-        .stated("Two routes that begin together have a key."),
+        .stated("Two routes with the same start contain the same key."),
         Claim::sometimes("cover_not_found", |_, process| {
             let mut keys = PROBES.iter();
             keys.any(|key| process.looked_up(key).is_none() && !process.covering(key).is_empty())
         })
-        .stated("A lookup finds nobody, although a wider route has the key."),
+        .stated("A lookup finds no route, although a wider route contains the key."),
         Claim::sometimes("two_timestamps", |_, process| process.given.len() >= 2)
-            .stated("Two timestamps were given."),
+            .stated("Two timestamps were issued."),
     ]
 }
 
@@ -306,7 +307,8 @@ fn variants() -> Vec<Variant> {
             &["D10"],
             &["lookup_is_newest_registered", "listed_as_registered"],
             Present,
-            "Routes that begin together are in any order, here in the opposite one.",
+            "Routes with equal starts have an unspecified order, here the reverse of their \
+             registration.",
             |model| model.settings.strategies.equal_starts = EqualStarts::Reversed,
         ),
         Variant::upstream(
@@ -314,7 +316,7 @@ fn variants() -> Vec<Variant> {
             &["H9"],
             &["timestamps_unique"],
             Present,
-            "A node starts anew, and its timestamps with it.",
+            "A node restarts, which resets its timestamp counter.",
             |model| model.restarts = 1,
         ),
     ]

@@ -47,165 +47,161 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
             )
             .named_in_spec()
             .witness("lost_against_another")
-        .explains_path(cause!("version_steps_by_one")),
+            .explains_path(cause!("version_steps_by_one")),
         never!(LostSave)
             .stated(
-                "Every table that is committed was built from the one directly before it, and \
-                 nobody is refused who was not slower than another. Assumes that the store is \
-                 not rolled back.",
+                "Every committed table is based on the directly preceding version, and a save is \
+                 refused only if another commit came first. Assumes that the store is not rolled \
+                 back.",
             )
             .named_in_spec()
             .witness("lost_against_another")
-        .explains_path(cause!("no_lost_save")),
+            .explains_path(cause!("no_lost_save")),
         never!(CommitTs)
             .stated(
-                "Every save and split commits at a timestamp above all that was committed \
-                 before. Assumes that the store is not rolled back.",
+                "Every save and split commits at a timestamp above all earlier commit timestamps. \
+                 Assumes that the store is not rolled back.",
             )
             .named_in_spec()
             .witness("write_within_a_save")
-        .explains_path(cause!("commit_ts_increases")),
+            .explains_path(cause!("commit_ts_increases")),
         never!(TornSnapshot)
             .stated(
-                "Version and routes of a snapshot stem from the same commit. Assumes that the \
+                "A snapshot's version and routes come from the same commit. Assumes that the \
                  store is not rolled back.",
             )
             .named_in_spec()
             .witness("reading_while_another_commits")
-        .explains_path(cause!("snapshot_is_atomic")),
+            .explains_path(cause!("snapshot_is_atomic")),
         never!(ReusedId)
             .stated(
-                "An id that left the catalog never comes back. Assumes that the store is not \
-                 rolled back.",
+                "A route id that was removed from the catalog is never reused. Assumes that the \
+                 store is not rolled back.",
             )
             .named_in_spec()
             .witness("retired_id_refused")
-        .explains_path(cause!("ids_never_reused")),
+            .explains_path(cause!("ids_never_reused")),
         never!(Counter)
             .stated(
-                "The next id never falls, and is above every id ever stored. Assumes no rollback \
-                 and no foreign write to reserved keys.",
+                "The next route id never decreases, and exceeds every id ever stored. Assumes no \
+                 rollback and no foreign write to reserved keys.",
             )
             .named_in_spec()
             .witness("routes_left")
-        .explains_path(cause!("counter_above_ids")),
+            .explains_path(cause!("counter_above_ids")),
         Claim::always("table_disjoint_ordered", is_disjoint)
             .stated(
-                "Every table, durable or in an engine, is in order and free of overlap. Assumes \
-                 strict admission, and that no route is registered by hand.",
+                "The routes of the durable table and of every engine are sorted and disjoint. \
+                 Assumes strict admission, and that no route is registered manually.",
             )
             .named_in_spec()
             .witness("two_routes")
-        .explains_path(cause!("table_disjoint_ordered")),
+            .explains_path(cause!("table_disjoint_ordered")),
         Claim::always("single_owner", has_single_owners)
             .stated(
-                "No key has two owners, neither in the durable table nor in an engine. Assumes \
-                 strict admission, and that no route is registered by hand.",
+                "No key belongs to two routes, either in the durable table or in an engine. \
+                 Assumes strict admission, and that no route is registered manually.",
             )
             .named_in_spec()
             .witness("two_routes")
-        .explains_path(cause!("single_owner")),
+            .explains_path(cause!("single_owner")),
         never!(EngineVersion)
-            .stated("The version of a living engine never falls.")
+            .stated("An engine's version never decreases while its node is running.")
             .named_in_spec()
             .witness("stale_lookup")
-        .explains_path(cause!("engine_version_monotone")),
+            .explains_path(cause!("engine_version_monotone")),
         Claim::always("engine_mirrors_snapshot", engines_mirror)
             .stated(
-                "Every key has in an engine the owner and state that it has in the durable table \
-                 of the engine's version. Assumes no rollback, no foreign write to reserved keys \
-                 and no route registered by hand.",
+                "An engine gives every key the same group and state as the durable table of the \
+                 engine's version. Assumes no rollback, no foreign write to reserved keys and no \
+                 manually registered route.",
             )
             .named_in_spec()
             .witness("stale_lookup")
-        .explains_path(cause!("engine_mirrors_snapshot")),
+            .explains_path(cause!("engine_mirrors_snapshot")),
         converges(model)
             .stated(
-                "Once saves stop, every engine reaches the durable version, provided that nodes \
-                 start, bootstrap, sync and go on. Assumes strict admission, no rollback, no \
-                 foreign write to reserved keys and no route registered by hand.",
+                "Once saves stop, every engine eventually reaches the durable version. Assumes \
+                 that nodes restart, bootstrap and keep syncing, strict admission, no rollback, \
+                 no foreign write to reserved keys and no manually registered route.",
             )
             .named_in_spec()
             .witness("stale_lookup")
-        .explains_path(cause!("watcher_converges")),
+            .explains_path(cause!("watcher_converges")),
         never!(Unreadable)
             .stated(
-                "After a crash between any two steps, snapshot and bootstrap succeed and yield \
-                 the last committed table. Assumes no rollback, no foreign write to reserved \
-                 keys and no route registered by hand.",
+                "After a crash between any two steps, snapshots and bootstraps succeed and return \
+                 the last committed table. Assumes no rollback, no foreign write to reserved keys \
+                 and no manually registered route.",
             )
             .named_in_spec()
             .witness("crash_within_a_save")
-        .explains_path(cause!("crash_leaves_readable_catalog")),
+            .explains_path(cause!("crash_leaves_readable_catalog")),
         never!(Coverage)
-            .stated("A split leaves owner group and state of every key unchanged.")
+            .stated("A split leaves the group and state of every key unchanged.")
             .named_in_spec()
             .witness("fenced_route_split")
-        .explains_path(cause!("split_preserves_coverage")),
+            .explains_path(cause!("split_preserves_coverage")),
         never!(Bootstrap)
             .stated(
-                "A bootstrap never fails because another node was faster, and both end with the \
-                 same table. Assumes that the store is not rolled back.",
+                "A bootstrap never fails because another node bootstrapped first, and both nodes \
+                 end with the same table. Assumes that the store is not rolled back.",
             )
             .named_in_spec()
             .witness("slower_bootstrap_adopts")
-        .explains_path(cause!("bootstrap_agrees")),
+            .explains_path(cause!("bootstrap_agrees")),
         never!(DurableSplit)
             .stated(
-                "A split that is durable is not reported as failed because the engine has \
-                 something newer.",
+                "A committed split is never reported as failed because the engine already has a \
+                 newer version.",
             )
             .named_in_spec()
             .witness("engine_ahead_of_its_split")
-        .explains_path(cause!("durable_split_succeeds")),
+            .explains_path(cause!("durable_split_succeeds")),
         never!(Delta)
-            .stated("A table and the delta of the next version make the table of the next version.")
+            .stated("Applying a version's delta to the previous table yields that version's table.")
             .named_in_spec()
             .witness("two_routes")
-        .explains_path(cause!("deltas_compose")),
+            .explains_path(cause!("deltas_compose")),
         never!(DeltaGap)
             .stated(
-                "Every version from the floor to the current one has its delta. Assumes that \
-                 every writer keeps the delta log.",
+                "The delta log has a delta for every version from its oldest (the floor) to the \
+                 current one. Assumes that every writer maintains the delta log.",
             )
             .named_in_spec()
             .witness("two_routes")
-        .explains_path(cause!("delta_log_contiguous")),
+            .explains_path(cause!("delta_log_contiguous")),
         Claim::always("history_matches", history_matches)
             .stated(
-                "What an engine remembers of a version is the durable table of that version. \
-                 Assumes no rollback, no foreign write to reserved keys and no route registered \
-                 by hand.",
+                "Each table in an engine's history ring equals the durable table of that version. \
+                 Assumes no rollback, no foreign write to reserved keys and no manually \
+                 registered route.",
             )
             .named_in_spec()
             .witness("older_version_remembered")
-        .explains_path(cause!("history_matches")),
-        Claim::always(LINEARIZABLE, |_, state| {
-            state.history.is_linearizable()
-        })
-        .stated(
-            "Saves and snapshots have an order, in keeping with real time, in which each returns \
-             what it would alone. Assumes no crash and no rollback.",
-        )
-        .named_in_spec()
-        .witness("lost_against_another")
-        .explains_path(|model, states, actions| {
-let calls = of_steps(LINEARIZABLE, model, states, actions);
-format!("no sequential order explains: {}", calls.join("; "))
-}),
+            .explains_path(cause!("history_matches")),
+        Claim::always(LINEARIZABLE, |_, state| state.history.is_linearizable())
+            .stated("Saves and snapshots are linearizable. Assumes no crash and no rollback.")
+            .named_in_spec()
+            .witness("lost_against_another")
+            .explains_path(|model, states, actions| {
+                let calls = of_steps(LINEARIZABLE, model, states, actions);
+                format!("no sequential order explains: {}", calls.join("; "))
+            }),
         Claim::always("clean_up_is_bounded", is_bounded)
-            .stated("No save writes more than a fixed number of deletes for the delta log.")
+            .stated("A save deletes at most a fixed number of old entries from the delta log.")
             .named_in_spec()
             .witness("log_behind_its_window")
-        .explains_path(cause!("clean_up_is_bounded")),
+            .explains_path(cause!("clean_up_is_bounded")),
         met!(lost_against_another, Refused)
-            .stated("A save or split was refused since another one was faster."),
+            .stated("A save or split was refused because another one committed first."),
         met!(write_within_a_save, WriteWithin)
-            .stated("Somebody else wrote between preparing a save or split and applying it."),
+            .stated("A foreign write occurred between preparing a save or split and applying it."),
         Claim::sometimes("reading_while_another_commits", reads_while_newer)
             .stated("A version was committed between the two reads of a snapshot."),
-        met!(retired_id_refused, RetiredRefused).stated("A save with a retired id was refused."),
-        met!(overlap_refused, OverlapRefused).stated("A save with an overlap was refused."),
+        met!(retired_id_refused, RetiredRefused)
+            .stated("A save that reuses a retired route id was refused."),
+        met!(overlap_refused, OverlapRefused).stated("A save with overlapping routes was refused."),
         Claim::sometimes("routes_left", |_, state| {
             let ids = state
                 .history
@@ -217,7 +213,7 @@ format!("no sequential order explains: {}", calls.join("; "))
                 .max();
             state.history.last.next_id > ids.map(|id| id + 1)
         })
-        .stated("The next id is more than one above the ids in the table."),
+        .stated("The next route id exceeds the table's highest id by more than one."),
         Claim::sometimes("two_routes", |_, state| {
             state
                 .history
@@ -228,8 +224,8 @@ format!("no sequential order explains: {}", calls.join("; "))
         })
         .stated("The durable table has two routes."),
         Claim::sometimes("stale_lookup", looks_up_stale).stated(
-            "A lookup gave the owner of an older version, while the durable table has another: \
-             lookups are not linearizable.",
+            "A lookup returns an outdated owner that differs from the durable table's, which \
+             shows that lookups are not linearizable.",
         ),
         met!(crash_within_a_save, CrashWithin)
             .stated("A node crashed between preparing a save or split and applying it."),
@@ -242,29 +238,29 @@ format!("no sequential order explains: {}", calls.join("; "))
                 })
             })
         })
-        .stated("A bootstrap lost the race and adopts what the other node saved."),
+        .stated("A bootstrap lost the race and adopts the table that the other node saved."),
         met!(engine_ahead_of_its_split, NewerEngine)
-            .stated("A split found that the engine of its node had a newer version already."),
+            .stated("A committed split found that its node's engine already had a newer version."),
         met!(stale_sync, StaleSync).stated(
-            "A sync read a version that its engine had left behind when it was to be applied.",
+            "A watcher read a version that its engine passed before the watcher could apply it.",
         ),
         Claim::sometimes("older_version_remembered", |_, state| {
             engines(state).any(|engine| engine.version() > 1 && engine.history_at(1).is_some())
         })
-        .stated("An engine remembers the table of a version before its own."),
+        .stated("An engine's history ring holds the table of an earlier version."),
         Claim::sometimes("reset_to_a_snapshot", |_, state| {
             engines(state).any(|engine| {
                 let before = engine.version().saturating_sub(1);
                 before > 1 && engine.history_at(before).is_none()
             })
         })
-        .stated("An engine skipped a version by a full snapshot."),
+        .stated("An engine skipped a version by loading a full snapshot."),
         Claim::sometimes("version_three", |_, state| state.history.last.version >= 3)
             .stated("The durable version reached 3."),
         Claim::sometimes("log_behind_its_window", |model, state| {
             most_mutations(model, state) > 1000
         })
-        .stated("A save deletes what left the window of the delta log, up to the limit."),
+        .stated("A save deletes expired entries of the delta log, up to the limit per save."),
         Claim::sometimes("empty_node_seeds", |_, state| {
             state.history.last.version == 1
                 && state
@@ -274,13 +270,16 @@ format!("no sequential order explains: {}", calls.join("; "))
                     .as_ref()
                     .is_some_and(Vec::is_empty)
         })
-        .stated("H5: a node without routes bootstrapped first, and the table is empty for all."),
+        .stated(
+            "H5: a node without routes bootstrapped first, so the table is empty for all nodes.",
+        ),
         met!(routes_without_version, RoutesWithoutVersion).stated(
-            "H6: a bootstrap found routes of version 0, which it neither seeded nor loaded.",
+            "H6: a bootstrap found routes at version 0, and neither saved its own routes nor \
+             loaded these.",
         ),
         met!(saved_then_stale, SavedThenStale).stated(
-            "H7: a bootstrap saved to a store that had gone back, and then failed since its \
-             engine was ahead.",
+            "H7: a bootstrap saved to a rolled-back store, and then failed because its engine had \
+             a newer version.",
         ),
         Claim::sometimes("same_version_other_table", |_, state| {
             let last = &state.history.last;
@@ -292,17 +291,17 @@ format!("no sequential order explains: {}", calls.join("; "))
             })
         })
         .stated(
-            "H8: an engine holds another table than the durable one, under the same version, and \
-             never takes that.",
+            "H8: an engine and the store have different tables with the same version, so the \
+             engine never loads the durable one.",
         ),
         Claim::sometimes("counter_lags", |_, state| {
             let mut routes = state.history.last.routes.iter().flatten();
             let next = durable::next_route_id(state.core.store(), state.core.settings());
             next.is_ok_and(|next| routes.any(|route| route.id >= next))
         })
-        .stated("H10: the stored next id is one of a route in the table."),
+        .stated("H10: the stored next route id does not exceed the ids in the table."),
         met!(bad_record_disables, BadRecord)
-            .stated("H11: one record that cannot be read makes operations fail."),
+            .stated("H11: a single undecodable record makes catalog operations fail."),
         met!(compacted_past_the_newest, Compacted).stated(
             "H12: after a compaction past the newest commit every read of the catalog is refused.",
         ),
@@ -318,10 +317,11 @@ format!("no sequential order explains: {}", calls.join("; "))
             })
         })
         .stated("H14: a route changed its group under the same id."),
-        met!(durable_split_fails, SplitFailed)
-            .stated("H15: a split that is durable failed, as the engine cannot take the table."),
+        met!(durable_split_fails, SplitFailed).stated(
+            "H15: a committed split was reported as failed because the engine rejects the table.",
+        ),
         met!(sync_fails_again, SyncFails)
-            .stated("H16: two syncs of a node in a row failed, and it goes on so."),
+            .stated("H16: two consecutive syncs of a node failed, and later ones will fail too."),
         Claim::sometimes("older_reader_fails", |_, state| {
             let older = Settings {
                 level: Level::One,
@@ -330,14 +330,14 @@ format!("no sequential order explains: {}", calls.join("; "))
             let read = durable::snapshot(state.core.store(), &older);
             matches!(read, Err(Error::InvalidRouteRecord { .. }))
         })
-        .stated("H18: a reader of level 1 cannot read what a node of level 2 wrote."),
+        .stated("H18: a level 1 reader cannot decode the records that a level 2 node wrote."),
         Claim::sometimes("drift_stays", |_, state| {
             let drifted = engines(state).any(|engine| {
                 engine.version() > 0 && engine.routes().iter().any(|route| route.id == 0)
             });
             drifted && state.history.has_met(Met::SyncFails)
         })
-        .stated("H19: a registered route survives deltas, and syncs fail again and again."),
+        .stated("H19: a manually registered route survives deltas, and syncs fail repeatedly."),
         Claim::sometimes("engine_ahead_of_the_catalog", |_, state| {
             let durable = state.history.last.version;
             *state.failing != 0 && engines(state).any(|engine| engine.version() > durable)
@@ -347,7 +347,10 @@ format!("no sequential order explains: {}", calls.join("; "))
             let read = durable::changes_since(state.core.store(), 1, 8, state.core.settings());
             matches!(read, Err(Error::DeltaVersionGap { .. }))
         })
-        .stated("H21: a version without delta makes every cursor before it fail."),
+        .stated(
+            "H21: a version has no delta, so reading the delta log from any earlier version \
+             fails.",
+        ),
     ]
 }
 

@@ -30,7 +30,7 @@ pub(super) fn saves() -> Vec<Variant> {
             &["D9"],
             &["durable_split_succeeds"],
             Present,
-            "A split that is durable fails if its engine has something newer.",
+            "A committed split is reported as failed if its engine already has a newer version.",
             |model| model.settings.strategies.stale_after_split = StaleAfterSplit::Reported,
         ),
         conflicts_checked_before_write(&["version_steps_by_one", "no_lost_save"]),
@@ -54,7 +54,8 @@ pub(super) fn saves() -> Vec<Variant> {
         Variant::mutant(
             "torn_sync",
             &["engine_mirrors_snapshot"],
-            "A sync reads the routes at the newest timestamp, not at that of the version.",
+            "A watcher reads the routes at the newest timestamp instead of the timestamp at which \
+             it read the version.",
             |model| model.settings.strategies.sync_read = SyncRead::Newest,
         ),
         children_active(),
@@ -90,7 +91,8 @@ pub(super) fn tables() -> Vec<Variant> {
                 "watcher_converges",
             ],
             Present,
-            "A save checks routes one by one, and saves tables that no engine takes.",
+            "A save validates each route separately, so it commits overlapping routes that every \
+             engine rejects.",
             |model| model.settings.strategies.neighbours = Neighbours::Unchecked,
         ),
         Variant::upstream(
@@ -98,7 +100,8 @@ pub(super) fn tables() -> Vec<Variant> {
             &["D5"],
             &["ids_never_reused"],
             Present,
-            "A save does not compare new ids with the next id.",
+            "A save does not check new route ids against the next-id counter, so it can reuse a \
+             retired id.",
             |model| model.settings.strategies.retired = Retired::Accepted,
         ),
         upstream(
@@ -130,7 +133,7 @@ pub(super) fn bootstraps() -> Vec<Variant> {
             &["D3"],
             &["bootstrap_agrees"],
             Present,
-            "A bootstrap fails if another node was faster.",
+            "A bootstrap fails if another node bootstrapped first.",
             |model| model.settings.strategies.late_bootstrap = LateBootstrap::Fails,
         ),
         upstream(&["D3"], &["bootstrap_agrees"]),
@@ -150,7 +153,8 @@ pub(super) fn deltas() -> Vec<Variant> {
         Variant::mutant(
             "deltas_skipped",
             &["engine_mirrors_snapshot"],
-            "A watcher takes the newest delta alone, and the engine applies it to whatever it has.",
+            "A watcher reads only the newest delta, and the engine applies it without checking \
+             its base version.",
             |model| {
                 model.settings.strategies.log_read = LogRead::Newest;
                 model.settings.strategies.delta_base = DeltaBase::Unchecked;
@@ -169,13 +173,13 @@ pub(super) fn deltas() -> Vec<Variant> {
         Variant::mutant(
             "parent_kept_in_delta",
             &["deltas_compose"],
-            "The delta of a split does not delete the parent.",
+            "The delta of a split does not delete the parent route.",
             |model| model.settings.strategies.split_delta = SplitDelta::WithoutParent,
         ),
         Variant::mutant(
             "ring_keeps_replaced",
             &["history_matches"],
-            "The ring keeps, under a new version, the table that was replaced.",
+            "The history ring stores the previous table under each new version.",
             |model| {
                 model.settings.strategies.ring = Ring::Replaced;
                 // In a seeded model, the first commit would precede the initial state.
@@ -198,7 +202,7 @@ pub(super) fn clean_up() -> Vec<Variant> {
         &["D11"],
         &["clean_up_is_bounded"],
         Present,
-        "A save deletes one delta for each version that left the window.",
+        "A save deletes all expired entries of the delta log at once, without a limit.",
         |model| model.settings.strategies.clean_up = CleanUp::Unbounded,
     )]
 }
@@ -209,7 +213,7 @@ fn upstream(ids: &'static [&'static str], violates: &'static [&'static str]) -> 
         ids,
         violates,
         Present,
-        "The catalog as upstream has it, with no remedy.",
+        "The upstream catalog, with all its defects.",
         |model| model.settings.strategies = Strategies::UPSTREAM,
     )
 }
@@ -218,7 +222,7 @@ fn unfair() -> Variant {
     Variant::mutant(
         "unfair",
         &["watcher_converges"],
-        "Nobody need ever sync: fairness is owed to nothing.",
+        "The correct code without fairness: a watcher may never sync.",
         |model| model.fair = false,
     )
 }
@@ -229,8 +233,8 @@ fn timestamp_before_write(violates: &'static [&'static str]) -> Variant {
         &["D2"],
         violates,
         Present,
-        "A save chooses its commit timestamp before it writes, and commits below what came \
-         between.",
+        "A save chooses its commit timestamp before it writes, so it can commit below the \
+         timestamp of an intervening write.",
         |model| model.settings.strategies.timestamp = Timestamp::BeforeWrite,
     )
 }
@@ -241,7 +245,7 @@ fn conflicts_checked_before_write(violates: &'static [&'static str]) -> Variant 
         &["C3"],
         violates,
         Fixed,
-        "The durable store looks for conflicts in a step of its own before the write.",
+        "The durable store checks for conflicts and writes in two separate steps.",
         |model| model.settings.strategies.conflict_check = ConflictCheck::BeforeWrite,
     )
 }
@@ -252,8 +256,8 @@ fn watermark_before_write(violates: &'static [&'static str]) -> Variant {
         &["C4"],
         violates,
         Fixed,
-        "The durable store raises the last commit timestamp before it writes, and loses it in a \
-         crash.",
+        "The durable store raises the last commit timestamp before it writes, and loses that \
+         timestamp in a crash.",
         raise_watermark_early,
     )
 }
@@ -266,7 +270,7 @@ fn counter_recomputed() -> Variant {
     Variant::mutant(
         "counter_recomputed",
         &["counter_above_ids"],
-        "The next id is computed from the saved table alone.",
+        "The next route id is computed only from the saved table, so it can decrease.",
         |model| model.settings.strategies.counter = Counter::Recomputed,
     )
 }
@@ -275,7 +279,7 @@ fn children_active() -> Variant {
     Variant::mutant(
         "children_active",
         &["split_preserves_coverage"],
-        "The children of a split are active whatever their parent was.",
+        "The children of a split are active, regardless of the parent's state.",
         |model| model.settings.strategies.children = Children::Active,
     )
 }

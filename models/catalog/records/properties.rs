@@ -21,8 +21,8 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             record.is_none_or(|record| model.is_faithful(record))
         })
         .stated(
-            "A route or number that was written is read as it was, by the layout of its codec \
-             version, and what is read is what the bytes stand for.",
+            "A route or number record has the layout of its codec version and decodes to the \
+             original value. Any decoded value is the one that the bytes encode.",
         )
         .witness("endless_read_back")
         .explains_path(cause!("codec_round_trip")),
@@ -30,7 +30,7 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             let record = record(writing).filter(|record| record.damage.cut);
             record.is_none_or(|record| model.is_refused_rightly(record))
         })
-        .stated("A record that ends too early is refused as an invalid record of its kind.")
+        .stated("Decoding a truncated record fails with the invalid-record error of its kind.")
         .witness("cut_refused")
         .explains_path(cause!("cut_is_a_record_error")),
         Claim::always("damage_is_an_error", |model, writing| {
@@ -38,8 +38,8 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             record.is_none_or(|record| model.is_refused_rightly(record))
         })
         .stated(
-            "A record that was altered or extended is refused with the code of its flaw, unless \
-             its bytes still stand for a valid value.",
+            "Decoding an altered or extended record fails with the specified error code, unless \
+             its bytes still encode a valid value.",
         )
         .witness("extended_refused")
         .explains_path(cause!("damage_is_an_error")),
@@ -60,8 +60,8 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             ),
         })
         .stated(
-            "A route or delta that is not valid is not written, and the error is the first rule \
-             that it breaks.",
+            "Encoding an invalid route or delta fails with the error of the first rule that it \
+             breaks.",
         )
         .witness("range_refused")
         .explains_path(cause!("invalid_is_refused")),
@@ -72,17 +72,17 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
                 _ => false,
             })
         })
-        .stated("A route without end was written and read."),
+        .stated("A route with an unbounded end was encoded and decoded."),
         Claim::sometimes("cut_refused", |_, writing| {
             let record = record(writing).filter(|record| record.damage.cut);
             record.is_some_and(|record| matches!(record.read, Some(Err(_))))
         })
-        .stated("A record that was cut was refused."),
+        .stated("A truncated record was refused."),
         Claim::sometimes("extended_refused", |_, writing| {
             let record = record(writing).filter(|record| record.damage.extended);
             record.is_some_and(|record| matches!(record.read, Some(Err(_))))
         })
-        .stated("A record that was extended was refused."),
+        .stated("A record with trailing bytes was refused."),
         Claim::sometimes("range_refused", |_, writing| {
             matches!(
                 writing.outcome,
@@ -95,8 +95,8 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             record.is_none_or(|record| model.is_faithful(record))
         })
         .stated(
-            "A delta that was written is read as it was, by the layout of 13.2, and what is read \
-             is what the bytes stand for.",
+            "A delta record has the layout of spec 13.2 and decodes to the original delta. Any \
+             decoded delta is the one that the bytes encode.",
         )
         .witness("delta_read_back")
         .explains_path(cause!("delta_round_trip"))
@@ -114,7 +114,7 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             let record = record(writing).filter(|record| record.damage.extended);
             record.is_some_and(|record| matches!(record.read, Some(Ok(Value::Route(_)))))
         })
-        .stated("A record of a later codec version with more behind it was read.")
+        .stated("A record with a later codec version and trailing bytes was decoded.")
         .when(level == Level::Two),
     ]
 }
@@ -129,20 +129,20 @@ pub(super) fn variants() -> Vec<Variant> {
             &["D1"],
             &["cut_is_a_record_error"],
             Status::Present,
-            "A route record that is cut within a field of fixed size is reported as the end of \
-             the input.",
+            "A route record that is truncated within a fixed-size field fails with an \
+             end-of-input error instead of an invalid-record error.",
             |model| model.settings.strategies.truncation = Truncation::EndOfInput,
         ),
         Variant::mutant(
             "endless_read_as_empty",
             &["codec_round_trip", "delta_round_trip"],
-            "A route record without end is read with an empty end.",
+            "A route with an unbounded end is decoded with an empty end key.",
             |model| model.settings.strategies.open_end = OpenEnd::Empty,
         ),
         Variant::mutant(
             "surplus_ignored",
             &["codec_round_trip", "damage_is_an_error"],
-            "What follows a route record is ignored, whatever its codec version.",
+            "Trailing bytes after a route record are ignored in every codec version.",
             |model| model.settings.strategies.surplus = Surplus::Ignored,
         ),
         Variant::mutant(

@@ -482,33 +482,33 @@ fn properties(_: &Stores) -> Vec<Stated<Stores>> {
     vec![
         Claim::always("batches_are_atomic", |_, process| !process.seen.torn)
             .stated(
-                "A batch that succeeds is written whole at one timestamp, and one that fails \
-                 changes nothing, the last commit timestamp included.",
+                "A successful batch is written completely at one timestamp. A failed batch \
+                 changes nothing, not even the last commit timestamp.",
             )
             .witness("unknown_refused")
             .explains_path(cause!("batches_are_atomic")),
         Claim::always("conflicts_are_found", |_, process| !process.seen.misjudged)
             .stated(
-                "A batch commits, and where, or is refused for a conflict or an unknown kind, as \
-                 the writes since it was begun demand.",
+                "A batch is refused if one of its keys was written after it began, or if a \
+                 mutation has an unknown kind. Otherwise it commits at the expected timestamp.",
             )
             .witness("conflict_refused")
             .explains_path(cause!("conflicts_are_found")),
         Claim::always("scans_are_half_open", |_, process| !process.seen.beyond)
-            .stated("A scan returns no key outside its range, its end included.")
+            .stated("A scan returns only keys within its range, which excludes the end key.")
             .witness("end_is_visible")
             .explains_path(cause!("scans_are_half_open")),
         Claim::always("read_guard", |_, process| !process.seen.unguarded)
             .stated(
-                "A read below the retained timestamps is refused, at 0 and at the largest \
-                 timestamp never.",
+                "A read below the minimum retained timestamp is refused. Reads at timestamp 0 and \
+                 at the maximum timestamp are exempt.",
             )
             .witness("old_reads_are_refused")
             .explains_path(cause!("read_guard")),
         Claim::always("reads_match_the_history", |_, process| !process.seen.wrong)
             .stated(
-                "Gets, scans both ways and latest commits answer what was written, whatever was \
-                 compacted, rolled back or has expired.",
+                "Gets, forward and reverse scans, and latest-commit queries return the same \
+                 results as a reference store, also after compaction, rollback and expiry.",
             )
             .witness("expired_over_older")
             .explains_path(cause!("reads_match_the_history")),
@@ -516,29 +516,29 @@ fn properties(_: &Stores) -> Vec<Stated<Stores>> {
             process.numbers_match()
         })
         .stated(
-            "The last commit timestamp and the retained one are the largest of their calls since \
-             the state rolled back to.",
+            "The last commit timestamp and the minimum retained timestamp each equal the highest \
+             value that was set, ignoring calls that a rollback undid.",
         )
         .witness("written_below_the_last_commit")
         .explains_path(cause!("numbers_match_the_history")),
         Claim::sometimes("unknown_refused", |_, process| process.seen.unknown_refused)
-            .stated("A batch was refused for its second mutation, of unknown kind."),
+            .stated("A batch was refused because its second mutation has an unknown kind."),
         Claim::sometimes("conflict_refused", |_, process| {
             process.seen.conflict_refused
         })
-        .stated("A batch was refused as a key was written after it was begun."),
+        .stated("A batch was refused because one of its keys was written after it began."),
         Claim::sometimes("end_is_visible", |_, process| {
             process.history.get(&KEYS[1], TIMES - 1).is_ok()
         })
-        .stated("The key at which scans end is visible."),
+        .stated("The exclusive end key of the bounded scans has a visible value."),
         Claim::sometimes("old_reads_are_refused", |_, process| {
             process.history.get(&KEYS[0], 1) == Err("read_ts_compacted")
         })
-        .stated("A timestamp is too old to be read."),
+        .stated("A read at an old timestamp is refused as compacted."),
         Claim::sometimes("expired_over_older", |_, process| {
             process.history.hides_by_expiry(&KEYS[0], TIMES - 1)
         })
-        .stated("A version that has expired stands over an older one."),
+        .stated("An expired version of a key hides an older version."),
         Claim::sometimes("written_below_the_last_commit", |_, process| {
             let latest = process.history.latest_commit_ts(&KEYS[0]);
             latest.is_some_and(|latest| latest < process.history.last_commit_ts())
@@ -557,7 +557,7 @@ fn variants() -> Vec<Variant> {
             &["D6", "D7"],
             &["batches_are_atomic", "scans_are_half_open"],
             Present,
-            "The store as upstream had it at the seed, with no remedy.",
+            "The upstream store in the studied version, with all its defects.",
             |model| {
                 model.strategies.batch = Batch::Half;
                 model.strategies.scan_end = ScanEnd::Included;
@@ -568,8 +568,8 @@ fn variants() -> Vec<Variant> {
             &["D6"],
             &["batches_are_atomic"],
             Present,
-            "The kind of a mutation is checked while it is written, so what stands before an \
-             unknown one stays.",
+            "A batch validates each mutation as it writes it, so the mutations before an invalid \
+             one stay written.",
             |model| model.strategies.batch = Batch::Half,
         ),
         Variant::upstream(
@@ -577,43 +577,46 @@ fn variants() -> Vec<Variant> {
             &["D7"],
             &["scans_are_half_open"],
             Fixed,
-            "A forward scan returns its end.",
+            "A forward scan includes its end key.",
             |model| model.strategies.scan_end = ScanEnd::Included,
         ),
         Variant::mutant(
             "older_dropped",
             &["reads_match_the_history"],
-            "Compaction drops every version up to its bound, the newest of them included.",
+            "Compaction drops every version up to its timestamp, including the newest one, which \
+             must stay readable.",
             |model| model.strategies.compaction = Compaction::Older,
         ),
         Variant::mutant(
             "expired_uncovers",
             &["reads_match_the_history"],
-            "Under a version that has expired an older one becomes visible again.",
+            "When a version expires, an older version of the key becomes visible again.",
             |model| model.strategies.expiry = Expiry::Uncovers,
         ),
         Variant::mutant(
             "old_reads_answered",
             &["read_guard"],
-            "Reads below the retained timestamps are answered from what is left.",
+            "Reads below the minimum retained timestamp are answered from the remaining versions \
+             instead of refused.",
             |model| model.strategies.read_guard = ReadGuard::Answers,
         ),
         Variant::mutant(
             "tombstones_overlooked",
             &["conflicts_are_found"],
-            "A tombstone after the start of a batch is no conflict.",
+            "A deletion after the start of a batch is not detected as a write conflict.",
             |model| model.strategies.conflicts = Conflicts::Values,
         ),
         Variant::mutant(
             "last_commit_replaced",
             &["numbers_match_the_history"],
-            "A put or deletion sets the last commit timestamp, even to a smaller one.",
+            "A put or deletion overwrites the last commit timestamp, even with a smaller value.",
             |model| model.strategies.last_commit = LastCommit::Replaced,
         ),
         Variant::mutant(
             "numbers_not_rolled_back",
             &["numbers_match_the_history"],
-            "A rollback restores the versions and leaves both numbers.",
+            "A rollback restores the versions, but not the last commit timestamp or the minimum \
+             retained timestamp.",
             |model| model.strategies.rollback = Rollback::Versions,
         ),
     ]

@@ -27,7 +27,8 @@ pub(super) fn models() -> [Named; 4] {
             VariantOf::mutant(
                 "reused_incarnation",
                 &["convergence", "causal_exactly_once"],
-                "Every start uses the same incarnation, so an outdated disk reuses an identifier.",
+                "Every start uses the same incarnation id, so a node with an outdated disk reuses \
+                 a message id.",
                 |cluster: &mut Cluster| cluster.protocol.design = Design::ReusedIncarnation,
             ),
             unfair(),
@@ -35,20 +36,24 @@ pub(super) fn models() -> [Named; 4] {
     };
     let backup_variants = with_losses(
         &["convergence"],
-        "The handshake misses a backup of a running node: its peer confirms the next message and drops it.",
+        "The earlier handshake design does not detect a restored backup of a running node, so the \
+         peer confirms the node's next message and drops it as a duplicate.",
     );
     let loss_variants = with_losses(
         &["convergence", "refusal_is_durable"],
-        "A peer that never met the lost directory accepts reused sequence numbers. The node stops when another \
-         peer notices, but runs again after a restart.",
+        "In the earlier handshake design, a peer that never met the lost incarnation accepts \
+         reused sequence numbers. The node stops when another peer detects the loss, but rejoins \
+         after a restart.",
     );
     let relay_variant = handshake(
         &["delivered_reaches_all"],
-        "Only its sender transfers a message, so it never reaches a member that the sender cannot reach.",
+        "In the earlier handshake design, nodes do not relay messages, so a message never reaches \
+         a member that its sender cannot reach.",
     );
     let restart_variant = handshake(
         &["no_false_alarm"],
-        "A node remembers 64 incarnations, so a peer that met none of them takes its directory for lost.",
+        "In the earlier handshake design, a node remembers only 64 incarnations, so a peer that \
+         met none of them wrongly concludes that the node lost its data.",
     );
     [
         model_with("causal/backups", backups, backup_variants),
@@ -67,7 +72,7 @@ fn unfair() -> VariantOf<Cluster> {
     VariantOf::mutant(
         "unfair",
         &["delivered_reaches_all"],
-        "The scheduler is unfair: a node may never contact one of its peers.",
+        "The correct code without fairness: a node may never contact one of its peers.",
         |cluster: &mut Cluster| cluster.protocol.fair = false,
     )
 }

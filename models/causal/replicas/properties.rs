@@ -30,12 +30,16 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     if cluster.bounds.faults.data_losses > 0 {
         let mut all = vec![
             Claim::always("convergence", convergence)
-                .stated("Running nodes with equal heads have equal sets, whichever disks were lost or restored.")
+                .stated(
+                    "Running nodes with equal heads have equal sets, even if disks were lost or \
+                     restored.",
+                )
                 .witness("fork_merged")
                 .explains_path(cause!("convergence")),
             Claim::always("causal_exactly_once", causal_exactly_once)
                 .stated(
-                    "A node's messages are causally closed, and its clock and sets result from each of them once.",
+                    "A node's delivered messages include all their causal predecessors, and its \
+                     clock and sets equal the result of applying each message once.",
                 )
                 .witness("fork_merged")
                 .explains_path(cause!("causal_exactly_once")),
@@ -43,7 +47,9 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             Claim::sometimes("fork_merged", |cluster: &Cluster, state: &State| {
                 stores(cluster, state).all(|store| !store.is_linear())
             })
-            .stated("Every node has delivered two messages with the same sender and sequence number."),
+            .stated(
+                "Every node has delivered two messages with the same sender and sequence number.",
+            ),
         ];
         if cluster.bounds()["restarts"] != 0 {
             all.push(Claim::always("refusal_is_durable", refusal_is_durable).stated(
@@ -55,7 +61,10 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     } else if cluster.protocol.handshake.starts > 1 {
         vec![
             Claim::always("no_false_alarm", no_false_alarm)
-                .stated("No node takes its directory for lost or restored when it is intact.")
+                .stated(
+                    "A node with an intact data directory never concludes that it was lost or \
+                     restored.",
+                )
                 .witness("wrote_after_restart")
                 .explains_path(cause!("no_false_alarm")),
             reaches_all.witness("wrote_after_restart"),
@@ -63,13 +72,15 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 let mut messages = state.ghost().messages.iter();
                 messages.any(|it| it.id.incarnation > 1 && !it.past.is_empty())
             })
-            .stated("A restarted node submits a message that follows an earlier one."),
+            .stated("A restarted node submits a message that causally depends on an earlier one."),
         ]
     } else {
         vec![
             reaches_all.witness("sender_died"),
-            Claim::sometimes("sender_died", sender_died)
-                .stated("A dead member's message has reached one live node and not the other."),
+            Claim::sometimes("sender_died", sender_died).stated(
+                "The message of a permanently failed member has reached only one of the two live \
+                 nodes.",
+            ),
         ]
     }
 }

@@ -49,8 +49,8 @@ fn promises(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     vec![
         Claim::always("sealed_implies_present", sealed_implies_present)
             .stated(
-                "Every sealed number whose entry stood on the server when the page was collected \
-                 is that of a chunk that the puller has in its pull index, unless its stamp was \
+                "If a puller has sealed (recorded as synced) a bin ID that the server had when it \
+                 made the offer, that chunk is in the puller's index, unless its stamp was \
                  rejected or the puller deleted it.",
             )
             .named_in_spec()
@@ -58,119 +58,123 @@ fn promises(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .explains_path(cause!("sealed_implies_present")),
         unbroken!(topmost_backed)
             .stated(
-                "Every reported topmost lies in the range that was asked for, and every surviving \
-                 entry up to it is in the offer.",
+                "An offer's highest bin ID (topmost) is within the requested range, and the offer \
+                 lists every chunk that the server has in that range up to this ID.",
             )
             .named_in_spec()
             .witness("replicated_everywhere")
             .explains_path(cause!("topmost_backed")),
         Claim::always("topmost_never_max", topmost_never_max)
-            .stated("The largest number is never sealed.")
+            .stated("The maximum bin ID, 2^64 - 1, is never sealed (recorded as synced).")
             .named_in_spec()
             .witness("replicated_everywhere")
             .explains_path(cause!("topmost_never_max")),
         unbroken!(failed_exchange_seals_nothing)
             .stated(
-                "An exchange that fails leaves the interval set as it was, and a fatal one the \
-                 store, too.",
+                "A failed exchange leaves the interval set unchanged. An exchange that delivers \
+                 an invalid chunk also leaves the store unchanged.",
             )
             .named_in_spec()
             .witness("replicated_everywhere")
             .explains_path(cause!("failed_exchange_seals_nothing")),
         Claim::always("intervals_normal", intervals_normal)
             .stated(
-                "Every interval set is in canonical form, and parsing its text form gives it back.",
+                "Every interval set has sorted, disjoint and merged ranges, and parsing its text \
+                 encoding returns an equal set.",
             )
             .named_in_spec()
             .witness("sealed_out_of_order")
             .explains_path(cause!("intervals_normal")),
         unbroken!(intervals_grow)
-            .stated("No seal takes a number out of a set.")
+            .stated("Sealing a range never removes a bin ID from an interval set.")
             .named_in_spec()
             .witness("sealed_out_of_order")
             .explains_path(cause!("intervals_grow")),
         Claim::always("no_lost_seal", no_lost_seal)
             .stated(
-                "A number that hist or live sealed stays sealed, in whatever order they seal, \
-                 until the set is reset or the store is lost.",
+                "A bin ID that the historical or the live worker sealed stays sealed, in any \
+                 order of their updates, until the interval set is reset or the store is lost.",
             )
             .named_in_spec()
             .witness("sealed_out_of_order")
             .explains_path(cause!("no_lost_seal")),
         unbroken!(stored_once)
-            .stated("No address stands in the pull index twice.")
+            .stated("No chunk appears twice in the pull index.")
             .named_in_spec()
             .witness("replicated_everywhere")
             .explains_path(cause!("stored_once")),
         unbroken!(fetched_once)
-            .stated("No exchange asks for a chunk twice, or for one that is in the pull index.")
+            .stated(
+                "No exchange requests a chunk twice, or a chunk that is already in the puller's \
+                 index.",
+            )
             .named_in_spec()
             .witness("replicated_everywhere")
             .explains_path(cause!("fetched_once")),
         unbroken!(wanted_subset_offered)
-            .stated("Bits of a want are set for offered hashes only, none of them zero.")
+            .stated("A want message selects only offered hashes, and never the all-zero hash.")
             .named_in_spec()
             .witness("replicated_everywhere")
             .explains_path(cause!("wanted_subset_offered")),
         unbroken!(deliveries_subset_wanted)
-            .stated("What an exchange stores was wanted.")
+            .stated("An exchange stores only chunks that the puller requested.")
             .named_in_spec()
             .witness("replicated_everywhere")
             .explains_path(cause!("deliveries_subset_wanted")),
         unbroken!(only_valid_stored)
-            .stated(
-                "Everything stored by an exchange has valid content and a stamp that is \
-                 verifiable.",
-            )
+            .stated("Every chunk that an exchange stores has valid content and a verifiable stamp.")
             .named_in_spec()
             .witness("replicated_everywhere")
             .explains_path(cause!("only_valid_stored")),
         unbroken!(page_limit)
             .stated(
-                "An offer has no more hashes than the page limit, in ascending order of their \
-                 numbers, without repetition.",
+                "An offer has at most one page of hashes, in ascending order of bin ID and \
+                 without duplicates.",
             )
             .named_in_spec()
             .witness("replicated_everywhere")
             .explains_path(cause!("page_limit")),
         unbroken!(cursors_monotone)
             .stated(
-                "No cursor decreases during the life of a store, and each number up to it was \
-                 assigned.",
+                "A bin's cursor never decreases unless the store is lost, and never exceeds the \
+                 highest assigned bin ID.",
             )
             .named_in_spec()
             .witness("replicated_everywhere")
             .explains_path(cause!("cursors_monotone")),
         unbroken!(binid_monotone)
-            .stated("Numbers of a bin are assigned one after the other, also across deletions.")
+            .stated("Bin IDs are assigned consecutively, and are not reused after a deletion.")
             .named_in_spec()
             .witness("replicated_everywhere")
             .explains_path(cause!("binid_monotone")),
         unbroken!(cancel_scoped)
-            .stated("A cancel ends handlers of its sender only.")
+            .stated("A cancel message ends only the handlers that serve its sender.")
             .named_in_spec()
             .witness("handler_waits")
             .explains_path(cause!("cancel_scoped")),
         Claim::always("registry_exact", registry_exact)
-            .stated("A key is registered exactly while a running handler owns it.")
+            .stated(
+                "The server's registry contains a peer and request ID exactly while a handler \
+                 runs for them.",
+            )
             .named_in_spec()
             .witness("handler_waits")
             .explains_path(cause!("registry_exact")),
         Claim::leads_to("cancel_ends_server", orphaned, not_orphaned, fairness)
             .stated(
-                "A handler whose puller gave up its exchange ends, whichever of registration and \
-                 cancel comes first. Assumes that no cancel is lost.",
+                "If a puller abandons an exchange, the server's handler eventually ends, even if \
+                 the cancel arrives before the request. Assumes that no cancel is lost.",
             )
             .named_in_spec()
             .witness("handler_waits")
             .explains_path(cause!("cancel_ends_server")),
         unbroken!(no_leaked_handler)
-            .stated("After a cancel, a disconnect or a close no handler that it concerns runs.")
+            .stated("A cancel, a disconnect or a shutdown ends every affected request handler.")
             .named_in_spec()
             .witness("handler_waits")
             .explains_path(cause!("no_leaked_handler")),
         Claim::leads_to("hist_terminates", hist_runs, hist_rests, fairness)
-            .stated("Every hist worker that runs ends.")
+            .stated("Every running historical worker eventually stops.")
             .named_in_spec()
             .witness("replicated_everywhere")
             .explains_path(cause!("hist_terminates")),
@@ -181,39 +185,43 @@ fn promises(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .explains_path(cause!("eventual_replication")),
         Claim::leads_to("chain_replication", unchained, chained, fairness)
             .stated(
-                "Every admissible chunk that the first node holds reaches the last one. Assumes \
-                 that all nodes stay neighbours, restart and are not closed, and that no later \
-                 node deletes a chunk.",
+                "Every chunk with a verifiable stamp at the first node eventually reaches the \
+                 last node. Assumes that all nodes stay neighbours, restart after a crash and are \
+                 not shut down, and that only the first node deletes chunks.",
             )
             .named_in_spec()
             .witness("replicated_everywhere")
             .explains_path(cause!("chain_replication")),
         unbroken!(requests_missing_only)
-            .stated("No request asks for a number that is sealed (9.3).")
+            .stated("No request includes a bin ID that the puller has already sealed (spec 9.3).")
             .witness("sealed_out_of_order")
             .explains_path(cause!("requests_missing_only")),
         unbroken!(requests_checked)
             .stated(
-                "A request for a bin that does not exist or for an inverted range is refused \
-                 (3.1).",
+                "The server refuses a request for a nonexistent bin or an inverted range (spec \
+                 3.1).",
             )
             .witness("replicated_everywhere")
             .explains_path(cause!("requests_checked")),
         unbroken!(cancels_own_failures)
             .stated(
-                "A cancel is sent after an exchange that failed and whose ruid was written, and \
-                 never otherwise (7).",
+                "A puller sends a cancel only for a failed exchange whose request ID it has sent \
+                 (spec 7).",
             )
             .witness("replicated_everywhere")
             .explains_path(cause!("cancels_own_failures")),
         unbroken!(delivers_the_rest)
             .stated(
-                "Wanted chunks that are still held are delivered, though others vanished (8.1).",
+                "The server delivers every wanted chunk that it still has, even if others were \
+                 deleted since the offer (spec 8.1).",
             )
             .witness("replicated_everywhere")
             .explains_path(cause!("delivers_the_rest")),
         unbroken!(cursors_asked_anew)
-            .stated("A peer that returns is asked for its cursors again (9.1).")
+            .stated(
+                "When a dropped peer becomes a neighbour again, the puller fetches its cursors \
+                 again (spec 9.1).",
+            )
             .witness("replicated_everywhere")
             .explains_path(cause!("cursors_asked_anew")),
         Claim::always("never_halts", |_, state| {
@@ -237,17 +245,17 @@ fn eventual_replication_statement(has_epochs: bool) -> &'static str {
     macro_rules! statement {
         ($stores:literal) => {
             concat!(
-                "Every node ends up with every admissible chunk of the node it pulls from, except \
-                 those that it deleted, and seals all numbers up to that node's newest entry. Assumes \
-                 that both stay neighbours, restart and are not closed, that no offer omits a \
-                 chunk, and that ",
+                "Every node eventually has every chunk with a verifiable stamp from the node it \
+                 pulls from, except those that it deleted, and seals (records as synced) all bin \
+                 IDs up to that node's newest. Assumes that both stay neighbours, restart after a \
+                 crash and are not shut down, that no offer omits a chunk, and that ",
                 $stores
             )
         };
     }
     match has_epochs {
-        true => statement!("a lost store comes back with its initial chunks only."),
-        false => statement!("no store is lost, since these stores keep no epochs."),
+        true => statement!("a lost store is restored with only its initial chunks."),
+        false => statement!("no store is lost, because these stores keep no epochs."),
     }
 }
 
@@ -264,43 +272,43 @@ fn witnesses(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let has_pages = chain.settings[0].max_page > 1;
     vec![
         Claim::sometimes("replicated_everywhere", converged)
-        .stated("Nothing is left to do, and every chunk is everywhere."),
+        .stated("The chain is quiescent, and every chunk is replicated to all later nodes."),
         Claim::sometimes("handler_waits", |_, state| {
             machines(state).any(|member| {
                 let server = member.core.node().server();
                 server.handlers().any(|(stream, _)| runs(server, stream))
             })
         })
-        .stated("A handler runs."),
+        .stated("A server has a running request handler."),
         Claim::sometimes("sealed_out_of_order", |_, state| {
             sets(state).any(|set| set.next(Some(set.last().max(1))).start < Some(set.last()))
         })
-        .stated("An interval set has a gap below what live sealed.")
+        .stated("An interval set has a gap below the range that the live worker sealed.")
         .when(chain.claimed.contains(&"eventual_replication")),
         Claim::sometimes("converged_after_cut", |cluster, state| {
             state.left().damages < cluster.bounds.faults.damages && converged(cluster, state)
         })
-        .stated("A stream was cut, and all was replicated after it.")
+        .stated("Replication completed after a stream was cut.")
         .when(cuts),
         Claim::sometimes("partial_batch_unsealed", |_, state| {
             state.ghost().happened.partial
         })
-        .stated("Of a page that was cut the first chunks were stored, and nothing was sealed.")
+        .stated("An exchange was cut after its first chunks were stored, and it sealed nothing.")
         .when(cuts && has_pages),
         Claim::sometimes("converged_after_cancel", |cluster, state| {
             state.ghost().happened.canceled && converged(cluster, state)
         })
-        .stated("A cancel ended a handler, and all was replicated after it.")
+        .stated("Replication completed after a cancel ended a request handler.")
         .when(expires),
         Claim::sometimes("cancel_overtook", |_, state| {
             state.ghost().happened.overtook
         })
-        .stated("A cancel came before the registration of what it cancels, and ended it.")
+        .stated("A cancel arrived before its request, and ended the request on arrival.")
         .when(expires),
         Claim::sometimes("converged_after_lost_cancel", |cluster, state| {
             state.left().losses == 0 && converged(cluster, state)
         })
-        .stated("A cancel got lost, and all was replicated after it.")
+        .stated("Replication completed after a cancel was lost.")
         .when(bounds.faults.losses > 0),
         Claim::sometimes("converged_after_deletion", |cluster, state| {
             state
@@ -310,50 +318,52 @@ fn witnesses(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 .any(|deleted| !deleted.is_empty())
                 && converged(cluster, state)
         })
-        .stated("A server collected a chunk, and the others were replicated after it.")
+        .stated("Replication of the remaining chunks completed after a server deleted a chunk.")
         .when(deletes),
         Claim::sometimes("chunk_vanished_since_offer", |_, state| {
             state.ghost().happened.vanished
         })
-        .stated("A wanted chunk was collected after it was offered, and the others were delivered.")
+        .stated("A wanted chunk was deleted after it was offered, and the other chunks were \
+            delivered.")
         .when(deletes && has_pages),
         Claim::sometimes("converged_after_restart", |cluster, state| {
             state.left().crashes < cluster.bounds.faults.crashes && converged(cluster, state)
         })
-        .stated("A node crashed and started again, and all was replicated after it.")
+        .stated("Replication completed after a node crashed and restarted.")
         .when(bounds.faults.crashes > 0),
         Claim::sometimes("converged_after_loss", |cluster, state| {
             state.left().data_losses < cluster.bounds.faults.data_losses
                 && cluster.clients_done(state)
                 && converged(cluster, state)
         })
-        .stated("A node lost its store, or got an older copy of it back, and all was replicated after it.")
+        .stated("Replication completed after a node's store was lost or restored from an older \
+            copy.")
         .when(bounds.faults.data_losses > 0),
         Claim::sometimes("converged_after_restamping", |cluster, state| {
             !state.ghost().restamped.is_empty() && converged(cluster, state)
         })
-        .stated("A chunk was uploaded again with a stamp that is verifiable, and all was replicated after it.")
+        .stated("Replication completed after a chunk was uploaded again with a verifiable stamp.")
         .when(calls(Call::restamps)),
         Claim::sometimes("converged_after_refused_put", |cluster, state| {
             state.ghost().happened.full && converged(cluster, state)
         })
-        .stated("A storage refused a page, and all was replicated after it.")
+        .stated("Replication completed after a node failed to store delivered chunks.")
         .when(calls(|call| matches!(call, Call::Refuse(Failing::Put)))),
         Claim::sometimes("converged_after_return", converged_after_calls)
-            .stated("A peer left the neighbourhood and returned, and all was replicated after it.")
+            .stated("Replication completed after a peer left the neighbourhood and returned.")
             .when(calls(|call| matches!(call, Call::Return))),
         Claim::sometimes("offer_refused", |_, state| state.ghost().happened.refused)
-            .stated("An offer was refused.")
+            .stated("A puller refused an invalid offer.")
             .when(forges),
         Claim::sometimes("absurd_request", |_, state| state.ghost().happened.absurd)
-            .stated("A request came for a bin that does not exist or for an inverted range.")
+            .stated("A server received a request for a nonexistent bin or an inverted range.")
             .when(calls(|call| {
                 matches!(call, Call::Ask { bin, from, until, .. } if *bin != i32::from(BIN) || from > until)
             })),
         Claim::sometimes("page_with_rejected_chunk", |_, state| {
             state.ghost().happened.rejected
         })
-        .stated("A page was sealed though the stamp of one of its chunks was rejected.")
+        .stated("A range was sealed although one of its chunks was rejected for its stamp.")
         .when(chain.holds_inadmissible()),
     ]
 }

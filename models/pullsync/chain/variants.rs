@@ -40,7 +40,7 @@ fn unfair() -> Variant {
             "eventual_replication",
             "chain_replication",
         ],
-        "The correct chain on connections and nodes that owe nothing.",
+        "The correct code without fairness: messages may never arrive, and nodes may never retry.",
         |cluster| {
             cluster.protocol.fair = false;
             cluster.bounds.timers = Timers::Anytime;
@@ -54,7 +54,7 @@ fn content_unchecked() -> Variant {
     Variant::mutant(
         "content_unchecked",
         &["only_valid_stored"],
-        "Chunks are stored that are not valid.",
+        "The puller stores delivered chunks without validating their content.",
         |cluster| {
             choose(cluster, |how| how.content = Content::Unchecked);
             forged(cluster, &[Forgery::InvalidChunk]);
@@ -70,7 +70,8 @@ pub(super) fn cancels() -> Vec<Variant> {
             &["D24"],
             &["cancel_scoped", "cancel_ends_server", "no_leaked_handler"],
             Fixed,
-            "The ruids of all peers share a table: one overwrites another, and anybody cancels it.",
+            "The server registers requests by request ID without the peer, so one peer can \
+             overwrite or cancel another's request.",
             |cluster| {
                 choose(cluster, |how| how.keys = Keys::Shared);
                 // The ruid of the last node's first live exchange.
@@ -83,7 +84,8 @@ pub(super) fn cancels() -> Vec<Variant> {
             &["D25"],
             &["registry_exact"],
             Present,
-            "A handler that ends unregisters whatever stands under its key.",
+            "A finished handler removes the registry entry with its key, even if a newer handler \
+             owns the entry.",
             |cluster| {
                 choose(cluster, |how| how.unregister = Unregister::Key);
                 let calls = [ask(0, 7, 1, 4, u64::MAX), ask(1, 7, 1, 4, u64::MAX)];
@@ -95,7 +97,7 @@ pub(super) fn cancels() -> Vec<Variant> {
             &["D26"],
             &["cancel_ends_server"],
             Present,
-            "A cancel that comes before the registration is forgotten.",
+            "The server ignores a cancel that arrives before its request.",
             |cluster| {
                 choose(cluster, |how| how.early_cancel = EarlyCancel::Forgotten);
                 only(cluster, &[(1, &[EXPIRE])]);
@@ -106,7 +108,7 @@ pub(super) fn cancels() -> Vec<Variant> {
             &["D27"],
             &["cancel_ends_server"],
             Fixed,
-            "A cancel is sent under the deadline of the exchange, which has passed.",
+            "A cancel uses the expired deadline of its exchange, so it never reaches the server.",
             |cluster| {
                 choose(cluster, |how| {
                     how.cancel_deadline = CancelDeadline::OfExchange
@@ -119,7 +121,7 @@ pub(super) fn cancels() -> Vec<Variant> {
             &["D28"],
             &["cancels_own_failures"],
             Fixed,
-            "If the stream cannot be opened, ruid 0 is cancelled.",
+            "If a stream cannot be opened, the puller cancels request ID 0, which it never sent.",
             |cluster| {
                 choose(cluster, |how| how.unopened = Unopened::ZeroCanceled);
                 only(cluster, &[(1, &[Call::Unreachable])]);
@@ -130,7 +132,7 @@ pub(super) fn cancels() -> Vec<Variant> {
             &["D22"],
             &["requests_checked"],
             Present,
-            "Of the bin in a request the lowest eight bits are taken.",
+            "The server truncates a request's bin number to eight bits.",
             |cluster| {
                 choose(cluster, |how| how.bin = BinCheck::Truncated);
                 only(cluster, &[(0, &[ask(0, 7, 257, 1, 2)])]);
@@ -141,7 +143,8 @@ pub(super) fn cancels() -> Vec<Variant> {
             &["D23"],
             &["requests_checked", "topmost_backed"],
             Present,
-            "An inverted range is served as an empty page, and an end of 0 as none.",
+            "The server answers an inverted range with an empty page, and treats an upper bound \
+             of 0 as unbounded.",
             |cluster| {
                 choose(cluster, |how| how.range = RangeCheck::Served);
                 only(cluster, &[(0, &[ask(0, 7, 1, 5, 3)])]);
@@ -152,7 +155,7 @@ pub(super) fn cancels() -> Vec<Variant> {
             &["D33"],
             &["never_halts"],
             Present,
-            "A second close ends the node.",
+            "Closing a node twice halts it.",
             |cluster| {
                 choose(cluster, |how| how.second_close = SecondClose::Fatal);
                 only(cluster, &[(1, &[Call::Close, Call::Close])]);
@@ -163,7 +166,8 @@ pub(super) fn cancels() -> Vec<Variant> {
             &["D35"],
             &["no_lost_seal", "intervals_grow"],
             Fixed,
-            "A worker adds to the set as it was when its exchange began.",
+            "A worker updates the copy of the interval set that it read when its exchange began, \
+             and overwrites concurrent updates.",
             |cluster| {
                 choose(cluster, |how| how.sealing = Sealing::ReadEarly);
                 only(cluster, &[(0, &[upload(Z)])]);
@@ -174,7 +178,7 @@ pub(super) fn cancels() -> Vec<Variant> {
             &["D36"],
             &["eventual_replication"],
             Fixed,
-            "A worker that failed is not started again while its bin is active.",
+            "A failed worker is not restarted while its bin is active.",
             |cluster| {
                 choose(cluster, |how| how.failed_worker = FailedWorker::LeftAlone);
                 only(cluster, &[]);
@@ -186,7 +190,7 @@ pub(super) fn cancels() -> Vec<Variant> {
             &["D44"],
             &["requests_missing_only"],
             Fixed,
-            "After a failure live asks from 1 on.",
+            "After a failure, the live worker requests everything from bin ID 1 again.",
             |cluster| {
                 choose(cluster, |how| how.live_retry = LiveRetry::One);
                 only(cluster, &[(1, &[EXPIRE])]);
@@ -195,7 +199,7 @@ pub(super) fn cancels() -> Vec<Variant> {
         Variant::mutant(
             "handlers_outlive_peers",
             &["no_leaked_handler"],
-            "Handlers of a peer that is gone go on.",
+            "Request handlers keep running after their peer disconnects.",
             |cluster| {
                 choose(cluster, |how| how.gone = Gone::LeftRunning);
                 only(cluster, &[]);
@@ -219,7 +223,7 @@ pub(super) fn restarts() -> Vec<Variant> {
                 "eventual_replication",
             ],
             Present,
-            "The version that was studied, with no remedy.",
+            "The upstream version, with all its defects.",
             |cluster| {
                 choose(cluster, |how| *how = Strategies::UPSTREAM);
                 only(
@@ -233,8 +237,8 @@ pub(super) fn restarts() -> Vec<Variant> {
             &["D1"],
             &["intervals_normal"],
             Present,
-            "A range that lies inside another is kept beside it, and old cursors lead to such \
-             ranges.",
+            "An interval set keeps a nested range as a separate entry, and outdated cursors \
+             produce such ranges.",
             |cluster| {
                 choose(cluster, |how| how.intervals.inside = Inside::Kept);
                 choose(cluster, |how| how.ranges = Ranges::ByCursor);
@@ -251,7 +255,8 @@ pub(super) fn restarts() -> Vec<Variant> {
             &["D30"],
             &["cursors_monotone", "hist_terminates"],
             Present,
-            "The cursor is the highest number that survives.",
+            "A bin's cursor is the highest bin ID still stored, so it decreases when that chunk \
+             is deleted.",
             |cluster| {
                 choose(cluster, |how| how.cursor = Cursor::Surviving);
                 only(cluster, &[(0, &[upload(Z), Call::Delete(Z.address)])]);
@@ -262,7 +267,7 @@ pub(super) fn restarts() -> Vec<Variant> {
             &["D29"],
             &["delivers_the_rest"],
             Fixed,
-            "If a wanted chunk vanished since the offer, nothing is delivered.",
+            "If one wanted chunk was deleted after the offer, the server delivers no chunks.",
             |cluster| {
                 choose(cluster, |how| how.collected = Collected::NothingDelivered);
                 only(cluster, &[(0, &[Call::Delete(X.address)])]);
@@ -273,7 +278,7 @@ pub(super) fn restarts() -> Vec<Variant> {
             &["D31"],
             &["topmost_backed"],
             Present,
-            "An index iteration that fails is a page that is complete.",
+            "The server offers the result of a failed index scan as a complete page.",
             |cluster| {
                 choose(cluster, |how| how.failed_scan = FailedScan::Complete);
                 only(cluster, &[(0, &[Call::Refuse(Failing::Scan)])]);
@@ -284,7 +289,7 @@ pub(super) fn restarts() -> Vec<Variant> {
             &["D43"],
             &["sealed_implies_present", "failed_exchange_seals_nothing"],
             Fixed,
-            "A page of which a part arrived is sealed.",
+            "The puller seals a page's whole range although only some of its chunks arrived.",
             |cluster| {
                 choose(cluster, |how| how.partial = Partial::Sealed);
                 only(cluster, &[]);
@@ -296,7 +301,8 @@ pub(super) fn restarts() -> Vec<Variant> {
             &["D40"],
             &["eventual_replication"],
             Fixed,
-            "Sets that reach beyond the cursor of a peer that starts over stay.",
+            "The puller keeps its interval sets when a peer loses its store, although they extend \
+             beyond the peer's new cursor.",
             |cluster| {
                 choose(cluster, |how| how.lost_database = LostDatabase::Kept);
                 cluster.protocol.held.clear();
@@ -310,7 +316,8 @@ pub(super) fn restarts() -> Vec<Variant> {
             &["D42"],
             &["requests_missing_only"],
             Present,
-            "Hist asks up to the cursor and live from the cursor on, whatever is sealed.",
+            "The historical worker requests up to the peer's cursor and the live worker from \
+             there on, even if those bin IDs are already sealed.",
             |cluster| {
                 choose(cluster, |how| how.ranges = Ranges::ByCursor);
                 only(cluster, &[(0, &[upload(Z)]), (1, &[EXPIRE])]);
@@ -319,13 +326,13 @@ pub(super) fn restarts() -> Vec<Variant> {
         Variant::mutant(
             "told_before_synced",
             &["eventual_replication", "chain_replication"],
-            "Puts and deletions are synced some time after others heard of them.",
+            "Puts and deletions become visible to peers before they are synced to disk.",
             |cluster| choose(cluster, |how| how.syncing = Syncing::Later),
         ),
         Variant::mutant(
             "numbered_again",
             &["stored_once"],
-            "A chunk that is put again gets another number beside the one it has.",
+            "Storing a chunk again gives it a second bin ID.",
             |cluster| {
                 choose(cluster, |how| how.again = Again::Numbered);
                 only(cluster, &[(0, &[upload(Z), upload(Z)])]);
@@ -334,7 +341,8 @@ pub(super) fn restarts() -> Vec<Variant> {
         Variant::mutant(
             "numbers_reused",
             &["binid_monotone"],
-            "The next number is the one after the highest that survives.",
+            "The next bin ID follows the highest one still stored, so the IDs of deleted chunks \
+             are reused.",
             |cluster| {
                 choose(cluster, |how| how.numbers = Numbers::AfterSurviving);
                 only(cluster, &[(0, &[Call::Delete(Y.address), upload(Z)])]);
@@ -361,7 +369,8 @@ pub(super) fn neighbours() -> Vec<Variant> {
             &["D17"],
             &["eventual_replication"],
             Fixed,
-            "A chunk whose stamp is not verifiable ends the exchange; it is the first of its page.",
+            "A chunk with an unverifiable stamp fails the whole exchange. Here, it is the first \
+             chunk of its page.",
             |cluster| {
                 choose(cluster, |how| how.stamps = Stamps::Fatal);
                 only(cluster, &[]);
@@ -373,8 +382,8 @@ pub(super) fn neighbours() -> Vec<Variant> {
             &["D17"],
             &["eventual_replication"],
             Fixed,
-            "A chunk whose stamp is not verifiable ends the exchange if it is the last of its \
-             page, which it is.",
+            "A chunk with an unverifiable stamp fails the whole exchange if it is last in its \
+             page. Here, it follows a valid chunk.",
             |cluster| {
                 choose(cluster, |how| how.stamps = Stamps::FatalIfLast);
                 only(cluster, &[]);
@@ -385,8 +394,8 @@ pub(super) fn neighbours() -> Vec<Variant> {
             &["D17"],
             &["eventual_replication"],
             Fixed,
-            "A chunk whose stamp is not verifiable ends the exchange if it is the last of its \
-             page; it is the only one.",
+            "A chunk with an unverifiable stamp fails the whole exchange if it is last in its \
+             page. Here, it is the only chunk.",
             |cluster| {
                 choose(cluster, |how| how.stamps = Stamps::FatalIfLast);
                 only(cluster, &[]);
@@ -398,7 +407,8 @@ pub(super) fn neighbours() -> Vec<Variant> {
             &["D20"],
             &["chain_replication", "sealed_implies_present"],
             Fixed,
-            "A cached chunk counts as present.",
+            "The puller does not request a chunk that it has only cached, so the chunk never \
+             enters its pull index.",
             |cluster| {
                 choose(cluster, |how| how.presence = Presence::Data);
                 only(cluster, &[]);
@@ -409,7 +419,7 @@ pub(super) fn neighbours() -> Vec<Variant> {
             &["D37"],
             &["cursors_asked_anew"],
             Fixed,
-            "The cursors of a peer that was dropped are kept.",
+            "The puller keeps a dropped peer's cursors, and reuses them when the peer returns.",
             |cluster| {
                 choose(cluster, |how| how.returning = Returning::Kept);
                 only(cluster, &[(1, &[Call::Drop, Call::Return])]);
@@ -420,7 +430,8 @@ pub(super) fn neighbours() -> Vec<Variant> {
             &["D41"],
             &["eventual_replication"],
             Fixed,
-            "Sets stay that vouch for chunks that the node evicts.",
+            "Evicting a chunk does not reset the interval sets, so the chunk is never fetched \
+             again.",
             |cluster| {
                 choose(cluster, |how| how.eviction = Eviction::Kept);
                 only(cluster, &[(1, &[Call::Evict(X.address)])]);
@@ -438,8 +449,8 @@ pub(super) fn stores() -> Vec<Variant> {
         Variant::mutant(
             "epochs_ignored",
             &["eventual_replication"],
-            "That a store was lost or set back is noticed only while it has fewer numbers than its peer \
-             has sealed.",
+            "The puller ignores epochs, so it detects a lost or restored store only while that \
+             store's cursor is below the sealed bin IDs.",
             |cluster| {
                 choose(cluster, |how| how.epochs = Epochs::Ignored);
                 cluster.protocol.held = vec![(0, Mode::Upload, X)];
@@ -450,7 +461,7 @@ pub(super) fn stores() -> Vec<Variant> {
         Variant::mutant(
             "stamp_kept",
             &["eventual_replication", "chain_replication"],
-            "A chunk that is uploaded again keeps the stamp that it had.",
+            "A chunk that is uploaded again keeps its old stamp.",
             |cluster| {
                 choose(cluster, |how| how.restamped = Restamped::Ignored);
                 only(cluster, &[(0, &[upload(RESTAMPED)])]);
@@ -459,7 +470,7 @@ pub(super) fn stores() -> Vec<Variant> {
         Variant::mutant(
             "number_kept",
             &["eventual_replication", "chain_replication"],
-            "A chunk that is uploaded again takes the new stamp under the number that it had.",
+            "A chunk that is uploaded again gets the new stamp, but keeps its old bin ID.",
             |cluster| {
                 choose(cluster, |how| how.restamped = Restamped::InPlace);
                 only(cluster, &[(0, &[upload(RESTAMPED)])]);
@@ -477,7 +488,7 @@ pub(super) fn forgeries() -> Vec<Variant> {
             &["D13"],
             &["fetched_once"],
             Present,
-            "A hash that an offer repeats is wanted each time.",
+            "The puller requests a chunk once for each time that an offer lists it.",
             |cluster| {
                 choose(cluster, |how| how.repeats = Repeats::EachTime);
                 forged(cluster, &[Forgery::RepeatedHash]);
@@ -488,7 +499,7 @@ pub(super) fn forgeries() -> Vec<Variant> {
             &["D14"],
             &["wanted_subset_offered"],
             Present,
-            "The zero hash is wanted.",
+            "The puller requests the all-zero hash if it is offered.",
             |cluster| {
                 choose(cluster, |how| how.zero = ZeroAddress::Wanted);
                 forged(cluster, &[Forgery::ZeroHash]);
@@ -499,7 +510,8 @@ pub(super) fn forgeries() -> Vec<Variant> {
             &["D15"],
             &["topmost_backed"],
             Present,
-            "The topmost of an offer may lie outside the range.",
+            "The puller accepts an offer whose highest bin ID (topmost) is outside the requested \
+             range.",
             |cluster| {
                 choose(cluster, |how| how.topmost = Topmost::Unchecked);
                 forged(cluster, &[Forgery::TopmostBelow, Forgery::TopmostAbove]);
@@ -510,7 +522,7 @@ pub(super) fn forgeries() -> Vec<Variant> {
             &["D16"],
             &["topmost_never_max"],
             Fixed,
-            "The topmost of an offer may be the largest number.",
+            "The puller accepts an offer whose highest bin ID (topmost) is 2^64 - 1.",
             |cluster| {
                 choose(cluster, |how| how.topmost = Topmost::MaxAllowed);
                 forged(cluster, &[Forgery::TopmostMax]);
@@ -521,7 +533,7 @@ pub(super) fn forgeries() -> Vec<Variant> {
             &["D38"],
             &["eventual_replication"],
             Present,
-            "A list of cursors of the wrong length is kept, and the peer never asked again.",
+            "The puller keeps a cursor list of the wrong length, and never asks that peer again.",
             |cluster| {
                 choose(cluster, |how| how.wrong_length = WrongLength::Kept);
                 forged(cluster, &[Forgery::ShortCursors]);
@@ -531,7 +543,7 @@ pub(super) fn forgeries() -> Vec<Variant> {
         Variant::mutant(
             "unsolicited_accepted",
             &["deliveries_subset_wanted"],
-            "Chunks are stored that were not wanted.",
+            "The puller stores delivered chunks that it did not request.",
             |cluster| {
                 choose(cluster, |how| how.solicited = Solicited::Unchecked);
                 forged(cluster, &[Forgery::Unsolicited]);

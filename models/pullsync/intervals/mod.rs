@@ -423,8 +423,8 @@ fn properties(_: &Sets) -> Vec<Stated<Sets>> {
             process.sets.iter().all(is_normal)
         })
         .stated(
-            "A set is in canonical form after every operation, and its text is parsed into the \
-             same set.",
+            "After every operation, a set's ranges are sorted, disjoint and merged, and parsing \
+             its text encoding returns an equal set.",
         )
         .witness("touching_joined")
         .explains_path(cause!("intervals_normal")),
@@ -433,8 +433,8 @@ fn properties(_: &Sets) -> Vec<Stated<Sets>> {
             !process.seen.reported && sets.all(|(set, held)| model.has_all(set, held))
         })
         .stated(
-            "No addition, merge or failed parse removes a number, and next never reports a number \
-             that is in the set.",
+            "No addition, merge or failed parse removes a number, and `next` never reports a \
+             number in the set as missing.",
         )
         .witness("inverted_refused")
         .explains_path(cause!("intervals_grow")),
@@ -443,20 +443,19 @@ fn properties(_: &Sets) -> Vec<Stated<Sets>> {
             !process.seen.wrong && sets.all(|(set, held)| model.is_exact(set, held))
         })
         .stated(
-            "A set holds what was added since it was replaced and nothing else, all that is asked \
-             of it is answered accordingly, and inverted ranges and malformed texts alone are \
-             refused.",
+            "A set contains exactly the numbers added since it was last replaced, and all queries \
+             agree with these contents. Only inverted ranges and malformed texts are refused.",
         )
         .witness("full_to_the_end")
         .explains_path(cause!("intervals_exact")),
         Claim::sometimes("touching_joined", |_, process| process.seen.joined)
-            .stated("Two ranges without a number between them became one."),
+            .stated("Two adjacent ranges were merged."),
         Claim::sometimes("inverted_refused", |_, process| process.seen.refused)
             .stated("An inverted range was refused."),
         Claim::sometimes("full_to_the_end", |_, process| {
             process.sets.iter().all(|set| set.next(None).empty)
         })
-        .stated("Nothing is missing up to the largest number."),
+        .stated("Both sets contain every number from their lower limit to 2^64 - 1."),
     ]
 }
 
@@ -470,7 +469,7 @@ fn variants() -> Vec<Variant> {
             &["D1", "D2", "D3", "D4", "D5", "D7"],
             &["intervals_normal", "intervals_grow", "intervals_exact"],
             Present,
-            "Interval sets as upstream has them, with no remedy.",
+            "The upstream interval sets, with all their defects.",
             |sets| sets.intervals = Intervals::UPSTREAM,
         ),
         Variant::upstream(
@@ -478,7 +477,7 @@ fn variants() -> Vec<Variant> {
             &["D1"],
             &["intervals_normal"],
             Present,
-            "A range strictly inside another is kept beside it.",
+            "A range that is strictly inside another is kept as a separate entry.",
             |sets| sets.intervals.inside = Inside::Kept,
         ),
         Variant::upstream(
@@ -486,7 +485,7 @@ fn variants() -> Vec<Variant> {
             &["D2"],
             &["intervals_normal", "intervals_grow"],
             Present,
-            "The number behind the largest one is 0.",
+            "The successor of the maximum number wraps around to 0.",
             |sets| sets.intervals.edge = Edge::Wrapping,
         ),
         Variant::upstream(
@@ -494,7 +493,7 @@ fn variants() -> Vec<Variant> {
             &["D3"],
             &["intervals_normal"],
             Present,
-            "An inverted range is stored.",
+            "A range whose start exceeds its end is stored instead of refused.",
             |sets| sets.intervals.inverted = Inverted::Stored,
         ),
         Variant::upstream(
@@ -502,7 +501,7 @@ fn variants() -> Vec<Variant> {
             &["D4"],
             &["intervals_grow"],
             Present,
-            "What is missing from a set that is full begins at 0.",
+            "A full set reports a gap that starts at 0.",
             |sets| sets.intervals.full = Full::FromZero,
         ),
         Variant::upstream(
@@ -510,7 +509,7 @@ fn variants() -> Vec<Variant> {
             &["D5"],
             &["intervals_grow"],
             Present,
-            "A gap that ends at 0 is taken for one without an end.",
+            "A gap that ends at 0 is reported as unbounded.",
             |sets| sets.intervals.zero_end = ZeroEnd::Unbounded,
         ),
         Variant::upstream(
@@ -518,8 +517,8 @@ fn variants() -> Vec<Variant> {
             &["D7"],
             &["intervals_grow", "intervals_exact"],
             Present,
-            "A parse changes the set range by range, so that a failed one leaves a part and an \
-             empty one the old ranges.",
+            "Parsing modifies the set range by range, so a failed parse leaves a partial result, \
+             and an empty text keeps the old ranges.",
             |sets| sets.intervals.parse = Parse::Piecewise,
         ),
     ]

@@ -14,14 +14,15 @@ pub(super) fn properties(_: &Stream) -> Vec<Stated<Stream>> {
     vec![
         Claim::always("written_is_read", |_, state| !state.seen.misread)
             .stated(
-                "A frame that one side may write is read by the other as the same message, in \
-                 whatever pieces it arrives.",
+                "Every frame that one side writes is decoded by the other side as the same \
+                 message, however its bytes are split.",
             )
             .witness("frames_together")
             .explains_path(cause!("written_is_read")),
         Claim::always("cut_is_an_error", |_, state| !state.seen.clean_cut)
             .stated(
-                "A stream that ends within a frame is never taken for one that came to its end.",
+                "A stream that ends in the middle of a frame is never reported as a clean end of \
+                 stream.",
             )
             .witness("frame_cut")
             .explains_path(cause!("cut_is_an_error")),
@@ -35,38 +36,40 @@ pub(super) fn properties(_: &Stream) -> Vec<Stated<Stream>> {
             )
         })
         .stated(
-            "What the puller stored is to the byte what the server has, and all of the page if \
-             the exchange succeeded.",
+            "Every chunk that the puller stores is byte-identical to the server's. After a \
+             successful exchange, the puller has the whole page.",
         )
         .witness("partial_batch")
         .explains_path(cause!("stored_is_what_was_sent")),
         Claim::leads_to("exchange_ends", has_begun, has_ended, Fairness::default())
             .stated(
-                "Once a request is sent and all uploads are made, both sides end, in whatever \
-                 pieces and order bytes and ends arrive.",
+                "Once a request is sent and all uploads are made, both sides eventually finish, \
+                 however the bytes are split and the two directions interleave.",
             )
             .witness("early_want_answered")
             .explains_path(cause!("exchange_ends")),
         Claim::sometimes("frames_together", |_, state| state.seen.together)
-            .stated("Two frames arrived with one piece."),
+            .stated("One read completed two frames."),
         Claim::sometimes("frame_in_pieces", |_, state| {
             state.up.is_within_frame() && !state.serving.line.has_ended()
         })
-        .stated("A frame arrived in part."),
+        .stated("Only a part of a frame has arrived."),
         Claim::sometimes("frame_cut", |_, state| state.seen.cut)
-            .stated("A stream ended within a frame."),
+            .stated("A stream ended in the middle of a frame."),
         Claim::sometimes("early_want_kept", |_, state| {
             state.serving.keeps_early_want()
         })
-        .stated("The server kept a want that came before its offer."),
+        .stated("The server buffered a want message that arrived before its offer."),
         Claim::sometimes("early_want_answered", |model, state| {
             state.client.early && has_ended(model, state) && succeeded(state)
         })
-        .stated("An exchange whose want was sent with the request succeeded."),
+        .stated(
+            "An exchange succeeded although its want message was sent together with the request.",
+        ),
         Claim::sometimes("partial_batch", |_, state| {
             state.client.line.stage == Stage::Failed && state.client.disk.held().next().is_some()
         })
-        .stated("An exchange failed after a delivery, which was stored."),
+        .stated("An exchange failed after a chunk was delivered, and that chunk was stored."),
     ]
 }
 
@@ -122,7 +125,7 @@ pub(super) fn variants() -> Vec<Variant> {
             &["D9", "D10", "D12"],
             &["cut_is_an_error", "written_is_read", "exchange_ends"],
             Present,
-            "The stream as upstream has it, with no remedy.",
+            "The upstream stream handling, with all its defects.",
             |stream| {
                 stream.how = Strategies::UPSTREAM;
                 stream.frames = FRAMES;
@@ -133,7 +136,8 @@ pub(super) fn variants() -> Vec<Variant> {
             &["D9"],
             &["cut_is_an_error"],
             Present,
-            "A stream cut between length and body of a frame reads as a clean end.",
+            "A stream that is cut between a frame's length and its body is reported as a clean \
+             end of stream.",
             |stream| stream.frames.frame_end = FRAMES.frame_end,
         ),
         Variant::upstream(
@@ -141,7 +145,7 @@ pub(super) fn variants() -> Vec<Variant> {
             &["D10"],
             &["written_is_read"],
             Present,
-            "The writer has no limit, and its frame is refused.",
+            "The writer does not enforce the maximum frame size, so the reader refuses its frame.",
             |stream| stream.frames.oversized = FRAMES.oversized,
         ),
         Variant::upstream(
@@ -149,7 +153,8 @@ pub(super) fn variants() -> Vec<Variant> {
             &["D12"],
             &["exchange_ends"],
             Present,
-            "The server replaces its reader after the range: a want that came with it is lost.",
+            "The server replaces its buffered reader after the range request, and loses a want \
+             message that was already buffered.",
             |stream| {
                 stream.how.early_want = Strategies::UPSTREAM.early_want;
                 stream.frames.leftover = FRAMES.leftover;
@@ -158,7 +163,8 @@ pub(super) fn variants() -> Vec<Variant> {
         Variant::mutant(
             "body_in_one_read",
             &["stored_is_what_was_sent"],
-            "A body is what one read brings of it, and zeros.",
+            "The reader fills a frame's body with a single read, and pads the missing bytes with \
+             zeros.",
             |stream| stream.frames.body = wire::Body::OneRead,
         ),
     ]
