@@ -32,6 +32,17 @@ macro_rules! compare {
             }
         }
     };
+    // `$show` decodes both values for the cause. The first line is part of the state, so it keeps their `Debug` text.
+    ($subject:expr, $actual:expr, $expected:expr, $show:expr $(,)?) => {
+        match (&$actual, &$expected) {
+            (actual, expected) if actual == expected => {}
+            (actual, expected) => {
+                let error = $crate::lockstep::mismatch("", actual, expected);
+                let texts = [actual, expected].map($show);
+                return Err(error + "\n" + &$crate::lockstep::contrast(&$subject, texts));
+            }
+        }
+    };
     ($actual:expr, $expected:expr $(,)?) => {
         $crate::lockstep::compare!(concat!("`", stringify!($actual), "`"), $actual, $expected)
     };
@@ -48,6 +59,9 @@ const MAX_VALUE_LEN: usize = 100;
 
 /// Turns the error of a comparison into a sentence. Long values are shortened to their first difference.
 fn mismatch_text(error: &str) -> String {
+    if let Some((_, decoded)) = error.split_once("\n\n") {
+        return decoded.to_owned();
+    }
     let Some((values, subject)) = error.split_once('\n') else {
         return error.to_owned();
     };
@@ -67,7 +81,7 @@ fn mismatch_text(error: &str) -> String {
     } else {
         0
     };
-    let [actual, expected] = [actual, expected].map(|value| {
+    let texts = [actual, expected].map(|value| {
         let rest = readable::cut(value.chars().skip(skipped).collect(), MAX_VALUE_LEN);
         if skipped > 0 {
             format!("…{rest}")
@@ -75,6 +89,11 @@ fn mismatch_text(error: &str) -> String {
             rest
         }
     });
+    contrast(&subject, texts)
+}
+
+/// Returns a sentence that contrasts the code's value with the reference's.
+pub(crate) fn contrast(subject: &str, [actual, expected]: [String; 2]) -> String {
     format!("{subject}: the code has {actual}, but the reference has {expected}")
 }
 
@@ -113,6 +132,11 @@ pub(crate) trait Pair:
     fn step(&mut self, action: Self::Action) -> Comparison;
 
     fn is_witness(&self) -> bool;
+
+    /// Returns the label of the first step, which chooses one of [`Pair::SETUPS`].
+    fn describe_setup(setup: &str) -> String {
+        format!("start {setup}")
+    }
 
     /// Returns an action as counterexamples display it.
     fn describe(action: &Self::Action) -> String {
@@ -219,7 +243,7 @@ impl<P: Pair> Checkable for Lockstep<P> {
 
     fn describe(&self, action: &Self::Action) -> String {
         match action {
-            Action::Start(setup) => format!("start {setup}"),
+            Action::Start(setup) => P::describe_setup(setup),
             Action::Step(action) => P::describe(action),
         }
     }
@@ -296,5 +320,19 @@ mod tests {
         let text = mismatch_text(&mismatch("the list", &actual, &expected));
         assert!(text.starts_with("the list: the code has …"), "{text}");
         assert!(text.contains('7') && text.len() < 300, "{text}");
+    }
+
+    #[test]
+    fn decoded_values_change_the_cause_but_not_the_state() {
+        let step = || -> Comparison {
+            compare!("the size", 1, 2, |size| format!("{size} MiB"));
+            Ok(())
+        };
+        let error = step().unwrap_err();
+        assert_eq!(error.lines().next(), Some("got 1, expected 2"));
+        assert_eq!(
+            mismatch_text(&error),
+            "the size: the code has 1 MiB, but the reference has 2 MiB"
+        );
     }
 }

@@ -1,6 +1,10 @@
 //! The grammar of protobuf fields, well-formed and malformed, from which the wire models build their inputs.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
+
+use crate::violation::braced;
 
 /// The largest field number whose key fits 32 bits.
 pub(crate) const MAX_NUMBER: u64 = (1 << 29) - 1;
@@ -100,5 +104,24 @@ impl Field {
             Value::BareKey(_) => Vec::new(),
         };
         [self.key(), value].concat()
+    }
+}
+
+impl fmt::Display for Field {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "field {} = ", self.0)?;
+        match &self.1 {
+            Value::Varint(value) => write!(f, "{value}"),
+            Value::Text(text) if text.len() > 16 => write!(f, "a string of {} bytes", text.len()),
+            Value::Text(text) => write!(f, "{text:?}"),
+            Value::Message(fields) => f.write_str(&braced(fields)),
+            Value::Fixed32 => f.write_str("a fixed 32-bit value"),
+            Value::Fixed64 => f.write_str("a fixed 64-bit value"),
+            Value::Group => f.write_str("a group"),
+            Value::Overflowing => f.write_str("a varint that overflows 64 bits"),
+            Value::Unterminated(bytes) => write!(f, "an unterminated varint of {bytes} bytes"),
+            Value::Truncated => f.write_str("a truncated string"),
+            Value::BareKey(wire_type) => write!(f, "wire type {wire_type} without a value"),
+        }
     }
 }
