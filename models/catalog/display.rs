@@ -9,6 +9,7 @@ use crate::violation::braced;
 pub(super) fn key(key: &[u8]) -> String {
     match key {
         [] => "\"\"".to_owned(),
+        [byte] if !byte.is_ascii_graphic() => format!("{byte:#04x}"),
         _ => String::from_utf8_lossy(key).escape_debug().to_string(),
     }
 }

@@ -13,6 +13,7 @@ use concord_systems::catalog::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::display;
 use crate::lockstep::{Comparison, Pair, compare};
 
 /// The maximum number of recent splits in a store's route summary.
@@ -45,6 +46,21 @@ pub(super) enum Difference {
     Expiring,
     LevelTwo,
     Backdated,
+}
+
+impl Difference {
+    const fn text(self) -> &'static str {
+        match self {
+            Self::Gap => "a gap between the children",
+            Self::Shorter => "a right child that ends too early",
+            Self::OtherParent => "a wrong parent id",
+            Self::ReusedId => "a reused route id",
+            Self::EqualIds => "one id for both children",
+            Self::Expiring => "a record that expires",
+            Self::LevelTwo => "a record of level 2",
+            Self::Backdated => "an old commit timestamp",
+        }
+    }
 }
 
 /// The state of `catalog/large_store`. A cloned store forgets which engines follow it, so the state holds only the
@@ -107,6 +123,18 @@ fn halves(parent: &Route, id: u64, split_at: u64) -> [Route; 2] {
             ..child
         },
     ]
+}
+
+fn split_text(result: &Result<Split, Error>) -> String {
+    match result {
+        Ok(split) => format!(
+            "{} as version {} at timestamp {}",
+            display::table(&[split.left.clone(), split.right.clone()]),
+            split.version,
+            split.commit_ts
+        ),
+        Err(error) => format!("the error {}", error.code()),
+    }
 }
 
 impl World {
@@ -186,9 +214,10 @@ impl World {
                 left,
                 right,
                 version
-            })
+            }),
+            split_text
         );
-        compare!(*engine, expected);
+        compare!("the engine after a split", *engine, expected, display::view);
         compare!(
             durable::next_route_id(store, settings),
             Ok(self.largest_id + 1)
@@ -407,13 +436,20 @@ impl Pair for LargeStore {
         world.observe()
     }
 
+    fn describe_setup(setup: &str) -> String {
+        let level = setup.replace('_', " ");
+        format!("start at {level} with the write-fenced route #1, to be split before the next step")
+    }
+
     fn describe(action: &Action) -> String {
         match action {
             Action::Split => "split the first route".to_owned(),
             Action::RemoteSplits(count) => {
                 format!("another node splits the first route {count} times")
             }
-            Action::Imitate(how) => format!("a foreign writer imitates a split ({how:?})"),
+            Action::Imitate(how) => {
+                format!("a foreign writer imitates a split, with {}", how.text())
+            }
             Action::Move => "a foreign writer moves the first route to group 2".to_owned(),
             Action::Access => "record an access".to_owned(),
             Action::Register => "register a route".to_owned(),

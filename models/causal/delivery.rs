@@ -129,9 +129,14 @@ impl Delivery {
                 Found::Duplicate { id, .. } => (*id, Deliverability::Duplicate),
             });
             compare!(
-                "the next message to deliver or purge",
+                format!("the next message at clock {:?}", self.delivered),
                 verdict,
-                next.map(|(_, verdict)| verdict)
+                next.map(|(_, verdict)| verdict),
+                |next| match next {
+                    Some((id, Deliverability::Apply)) => format!("#{id} to deliver"),
+                    Some((id, _)) => format!("#{id} to purge"),
+                    None => "none to deliver or purge".to_owned(),
+                }
             );
             let Some((at, _)) = next else { return Ok(()) };
             if let Some(Found::Apply { id, item }) = found {
@@ -149,6 +154,16 @@ impl Delivery {
             self.log.remove(at);
             position = if self.scan == Scan::Sweep { at } else { 0 };
         }
+    }
+}
+
+/// Returns a setup's group size, its scan order, and whether deliveries fail once.
+fn parameters(setup: &str) -> (u16, Scan, bool) {
+    match setup {
+        "3_restart" => (3, Scan::Restart, false),
+        "3_sweep" => (3, Scan::Sweep, false),
+        "6_sweep_retries" => (6, Scan::Sweep, true),
+        _ => (36, Scan::Restart, true),
     }
 }
 
@@ -182,12 +197,7 @@ impl Pair for Delivery {
     }
 
     fn new(setup: &str, strategies: Strategies) -> Self {
-        let (members, scan, retries) = match setup {
-            "3_restart" => (3, Scan::Restart, false),
-            "3_sweep" => (3, Scan::Sweep, false),
-            "6_sweep_retries" => (6, Scan::Sweep, true),
-            _ => (36, Scan::Restart, true),
-        };
+        let (members, scan, retries) = parameters(setup);
         let pending = Pending::new(scan, strategies.duplicates, strategies.dependencies);
         Self {
             members,
@@ -244,6 +254,17 @@ impl Pair for Delivery {
         Ok(())
     }
 
+    fn describe_setup(setup: &str) -> String {
+        let (members, scan, retries) = parameters(setup);
+        let scan = if scan == Scan::Sweep {
+            "continues"
+        } else {
+            "restarts"
+        };
+        let retries = if retries { "; deliveries may fail" } else { "" };
+        format!("start with {members} members; the scan {scan} after a delivery{retries}")
+    }
+
     fn describe(transfer: &Transfer) -> String {
         let Transfer {
             sender,
@@ -254,18 +275,18 @@ impl Pair for Delivery {
             readable::counted(count as usize, "message"),
             letter(sender as u8),
         );
-        format!("receive {messages} of {sender}, stamped from {first:?}")
+        format!("receive {messages} from {sender}, the oldest with timestamp {first:?}")
     }
 
     fn displayed(&self) -> serde_json::Value {
         let waiting = self
             .log
             .iter()
-            .map(|(id, _, stamp)| format!("{id}: {stamp:?}"));
+            .map(|(id, sender, stamp)| format!("#{id} from {} {stamp:?}", letter(*sender as u8)));
         serde_json::json!({
-            "delivered": format!("{:?}", self.delivered),
-            "log": braced(waiting),
-            "indexed": braced(self.pending.iter().map(|(id, _)| id)),
+            "clock": format!("{:?}", self.delivered),
+            "waiting in the reference": braced(waiting),
+            "waiting in the index": braced(self.pending.iter().map(|(id, _)| format!("#{id}"))),
         })
     }
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use concord_systems::causal::text::{Action, Operation as Text, parse_op};
 use concord_systems::causal::{
-    Clock, Disk, Log, Message, Name, Node, Operation, Record, Sets, Settings, framed,
+    Change, Clock, Disk, Log, Message, Name, Node, Operation, Record, Sets, Settings, Write, framed,
 };
 use serde_json::Value;
 
@@ -29,6 +29,15 @@ fn number(number: u64) -> String {
         offset @ -99..=99 => format!("(2^63{offset:+})"),
         _ => number.to_string(),
     }
+}
+
+/// Returns `text` with each number near 2^63 formatted by [`number`].
+pub(super) fn abbreviated(text: &str) -> String {
+    let words = text.split(|c: char| !c.is_ascii_digit());
+    let numbers = words.filter_map(|word| word.parse::<u64>().ok());
+    numbers.fold(text.to_owned(), |text, it| {
+        text.replace(&it.to_string(), &number(it))
+    })
 }
 
 pub(super) fn clock(clock: &Clock) -> String {
@@ -180,6 +189,46 @@ pub(super) fn log(settings: &Settings, log: &Log) -> Vec<String> {
     let torn = (torn > 0).then(|| format!("torn record of {}", readable::counted(torn, "byte")));
     let records = log.iter().map(|(_, bytes)| record(settings, &bytes));
     records.chain(torn).collect()
+}
+
+/// Describes a write of the core. An append may hold only a part of a record.
+pub(super) fn write(settings: &Settings, write: &Write) -> String {
+    let contents = |bytes: &Bytes| {
+        let records = Log::read(settings.profile, bytes.clone());
+        let is_valid = |(_, record): (u64, Bytes)| records::decoded(settings, &record).is_some();
+        match records.tail().is_empty() && records.iter().all(is_valid) {
+            true => braced(log(settings, &records)),
+            false => readable::counted(bytes.len(), "byte"),
+        }
+    };
+    match write {
+        Write::Append { log, bytes } => format!("append {} to the {log}", contents(bytes)),
+        Write::Overwrite { log, bytes } => format!("overwrite the {log} with {}", contents(bytes)),
+        Write::Cut { log } => format!("remove the torn record of the {log}"),
+        Write::Purge { id } => format!("remove record {id} of the receive log"),
+        Write::Areas { done } => format!("mark records {} as processed", braced(done)),
+        Write::Truncate { count } => {
+            format!(
+                "remove {} from the send log",
+                readable::counted(*count, "record")
+            )
+        }
+        Write::ClockFile(bytes) => {
+            format!("set the clock file to {:?}", String::from_utf8_lossy(bytes))
+        }
+        Write::Change(Change::Delivered(it)) => format!("deliver {}", message(it)),
+        Write::Change(Change::Effect(it)) => format!("apply {} without its clock", message(it)),
+        Write::Change(Change::Cursor { peer, seq }) => {
+            format!("{} confirmed up to {}", text::name(*peer), number(*seq))
+        }
+        Write::Change(Change::Clock { node, value }) => {
+            format!(
+                "set the clock entry of {} to {}",
+                text::name(*node),
+                number(*value)
+            )
+        }
+    }
 }
 
 pub(super) fn disk(settings: &Settings, disk: &Disk) -> Value {

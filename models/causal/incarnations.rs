@@ -631,6 +631,14 @@ impl Protocol for Lives {
         disk
     }
 
+    fn displayed_write(&self, write: &Write) -> String {
+        match write {
+            Write::Step(write) => display::write(&self.settings[0], write),
+            Write::Disk(disk) => format!("replace the state by {}", display::sets(&disk.record)),
+            Write::Incarnations(_) => "save the incarnations".to_owned(),
+        }
+    }
+
     fn displayed_memory(&self, running: &Running) -> Value {
         with_whole_lists(self.readable_memory(running))
     }

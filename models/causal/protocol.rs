@@ -459,6 +459,14 @@ impl Protocol for Causal {
         display::disk(&self.settings[0], disk)
     }
 
+    fn displayed_write(&self, durable: &Durable) -> String {
+        display::write(&self.settings[0], &durable.write)
+    }
+
+    fn displayed_message(&self, packet: &Packet) -> String {
+        display::abbreviated(&self.message_text(packet))
+    }
+
     fn displayed_memory(&self, machine: &State) -> Value {
         let halted = machine
             .halted()

@@ -12,6 +12,8 @@ use serde::Serialize;
 
 use crate::lockstep::{Comparison, Pair, compare};
 use crate::protobuf::{self, Field, MAX_NUMBER, Value, delimited};
+use crate::readable::{self, counted};
+use crate::violation::braced;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Wire {
@@ -158,6 +160,13 @@ fn compare_transport(payload: &Bytes) -> Comparison {
     Ok(())
 }
 
+fn frames_text(frames: &Result<Vec<Bytes>, Error>) -> String {
+    match frames {
+        Ok(frames) => braced(frames.iter().map(|frame| counted(frame.len(), "byte"))),
+        Err(error) => format!("the error `{error}`"),
+    }
+}
+
 impl Pair for Wire {
     type Strategies = &'static str;
     type Action = Field;
@@ -240,9 +249,10 @@ impl Pair for Wire {
             left: body.len() - 1,
         };
         compare!(
-            "the frames of the bulk",
+            "the frames of the transfer",
             framed::unframe(&bulk),
-            Ok(vec![earlier, body])
+            Ok(vec![earlier, body]),
+            frames_text
         );
         let truncated = Error {
             reason,
@@ -262,8 +272,25 @@ impl Pair for Wire {
         compare_transport(&bulk)
     }
 
+    fn describe_setup(_: &str) -> String {
+        "start with an empty message".to_owned()
+    }
+
     fn describe(field: &Field) -> String {
-        format!("append field {}: {:?}", field.0, field.1)
+        format!("append {field}, and send the old and the new message")
+    }
+
+    fn displayed(&self) -> serde_json::Value {
+        let torn = (!self.torn.is_empty()).then(|| format!("{:?}", self.torn));
+        let error = self.error.as_ref().map(Error::to_string);
+        readable::parts([
+            ("bytes before the first frame", torn.into()),
+            (
+                "message",
+                self.fields.iter().map(Field::to_string).collect(),
+            ),
+            ("expected error", error.into()),
+        ])
     }
 
     fn is_witness(&self) -> bool {

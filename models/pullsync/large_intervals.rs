@@ -8,7 +8,7 @@ use concord_systems::pullsync::{IntervalSet, Strategies};
 use serde::{Deserialize, Serialize};
 
 use crate::lockstep::{Comparison, Pair, compare};
-use crate::pullsync::display::range;
+use crate::pullsync::display::{range, ranges};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -78,10 +78,20 @@ impl LargeSet {
     fn observe(&self) -> Comparison {
         let Self { set, reference, .. } = self;
         // The limit turns an endless iterator into a mismatch.
+        let actual = Vec::from_iter(set.ranges().take(reference.len() + 1));
         compare!(
-            "the set's ranges",
-            Vec::from_iter(set.ranges().take(reference.len() + 1)),
-            *reference
+            "the ranges around the first difference",
+            actual,
+            *reference,
+            |all| {
+                let equal = actual.iter().zip(reference).take_while(|(a, b)| a == b);
+                ranges(
+                    all.iter()
+                        .copied()
+                        .skip(equal.count().saturating_sub(1))
+                        .take(3),
+                )
+            }
         );
         let last = reference[reference.len() - 1].1;
         compare!((set.last(), set.is_canonical()), (last, true));
@@ -107,6 +117,16 @@ impl LargeSet {
             true => Ok(()),
             false => Err("equal sets have different hashes".to_owned()),
         }
+    }
+}
+
+/// Describes the initial set of a setup.
+fn setup_text(setup: &str) -> &'static str {
+    match setup {
+        "flat" => "a set stored as a list",
+        "bits" => "a set stored as a bitmap",
+        "bits_after_prefix" => "a set stored as a long first range and a bitmap",
+        _ => "a set stored in blocks",
     }
 }
 
@@ -186,11 +206,15 @@ impl Pair for LargeSet {
         self.observe()
     }
 
+    fn describe_setup(setup: &str) -> String {
+        format!("start with {}", setup_text(setup))
+    }
+
     fn describe(action: &Action) -> String {
         match action {
             Action::Add(from, to) => format!("add {}", range((*from, *to))),
-            Action::Scatter(from) => format!("add 40 separate numbers from {from} on"),
-            Action::Merge(setup) => format!("merge the set {setup}"),
+            Action::Scatter(from) => format!("add 40 non-adjacent numbers starting at {from}"),
+            Action::Merge(setup) => format!("merge {}", setup_text(setup)),
         }
     }
 
@@ -206,7 +230,7 @@ impl Pair for LargeSet {
             )
         };
         crate::readable::parts([
-            ("ranges", ranges.len().into()),
+            ("number of ranges", ranges.len().into()),
             (
                 "only in the set",
                 difference(&ranges, &self.reference).into(),

@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use crate::lockstep::{Comparison, Pair, compare};
 use crate::protobuf::{self, Field, Value, delimited, varint};
+use crate::readable;
 
 const EPOCH: u64 = 15;
 
@@ -243,7 +244,12 @@ impl Pair for Wire {
         compare!(
             "the result of reading a frame without its last byte",
             faulty::next(&mut reader, self.kind, &self.strategies),
-            Ok(None)
+            Ok(None),
+            |result| match result {
+                Ok(Some(_)) => "a complete message".to_owned(),
+                Ok(None) => "no message yet".to_owned(),
+                Err(error) => format!("the error `{error}`"),
+            }
         );
         compare!(reader.end(), FrameError::UnexpectedEof { held });
         reader.push(&frame[held..]);
@@ -266,8 +272,23 @@ impl Pair for Wire {
         Ok(())
     }
 
+    fn describe_setup(setup: &str) -> String {
+        format!("start with an empty {setup} message")
+    }
+
     fn describe(field: &Field) -> String {
-        format!("append field {}: {:?}", field.0, field.1)
+        format!("append {field}, and read the frame")
+    }
+
+    fn displayed(&self) -> serde_json::Value {
+        readable::parts([
+            ("kind", format!("{:?}", self.kind).into()),
+            (
+                "message",
+                self.fields.iter().map(Field::to_string).collect(),
+            ),
+            ("expected error at byte", self.error.into()),
+        ])
     }
 
     fn is_witness(&self) -> bool {

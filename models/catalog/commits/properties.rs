@@ -156,9 +156,9 @@ impl Checkable for Commits {
             }
             Action::Move(at, of) => format!("{} moves {} to the other group", node(at), key(of)),
             Action::Deliver(at, version) => format!("deliver delta {version} to {}", node(at)),
-            Action::Restart(at) => format!("restart {} by a snapshot", node(at)),
+            Action::Restart(at) => format!("restart {} from a snapshot", node(at)),
             Action::Register(at) => format!("register [{},∞) on {}", key(&1), node(at)),
-            Action::Ask(at) => format!("ask {} what it remembers", node(at)),
+            Action::Ask(at) => format!("query the history ring and routes of {}", node(at)),
         }
     }
 

@@ -191,9 +191,9 @@ impl Checkable for Engines {
         let name = |key: &[u8]| String::from_utf8_lossy(key).into_owned();
         match action {
             Action::Begin(key) => format!("count an access of {}", name(KEYS[usize::from(*key)])),
-            Action::Finish(at) => format!("look again for access {at} of those that wait"),
+            Action::Finish(at) => format!("run the split phase of waiting access {at}"),
             Action::Prepare(version) => format!("check snapshot {version}"),
-            Action::Install(at) => format!("install snapshot {at} of those that are checked"),
+            Action::Install(at) => format!("install the checked snapshot at position {at}"),
             Action::Register(range) => {
                 let (start, end) = RANGES[usize::from(*range)];
                 format!("register [{},{})", name(start), name(end))

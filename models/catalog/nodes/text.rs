@@ -29,23 +29,23 @@ impl Nodes {
                 )
             }
             Action::Step(at, _, Stage::Bootstrap) => {
-                format!("the bootstrap of {} goes on", letter(at))
+                format!("the bootstrap of {} continues", letter(at))
             }
-            Action::Step(at, _, Stage::Sync) => format!("the sync of {} goes on", letter(at)),
+            Action::Step(at, _, Stage::Sync) => format!("the sync of {} continues", letter(at)),
             Action::Step(_, task, stage) => {
                 let does = match stage {
                     Stage::Commit => "writes",
-                    Stage::Adopt => "brings its engine to the split",
+                    Stage::Adopt => "applies the split to its engine",
                     _ => "reads the routes",
                 };
                 format!("{} {does}", self.client(task.saturating_sub(CLIENTS)))
             }
             Action::Write(at) => match self.writes.get(usize::from(at)) {
                 Some(write) => write.text().to_owned(),
-                None => "somebody writes".to_owned(),
+                None => "a foreign writer writes".to_owned(),
             },
             Action::Checkpoint => "a checkpoint of the store is taken".to_owned(),
-            Action::Rollback => "the store goes back to the checkpoint".to_owned(),
+            Action::Rollback => "the store is rolled back to the checkpoint".to_owned(),
             Action::Register => format!("a route is registered on {}", letter(0)),
         }
     }
@@ -116,8 +116,8 @@ fn text(edit: Edit) -> String {
         Edit::Move(key, group) => format!("a save: \"{key}\" to group {group}"),
         Edit::Fence(key) => format!("a save: \"{key}\" write-fenced"),
         Edit::Split(key) => format!("a split at \"{key}\""),
-        Edit::Merge => "a save: one route for all".to_owned(),
-        Edit::Revive => "a save: a low id".to_owned(),
-        Edit::Overlap => "a save: an overlap".to_owned(),
+        Edit::Merge => "a save: one route for all keys".to_owned(),
+        Edit::Revive => "a save: a route with a low id".to_owned(),
+        Edit::Overlap => "a save: overlapping routes".to_owned(),
     }
 }

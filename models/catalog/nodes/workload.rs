@@ -125,10 +125,10 @@ impl Write {
     pub(super) const fn text(self) -> &'static str {
         match self {
             Self::User => "a user writes",
-            Self::Route(_) => "somebody writes a route record",
-            Self::Garbage => "somebody writes garbage under a route key",
-            Self::Counter(_) => "somebody writes the next id",
-            Self::Version(_) => "somebody raises the version without a delta",
+            Self::Route(_) => "a foreign writer writes a route record",
+            Self::Garbage => "a foreign writer writes garbage under a route key",
+            Self::Counter(_) => "a foreign writer writes the next id",
+            Self::Version(_) => "a foreign writer raises the version without a delta",
             Self::Compact => "the store is compacted past its newest commit",
         }
     }

@@ -522,6 +522,22 @@ impl Protocol for Replicas {
         }
     }
 
+    fn displayed_write(&self, write: &Write) -> String {
+        match write {
+            Write::Update {
+                submitted: Some(id),
+                ..
+            } => format!("journal the submitted {}", id_text(*id)),
+            Write::Update { wire, .. } => {
+                format!(
+                    "journal the received {}",
+                    self.message_text(&Packet::Update(wire.clone()))
+                )
+            }
+            Write::Handshake(write) => self.handshake.displayed_write(write),
+        }
+    }
+
     fn displayed_disk(&self, disk: &Disk) -> Value {
         let mut value = crate::readable::without(self.readable_disk(disk), &["mailboxes"]);
         value["mailboxes"] = disk.elements().into();

@@ -1,6 +1,8 @@
 //! Formats the states of a chain's nodes for counterexamples.
 
-use concord_systems::pullsync::{Disk, Handler, HandlerState, Server, Storage as _, Worker};
+use concord_systems::pullsync::{
+    Disk, Handler, HandlerState, Mode, Server, Storage as _, Worker, Write,
+};
 use serde_json::Value;
 
 use super::history::{is_indexed, is_stamped, worker};
@@ -48,6 +50,27 @@ pub(super) fn disk(disk: &Disk<Ids>) -> Value {
         ("epochs", epochs.iter().map(|epoch| epoch.id).collect()),
         ("peer's epoch", met.into()),
     ])
+}
+
+/// Describes a write in the terms that [`disk`] uses for its effect.
+pub(super) fn write(write: &Write<Ids>) -> String {
+    match write {
+        Write::Put { mode, chunks } => {
+            let verb = if *mode == Mode::Cache {
+                "cache"
+            } else {
+                "store"
+            };
+            let addresses = Vec::from_iter(chunks.iter().map(|chunk| chunk.address));
+            format!("{verb} {}", text::names(&addresses))
+        }
+        Write::Delete { address } => format!("delete {}", text::name(*address)),
+        Write::SetIntervals { set, .. } => format!("seal {}", ranges(set.ranges())),
+        Write::RemoveIntervals { .. } => "reset the sealed ranges".to_owned(),
+        Write::BeginEpoch { id } => format!("begin epoch {id}"),
+        Write::MeetEpoch { id: Some(id), .. } => format!("save the peer's epoch {id}"),
+        Write::MeetEpoch { id: None, .. } => "forget the peer's epoch".to_owned(),
+    }
 }
 
 pub(super) fn handler((stream, handler): (&Stream, &Handler<Ids>)) -> String {

@@ -545,8 +545,9 @@ fn replicated(_: &Cluster, state: &GlobalState) -> bool {
         holds_all(state, node, puller, server)
             && holds!(
                 covered,
-                "{} has numbers up to {newest}, but {} has sealed only {}",
+                "{} has the pull index {}, but {} has sealed only the bin IDs {}",
                 letter(node as u8 - 1),
+                display::index(server.core.disk()),
                 letter(node as u8),
                 display::sealed(puller.core.disk())
             )

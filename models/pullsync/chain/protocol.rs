@@ -702,6 +702,14 @@ impl Protocol for Chain {
         display::disk(disk)
     }
 
+    fn displayed_write(&self, write: &Write<Ids>) -> String {
+        display::write(write)
+    }
+
+    fn displayed_message(&self, packet: &Packet) -> String {
+        text::packet(packet, text::displayed_message)
+    }
+
     fn displayed_memory(&self, member: &Member) -> Value {
         display::memory(member, self.settings.len())
     }
@@ -716,7 +724,7 @@ impl Protocol for Chain {
     }
 
     fn message_text(&self, packet: &Packet) -> String {
-        text::packet(packet)
+        text::packet(packet, text::message_text)
     }
 
     fn call_text(&self, call: &Call) -> String {

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use concord_systems::pullsync::{Message, Mode, Worker};
+use concord_systems::pullsync::{Message, Mode, SmallData, Worker};
 
 use super::Ids;
 use super::protocol::{Body, CANCEL, Call, End, FETCH, FOREIGN, LIVE, Packet, Stream};
@@ -31,7 +31,7 @@ pub(super) fn ruid(number: u32) -> String {
     format!("{worker}{}{failures}{life}", number & (LIVE - 1))
 }
 
-pub(super) fn packet(packet: &Packet) -> String {
+pub(super) fn packet(packet: &Packet, message_text: fn(&Message<Ids>) -> String) -> String {
     let part = match &packet.body {
         Body::Connected => return "connected".to_owned(),
         Body::Part(part) => part,
@@ -50,6 +50,17 @@ pub(super) fn packet(packet: &Packet) -> String {
     text
 }
 
+/// Describes a message for counterexamples: like [`message_text`], but with the reason why a chunk is invalid.
+pub(super) fn displayed_message(message: &Message<Ids>) -> String {
+    let text = message_text(message);
+    match message {
+        Message::Delivery(it) if !it.stamp => text + " (bad stamp)",
+        Message::Delivery(it) if it.data == SmallData::Invalid => text + " (bad data)",
+        _ => text.replace(&u64::MAX.to_string(), &number(u64::MAX)),
+    }
+}
+
+/// Describes a message in the form that logs are matched against.
 pub(super) fn message_text(message: &Message<Ids>) -> String {
     match message {
         Message::Syn => "syn".to_owned(),
