@@ -86,7 +86,15 @@ pub fn tell_path(
     let state_lines = match (explanation, states) {
         (None, _) | (_, States::None) => Vec::new(),
         (Some(explanation), States::Changes) => {
-            let changes = explanation.changes().into_iter().map(|mut changes| {
+            let changes = explanation.changes().into_iter().zip(&found.steps);
+            let changes = changes.map(|(mut changes, step)| {
+                // A delivery's label already names the message that leaves the network.
+                if let Some(message) = step.text.strip_prefix("deliver ")
+                    && changes.len() > 1
+                {
+                    let removal = format!("{}: - {message}", readable::IN_FLIGHT);
+                    changes.retain(|change| *change != removal);
+                }
                 if changes.is_empty() {
                     changes.push("no visible change".to_owned());
                 }
