@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, ValueEnum};
 use concord_cli::{Console, exit};
 
-/// Writes a replicated counter to start from, with everything needed to check it. Overwrites nothing.
+/// Write a starter project: a replicated counter, with everything needed to check it. No file is overwritten.
 #[derive(Args)]
 pub(super) struct Init {
     /// The folder, which is created if it is missing.

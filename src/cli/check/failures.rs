@@ -278,7 +278,7 @@ pub(super) fn stop_reason(check: &Check, done: &Finished) -> String {
         false => format!("ended by {limit} after {states} at depth {}", run.depth),
     };
     if !open.is_empty() {
-        stop_reason.push_str("; not settled: ");
+        stop_reason.push_str("; inconclusive: ");
         stop_reason.push_str(&text::some(open, MAX_NAMES));
     }
     stop_reason
