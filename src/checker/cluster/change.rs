@@ -56,7 +56,8 @@ pub(super) enum CrashUpdate {
     Forgotten,
     /// Records the crash point with this bit, at which a crash interrupted a step.
     During(u32),
-    /// Records a crash between steps, if the node `is_busy` or one of its clients is waiting.
+    /// Records the crash point `bit` for a crash between steps, but only if it interrupts work: the node has begun an
+    /// operation (`is_busy`), or one of its clients is waiting.
     AtRest { is_busy: bool, bit: u32 },
 }
 

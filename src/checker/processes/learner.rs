@@ -106,8 +106,9 @@ impl<M: Processes> ProcessLearner<'_, M> {
         )
     }
 
-    /// Evaluates the predicates in `bits`, and returns the id of their values and the parts read. If one read a part
-    /// for the first time, regroups the predicates and returns `None`.
+    /// Evaluates the predicates in the mask `bits` on the current state. Returns the id of their interned truth values,
+    /// and the state parts that they read. If a predicate reads a part for the first time, regroups the predicates by
+    /// the parts that they read, and returns `None`.
     fn predicates(&mut self, bits: u64, machine: &mut Machine) -> Option<(u32, Reads)> {
         let recording = self.rows.record();
         let (mut values, mut all, mut has_grown) = (0, Reads::NONE, false);

@@ -4,10 +4,13 @@ use std::cell::Cell;
 use std::io::{self, Read};
 use std::rc::Rc;
 
-/// The approximate memory of a parsed map in bytes. The next constants are for a list, an element and any other byte.
+/// The estimated memory of a parsed map, in bytes.
 const MAP: usize = 700;
+/// The estimated memory of a parsed list, in bytes.
 const LIST: usize = 150;
+/// The estimated memory of each element of a map or list, in bytes.
 const ELEMENT: usize = 80;
+/// The estimated memory for any other byte of the input, in bytes.
 const BYTE: usize = 3;
 
 /// A reader that estimates how much memory the current record will take once it is parsed, and fails above a maximum.
