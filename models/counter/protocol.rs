@@ -416,6 +416,20 @@ impl Protocol for Counter {
         readable::without(changing(history), &["writers", "owed", "unraised"])
     }
 
+    fn displayed_write(&self, write: &Write<Small>) -> String {
+        match write {
+            Write::Block(address, _) => format!("store block {address:?}"),
+            Write::Entry(key, entry) => format!("set {key:?} to {}", entry.value),
+            Write::Processed(address) => format!("mark {address:?} as merged"),
+            Write::Heads { remove, add } if remove.is_empty() => format!("add head {:?}", add.0),
+            Write::Heads { remove, add } => format!("replace heads {remove:?} by {:?}", add.0),
+            Write::Dirty(dirty) => format!("set dirty to {dirty}"),
+            Write::Batch(writes) => {
+                Vec::from_iter(writes.iter().map(|write| self.displayed_write(write))).join(" + ")
+            }
+        }
+    }
+
     fn displayed_memory(&self, machine: &State<Small>) -> Value {
         let node = *machine.node();
         let caller = |call: &CallId| match *call == flush_token(node) {

@@ -75,23 +75,18 @@ fn a_request_is_refused_or_answered_whenever_the_node_is_closed() {
 /// A full request queue blocks callers only until the node closes.
 #[test]
 fn who_waits_for_room_is_refused_by_the_close() {
-    explore(
-        "causal: a full queue and the close",
-        190,
-        Some(3),
-        || {
-            let (shell, owner) = node(1, CORRECT);
-            let (answer, first) = super::shell::answer();
-            shell.post(Request::Submit(answer)).expect("it is open");
-            let caller = routine(&shell, |shell| shell.submit(Request::Submit));
-            let closer = routine(&shell, |shell| shell.close());
-            joined(closer);
-            let core = own(owner);
-            assert_eq!(first.wait(), Ok(1), "it was posted before");
-            assert_eq!(core.submitted, 1);
-            assert_eq!(joined(caller), Err(Unanswered::Refused));
-        },
-    );
+    explore("causal: a full queue and the close", 190, Some(3), || {
+        let (shell, owner) = node(1, CORRECT);
+        let (answer, first) = super::shell::answer();
+        shell.post(Request::Submit(answer)).expect("it is open");
+        let caller = routine(&shell, |shell| shell.submit(Request::Submit));
+        let closer = routine(&shell, |shell| shell.close());
+        joined(closer);
+        let core = own(owner);
+        assert_eq!(first.wait(), Ok(1), "it was posted before");
+        assert_eq!(core.submitted, 1);
+        assert_eq!(joined(caller), Err(Unanswered::Refused));
+    });
 }
 
 /// The failing step sends no answer, as after a failed write.
