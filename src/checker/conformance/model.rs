@@ -93,6 +93,7 @@ impl Description<'_> {
     }
 
     /// Returns the JSON value of [`Description::view`].
+    #[cfg(feature = "registry")]
     pub(crate) fn logged_state(&self, state: &State) -> Value {
         self.view(state).value
     }

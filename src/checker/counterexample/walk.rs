@@ -132,6 +132,7 @@ pub(crate) fn explain_found(
 
 /// Returns the states of a counterexample in the form that logs are compared with, or `None` if the model no longer
 /// reaches the saved states.
+#[cfg(feature = "registry")]
 pub(crate) fn logged_states(model: &Description<'_>, found: &Counterexample) -> Option<Vec<Value>> {
     with_path(model, found, |Matcher { model, .. }, path| {
         let digests =
