@@ -1,4 +1,5 @@
-//! The field values of routes, and the byte alterations of records.
+//! Generates the inputs of the record models: routes with every combination of field values, and the byte changes that
+//! corrupt a stored record.
 
 use bytes::Bytes;
 use concord_systems::catalog::Route;

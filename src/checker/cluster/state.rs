@@ -212,12 +212,14 @@ impl<P: Protocol> State<P> {
         self.struck
     }
 
-    /// Returns the client and fault counts without recording the read.
+    /// Returns the state's client progress, fault budgets, isolated nodes and crash points. Unlike the public
+    /// accessors, it does not mark them as read by the property that is being memoized.
     pub(super) fn counts(&self) -> Counts {
         self.counts_with(self.clients.clone())
     }
 
-    /// Returns the state's counts with the given client progress, without recording the read.
+    /// Like [`Self::counts`], which returns the parts of the state outside the nodes and the network, but with the
+    /// given progress of the clients.
     pub(super) fn counts_with(&self, clients: Vec<Client>) -> Counts {
         Counts {
             clients,
