@@ -160,9 +160,13 @@ impl Action {
 /// Describes the queue, such as `the closed queue holds [1, 2]`.
 pub(super) fn queue_text(process: &Process) -> String {
     let channel = process.core.channel();
-    let closed = if channel.is_closed() { "closed " } else { "" };
+    let state = if channel.is_closed() {
+        "closed"
+    } else {
+        "open"
+    };
     format!(
-        "the {closed}queue holds {:?}",
+        "the {state} queue holds {:?}",
         Vec::from_iter(channel.pending())
     )
 }

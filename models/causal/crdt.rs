@@ -105,7 +105,7 @@ impl Replicated for Member {
         match packet {
             Packet::Operation(message) => {
                 let is_applied = self.sets.apply(message, &self.strategies);
-                assert!(is_applied, "the node halts");
+                assert!(is_applied, "the operation removes an absent element");
                 self.clock.merge(&message.stamp);
             }
             Packet::State(sets, clock) => {
