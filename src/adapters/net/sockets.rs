@@ -109,13 +109,13 @@ pub(crate) fn enable_keepalive(socket: &SockRef<'_>) -> io::Result<()> {
 }
 
 #[cfg(test)]
+#[cfg(any(target_os = "android", target_os = "linux"))]
 mod tests {
     use std::net::TcpListener;
 
     use super::*;
 
     #[test]
-    #[cfg(any(target_os = "android", target_os = "linux"))]
     fn a_peer_that_vanishes_is_noticed_also_while_data_wait_for_it() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("it is bound");

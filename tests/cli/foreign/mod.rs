@@ -7,8 +7,7 @@ mod counter;
 mod node;
 
 use std::collections::BTreeSet;
-use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::process::Command;
 use std::{env, fs, thread};
 
 use serde_json::Value;
@@ -207,6 +206,9 @@ fn a_silent_node_times_out() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_hanging_node_ends_with_the_command() {
+    use std::process::Stdio;
+    use std::time::Duration;
+
     let wait = |is_done: &dyn Fn() -> bool| {
         (0..6_000).any(|_| {
             is_done() || {
