@@ -5,20 +5,9 @@ use concord_systems::counter::Commit;
 use super::properties::{Cluster, properties};
 use super::{DOWN, UP, cluster};
 use crate::check::Check;
-use crate::cluster::{ClientProgram, Faults};
+use crate::cluster::ClientProgram;
 use crate::merkle::pair;
 use crate::registry::Budget;
-
-type Field = fn(&mut Faults) -> &mut u8;
-
-/// The faults that can interrupt a fetch.
-const INTERRUPTIONS: [(&str, Field); 5] = [
-    ("crashes", |faults| &mut faults.crashes),
-    ("closes", |faults| &mut faults.closes),
-    ("partitions", |faults| &mut faults.partitions),
-    ("failed_queries", |faults| &mut faults.failed_queries),
-    ("corrupt_answers", |faults| &mut faults.corrupt_answers),
-];
 
 pub(super) fn check(budget: Budget) -> Check<Cluster> {
     let mut model = cluster(Commit::EachBump, pair(&[]));
@@ -26,29 +15,20 @@ pub(super) fn check(budget: Budget) -> Check<Cluster> {
     if budget == Budget::Full {
         model.bounds.faults.crashes = 1;
         model.bounds.faults.losses = 1;
+    } else {
+        // No fault interrupts a fetch.
+        model.bounds.never = &["give_up", "repair"];
     }
-    declare_kinds(&mut model);
     let writers = |model: &Cluster| model.bounds.clients.len() as u64;
     let check = Check::declared(model).documented(properties);
-    let check = check.parameter_fn("writers", writers, move |model, count| match count {
+    check.parameter_fn("writers", writers, move |model, count| match count {
         _ if count == writers(model) => Ok(()),
         1..=8 => {
             set_writers(model, count as usize);
             Ok(())
         }
         _ => Err("1 to 8".to_owned()),
-    });
-    INTERRUPTIONS
-        .into_iter()
-        .fold(check, |check, (name, field)| {
-            let get = move |model: &Cluster| u64::from(*field(&mut { model.bounds.faults }));
-            check.parameter_fn(name, get, move |model, count| {
-                *field(&mut model.bounds.faults) =
-                    u8::try_from(count).map_err(|error| error.to_string())?;
-                declare_kinds(model);
-                Ok(())
-            })
-        })
+    })
 }
 
 /// Gives the first `count` nodes one call each. The third node decrements.
@@ -59,16 +39,4 @@ fn set_writers(model: &mut Cluster, count: usize) {
     };
     model.bounds.replicas = count.max(2);
     model.bounds.clients = (0..count).map(program).collect();
-}
-
-/// Declares that `give_up` and `repair` never occur if no fault can interrupt a fetch.
-fn declare_kinds(model: &mut Cluster) {
-    let is_interrupted = INTERRUPTIONS
-        .iter()
-        .any(|(_, field)| *field(&mut model.bounds.faults) > 0);
-    model.bounds.never = if is_interrupted {
-        &[]
-    } else {
-        &["give_up", "repair"]
-    };
 }

@@ -115,10 +115,10 @@ impl<P: Protocol> Cluster<P> {
         let first = actions.len();
         self.all_actions(state, actions);
         debug_assert!(
-            self.bounds.never.is_empty()
+            self.excluded_kinds().is_empty()
                 || actions[first..]
                     .iter()
-                    .all(|action| !self.bounds.never.contains(&self.kind(action))),
+                    .all(|action| !self.excluded_kinds().contains(&self.kind(action))),
             "an action occurred that the bounds declare never to occur",
         );
     }

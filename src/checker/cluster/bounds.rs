@@ -30,7 +30,7 @@ pub struct ClusterBounds<P: Protocol> {
     /// The fault budgets.
     pub faults: Faults,
     /// The action kinds that cannot occur under these bounds. The model does not declare them, and builds with debug
-    /// assertions check that they never occur.
+    /// assertions check that they never occur. Once a bound is changed by name, as by `--bound`, they are allowed.
     pub never: &'static [&'static str],
 }
 
@@ -398,6 +398,14 @@ impl<P: Protocol> Cluster<P> {
         self.crash_points.iter().filter(possible).copied().collect()
     }
 
+    /// Returns the action kinds that must not occur.
+    pub(super) const fn excluded_kinds(&self) -> &'static [&'static str] {
+        match self.has_changed_bounds {
+            true => &[],
+            false => self.bounds.never,
+        }
+    }
+
     /// Returns the action kinds that are possible under the bounds.
     pub(super) fn declared_kinds(&self) -> Vec<&'static str> {
         let ClusterBounds {
@@ -409,17 +417,15 @@ impl<P: Protocol> Cluster<P> {
         let publications =
             self.protocol.has_publications() && self.bounds.publications == Publications::Awaited;
         let stops = faults.crashes > 0 || faults.closes > 0;
+        let has_stopped_nodes = !self.bounds.started || stops || self.outages.restarts > 0;
 
         let mut kinds = Vec::new();
         let mut declare = |possible: bool, kind: &'static str| {
-            if possible && !kinds.contains(&kind) && !self.bounds.never.contains(&kind) {
+            if possible && !kinds.contains(&kind) && !self.excluded_kinds().contains(&kind) {
                 kinds.push(kind);
             }
         };
-        declare(
-            !self.bounds.started || stops || self.outages.restarts > 0,
-            "start",
-        );
+        declare(has_stopped_nodes, "start");
         for call in self.bounds.clients.iter().flat_map(|client| &client.calls) {
             declare(true, self.protocol.call_name(call));
         }
@@ -450,7 +456,7 @@ impl<P: Protocol> Cluster<P> {
         declare(peers && faults.partitions > 0, "partition");
         declare(peers && faults.partitions > 0, "heal");
         declare(faults.data_losses > 0 && self.outages.backups > 0, BACK_UP);
-        declare(stops && self.outages.deaths > 0, DIE);
+        declare(has_stopped_nodes && self.outages.deaths > 0, DIE);
         declare(peers && self.outages.one_way_links > 0, CUT_LINK);
         kinds
     }

@@ -76,6 +76,8 @@ pub struct Cluster<P: Protocol> {
     outages: Outages,
     /// Nonzero if a raised `calls` bound repeats calls unchanged, as counterexamples saved by earlier releases expect.
     identical_calls: u8,
+    /// Whether a bound was set by name. The kinds in [`ClusterBounds::never`] may then occur, so they are optional.
+    has_changed_bounds: bool,
 }
 
 impl<P: Protocol> Cluster<P> {
@@ -123,6 +125,7 @@ impl<P: Protocol> Cluster<P> {
             listeners: Vec::new(),
             outages: Outages::default(),
             identical_calls: 0,
+            has_changed_bounds: false,
         }
     }
 }
@@ -202,7 +205,7 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn is_optional(&self, kind: &str) -> bool {
-        self.protocol.is_optional(kind)
+        self.protocol.is_optional(kind) || self.bounds.never.contains(&kind)
     }
 
     fn kind_of(&self, action: &Action<P>) -> &'static str {
@@ -294,6 +297,8 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+        // Callers request the setters only to use one.
+        self.has_changed_bounds = true;
         let mut changeable = self
             .bounds
             .changeable(&self.protocol, self.identical_calls > 0);
@@ -318,6 +323,7 @@ impl<P: Protocol> Checkable for Cluster<P> {
             self.listeners.clone(),
             self.outages,
             self.identical_calls,
+            self.has_changed_bounds,
         );
         Some(Box::new(move |cluster| {
             (
@@ -325,6 +331,7 @@ impl<P: Protocol> Checkable for Cluster<P> {
                 cluster.listeners,
                 cluster.outages,
                 cluster.identical_calls,
+                cluster.has_changed_bounds,
             ) = saved.clone()
         }))
     }

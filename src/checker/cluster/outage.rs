@@ -98,7 +98,8 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Allows `count` stopped nodes to die: they lose their disk, never start again, and receive no messages. The
-    /// history observes [`Cause::DataLoss`](super::Cause::DataLoss). Crashes or closes must be allowed too.
+    /// history observes [`Cause::DataLoss`](super::Cause::DataLoss). A node is stopped before its first start, and
+    /// after a crash or a close.
     #[must_use]
     pub const fn with_deaths(mut self, count: u8) -> Self {
         self.outages.deaths = count;

@@ -243,6 +243,12 @@ fn kinds_follow_the_bounds() {
     ];
     assert_eq!(model.kinds(), kinds);
     assert_eq!(explore(&model, |_| {}).kinds.len(), kinds.len());
+
+    // A crash can interrupt a fetch.
+    let mut model = model;
+    crate::checker::set_bound(&mut model, "crashes", 1).unwrap();
+    assert!(model.kinds().contains(&"give_up") && model.is_optional("give_up"));
+    assert!(explore(&model, |_| {}).kinds.contains_key("give_up"));
 }
 
 #[test]
