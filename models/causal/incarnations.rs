@@ -339,8 +339,11 @@ impl Lives {
                     effects.push(Effect::Send { to, message });
                 }
             }
-            Event::Close | Event::Answered { .. } | Event::Published { .. } => {
-                unreachable!("nothing is closed, asked or published")
+            Event::Close => {
+                self.drive(running, Input::Shutdown, effects);
+            }
+            Event::Answered { .. } | Event::Published { .. } => {
+                unreachable!("nothing is asked or published")
             }
         }
         Ok(())

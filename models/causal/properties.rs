@@ -17,10 +17,10 @@ pub(super) type Cluster = cluster::Cluster<Causal>;
 type Claim = crate::checker::Claim<Cluster>;
 pub(super) type GlobalState = cluster::State<Causal>;
 
-/// The fairness of the liveness properties: stopped nodes restart and apply their logs, and a message that is sent
-/// infinitely often arrives.
+/// The fairness of the liveness properties: stopped nodes restart and apply their logs, partitions heal, and a message
+/// that is sent infinitely often arrives.
 const FAIR: Fairness = Fairness {
-    weak: &["start"],
+    weak: &["start", "heal"],
     strong: &["flush", "deliver", "apply"],
 };
 

@@ -502,9 +502,8 @@ fn hole_known(cluster: &Cluster, state: &GlobalState) -> bool {
 }
 
 fn unrecovered_total(cluster: &Cluster, state: &GlobalState) -> Option<String> {
-    let images: Vec<_> = cluster.images(state).collect();
     state.ghost().owed.iter().find_map(|owed| {
-        let disk = images[usize::from(owed.loser)];
+        let (_, disk) = node_images(cluster, state).find(|(node, _)| *node == usize::from(owed.loser))?;
         if !owed.processed.keys().all(|block| disk.processed.contains(block)) {
             return None;
         }

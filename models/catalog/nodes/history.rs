@@ -417,8 +417,11 @@ impl History {
                     format!("client {client} begins a save on version {expected}")
                 });
             }
-            // A client makes one call at a time, so this cannot fail.
-            let _ = Arc::make_mut(tester).on_invoke(client, op);
+            if Arc::make_mut(tester).on_invoke(client, op).is_err() {
+                describe(Some(LINEARIZABLE), &|| {
+                    format!("client {client} calls again after a crash interrupted its call")
+                });
+            }
         }
     }
 

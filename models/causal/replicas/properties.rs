@@ -11,6 +11,7 @@ use crate::causal::incarnations::all_run;
 use crate::causal::{display, text};
 use crate::checker::{Checkable as _, Claim, Fairness, Stated};
 use crate::cluster::{self, Protocol as _, call_of, letter};
+use crate::predicates::node_images;
 use crate::violation::{braced, cause, holds};
 
 type State = cluster::State<Replicas>;
@@ -149,12 +150,6 @@ fn summary((node, disk): (usize, &Disk)) -> String {
     )
 }
 
-/// Returns the disk of each live node.
-fn disks<'a>(cluster: &'a Cluster, state: &'a State) -> impl Iterator<Item = (usize, &'a Disk)> {
-    let live = (0..cluster.bounds.replicas).filter(|node| !cluster.is_dead(state, *node));
-    live.zip(cluster.images(state))
-}
-
 fn call_text(cluster: &Cluster, token: u32) -> String {
     let (client, index) = call_of(token);
     text::call(&cluster.bounds.clients[client].calls[index])
@@ -162,7 +157,7 @@ fn call_text(cluster: &Cluster, token: u32) -> String {
 
 /// Compares each store with an OR-set that is computed from the calls and their recorded causal order.
 fn causal_exactly_once(cluster: &Cluster, state: &State) -> bool {
-    disks(cluster, state).all(|(node, disk)| {
+    node_images(cluster, state).all(|(node, disk)| {
         let Disk::Replica(store) = disk else {
             return true;
         };
@@ -229,7 +224,7 @@ fn agree(cluster: &Cluster, state: &State) -> bool {
     if !is_connected(cluster, state) {
         return true;
     }
-    let disks = Vec::from_iter(disks(cluster, state));
+    let disks = Vec::from_iter(node_images(cluster, state));
     let history = state.ghost();
     let has_call = |disk: &Disk, token: &u32| match (disk, request_of(cluster, *token)) {
         (Disk::Replica(store), _) => {
@@ -292,7 +287,7 @@ fn no_false_alarm(cluster: &Cluster, state: &State) -> bool {
             "no disk was lost, but after a restart that stands for {} in a row, a node \
                  replaced its state by its peer's: {}",
             cluster.protocol.handshake.starts,
-            Vec::from_iter(disks(cluster, state).map(summary)).join(", ")
+            Vec::from_iter(node_images(cluster, state).map(summary)).join(", ")
         ),
     })
 }
