@@ -369,7 +369,12 @@ impl Pair for Steps {
 
     fn step(&mut self, (call, action): Self::Action) -> Comparison {
         let (outputs, expected) = self.apply(call, action);
-        compare!("the output of the step", outputs, expected.as_slice());
+        compare!(
+            "the output of the step",
+            outputs.as_slice(),
+            expected.as_slice(),
+            |outputs: &&[Output<u8>]| outputs_text(outputs)
+        );
         let Self { core, reference } = &*self;
         let channel = core.channel();
         compare!(
@@ -442,4 +447,26 @@ impl Pair for Steps {
     fn is_witness(&self) -> bool {
         self.reference.closed && self.reference.counts.rejected > 0
     }
+}
+
+/// Returns the outputs of a step in words.
+fn outputs_text(outputs: &[Output<u8>]) -> String {
+    let text = |output: &Output<u8>| match output {
+        Output::Publish { message, .. } => format!("publishes {message}"),
+        Output::Full(_) => "finds the queue full".to_owned(),
+        Output::Removed(_, Some(message)) => format!("removes {message}"),
+        Output::Removed(_, None) => "finds nothing to remove".to_owned(),
+        Output::Received(_, receipt) => format!("Receive returns {receipt:?}"),
+        Output::Taken(_, Ok(Taken { message, missed })) => {
+            let message = message.map_or("no message".to_owned(), |message| message.to_string());
+            format!("Next returns {message} and reports {missed} dropped")
+        }
+        Output::Taken(_, Err(stop)) => format!("Next fails: {stop}"),
+        Output::Broadcast(_, is_published) => format!("Broadcast returns {is_published}"),
+        Output::Parked(_) => "waits to be woken".to_owned(),
+        Output::Blocked(_) => "is blocked".to_owned(),
+        Output::Undecided(_) => "names no ready case".to_owned(),
+        Output::Aborted(abort) => format!("aborts: {abort:?}"),
+    };
+    format!("[{}]", Vec::from_iter(outputs.iter().map(text)).join("; "))
 }

@@ -252,8 +252,8 @@ impl Replica {
         // An announced block and a parent each take at most two fetches.
         for _ in 0..4 * REMOTE.len() {
             let Some(input) = next.take() else {
-                compare!("the disk after all writes", disk, self.reference.disk());
-                compare!("the image in memory", *self.whole.disk(), disk);
+                compare_disks("the disk after all writes", &disk, &self.reference.disk())?;
+                compare_disks("the image in memory", self.whole.disk(), &disk)?;
                 return Ok(results);
             };
             let (mut outputs, mut of_working) = (Vec::new(), Vec::new());
@@ -544,14 +544,9 @@ impl Pair for Replica {
     }
 
     fn displayed(&self) -> Value {
-        let disk = |disk: &Disk<Indexed>| {
-            crate::merkle::readable(disk, |address, block| {
-                format!("block {address} with parents {:?}", block.parents)
-            })
-        };
         readable::parts([
-            ("code", disk(self.whole.disk())),
-            ("reference", disk(&self.reference.disk())),
+            ("code", displayed_disk(self.whole.disk())),
+            ("reference", displayed_disk(&self.reference.disk())),
         ])
     }
 
@@ -559,4 +554,24 @@ impl Pair for Replica {
         let is_merged = (0..REMOTE.len()).all(|block| self.reference.processed.contains(&block));
         is_merged && self.working.disk().blocks.len() == 1
     }
+}
+
+fn displayed_disk(disk: &Disk<Indexed>) -> Value {
+    crate::merkle::readable(disk, |address, block| {
+        format!("block {address} with parents {:?}", block.parents)
+    })
+}
+
+/// Compares two disks. The cause of a mismatch lists only the parts that differ.
+fn compare_disks(subject: &str, actual: &Disk<Indexed>, expected: &Disk<Indexed>) -> Comparison {
+    let differences = |disk: &Disk<Indexed>| {
+        let other = displayed_disk(if disk == actual { expected } else { actual });
+        let mut parts = displayed_disk(disk);
+        if let Value::Object(parts) = &mut parts {
+            parts.retain(|name, part| other[name] != *part);
+        }
+        readable::compact(&parts)
+    };
+    compare!(subject, *actual, *expected, differences);
+    Ok(())
 }

@@ -400,7 +400,8 @@ impl Pair for Calls {
             compare!(
                 format!("the count of {}", counter_text((stat, id))),
                 core.count(stat, &id, false),
-                reference.count((stat, id), false)
+                reference.count((stat, id), false),
+                |count: &Result<u64, Failure>| display::count_text(*count)
             );
         }
         Ok(())
