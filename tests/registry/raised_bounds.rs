@@ -37,10 +37,7 @@ fn raised_bounds_give_a_verdict() {
 
 #[test]
 fn causal_delivery_survives_a_partition() {
-    let mut models = SYSTEMS.iter().flat_map(|system| (system.models)());
-    let mut model = (models.find(|model| model.name() == "causal/text_three_writers"))
-        .expect("it is registered");
-    model.set_bound("calls", 2).expect("it is a cluster");
+    let mut model = super::repeated_calls::model("causal/text_three_writers", 2);
     model.set_bound("partitions", 1).expect("it is a cluster");
     let outcome = model.check(None, Budget::Quick, &super::limits(2), &());
     assert!(outcome.run.complete);

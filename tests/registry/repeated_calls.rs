@@ -10,7 +10,8 @@ use serde_json::Value;
 
 const SEED: u64 = 1;
 
-fn model(name: &str, calls: u64) -> Box<dyn Subject> {
+/// Returns the named model with `calls` calls.
+pub(super) fn model(name: &str, calls: u64) -> Box<dyn Subject> {
     let mut models = SYSTEMS.iter().flat_map(|system| (system.models)());
     let mut model = models
         .find(|model| model.name() == name)
