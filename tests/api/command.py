@@ -2,8 +2,10 @@
 
 import json
 import re
+import shlex
 import socket
 import subprocess
+import sys
 import tempfile
 from collections import Counter
 from collections.abc import Iterator
@@ -115,10 +117,12 @@ def scenario_facts(programs: Programs, directory: Path, peer: str) -> Iterator[s
     """Runs scenarios.txt, and lists exit codes and the fields of all printed or saved JSON."""
     for name in ("examples", "tests"):
         (directory / name).symlink_to(ROOT / name)
+    (directory / "saved").mkdir()
     script = (ROOT / "tests/api/scenarios.txt").read_text()
     for command, lines in re.findall(r"^\$ (.*)\n((?:\{.*\n)*)", script, re.MULTILINE):
         command, _, label = command.partition(" # ")
-        words = command.replace("$PEER", peer).split()
+        expanded = command.replace("$PEER", peer).replace("$NODE", "$PYTHON tests/api/node.py")
+        words = [it.replace("$PYTHON", shlex.quote(sys.executable)) for it in shlex.split(expanded)]
         # Without the final newline, a cut-off last line is a truncated trace.
         result = run(programs, words, directory, lines if lines.endswith("}\n") else lines.rstrip())
         yield f"{command}{label and f' ({label})'}: exits with {result.returncode}"
@@ -128,12 +132,20 @@ def scenario_facts(programs: Programs, directory: Path, peer: str) -> Iterator[s
         names = ["start", *re.findall(r'^\{"op":"(\w+)"', lines, re.MULTILINE)]
         for index, document in enumerate(documents(result.stdout)):
             name = f"{subcommand} node {names[index]}" if rest[0] == "node" else subcommand
+            if "--node" in rest:
+                name += " --node"
+            elif "itf" in rest:  # The variables are defined by the model.
+                document["states"] = [{"#meta": state["#meta"]} for state in document["states"]]
             yield from fields(document, f"json {name} ")
             if "schema" in document:
                 yield f"json {name}: has schema {document['schema']}"
     for file in [*directory.glob("saved/**/*.json"), ROOT / "reports/state-space.json"]:
         document = json.loads(file.read_text())
         yield from fields(document, f"file {document.get('schema', file.name)} ")
+    for request in documents((directory / "saved/requests.jsonl").read_text()):
+        for event in request.get("inputs", []):
+            yield from fields(event, f"node input {event['type']} ")
+        yield from fields(request, "node request ")
 
 
 def schema_facts(schema: Json, path: str) -> Iterator[str]:

@@ -6,12 +6,13 @@ import json
 import os
 import subprocess
 import sys
+from collections import defaultdict
 from pathlib import Path
 
 import command
 import library
 from command import ROOT, Programs
-from rustdoc import Api
+from rustdoc import Api, ItemPath
 
 BASELINE = ROOT / "tests/api/baseline"
 
@@ -22,11 +23,14 @@ def cargo(*arguments: str, **environment: str) -> str:
     )
 
 
-def build_programs() -> Programs:
+def build_programs(profile: str, built: list[Path]) -> Programs:
     """Builds the command, and an example that stands for any user of `concord::command`."""
+    if built:
+        return {"concord": built[0].resolve(), "observed": built[1].resolve()}
     output = cargo(
         "build",
         "--locked",
+        f"--profile={profile}",
         "--bin=concord",
         "--example=observed",
         "--message-format=json-render-diagnostics",
@@ -52,7 +56,21 @@ def record_command(programs: Programs) -> None:
     file.write_text("".join(f"{fact}\n" for fact in sorted(facts)))
 
 
-def record_library() -> None:
+def read_paths() -> set[ItemPath]:
+    """Reads the recorded paths. Each line has a path, and the names directly below it."""
+    lines = map(str.split, (BASELINE / "paths.txt").read_text().splitlines())
+    return {(*parent.split("::"), name) for parent, *names in lines for name in names}
+
+
+def write_paths(paths: set[ItemPath]) -> None:
+    children = defaultdict(list)
+    for *parent, name in sorted(paths):
+        children["::".join(parent)].append(name)
+    lines = (f"{parent} {' '.join(names)}\n" for parent, names in children.items())
+    (BASELINE / "paths.txt").write_text("".join(lines))
+
+
+def record_library(profile: str) -> None:
     metadata = json.loads(cargo("metadata", "--no-deps", "--format-version=1"))
     packages = sorted(p["name"] for p in metadata["packages"] if p["publish"] != [])
     crates = [package.replace("-", "_") for package in packages]
@@ -60,25 +78,39 @@ def record_library() -> None:
         "doc",
         "--lib",
         "--no-deps",
+        f"--profile={profile}",
         *(f"--package={package}" for package in packages),
         RUSTC_BOOTSTRAP=",".join(crates),
         # An exhaustive pattern has to name hidden variants and fields.
         RUSTDOCFLAGS="-Zunstable-options --output-format json --document-hidden-items",
     )
     docs = Path(metadata["target_directory"], "doc")
-    api = Api({crate: json.loads((docs / f"{crate}.json").read_text()) for crate in crates})
+    documents = {crate: json.loads((docs / f"{crate}.json").read_text()) for crate in crates}
+    api = Api(documents, read_paths())
     (BASELINE / "library.rs").write_text(library.generate(api))
-    cargo("check", "--package=concord-api")
+    write_paths(api.guarded_paths())
+    cargo("check", "--package=concord-api", f"--profile={profile}")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("action", choices=["check", "record"])
-    if parser.parse_args().action == "check":
-        check_command(build_programs())
+    parser.add_argument("--profile", default="dev", help="the Cargo profile to build with")
+    parser.add_argument(
+        "--programs",
+        nargs=2,
+        type=Path,
+        default=[],
+        metavar=("CONCORD", "OBSERVED"),
+        help="use these builds of the command and of examples/observed",
+    )
+    arguments = parser.parse_args()
+    programs = build_programs(arguments.profile, arguments.programs)
+    if arguments.action == "check":
+        check_command(programs)
     else:
-        record_command(build_programs())
-        record_library()
+        record_command(programs)
+        record_library(arguments.profile)
 
 
 if __name__ == "__main__":

@@ -149,8 +149,10 @@ def impls(printer: Printer, ids: list[int], of_type: Generics) -> Iterator[str]:
             continue
         if trait:
             crate, *_, name = key_of(printer.crate, trait["id"])[1]
-            # Foreign blanket implementations follow from the others.
-            if name in UNSTABLE_TRAITS or (blanket and crate not in printer.api.crates):
+            # Blanket implementations follow from the others. For a generic type, rustdoc also
+            # omits their conditions.
+            is_implied = crate not in printer.api.crates or of_type.params
+            if name in UNSTABLE_TRAITS or (blanket and is_implied):
                 continue
         ty = printer.substituting({"'_": "'any"}).type(impl["for"])
         inner = printer.substituting({"Self": ty})
@@ -241,7 +243,7 @@ def trait_definition(printer: Printer, item: Json) -> Iterator[str]:
 
 def module(api: Api, path: ItemPath, names: dict[Key, str]) -> Iterator[str]:
     """Checks the items whose shortest path is in this module."""
-    yield f"mod {'_'.join(path)}_api {{ use crate::*;"
+    yield f"mod {'__'.join(path)}_api {{ use crate::*;"
     yield f"use {'::'.join(path)}::{{{', '.join(sorted(set(names.values())))}}};"
     for key, name in names.items():
         if key not in api.items:  # Re-exported from a dependency.

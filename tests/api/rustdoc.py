@@ -1,7 +1,7 @@
 """Reads rustdoc's JSON output and prints its types as Rust source."""
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -10,6 +10,7 @@ ItemPath = tuple[str, ...]
 Key = tuple[str, ItemPath]
 
 FORMAT_VERSION = 57
+HIDDEN = {"other": "#[doc(hidden)]"}
 PRELUDE = {
     *("AsRef", "Box", "Clone", "Copy", "Default", "Eq", "Fn", "FnMut", "FnOnce", "From", "Into"),
     *("IntoIterator", "Iterator", "Option", "Ord", "PartialEq", "PartialOrd", "Send", "Sized"),
@@ -27,6 +28,7 @@ EXPORTED_FROM = {
     "rustls_pki_types::server_name": "rustls::pki_types",
     "serde_core::de": "serde::de",
     "serde_core::ser": "serde",
+    "stateright::actor": "stateright::actor",
     "tokio::io": "tokio::io",
     "tokio::net": "tokio::net",
 }
@@ -44,7 +46,36 @@ def tagged(value: Json) -> tuple[str, Json]:
 
 
 def is_hidden(item: Json) -> bool:
-    return {"other": "#[doc(hidden)]"} in item["attrs"]
+    return HIDDEN in item["attrs"]
+
+
+def unhide(item: Json) -> None:
+    item["attrs"] = [attribute for attribute in item["attrs"] if attribute != HIDDEN]
+
+
+def members(crate: Json, item: Json) -> Iterator[tuple[ItemPath, list[Json]]]:
+    """Lists the fields, variants and associated items of an item by their relative paths.
+
+    Each comes with the items whose attributes can hide it.
+    """
+
+    def lookup(ids: Iterable[int | None]) -> list[Json]:
+        return [crate["index"][str(i)] for i in ids if i is not None]
+
+    kind, inner = tagged(item["inner"])
+    ids: list[int | None] = []
+    if kind in ("struct", "variant"):
+        shape = tagged(inner["kind"])[1] or []
+        ids = shape["fields"] if isinstance(shape, dict) else shape
+    elif kind in ("enum", "trait"):
+        ids = inner["variants" if kind == "enum" else "items"]
+    for member in lookup(ids):
+        yield (member["name"],), [member]
+        yield from (((member["name"], *path), it) for path, it in members(crate, member))
+    for block in lookup(inner["impls"] if kind in ("struct", "enum") else []):
+        if not block["inner"]["impl"]["trait"]:
+            for member in lookup(block["inner"]["impl"]["items"]):
+                yield (member["name"],), [block, member]
 
 
 def angled(parts: Iterable[str]) -> str:
@@ -59,12 +90,16 @@ def key_of(crate: Json, item_id: int | str) -> Key:
 
 
 class Api:
-    """The public items of several crates, with re-exports resolved."""
+    """The public items of several crates, with re-exports resolved.
 
-    def __init__(self, crates: dict[str, Json]) -> None:
+    A `#[doc(hidden)]` item counts only if its path is `recorded`: an earlier release showed it.
+    """
+
+    def __init__(self, crates: dict[str, Json], recorded: set[ItemPath]) -> None:
         if any(crate["format_version"] != FORMAT_VERSION for crate in crates.values()):
             raise Unsupported(f"expected version {FORMAT_VERSION} of rustdoc's JSON format")
         self.crates = crates
+        self.recorded = recorded
         self.items = {
             key_of(crate, item_id): (crate, item)
             for crate in crates.values()
@@ -76,23 +111,44 @@ class Api:
         queue: deque[tuple[ItemPath, Key]] = deque(((n,), ("module", (n,))) for n in crates)
         while queue:
             parent, module = queue.popleft()
-            for name, key in self.exports(module):
+            for name, key in self.exports(module, parent):
                 self.paths.setdefault(key, []).append((*parent, name))
                 if key[0] == "module" and key in self.items:
                     queue.append(((*parent, name), key))
+        for key in self.paths.keys() & self.items.keys():
+            unhide(self.items[key][1])
+        for paths, member, owners in self.members():
+            if any(path + member in recorded for path in paths):
+                for owner in owners:
+                    unhide(owner)
 
-    def exports(self, module: Key) -> Iterable[tuple[str, Key]]:
+    def exports(self, module: Key, path: ItemPath) -> Iterator[tuple[str, Key]]:
         crate, parent = self.items[module]
         for item_id in parent["inner"]["module"]["items"]:
             item = crate["index"][str(item_id)]
-            if is_hidden(item) or item["visibility"] != "public":
+            if item["visibility"] != "public":
                 continue
             target = item["inner"].get("use", item)
             key = key_of(crate, target["id"])
-            if target.get("is_glob"):
-                yield from self.exports(key)
-            elif key[1][0] not in self.crates or not is_hidden(self.items[key][1]):
-                yield target["name"], key
+            found = self.exports(key, path) if target.get("is_glob") else [(target["name"], key)]
+            for name, key in found:
+                definition = self.items[key][1] if key in self.items else item
+                is_shown = not is_hidden(item) and not is_hidden(definition)
+                if is_shown or (*path, name) in self.recorded:
+                    yield name, key
+
+    def members(self) -> Iterator[tuple[list[ItemPath], ItemPath, list[Json]]]:
+        """Lists the members of all public items, each with the paths of its item."""
+        for key in self.paths.keys() & self.items.keys():
+            yield from ((self.paths[key], *member) for member in members(*self.items[key]))
+
+    def guarded_paths(self) -> set[ItemPath]:
+        """Returns every path of each item, and the shortest path of each member."""
+        found = {path for paths in self.paths.values() for path in paths}
+        for paths, member, owners in self.members():
+            if not any(map(is_hidden, owners)):
+                found.add(paths[0] + member)
+        return found
 
 
 @dataclass(frozen=True)
@@ -217,7 +273,8 @@ class Printer:
             if value.get("is_synthetic"):  # Printed in place, as `impl Trait`.
                 continue
             params.append(f"const {name}: {self.type(value['type'])}" if kind == "const" else name)
-            predicates += [f"{name}: {self.type(bound)}" for bound in value.get("bounds", [])]
+            subject = self.substitutions.get(name, name)
+            predicates += [f"{subject}: {self.type(bound)}" for bound in value.get("bounds", [])]
             predicates += [f"{name}: {lifetime}" for lifetime in value.get("outlives", [])]
         for kind, value in map(tagged, generics["where_predicates"]):
             if kind != "bound_predicate":

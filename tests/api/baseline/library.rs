@@ -2,11 +2,15 @@
 use crate::*;
 use {concord::adapters::{self as _}};
 use {concord::cli::{self as _}};
-use {concord::cli::exit::{self as _}};
+use {concord::conformance::{self as _}, concord_checker::conformance::{self as _}, concord_models::conformance::{self as _}, concord::models::conformance::{self as _}};
+use {concord::crdt::{self as _}, concord_checker::crdt::{self as _}, concord_models::crdt::{self as _}, concord::models::crdt::{self as _}};
+use {concord::crdt::spec::{self as _}, concord_checker::crdt::spec::{self as _}, concord_models::crdt::spec::{self as _}, concord::models::crdt::spec::{self as _}};
 use {concord::goals::{self as _}};
+use {concord::history::{self as _}, concord_checker::history::{self as _}, concord_models::history::{self as _}, concord::models::history::{self as _}};
 use {concord::models::{self as _}};
-use {concord::petgraph::{self as _}, concord_models::petgraph::{self as _}, concord::models::petgraph::{self as _}};
-use {concord::stateright::{self as _}, concord_models::stateright::{self as _}, concord::models::stateright::{self as _}};
+use {concord::petgraph::{self as _}, concord_checker::petgraph::{self as _}, concord_models::petgraph::{self as _}, concord::models::petgraph::{self as _}};
+use {concord::processes::{self as _}, concord_checker::processes::{self as _}, concord_models::processes::{self as _}, concord::models::processes::{self as _}};
+use {concord::stateright::{self as _}, concord_checker::stateright::{self as _}, concord_models::stateright::{self as _}, concord::models::stateright::{self as _}};
 use {concord::systems::{self as _}};
 use {concord_adapters::catalog::{self as _}, concord::adapters::catalog::{self as _}};
 use {concord_adapters::causal::{self as _}, concord::adapters::causal::{self as _}};
@@ -16,6 +20,13 @@ use {concord_adapters::gossip::{self as _}, concord::adapters::gossip::{self as 
 use {concord_adapters::peers::{self as _}, concord::adapters::peers::{self as _}};
 use {concord_adapters::pullsync::{self as _}, concord::adapters::pullsync::{self as _}};
 use {concord_adapters::pullsync::transport::{self as _}, concord::adapters::pullsync::transport::{self as _}};
+use {concord_checker::check::{self as _}, concord_models::check::{self as _}, concord::models::check::{self as _}};
+use {concord_checker::checker::{self as _}, concord_models::checker::{self as _}, concord::models::checker::{self as _}};
+use {concord_checker::cluster::{self as _}, concord_models::cluster::{self as _}, concord::models::cluster::{self as _}};
+use {concord_checker::laws::{self as _}, concord_models::laws::{self as _}, concord::models::laws::{self as _}};
+use {concord_checker::readable::{self as _}, concord_models::readable::{self as _}, concord::models::readable::{self as _}};
+use {concord_checker::registry::{self as _}, concord_models::registry::{self as _}, concord::models::registry::{self as _}};
+use {concord_cli::exit::{self as _}, concord::cli::exit::{self as _}};
 use {concord_models::broadcast::{self as _}, concord::models::broadcast::{self as _}};
 use {concord_models::broadcast::cases::{self as _}, concord::models::broadcast::cases::{self as _}};
 use {concord_models::catalog::{self as _}, concord::models::catalog::{self as _}};
@@ -25,17 +36,10 @@ use {concord_models::catalog::store::oracle::{self as _}, concord::models::catal
 use {concord_models::causal::{self as _}, concord::models::causal::{self as _}};
 use {concord_models::causal::oracle::{self as _}, concord::models::causal::oracle::{self as _}};
 use {concord_models::causal::workload::{self as _}, concord::models::causal::workload::{self as _}};
-use {concord_models::check::{self as _}, concord::models::check::{self as _}};
-use {concord_models::checker::{self as _}, concord::models::checker::{self as _}};
-use {concord_models::cluster::{self as _}, concord::models::cluster::{self as _}};
-use {concord_models::conformance::{self as _}, concord::models::conformance::{self as _}};
 use {concord_models::counter::{self as _}, concord::models::counter::{self as _}};
 use {concord_models::counter::workload::{self as _}, concord::models::counter::workload::{self as _}};
-use {concord_models::laws::{self as _}, concord::models::laws::{self as _}};
 use {concord_models::pullsync::{self as _}, concord::models::pullsync::{self as _}};
 use {concord_models::pullsync::chain::{self as _}, concord::models::pullsync::chain::{self as _}};
-use {concord_models::readable::{self as _}, concord::models::readable::{self as _}};
-use {concord_models::registry::{self as _}, concord::models::registry::{self as _}};
 use {concord_models::scale::{self as _}, concord::models::scale::{self as _}};
 use {concord_models::stats::{self as _}, concord::models::stats::{self as _}};
 use {concord_systems::broadcast::{self as _}, concord::systems::broadcast::{self as _}};
@@ -64,6 +68,7 @@ use {concord_systems::causal::clock_file::{self as _}, concord::systems::causal:
 use {concord_systems::causal::framed::{self as _}, concord::systems::causal::framed::{self as _}};
 use {concord_systems::causal::incarnation::{self as _}, concord::systems::causal::incarnation::{self as _}};
 use {concord_systems::causal::orset_file::{self as _}, concord::systems::causal::orset_file::{self as _}};
+use {concord_systems::causal::replica::{self as _}, concord::systems::causal::replica::{self as _}};
 use {concord_systems::causal::shell::{self as _}, concord::systems::causal::shell::{self as _}};
 use {concord_systems::causal::strategy::{self as _}, concord::systems::causal::strategy::{self as _}};
 use {concord_systems::causal::text::{self as _}, concord::systems::causal::text::{self as _}};
@@ -73,6 +78,7 @@ use {concord_systems::causal::trace::together::{self as _}, concord::systems::ca
 use {concord_systems::counter::{self as _}, concord::systems::counter::{self as _}};
 use {concord_systems::counter::shell::{self as _}, concord::systems::counter::shell::{self as _}};
 use {concord_systems::counter::trace::{self as _}, concord::systems::counter::trace::{self as _}};
+use {concord_systems::counter::transfer::{self as _}, concord::systems::counter::transfer::{self as _}};
 use {concord_systems::machine::{self as _}, concord::systems::machine::{self as _}};
 use {concord_systems::map::{self as _}, concord::systems::map::{self as _}};
 use {concord_systems::merkle::{self as _}, concord::systems::merkle::{self as _}};
@@ -96,10 +102,10 @@ use {concord_systems::stats::trace::{self as _}, concord::systems::stats::trace:
 use {concord_systems::sync::{self as _}, concord::systems::sync::{self as _}};
 same!(concord::adapters = concord_adapters; Address, Applied, CallError, CommitError, Counter, Database, Durability, Error, Flaw, Ids, MerkleTables, Network, Offline, OpenError, Schema, SharedCounter, SharedWriter, StatsTables, StorageBackend, Unreachable);
 same!(concord::adapters::catalog = concord_adapters::catalog; Checkpoint, MvccStore, Options, Watcher);
-same!(concord::adapters::causal = concord_adapters::causal; Authority, CertificateError, Certified, Config, ConnectionError, Directory, Durable, Event, Files, Folder, Found, Identity, IdentityError, Incoming, Limits, MAX_BODY, Mark, Node, NodeError, Opened, Outgoing, Past, Peer, Recorder, Relief, RequestError, Requests, Since, StoreError, Timeouts, write_certificates);
+same!(concord::adapters::causal = concord_adapters::causal; Authority, CertificateError, Certified, Config, ConnectionError, Directory, Durable, DurableReplica, Event, Files, Folder, Found, Identity, IdentityError, Incoming, Limits, MAX_BODY, Mark, Node, NodeError, Opened, Outgoing, Past, Peer, PeerStatus, Recorder, Relief, RequestError, Requests, Since, Status, StoreError, Timeouts, write_certificates);
 same!(concord::adapters::codec = concord_adapters::codec; Bytes, Codec, decode_block, decode_entry, encode_block, encode_entry, sha256);
 same!(concord::adapters::counter = concord_adapters; Address, Applied, CallError, CommitError, Counter, Durability, Ids, Network, Offline, OpenError, SharedCounter, SharedWriter, Unreachable);
-same!(concord::adapters::counter = concord_adapters::counter; Announcer, Config, Event, Limits, Node, NodeCounter, NodeError, Options, PostError, Posts, RequestError, Requests, Traffic);
+same!(concord::adapters::counter = concord_adapters::counter; Announcer, Config, Event, Limits, Node, NodeCounter, NodeError, Options, PostError, Posts, RequestError, Requests, Status, Traffic);
 same!(concord::adapters::gossip = concord_adapters::gossip; Gossip, GossipError, HEARTBEAT, STALL);
 same!(concord::adapters::peers = concord_adapters::causal; ConnectionError, Identity, IdentityError, Peer, Timeouts);
 same!(concord::adapters::peers = concord_adapters::peers; Config, Event, Limits, Peers, PeersError, Served);
@@ -107,7 +113,11 @@ same!(concord::adapters::pullsync = concord_adapters::causal; Identity);
 same!(concord::adapters::pullsync = concord_adapters::pullsync; ChunkStore, Config, Event, Intervals, Limits, Node, NodeError, Peer, Requests, Status, Synced, Tally);
 same!(concord::adapters::pullsync::transport = concord_adapters::pullsync::transport; Bounds, Connection, Opener, Side, Stream, TransportError, connect, receive);
 same!(concord::cli = concord; command);
-same!(concord::models = concord; Check, Checked, Disk, Verdict, model);
+same!(concord::cli = concord_cli; Console, command_with);
+same!(concord::cli::exit = concord_cli::exit; HOLDS, INCONCLUSIVE, INTERNAL, INTERRUPTED, USAGE, VIOLATED);
+same!(concord::conformance = concord; Log, LogLine, Mapping);
+same!(concord::history = concord::conformance; Conformance, LogError);
+same!(concord::models = concord; Check, Checked, Disk, Verdict, model, model_with);
 same!(concord::models = concord_models; SYSTEMS);
 same!(concord::models::broadcast = concord_models::broadcast; Action, Call, End, Process, Program, Publications, Returned, SYSTEM, Thread, Threads);
 same!(concord::models::broadcast::cases = concord_models::broadcast; Call, Returned);
@@ -118,26 +128,32 @@ same!(concord::models::catalog::store::oracle = concord_models::catalog::store::
 same!(concord::models::causal = concord_models::causal; Applies, Call, Causal, Packet, SYSTEM, Tick, Wire);
 same!(concord::models::causal::oracle = concord_models::causal::oracle; Element, Elements, Place, expected, observed);
 same!(concord::models::causal::workload = concord_models::causal::workload; Cluster, Shape, history, reordered);
-same!(concord::models::check = concord; Check, Checked, model);
-same!(concord::models::check = concord_models::check; Named, Path);
+same!(concord::models::check = concord; Check, Checked, model, model_with);
+same!(concord::models::check = concord_checker::check; Named, Path, Searchable, SearchableActor, SearchableHistory);
 same!(concord::models::checker = concord; Disk, Process, Verdict);
-same!(concord::models::checker = concord_models::checker; Bound, Bounds, CORRECT, Checkable, Claim, Counterexample, Coverage, DiskError, Drawing, Edge, Enabled, Estimate, Explained, Explanation, FairKinds, Fairness, Goal, Job, Judgement, Kind, Lane, Limits, Line, Mark, MarkKind, Node, Notice, Observer, Outcome, Peer, Picture, Pictured, Predicate, Progress, PropertyVerdict, Reference, Report, Reproduction, Rerun, RerunVerdict, Run, SCHEMA, Saved, SearchError, Sequence, Simulated, Stated, States, Step, Stop, Trial, Walk, Walks, bounds, check, check_distributed, check_on_disk, claims, digest, draw, explain_found, explore, peer, peer_depth_first, peer_with, picture, reproduce, rerun, safety, set_bound, shape, simulate, tell, tell_path, trial, walk);
-same!(concord::models::cluster = concord_models::cluster; Action, ActionOf, Cause, Client, ClientProgram, Cluster, ClusterBounds, Counts, Effect, Event, Faults, Host, Links, Network, Order, Outbox, Packet, Past, Protocol, Publications, Replica, Replicas, Running, Seen, State, Timers, call_of, letter, replicas, token);
-same!(concord::models::conformance = concord; Log, Mapping);
-same!(concord::models::conformance = concord_models::conformance; Allowed, Cases, Conformance, Cover, Coverage, LogError, Place, Refusal, Share, Specification, Validated);
-same!(concord::models::counter = concord_models::counter; Call, Counter, Generations, SYSTEM);
+same!(concord::models::checker = concord::history; Limits, Stop);
+same!(concord::models::checker = concord_checker::checker; Assurance, Bound, Bounds, CORRECT, Checkable, Claim, Comparison, Counterexample, Coverage, DiskError, Drawing, Edge, Enabled, Estimate, Explained, Explanation, FairKinds, Fairness, Goal, Job, Judgement, Kind, Lane, Line, Mark, MarkKind, Node, Notice, Observer, Outcome, Peer, Picture, Pictured, Predicate, Progress, PropertyVerdict, Reference, Report, Reproduction, Rerun, RerunVerdict, Run, SCHEMA, Saved, SearchError, Sequence, Simulated, Stated, States, Step, Trial, Walk, Walks, abort_check, bounds, check, check_distributed, check_on_disk, claims, digest, draw, explain_found, explore, peer, peer_depth_first, peer_with, picture, reproduce, rerun, safety, set_bound, shape, simulate, tell, tell_path, trial, walk);
+same!(concord::models::cluster = concord_checker::cluster; Action, ActionOf, Cause, Client, ClientProgram, Cluster, ClusterBounds, Counts, Effect, Event, Faults, Host, Links, Network, Order, Outbox, Packet, Past, Protocol, Publications, Replica, Replicas, Running, Seen, State, Timers, call_of, changing, letter, replicas, token);
+same!(concord::models::conformance = concord; Log, LogLine, Mapping);
+same!(concord::models::conformance = concord::conformance; Allowed, Cases, Conformance, Cover, Coverage, LogError, Place, Refusal, Share, Specification, Validated);
+same!(concord::models::counter = concord_models::counter; Call, Counter, Generations, SYSTEM, cluster);
 same!(concord::models::counter::workload = concord_models::counter::workload; BumpFault, Operation, Shape, Trouble, trace, workload);
-same!(concord::models::laws = concord_models::laws; Broken, associative, commutative, delivered, delivery_keeps, every_order, idempotent, merge_keeps, merges, round_trips, some_orders);
+same!(concord::models::crdt = concord::crdt; Convergence, ConvergenceModel, Delivery, Exhaustive, Network, NetworkTable, Replicated, Report, Sampled, Schedule, Violation);
+same!(concord::models::crdt::spec = concord::crdt::spec; Edit, Event, MapOp, SetOp, Specification, add_wins_set, counter, last_writer_wins, list, map, multi_value_map, multi_value_register, non_interleaving, remove_wins_set);
+same!(concord::models::history = concord::conformance; Conformance, LogError);
+same!(concord::models::history = concord::history; Convergence, Counts, Effect, Event, Eventual, History, Limits, Model, Operation, Outcome, Report, Sequential, Stop, Violation);
+same!(concord::models::laws = concord_checker::laws; Broken, Replicas, associative, commutative, complete_schedule, delivered, delivery_keeps, every_order, idempotent, merge_keeps, merges, round_trips, some_orders);
+same!(concord::models::processes = concord::processes; Part, PartValue, Parts, Processes);
 same!(concord::models::pullsync = concord_models::pullsync; SYSTEM);
 same!(concord::models::pullsync::chain = concord_models::pullsync::chain; Body, Call, Chain, End, Forgery, History, Ids, Member, Packet, Part, Stream, Tick);
-same!(concord::models::readable = concord_models::readable; apply, changes, compact, cut, data, flagged, lines, of, parts, patch, short, unnamed, visible, visible_lines, without);
-same!(concord::models::registry = concord_models::registry; Budget, Claimed, Family, Fault, ListedModel, ListedProperty, ListedSystem, Listing, NotExpressible, Origin, Property, Reduction, Source, Status, Subject, System, Target, Variant, VariantOf, family, names, resolve, targets);
+same!(concord::models::readable = concord_checker::readable; apply, changes, compact, counted, cut, data, flagged, lines, lossless, of, parts, patch, short, unnamed, visible, visible_lines, without);
+same!(concord::models::registry = concord_checker::registry; Budget, CheckOptions, Claimed, Family, Fault, ListedModel, ListedProperty, ListedSystem, Listing, NotExpressible, Origin, Property, Reduction, Source, Status, Subject, System, Target, Variant, VariantOf, family, names, resolve, targets);
 same!(concord::models::scale = concord_models::scale; Core, DEADLINE_MS, Faults, OutOfRange, Outcome, Scenario, Traffic, Verdict, WORKLOAD_MS, simulate);
 same!(concord::models::stats = concord_models::stats; Call, Identities, SYSTEM, Stats);
-same!(concord::systems::broadcast = concord_systems::broadcast; Abort, Broadcast, Broadcaster, CAPACITY, Call, CallId, Channel, Choice, Choices, Close, Counts, Drained, Inbox, Input, Losses, Mutation, Next, NextMessage, NextStep, Output, Overflow, Progress, PubSub, Publication, Reason, Receipt, Receive, ReceiveStep, Shutdown, Signal, State, Stop, Strategies, TOPIC, Taken, Waiting);
+same!(concord::systems::broadcast = concord_systems::broadcast; Abort, Broadcast, Broadcaster, CAPACITY, Call, CallId, Channel, Choice, Choices, Close, Counts, Drained, Inbox, Input, Losses, Mutation, Next, NextMessage, NextStep, Output, Overflow, Progress, PubSub, Publication, Reason, Receipt, Receive, ReceiveStep, Shutdown, Signal, State, StateLayout, Stop, Strategies, TOPIC, Taken, Waiting);
 same!(concord::systems::broadcast::shell = concord_systems::broadcast; Broadcaster, Inbox, NextMessage, PubSub, Signal);
 same!(concord::systems::broadcast::trace = concord_systems::broadcast::trace; Step, Words, replay);
-same!(concord::systems::catalog = concord_systems::catalog; Access, Admission, Bootstrapping, Call, Change, CommitAt, Delta, Engine, EngineRoute, Error, Input, KeyRange, Level, Memory, Mutation, Node, Op, Output, Pair, Progress, Returned, Route, SavePlan, Saved, Settings, Snapshot, Split, SplitPlan, State, Store, StoreCall, Strategies, Table, Task, catalog_order, floor, normalise, overlap, validate_each);
+same!(concord::systems::catalog = concord_systems::catalog; Access, Admission, Bootstrapping, Call, Change, CommitAt, Delta, Engine, EngineRoute, Error, Input, KeyRange, Level, Memory, Mutation, Node, Op, Output, Pair, Progress, Returned, Route, SavePlan, Saved, Settings, Snapshot, Split, SplitPlan, State, StateLayout, Store, StoreCall, Strategies, Table, Task, catalog_order, floor, normalise, overlap, validate_each);
 same!(concord::systems::catalog::codec = concord_systems::catalog::codec; decode_delta, decode_delta_floor, decode_next_route_id, decode_route, decode_version, encode_delta, encode_number, encode_route);
 same!(concord::systems::catalog::delta = concord_systems::catalog; Change, Delta);
 same!(concord::systems::catalog::delta = concord_systems::catalog::delta; ChangeKind);
@@ -159,23 +175,25 @@ same!(concord::systems::catalog::strategy = concord_systems::catalog; Admission,
 same!(concord::systems::catalog::strategy = concord_systems::catalog::strategy; Batch, Children, CleanUp, Compaction, ConflictCheck, Conflicts, Counter, DeltaBase, EqualStarts, Expiry, Guard, HalfLoads, Halves, LastCommit, LateBootstrap, LogRead, Neighbours, OpenEnd, Overlapping, ReadGuard, Recheck, Retired, Ring, Rollback, ScanEnd, SecondLook, SplitDelta, Stale, StaleAfterSplit, Surplus, SyncRead, Timestamp, Truncation, Validation, Watermark);
 same!(concord::systems::catalog::task = concord_systems::catalog; Call, Progress, Returned, Task);
 same!(concord::systems::catalog::trace = concord_systems::catalog::trace; replay);
-same!(concord::systems::causal = concord_systems::causal; AckError, Applied, BACKLOG, Change, Clock, Contents, CrashPoint, Deliverability, Delivery, Dependencies, Disk, Dot, Duplicates, Entry, FlushError, Flushed, Found, FramedRequest, Group, GroupError, Halt, Input, Log, LogName, Message, Name, Node, Operation, Output, Pair, Pending, Profile, ReceiveError, Received, Record, RecoverError, Recovered, Refusal, Request, Scan, Set, Sets, Settings, State, Stopped, Strategies, SubmitError, Submitted, TextRequest, UserSets, Write);
+same!(concord::systems::causal = concord_systems::causal; AckError, AnyDot, Applied, BACKLOG, Change, Clock, Contents, CrashPoint, Deliverability, Delivery, Dependencies, Disk, Dot, Duplicates, Entry, FlushError, Flushed, Found, FramedRequest, Group, GroupError, Halt, Input, Log, LogName, Message, Name, Node, Operation, Output, Pair, Pending, Profile, ReceiveError, Received, Record, RecoverError, Recovered, Refusal, Request, Scan, Set, Sets, Settings, State, Stopped, Strategies, SubmitError, Submitted, TextRequest, UserSets, Write);
 same!(concord::systems::causal::areas = concord_systems::causal::areas; format, parse);
 same!(concord::systems::causal::base64 = concord_systems::causal::base64; decode, encode, encoded_len);
 same!(concord::systems::causal::clock_file = concord_systems::causal::clock_file; format, parse);
-same!(concord::systems::causal::framed = concord_systems::causal::framed; Append, Create, Delete, Error, Expunge, Msg, Operation, Reason, Store, decode_bulk, decode_confirmation, decode_greeting, decode_welcome, encode_bulk, encode_confirmation, encode_greeting, encode_welcome, first_frame, frame, senders, unframe);
+same!(concord::systems::causal::framed = concord_systems::causal::framed; Append, Create, Delete, Error, Expunge, Msg, Operation, Reason, Store, decode_bulk, decode_confirmation, decode_fragment, decode_greeting, decode_welcome, encode_bulk, encode_confirmation, encode_fragment, encode_greeting, encode_welcome, first_frame, frame, senders, unframe);
 same!(concord::systems::causal::incarnation = concord_systems::causal::incarnation; Element, Greeting, Holdings, Incarnations, Member, Rejoin, Save, TakeOverError, Unreadable, Welcome);
 same!(concord::systems::causal::orset_file = concord_systems::causal::orset_file; format, parse);
+same!(concord::systems::causal::replica = concord_systems::causal::replica; Bridge, Commit, Incompatible, LegacyRequest, MessageId, Progress, Replica, Store, Update, UpdateError);
 same!(concord::systems::causal::shell = concord_systems::causal::shell; Abandoned, Answer, Closing, Handover, Owner, Refused, Shell, Strategies, Ticket, Unanswered, Wake, Waking, answer);
 same!(concord::systems::causal::strategy = concord_systems::causal; Dependencies, Duplicates, Strategies);
 same!(concord::systems::causal::strategy = concord_systems::causal::strategy; Absent, ClockSave, Confirmation, CreateEffect, DeleteEffect, DeliveredEntries, DeliveryOrder, Identity, Malformed, Membership, Overflow, Receivers, Removal, RenameContents, Representable, Sending, Stamping, SubmitOrder, TornTail, WaitingEntry);
 same!(concord::systems::causal::text = concord_systems::causal::text; Action, Error, Kind, Line, Operation, PING, Place, Triple, check_payload, connection_of, format_message, format_message_unchecked, line_of, parse_message, parse_op);
 same!(concord::systems::causal::trace = concord_systems::causal::trace; Step, Words, held, replay);
-same!(concord::systems::causal::trace::live = concord_systems::causal::trace::live; Asked, Look, answer, look, recovered, rejoin, rejoined, step);
+same!(concord::systems::causal::trace::live = concord_systems::causal::trace::live; Asked, Look, answer, look, recovered, rejoin, rejoined, started, step, stopped, submit, updated);
 same!(concord::systems::causal::trace::together = concord_systems::causal::trace::together; Finding, History, Place, Rule, judge, replay);
-same!(concord::systems::counter = concord_systems::counter; Acknowledged, CallId, ClosedReads, Commit, DataKey, Difference, Direction, EmptyRead, Failure, FlushedTotal, Fold, Generation, Input, Isolation, Lock, Output, Place, PublishFailure, QueryEnd, Small, SmallAddress, SmallKey, Snapshot, Space, State, Strategies, Text, TotalSource, Totals);
+same!(concord::systems::counter = concord_systems::counter; Acknowledged, CallId, ClosedReads, Commit, DataKey, Difference, Direction, EmptyRead, Failure, FlushedTotal, Fold, Generation, Input, Isolation, Lock, MAX_AMOUNT, Output, Place, PublishFailure, QueryEnd, Small, SmallAddress, SmallKey, Snapshot, Space, State, Strategies, Text, TotalSource, Totals);
 same!(concord::systems::counter::shell = concord_systems::counter::shell; Counted, Flush, GroupCommit, Handle, Live, LocalHandle, Reader, Writer);
 same!(concord::systems::counter::trace = concord_systems::counter::trace; Ids, Step, Words, replay, replay_on);
+same!(concord::systems::counter::transfer = concord_systems::counter::transfer; BlockAddress, BlockHash, Changes, Config, Entries, Incarnation, Message, RangeDigest, Replica, Reply, Table, Ticket, Update, Version, Visitor);
 same!(concord::systems::machine = concord_systems::machine; Machine);
 same!(concord::systems::map = concord_systems::map; Iter, SortedMap, SortedSet);
 same!(concord::systems::merkle = concord_systems::map; Iter, SortedMap, SortedSet);
@@ -198,7 +216,7 @@ same!(concord::systems::pullsync::strategy = concord_systems::pullsync; Strategi
 same!(concord::systems::pullsync::strategy = concord_systems::pullsync::strategy; Again, BinCheck, CancelDeadline, Collected, Content, Cursor, EarlyCancel, EarlyWant, Edge, Epochs, Eviction, FailedScan, FailedWorker, Fetching, Full, Gone, Hook, Inside, Intervals, Inverted, Keys, KeysOfBins, LiveRetry, LostDatabase, Numbers, Pages, Parse, Partial, Presence, PutError, RangeCheck, Ranges, Repeats, Restamped, Returning, Sealing, SecondClose, Solicited, Stamps, Syncing, Topmost, Unopened, Unregister, WrongLength, ZeroAddress, ZeroEnd);
 same!(concord::systems::pullsync::trace = concord_systems::pullsync::trace; replay);
 same!(concord::systems::pullsync::wire = concord_systems::pullsync::wire; Body, FrameEnd, FrameError, InconsistentHashLength, Kind, Leftover, Malformed, Message, Oversized, Reader, Strategies, frame, protocol_id);
-same!(concord::systems::replay = concord_systems::replay; Answer, Args, Divergence, Exact, Flaw, Integer, Interpreter, JsonLines, LONGEST_LINE, Live, Outcome, Replayed, Vocabulary, configured, read_text, read_torn_text, replay);
+same!(concord::systems::replay = concord_trace; Answer, Args, Divergence, Exact, Flaw, Integer, Interpreter, JsonLines, LONGEST_LINE, Live, Outcome, Replayed, Vocabulary, configured, read_text, read_torn_text, replay);
 same!(concord::systems::stats = concord_systems::counter; Text);
 same!(concord::systems::stats = concord_systems::stats; CallId, Calls, Change, Deletion, Disk, Failure, Format, History, Input, Isolation, Layout, LikeResult, Listing, Local, Op, Output, OwnRetweet, Pair, PutFailure, PutValue, Query, QueryFailure, RepeatedLike, Repeats, RepliesUnder, ReplyParent, Returns, RetweetCounter, Small, SmallKey, Space, Stat, State, Strategies, Subtraction, TweetStats, Write);
 same!(concord::systems::stats::trace = concord_systems::stats::trace; Ids, Step, Words, replay, replay_on);
@@ -206,11 +224,36 @@ same!(concord::systems::sync = concord_systems::sync; Arc, AtomicU64, AtomicU8, 
 same!(concord_adapters::counter = concord_adapters; Address, Applied, CallError, CommitError, Counter, Durability, Ids, Network, Offline, OpenError, SharedCounter, SharedWriter, Unreachable);
 same!(concord_adapters::peers = concord_adapters::causal; ConnectionError, Identity, IdentityError, Peer, Timeouts);
 same!(concord_adapters::pullsync = concord_adapters::causal; Identity);
-same!(concord_models = concord; Check, Checked, Disk, Verdict, model);
+same!(concord_checker = concord; Check, Checked, Disk, Verdict, model, model_with);
+same!(concord_checker::check = concord; Check, Checked, model, model_with);
+same!(concord_checker::checker = concord; Disk, Process, Verdict);
+same!(concord_checker::checker = concord::history; Limits, Stop);
+same!(concord_checker::conformance = concord; Log, LogLine, Mapping);
+same!(concord_checker::conformance = concord::conformance; Allowed, Cases, Conformance, Cover, Coverage, LogError, Place, Refusal, Share, Specification, Validated);
+same!(concord_checker::crdt = concord::crdt; Convergence, ConvergenceModel, Delivery, Exhaustive, Network, NetworkTable, Replicated, Report, Sampled, Schedule, Violation);
+same!(concord_checker::crdt::spec = concord::crdt::spec; Edit, Event, MapOp, SetOp, Specification, add_wins_set, counter, last_writer_wins, list, map, multi_value_map, multi_value_register, non_interleaving, remove_wins_set);
+same!(concord_checker::history = concord::conformance; Conformance, LogError);
+same!(concord_checker::history = concord::history; Convergence, Counts, Effect, Event, Eventual, History, Limits, Model, Operation, Outcome, Report, Sequential, Stop, Violation);
+same!(concord_checker::processes = concord::processes; Part, PartValue, Parts, Processes);
+same!(concord_cli = concord; command);
+same!(concord_models = concord; Check, Checked, Disk, Verdict, model, model_with);
 same!(concord_models::broadcast::cases = concord_models::broadcast; Call, Returned);
-same!(concord_models::check = concord; Check, Checked, model);
+same!(concord_models::check = concord; Check, Checked, model, model_with);
+same!(concord_models::check = concord_checker::check; Named, Path, Searchable, SearchableActor, SearchableHistory);
 same!(concord_models::checker = concord; Disk, Process, Verdict);
-same!(concord_models::conformance = concord; Log, Mapping);
+same!(concord_models::checker = concord::history; Limits, Stop);
+same!(concord_models::checker = concord_checker::checker; Assurance, Bound, Bounds, CORRECT, Checkable, Claim, Comparison, Counterexample, Coverage, DiskError, Drawing, Edge, Enabled, Estimate, Explained, Explanation, FairKinds, Fairness, Goal, Job, Judgement, Kind, Lane, Line, Mark, MarkKind, Node, Notice, Observer, Outcome, Peer, Picture, Pictured, Predicate, Progress, PropertyVerdict, Reference, Report, Reproduction, Rerun, RerunVerdict, Run, SCHEMA, Saved, SearchError, Sequence, Simulated, Stated, States, Step, Trial, Walk, Walks, abort_check, bounds, check, check_distributed, check_on_disk, claims, digest, draw, explain_found, explore, peer, peer_depth_first, peer_with, picture, reproduce, rerun, safety, set_bound, shape, simulate, tell, tell_path, trial, walk);
+same!(concord_models::cluster = concord_checker::cluster; Action, ActionOf, Cause, Client, ClientProgram, Cluster, ClusterBounds, Counts, Effect, Event, Faults, Host, Links, Network, Order, Outbox, Packet, Past, Protocol, Publications, Replica, Replicas, Running, Seen, State, Timers, call_of, changing, letter, replicas, token);
+same!(concord_models::conformance = concord; Log, LogLine, Mapping);
+same!(concord_models::conformance = concord::conformance; Allowed, Cases, Conformance, Cover, Coverage, LogError, Place, Refusal, Share, Specification, Validated);
+same!(concord_models::crdt = concord::crdt; Convergence, ConvergenceModel, Delivery, Exhaustive, Network, NetworkTable, Replicated, Report, Sampled, Schedule, Violation);
+same!(concord_models::crdt::spec = concord::crdt::spec; Edit, Event, MapOp, SetOp, Specification, add_wins_set, counter, last_writer_wins, list, map, multi_value_map, multi_value_register, non_interleaving, remove_wins_set);
+same!(concord_models::history = concord::conformance; Conformance, LogError);
+same!(concord_models::history = concord::history; Convergence, Counts, Effect, Event, Eventual, History, Limits, Model, Operation, Outcome, Report, Sequential, Stop, Violation);
+same!(concord_models::laws = concord_checker::laws; Broken, Replicas, associative, commutative, complete_schedule, delivered, delivery_keeps, every_order, idempotent, merge_keeps, merges, round_trips, some_orders);
+same!(concord_models::processes = concord::processes; Part, PartValue, Parts, Processes);
+same!(concord_models::readable = concord_checker::readable; apply, changes, compact, counted, cut, data, flagged, lines, lossless, of, parts, patch, short, unnamed, visible, visible_lines, without);
+same!(concord_models::registry = concord_checker::registry; Budget, CheckOptions, Claimed, Family, Fault, ListedModel, ListedProperty, ListedSystem, Listing, NotExpressible, Origin, Property, Reduction, Source, Status, Subject, System, Target, Variant, VariantOf, family, names, resolve, targets);
 same!(concord_systems::broadcast::shell = concord_systems::broadcast; Broadcaster, Inbox, NextMessage, PubSub, Signal);
 same!(concord_systems::catalog::delta = concord_systems::catalog; Change, Delta);
 same!(concord_systems::catalog::durable = concord_systems::catalog; Bootstrapping, SavePlan, Saved, Snapshot, Split, SplitPlan);
@@ -225,6 +268,7 @@ same!(concord_systems::pullsync::bits = concord_systems::pullsync; BitVector);
 same!(concord_systems::pullsync::interval = concord_systems::pullsync; Gap, IntervalSet);
 same!(concord_systems::pullsync::store = concord_systems::pullsync; Disk, Mode, Page, Placed, Scan, Storage, Write);
 same!(concord_systems::pullsync::strategy = concord_systems::pullsync; Strategies);
+same!(concord_systems::replay = concord_trace; Answer, Args, Divergence, Exact, Flaw, Integer, Interpreter, JsonLines, LONGEST_LINE, Live, Outcome, Replayed, Vocabulary, configured, read_text, read_torn_text, replay);
 same!(concord_systems::stats = concord_systems::counter; Text);
 fn _impls_1(x: Box<std::sync::Arc<str>>) -> Box<impl ?Sized + concord_adapters::codec::Bytes> { x }
 fn _impls_2(x: Box<concord_systems::merkle::value::Bytes>) -> Box<impl ?Sized + concord_adapters::codec::Bytes> { x }
@@ -232,14 +276,26 @@ fn _impls_3(x: Box<u32>) -> Box<impl ?Sized + concord_adapters::codec::Bytes> { 
 fn _impls_4(x: Box<[u8; 32]>) -> Box<impl ?Sized + concord_adapters::codec::Bytes> { x }
 fn _impls_5(x: Box<concord_systems::counter::Text<u32>>) -> Box<impl ?Sized + concord_adapters::codec::Codec> { x }
 fn _impls_6(x: Box<concord_systems::counter::Text<[u8; 32]>>) -> Box<impl ?Sized + concord_adapters::codec::Codec> { x }
-fn _impls_7(x: Box<()>) -> Box<impl ?Sized + concord_models::checker::Observer> { x }
-fn _impls_8<T>(x: Box<T>) -> Box<impl ?Sized + concord_models::registry::Source> where T: std::io::BufRead, T: std::io::Seek { x }
-fn _impls_9(x: Box<std::sync::Arc<concord_systems::catalog::Memory>>) -> Box<impl ?Sized + concord_systems::catalog::Store<Checkpoint = std::sync::Arc<concord_systems::catalog::Memory>>> { x }
-fn _impls_10<T>(x: Box<T>) -> Box<impl ?Sized + concord_systems::replay::Integer> where T: std::convert::TryFrom<i128>, T: PartialOrd, T: std::fmt::Display { x }
+fn _impls_7<A>(x: Box<A>) -> Box<impl ?Sized + concord_checker::check::SearchableActor> where A: stateright::actor::Actor<Msg: Ord + Send + Sync, Timer: Ord + Send + Sync, State: Send + Sync, Storage: Send + Sync, Random: Send + Sync>, A: 'static { x }
+fn _impls_8<H>(x: Box<H>) -> Box<impl ?Sized + concord_checker::check::SearchableHistory> where H: Clone, H: Debug, H: Hash, H: PartialEq, H: Send, H: Sync, H: 'static { x }
+fn _impls_9<M>(x: Box<M>) -> Box<impl ?Sized + concord_checker::check::Searchable> where M: stateright::Model, M: Send, M: Sync, M: 'static, M::State: Clone, M::State: PartialEq, M::State: Hash, M::State: Debug, M::State: Send, M::State: Sync, M::Action: Clone, M::Action: PartialEq, M::Action: Debug { x }
+fn _impls_10<T>(x: Box<T>) -> Box<impl ?Sized + concord::processes::PartValue> where T: Clone, T: Eq, T: Hash, T: Debug, T: Send, T: Sync, T: 'static { x }
+fn _impls_11<T>(x: Box<T>) -> Box<impl ?Sized + concord_checker::registry::Source> where T: std::io::BufRead, T: std::io::Seek { x }
+fn _impls_12(x: Box<()>) -> Box<impl ?Sized + concord_checker::checker::Observer> { x }
+fn _impls_13(x: Box<std::sync::Arc<concord_systems::catalog::Memory>>) -> Box<impl ?Sized + concord_systems::catalog::Store<Checkpoint = std::sync::Arc<concord_systems::catalog::Memory>>> { x }
+fn _impls_14<A>(x: Box<A>) -> Box<impl ?Sized + concord_systems::counter::transfer::BlockAddress> where A: Copy, A: Ord, A: Hash, A: Debug, A: serde::Serialize, A: Send, A: Sync, A: 'static { x }
+fn _impls_15<T>(x: Box<T>) -> Box<impl ?Sized + concord_trace::Integer> where T: std::convert::TryFrom<i128>, T: PartialOrd, T: std::fmt::Display { x }
 mod concord_api { use crate::*;
-use concord::{Check, Checked, Disk, Log, Mapping, Process, Verdict, command, model};
+use concord::{Check, Checked, Disk, Log, LogLine, Mapping, Process, Verdict, command, model, model_with};
 fn _Check_1<M>(x: &Check<M>) where M: stateright::Model { match x { Check { .. } => {} } }
+fn _actors_1<A, C, H>(a0: stateright::actor::ActorModel<A, C, H>) -> Check<stateright::actor::ActorModel<A, C, H>> where A: concord_checker::check::SearchableActor, C: 'static, H: concord_checker::check::SearchableHistory { <Check<stateright::actor::ActorModel<A, C, H>>>::actors(a0) }
+fn _history_property_1<A, C, H>(a0: Check<stateright::actor::ActorModel<A, C, H>>, a1: stateright::Expectation, a2: &'static str, a3: impl Fn(&stateright::actor::ActorModel<A, C, H>, &H) -> bool + Send + Sync + 'static) -> Check<stateright::actor::ActorModel<A, C, H>> where A: concord_checker::check::SearchableActor, C: 'static, H: concord_checker::check::SearchableHistory { <Check<stateright::actor::ActorModel<A, C, H>>>::history_property(a0, a1, a2, a3) }
+fn _actors_property_1<A, C, H>(a0: Check<stateright::actor::ActorModel<A, C, H>>, a1: stateright::Expectation, a2: &'static str, a3: impl Fn(&stateright::actor::ActorModel<A, C, H>, &[std::sync::Arc<A::State>]) -> bool + Send + Sync + 'static) -> Check<stateright::actor::ActorModel<A, C, H>> where A: concord_checker::check::SearchableActor, C: 'static, H: concord_checker::check::SearchableHistory { <Check<stateright::actor::ActorModel<A, C, H>>>::actors_property(a0, a1, a2, a3) }
+fn _actors_and_history_property_1<A, C, H>(a0: Check<stateright::actor::ActorModel<A, C, H>>, a1: stateright::Expectation, a2: &'static str, a3: impl Fn(&stateright::actor::ActorModel<A, C, H>, &[std::sync::Arc<A::State>], &H) -> bool + Send + Sync + 'static) -> Check<stateright::actor::ActorModel<A, C, H>> where A: concord_checker::check::SearchableActor, C: 'static, H: concord_checker::check::SearchableHistory { <Check<stateright::actor::ActorModel<A, C, H>>>::actors_and_history_property(a0, a1, a2, a3) }
+fn _actors_boundary_1<A, C, H>(a0: Check<stateright::actor::ActorModel<A, C, H>>, a1: impl Fn(&stateright::actor::ActorModel<A, C, H>, &[std::sync::Arc<A::State>], &H) -> bool + Send + Sync + 'static) -> Check<stateright::actor::ActorModel<A, C, H>> where A: concord_checker::check::SearchableActor, C: 'static, H: concord_checker::check::SearchableHistory { <Check<stateright::actor::ActorModel<A, C, H>>>::actors_boundary(a0, a1) }
+fn _unbounded_1<A, C, H>(a0: Check<stateright::actor::ActorModel<A, C, H>>) -> Check<stateright::actor::ActorModel<A, C, H>> where A: concord_checker::check::SearchableActor, C: 'static, H: concord_checker::check::SearchableHistory { <Check<stateright::actor::ActorModel<A, C, H>>>::unbounded(a0) }
 fn _new_1<M>(a0: M) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::new(a0) }
+fn _declared_1<M>(a0: M) -> Check<M> where M: stateright::Model, M: 'static, M: concord_checker::checker::Checkable { <Check<M>>::declared(a0) }
 fn _named_1<M>(a0: Check<M>, a1: impl Into<String>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::named(a0, a1) }
 fn _always_1<M>(a0: Check<M>, a1: &'static str, a2: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::always(a0, a1, a2) }
 fn _sometimes_1<M>(a0: Check<M>, a1: &'static str, a2: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::sometimes(a0, a1, a2) }
@@ -247,55 +303,81 @@ fn _eventually_1<M>(a0: Check<M>, a1: &'static str, a2: impl Fn(&M, &M::State) -
 fn _eventually_always_1<M>(a0: Check<M>, a1: &'static str, a2: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::eventually_always(a0, a1, a2) }
 fn _always_eventually_1<M>(a0: Check<M>, a1: &'static str, a2: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::always_eventually(a0, a1, a2) }
 fn _leads_to_1<M>(a0: Check<M>, a1: &'static str, a2: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static, a3: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::leads_to(a0, a1, a2, a3) }
+fn _always_step_1<M>(a0: Check<M>, a1: &'static str, a2: impl Fn(&M, &M::State, &M::Action, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::always_step(a0, a1, a2) }
+fn _refines_1<M, S>(a0: Check<M>, a1: &'static str, a2: S, a3: impl Fn(&M, &M::State) -> S::State + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static, S: stateright::Model<State: PartialEq>, S: Send, S: Sync, S: 'static { <Check<M>>::refines::<S>(a0, a1, a2, a3) }
+fn _no_deadlock_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::no_deadlock(a0) }
+fn _terminates_when_1<M>(a0: Check<M>, a1: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::terminates_when(a0, a1) }
 fn _stated_1<M>(a0: Check<M>, a1: &'static str) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::stated(a0, a1) }
+fn _explains_1<M>(a0: Check<M>, a1: impl Fn(&M, &M::State) -> String + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::explains(a0, a1) }
+fn _explains_path_1<M>(a0: Check<M>, a1: impl Fn(&M, &[M::State], &[M::Action]) -> String + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::explains_path(a0, a1) }
 fn _id_1<M>(a0: Check<M>, a1: &'static str) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::id(a0, a1) }
+fn _documented_1<M>(a0: Check<M>, a1: fn(&M) -> Vec<concord_checker::checker::Stated<M>>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::documented(a0, a1) }
+fn _parameter_1<M, N>(a0: Check<M>, a1: &'static str, a2: fn(&mut M) -> &mut N) -> Check<M> where M: stateright::Model, M: 'static, N: Copy, N: std::convert::TryFrom<u64, Error: std::fmt::Display>, N: std::convert::TryInto<u64>, N: 'static { <Check<M>>::parameter::<N>(a0, a1, a2) }
+fn _parameter_fn_1<M>(a0: Check<M>, a1: &'static str, a2: impl Fn(&M) -> u64 + Send + Sync + 'static, a3: impl Fn(&mut M, u64) -> std::result::Result<(), String> + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::parameter_fn(a0, a1, a2, a3) }
+fn _safety_only_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::safety_only(a0) }
+fn _only_1<M>(a0: Check<M>, a1: impl Into<String>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::only(a0, a1) }
+fn _fail_fast_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::fail_fast(a0) }
+fn _depth_first_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::depth_first(a0) }
+fn _strict_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::strict(a0) }
+fn _exact_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::exact(a0) }
+fn _fingerprint_seed_1<M>(a0: Check<M>, a1: u64) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::fingerprint_seed(a0, a1) }
+fn _wide_fingerprints_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::wide_fingerprints(a0) }
 fn _weakly_fair_1<M>(a0: Check<M>, a1: impl Fn(&M::Action) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::weakly_fair(a0, a1) }
 fn _strongly_fair_1<M>(a0: Check<M>, a1: impl Fn(&M::Action) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::strongly_fair(a0, a1) }
+fn _weakly_fair_by_1<M, K>(a0: Check<M>, a1: impl Fn(&M::Action) -> Option<K> + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static, K: Clone, K: Eq, K: Hash, K: Debug, K: Send, K: Sync, K: 'static { <Check<M>>::weakly_fair_by::<K>(a0, a1) }
+fn _strongly_fair_by_1<M, K>(a0: Check<M>, a1: impl Fn(&M::Action) -> Option<K> + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static, K: Clone, K: Eq, K: Hash, K: Debug, K: Send, K: Sync, K: 'static { <Check<M>>::strongly_fair_by::<K>(a0, a1) }
 fn _may_stop_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::may_stop(a0) }
 fn _label_1<M>(a0: Check<M>, a1: impl Fn(&M, &M::State) -> String + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::label(a0, a1) }
 fn _symmetry_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static, M::State: stateright::Representative { <Check<M>>::symmetry(a0) }
 fn _symmetry_fn_1<M>(a0: Check<M>, a1: fn(&M::State) -> M::State) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::symmetry_fn(a0, a1) }
+fn _representative_1<M>(a0: Check<M>, a1: fn(&M::State) -> M::State) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::representative(a0, a1) }
 fn _threads_1<M>(a0: Check<M>, a1: usize) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::threads(a0, a1) }
 fn _max_states_1<M>(a0: Check<M>, a1: usize) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::max_states(a0, a1) }
 fn _max_depth_1<M>(a0: Check<M>, a1: usize) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::max_depth(a0, a1) }
 fn _memory_1<M>(a0: Check<M>, a1: usize) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::memory(a0, a1) }
 fn _timeout_1<M>(a0: Check<M>, a1: std::time::Duration) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::timeout(a0, a1) }
-fn _progress_1<M>(a0: Check<M>, a1: impl Fn(&concord_models::checker::Progress) + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::progress(a0, a1) }
-fn _run_1<M>(a0: Check<M>) -> Checked<M> where M: stateright::Model, M: 'static, M: Send, M: Sync, M::State: Clone, M::State: PartialEq, M::State: Hash, M::State: Debug, M::State: Send, M::State: Sync, M::Action: Clone, M::Action: PartialEq, M::Action: Debug { <Check<M>>::run(a0) }
-fn _run_on_disk_1<M>(a0: Check<M>, a1: &Disk) -> std::result::Result<Checked<M>, concord_models::checker::SearchError> where M: stateright::Model, M: 'static, M: Send, M: Sync, M::State: Clone, M::State: PartialEq, M::State: Hash, M::State: Debug, M::State: Send, M::State: Sync, M::Action: Clone, M::Action: PartialEq, M::Action: Debug { <Check<M>>::run_on_disk(a0, a1) }
-fn _run_distributed_1<M>(a0: Check<M>, a1: &Process) -> std::result::Result<Checked<M>, concord_models::checker::SearchError> where M: stateright::Model, M: 'static, M: Send, M: Sync, M::State: Clone, M::State: PartialEq, M::State: Hash, M::State: Debug, M::State: Send, M::State: Sync, M::Action: Clone, M::Action: PartialEq, M::Action: Debug { <Check<M>>::run_distributed(a0, a1) }
-fn _observed_by_1<M>(a0: Check<M>, a1: Log) -> std::result::Result<concord_models::conformance::Validated, concord_models::conformance::LogError> where M: stateright::Model, M: 'static, M: Send, M: Sync, M::State: Clone, M::State: PartialEq, M::State: Hash, M::State: Debug, M::State: Send, M::State: Sync, M::Action: Clone, M::Action: PartialEq, M::Action: Debug { <Check<M>>::observed_by(a0, a1) }
-fn _specification_1<M>(a0: Check<M>) -> concord_models::conformance::Specification where M: stateright::Model, M: 'static, M: Send, M: Sync, M::State: Clone, M::State: PartialEq, M::State: Hash, M::State: Debug, M::State: Send, M::State: Sync, M::Action: Clone, M::Action: PartialEq, M::Action: Debug { <Check<M>>::specification(a0) }
+fn _progress_1<M>(a0: Check<M>, a1: impl Fn(&concord_checker::checker::Progress) + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::progress(a0, a1) }
 fn _graph_1<M>(a0: Check<M>) -> concord::petgraph::graph::DiGraph<M::State, M::Action> where M: stateright::Model, M: 'static, M::State: Clone, M::State: Hash, M::Action: Clone { <Check<M>>::graph(a0) }
-fn _rerun_1<M>(a0: Check<M>, a1: &concord_models::checker::Counterexample) -> concord_models::checker::Rerun where M: stateright::Model, M: 'static, M: Send, M: Sync, M::State: Clone, M::State: PartialEq, M::State: Hash, M::State: Debug, M::State: Send, M::State: Sync, M::Action: Clone, M::Action: PartialEq, M::Action: Debug { <Check<M>>::rerun(a0, a1) }
+fn _run_1<M>(a0: Check<M>) -> Checked<M> where M: concord_checker::check::Searchable { <Check<M>>::run(a0) }
+fn _run_on_disk_1<M>(a0: Check<M>, a1: &Disk) -> std::result::Result<Checked<M>, concord_checker::checker::SearchError> where M: concord_checker::check::Searchable { <Check<M>>::run_on_disk(a0, a1) }
+fn _run_distributed_1<M>(a0: Check<M>, a1: &Process) -> std::result::Result<Checked<M>, concord_checker::checker::SearchError> where M: concord_checker::check::Searchable { <Check<M>>::run_distributed(a0, a1) }
+fn _line_actions_1<M>(a0: Check<M>, a1: impl Fn(&M, &M::State, &LogLine<'_>) -> Option<Vec<M::Action>> + Send + Sync + 'static) -> Check<M> where M: concord_checker::check::Searchable { <Check<M>>::line_actions(a0, a1) }
+fn _line_constraint_1<M>(a0: Check<M>, a1: impl Fn(&M, &LogLine<'_>, &M::State, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: concord_checker::check::Searchable { <Check<M>>::line_constraint(a0, a1) }
+fn _observed_by_1<M>(a0: Check<M>, a1: Log) -> std::result::Result<concord::conformance::Validated, concord::conformance::LogError> where M: concord_checker::check::Searchable { <Check<M>>::observed_by(a0, a1) }
+fn _specification_1<M>(a0: Check<M>) -> concord::conformance::Specification where M: concord_checker::check::Searchable { <Check<M>>::specification(a0) }
+fn _rerun_1<M>(a0: Check<M>, a1: &concord_checker::checker::Counterexample) -> concord_checker::checker::Rerun where M: concord_checker::check::Searchable { <Check<M>>::rerun(a0, a1) }
+fn _memoize_1<M>(a0: Check<M>) -> Check<M> where M: concord::processes::Processes { <Check<M>>::memoize(a0) }
 fn _impls_1<M>(x: Box<Check<M>>) -> Box<impl ?Sized + Send> where M: Send, M: stateright::Model { x }
 fn _impls_2<M>(x: Box<Check<M>>) -> Box<impl ?Sized + Sync> where M: Sync, M: stateright::Model { x }
 fn _impls_3<M>(x: Box<Check<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin, M: stateright::Model { x }
-fn _impls_4<M>(x: Box<Check<M>>) -> Box<impl ?Sized + From<M>> where M: stateright::Model, M: 'static { x }
+fn _impls_4<R>(x: Box<Check<concord::crdt::ConvergenceModel>>) -> Box<impl ?Sized + From<concord::crdt::Convergence<R>>> where R: concord::crdt::Replicated, R: 'static { x }
+fn _impls_5<M>(x: Box<Check<M>>) -> Box<impl ?Sized + From<M>> where M: stateright::Model, M: 'static { x }
 fn _Checked_1<M>(x: &Checked<M>) where M: stateright::Model { match x { Checked { .. } => {} } }
 fn _states_1<M>(a0: &Checked<M>) -> usize where M: stateright::Model { <Checked<M>>::states(a0) }
 fn _transitions_1<M>(a0: &Checked<M>) -> u64 where M: stateright::Model { <Checked<M>>::transitions(a0) }
 fn _depth_1<M>(a0: &Checked<M>) -> usize where M: stateright::Model { <Checked<M>>::depth(a0) }
 fn _is_complete_1<M>(a0: &Checked<M>) -> bool where M: stateright::Model { <Checked<M>>::is_complete(a0) }
+fn _error_1<'this, M>(a0: &'this Checked<M>) -> Option<&'this str> where M: stateright::Model { <Checked<M>>::error(a0) }
+fn _assurance_1<'this, M>(a0: &'this Checked<M>) -> Option<&'this concord_checker::checker::Assurance> where M: stateright::Model { <Checked<M>>::assurance(a0) }
 fn _verdict_1<M>(a0: &Checked<M>, a1: &str) -> Verdict where M: stateright::Model { <Checked<M>>::verdict(a0, a1) }
-fn _path_1<'this, M>(a0: &'this Checked<M>, a1: &str) -> Option<&'this concord_models::check::Path<M>> where M: stateright::Model { <Checked<M>>::path(a0, a1) }
+fn _path_1<'this, M>(a0: &'this Checked<M>, a1: &str) -> Option<&'this concord_checker::check::Path<M>> where M: stateright::Model { <Checked<M>>::path(a0, a1) }
 fn _steps_1<M>(a0: &Checked<M>, a1: &str) -> Option<usize> where M: stateright::Model { <Checked<M>>::steps(a0, a1) }
-fn _counterexample_1<'this, M>(a0: &'this Checked<M>, a1: &str) -> Option<&'this concord_models::checker::Counterexample> where M: stateright::Model { <Checked<M>>::counterexample(a0, a1) }
+fn _counterexample_1<'this, M>(a0: &'this Checked<M>, a1: &str) -> Option<&'this concord_checker::checker::Counterexample> where M: stateright::Model { <Checked<M>>::counterexample(a0, a1) }
 fn _holds_1<M>(a0: &Checked<M>) -> bool where M: stateright::Model { <Checked<M>>::holds(a0) }
 fn _assert_holds_1<M>(a0: &Checked<M>) where M: stateright::Model { <Checked<M>>::assert_holds(a0) }
-fn _impls_5<M>(x: Box<Checked<M>>) -> Box<impl ?Sized + Send> where <M as stateright::Model>::State: Send, <M as stateright::Model>::Action: Send, M: stateright::Model { x }
-fn _impls_6<M>(x: Box<Checked<M>>) -> Box<impl ?Sized + Sync> where <M as stateright::Model>::State: Sync, <M as stateright::Model>::Action: Sync, M: stateright::Model { x }
-fn _impls_7<M>(x: Box<Checked<M>>) -> Box<impl ?Sized + Unpin> where <M as stateright::Model>::State: Unpin, <M as stateright::Model>::Action: Unpin, M: stateright::Model { x }
-fn _impls_8<M>(x: Box<Checked<M>>) -> Box<impl ?Sized + UnwindSafe> where <M as stateright::Model>::State: UnwindSafe, <M as stateright::Model>::Action: UnwindSafe, M: stateright::Model { x }
-fn _impls_9<M>(x: Box<Checked<M>>) -> Box<impl ?Sized + RefUnwindSafe> where <M as stateright::Model>::State: RefUnwindSafe, <M as stateright::Model>::Action: RefUnwindSafe, M: stateright::Model { x }
-fn _impls_10<M>(x: Box<Checked<M>>) -> Box<impl ?Sized + Debug + std::fmt::Display> where M: stateright::Model { x }
+fn _impls_6<M>(x: Box<Checked<M>>) -> Box<impl ?Sized + Send> where <M as stateright::Model>::State: Send, <M as stateright::Model>::Action: Send, M: stateright::Model { x }
+fn _impls_7<M>(x: Box<Checked<M>>) -> Box<impl ?Sized + Sync> where <M as stateright::Model>::State: Sync, <M as stateright::Model>::Action: Sync, M: stateright::Model { x }
+fn _impls_8<M>(x: Box<Checked<M>>) -> Box<impl ?Sized + Unpin> where <M as stateright::Model>::State: Unpin, <M as stateright::Model>::Action: Unpin, M: stateright::Model { x }
+fn _impls_9<M>(x: Box<Checked<M>>) -> Box<impl ?Sized + UnwindSafe> where <M as stateright::Model>::State: UnwindSafe, <M as stateright::Model>::Action: UnwindSafe, M: stateright::Model { x }
+fn _impls_10<M>(x: Box<Checked<M>>) -> Box<impl ?Sized + RefUnwindSafe> where <M as stateright::Model>::State: RefUnwindSafe, <M as stateright::Model>::Action: RefUnwindSafe, M: stateright::Model { x }
+fn _impls_11<M>(x: Box<Checked<M>>) -> Box<impl ?Sized + Debug + std::fmt::Display> where M: stateright::Model { x }
 fn _Disk_1(x: &Disk) { match x { Disk { .. } => {} } }
 const fn _DEFAULT_MEMORY_1() -> usize { <Disk>::DEFAULT_MEMORY }
 fn _temporary_1() -> Disk { <Disk>::temporary() }
 fn _checkpoint_1(a0: impl Into<std::path::PathBuf>) -> Disk { <Disk>::checkpoint(a0) }
 fn _limit_1(a0: Disk, a1: u64) -> Disk { <Disk>::limit(a0, a1) }
 fn _spill_at_1(a0: Disk, a1: usize) -> Disk { <Disk>::spill_at(a0, a1) }
-fn _impls_11(x: Box<Disk>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_12(x: Box<Disk>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Log_1(x: &Log) { match x { Log { .. } => {} } }
 fn _files_1(a0: impl IntoIterator<Item = impl Into<std::path::PathBuf>>) -> Log { <Log>::files(a0) }
 fn _file_1(a0: Log, a1: &str, a2: impl Into<std::path::PathBuf>) -> Log { <Log>::file(a0, a1, a2) }
@@ -303,63 +385,369 @@ fn _text_1(a0: Log, a1: &str, a2: impl Into<Vec<u8>>) -> Log { <Log>::text(a0, a
 fn _mapped_1(a0: Log, a1: Mapping) -> Log { <Log>::mapped(a0, a1) }
 fn _translated_1(a0: Log, a1: impl Fn(&serde_json::Value) -> serde_json::Value + Send + Sync + 'static) -> Log { <Log>::translated(a0, a1) }
 fn _hidden_1(a0: Log, a1: impl IntoIterator<Item = impl Into<String>>, a2: u16) -> Log { <Log>::hidden(a0, a1, a2) }
-fn _impls_12(x: Box<Log>) -> Box<impl ?Sized + Clone + Default + Send + Sync + Unpin> { x }
+fn _exhaustive_1(a0: Log) -> Log { <Log>::exhaustive(a0) }
+fn _symmetric_1(a0: Log) -> Log { <Log>::symmetric(a0) }
+fn _impls_13(x: Box<Log>) -> Box<impl ?Sized + Clone + Default + Send + Sync + Unpin> { x }
+fn _LogLine_1<'a>(x: &LogLine<'a>) { match x { LogLine { kinds: f0, args: f1, fields: f2, .. } => {is!(f0: &'a [String]); is!(f1: &'a serde_json::Value); is!(f2: &'a serde_json::Value);} } }
+fn _impls_14<'a>(x: Box<LogLine<'a>>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Mapping_1(x: &Mapping) { match x { Mapping { .. } => {} } }
-fn _open_1(a0: impl AsRef<std::path::Path>) -> std::result::Result<Mapping, concord_models::conformance::LogError> { <Mapping>::open(a0) }
-fn _impls_13(x: Box<Mapping>) -> Box<impl ?Sized + Clone + Debug + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::str::FromStr<Err = concord_models::conformance::LogError>> { x }
+fn _open_1(a0: impl AsRef<std::path::Path>) -> std::result::Result<Mapping, concord::conformance::LogError> { <Mapping>::open(a0) }
+fn _impls_15(x: Box<Mapping>) -> Box<impl ?Sized + Clone + Debug + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::str::FromStr<Err = concord::conformance::LogError>> { x }
 fn _Process_1(x: &Process) { match x { Process { .. } => {} } }
 const fn _MOST_1() -> usize { <Process>::MOST }
-fn _connect_1(a0: &[String], a1: usize, a2: &std::sync::atomic::AtomicBool) -> std::result::Result<Process, concord_models::checker::SearchError> { <Process>::connect(a0, a1, a2) }
+fn _connect_1(a0: &[String], a1: usize, a2: &std::sync::atomic::AtomicBool) -> std::result::Result<Process, concord_checker::checker::SearchError> { <Process>::connect(a0, a1, a2) }
 fn _workers_1(a0: usize) -> Vec<Process> { <Process>::workers(a0) }
+fn _disk_1(a0: Process, a1: &Disk) -> Process { <Process>::disk(a0, a1) }
 fn _checkpoint_2(a0: Process, a1: impl Into<std::path::PathBuf>) -> Process { <Process>::checkpoint(a0, a1) }
-fn _impls_14(x: Box<Process>) -> Box<impl ?Sized + Clone + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_16(x: Box<Process>) -> Box<impl ?Sized + Clone + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Verdict_1(x: &Verdict) { match x { Verdict::Holds => {} Verdict::Violated => {} Verdict::Reached => {} Verdict::Unreached => {} Verdict::Unknown => {} } }
-fn _impls_15(x: Box<Verdict>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_16<'de>(x: Box<Verdict>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _command_1(a0: impl IntoIterator<Item = concord_models::check::Named>) -> std::process::ExitCode { command(a0) }
-fn _model_1<M>(a0: &'static str, a1: impl Into<Check<M>>) -> concord_models::check::Named where M: stateright::Model, M: Send, M: Sync, M: 'static, M::State: Clone, M::State: PartialEq, M::State: Hash, M::State: Debug, M::State: Send, M::State: Sync, M::Action: Clone, M::Action: PartialEq, M::Action: Debug { model::<M>(a0, a1) }
+fn _impls_17(x: Box<Verdict>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_18<'de>(x: Box<Verdict>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _command_1(a0: impl IntoIterator<Item = concord_checker::check::Named>) -> std::process::ExitCode { command(a0) }
+fn _model_1<M>(a0: &'static str, a1: impl Into<Check<M>>) -> concord_checker::check::Named where M: concord_checker::check::Searchable { model::<M>(a0, a1) }
+fn _model_with_1<M>(a0: &'static str, a1: impl Fn(concord_checker::registry::Budget) -> Check<M> + Send + Sync + 'static, a2: Vec<concord_checker::registry::VariantOf<M>>) -> concord_checker::check::Named where M: concord_checker::check::Searchable { model_with::<M>(a0, a1, a2) }
 }
-mod concord_cli_api { use crate::*;
-use concord::cli::{Console, command_with, main, run};
-fn _Console_1<'a>(x: &Console<'a>) { match x { Console { input: f0, output: f1, errors: f2, width: f3, interrupt: f4, owns_process: f5 } => {is!(f0: &'a mut (dyn std::io::Read)); is!(f1: &'a mut (dyn std::io::Write)); is!(f2: &'a mut (dyn std::io::Write)); is!(f3: Option<usize>); is!(f4: std::sync::Arc<std::sync::atomic::AtomicBool>); is!(f5: bool);} } }
-fn _impls_1<'a>(x: Box<Console<'a>>) -> Box<impl ?Sized + Unpin> { x }
-fn _command_with_1(a0: impl IntoIterator<Item = concord_models::check::Named>, a1: impl IntoIterator<Item = std::ffi::OsString>, a2: &mut Console<'_>) -> u8 { command_with(a0, a1, a2) }
-fn _main_1(a0: &'static [concord_models::registry::System]) -> std::process::ExitCode { main(a0) }
-fn _run_1(a0: &'static [concord_models::registry::System], a1: impl IntoIterator<Item = std::ffi::OsString>, a2: &mut Console<'_>) -> u8 { run(a0, a1, a2) }
+mod concord__cli_api { use crate::*;
+use concord::cli::{main, run};
+fn _main_1(a0: &'static [concord_checker::registry::System]) -> std::process::ExitCode { main(a0) }
+fn _run_1(a0: &'static [concord_checker::registry::System], a1: impl IntoIterator<Item = std::ffi::OsString>, a2: &mut concord_cli::Console<'_>) -> u8 { run(a0, a1, a2) }
 }
-mod concord_cli_exit_api { use crate::*;
-use concord::cli::exit::{HOLDS, INCONCLUSIVE, INTERNAL, INTERRUPTED, USAGE, VIOLATED};
-const fn _HOLDS_1() -> u8 { HOLDS }
-const fn _INCONCLUSIVE_1() -> u8 { INCONCLUSIVE }
-const fn _INTERNAL_1() -> u8 { INTERNAL }
-const fn _INTERRUPTED_1() -> u8 { INTERRUPTED }
-const fn _USAGE_1() -> u8 { USAGE }
-const fn _VIOLATED_1() -> u8 { VIOLATED }
+mod concord__conformance_api { use crate::*;
+use concord::conformance::{Allowed, Cases, Conformance, Cover, Coverage, LogError, Place, Refusal, Share, Specification, Validated};
+fn _Allowed_1(x: &Allowed) { match x { Allowed { action: f0, differences: f1, .. } => {is!(f0: String); is!(f1: Vec<String>);} } }
+fn _impls_1(x: Box<Allowed>) -> Box<impl ?Sized + Clone + Debug + Eq + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Cases_1<'a>(x: &Cases<'a>) { match x { Cases { .. } => {} } }
+fn _none_1<'a>(a0: &'a Specification) -> Cases<'a> { <Cases<'a>>::none(a0) }
+fn _and_walks_1<'a>(a0: Cases<'a>, a1: u64, a2: usize, a3: usize) -> Cases<'a> { <Cases<'a>>::and_walks(a0, a1, a2, a3) }
+fn _impls_2<'a>(x: Box<Cases<'a>>) -> Box<impl ?Sized + Unpin> { x }
+fn _impls_3<'any>(x: Box<Cases<'any>>) -> Box<impl ?Sized + Iterator<Item = Vec<serde_json::Value>>> { x }
+fn _Conformance_1(x: &Conformance) { match x { Conformance::Conforms => {} Conformance::Refused => {} Conformance::Incomplete => {} Conformance::Inconclusive => {} _ => {} } }
+fn _impls_4(x: Box<Conformance>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Cover_1(x: &Cover) { match x { Cover::Kinds => {} Cover::KindPairs => {} Cover::Actions => {} Cover::ActionPairs => {} _ => {} } }
+fn _impls_5(x: Box<Cover>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Coverage_1(x: &Coverage) { match x { Coverage { complete: f0, kinds: f1, kind_pairs: f2, actions: f3, action_pairs: f4, witnesses: f5, states: f6, .. } => {is!(f0: bool); is!(f1: Share); is!(f2: Share); is!(f3: Share); is!(f4: Share); is!(f5: Share); is!(f6: Share);} } }
+fn _rows_1<'this>(a0: &'this Coverage) -> [(&'static str, &'this Share); 6] { <Coverage>::rows(a0) }
+fn _impls_6(x: Box<Coverage>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _LogError_1(x: &LogError) { match x { LogError { place: f0, why: f1, .. } => {is!(f0: String); is!(f1: String);} } }
+fn _impls_7(x: Box<LogError>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+fn _Place_1(x: &Place) { match x { Place { file: f0, line: f1, .. } => {is!(f0: std::sync::Arc<str>); is!(f1: u64);} } }
+fn _impls_8(x: Box<Place>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _Refusal_1(x: &Refusal) { match x { Refusal { place: f0, why: f1, others: f2, state_count: f3, states: f4, allowed: f5, more_allowed: f6, hidden_needed: f7, prefix: f8, .. } => {is!(f0: Place); is!(f1: String); is!(f2: Vec<String>); is!(f3: usize); is!(f4: Vec<serde_json::Value>); is!(f5: Vec<Allowed>); is!(f6: usize); is!(f7: Option<u16>); is!(f8: Option<concord_checker::checker::Saved>);} } }
+fn _impls_9(x: Box<Refusal>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _Share_1(x: &Share) { match x { Share { visited: f0, all: f1, missed: f2, .. } => {is!(f0: usize); is!(f1: usize); is!(f2: Vec<String>);} } }
+fn _impls_10(x: Box<Share>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Specification_1(x: &Specification) { match x { Specification { .. } => {} } }
+fn _validate_raising_1(a0: &mut Specification, a1: &concord::Log) -> std::result::Result<Validated, LogError> { <Specification>::validate_raising(a0, a1) }
+fn _cases_1<'this>(a0: &'this Specification, a1: Cover) -> (Cases<'this>, Coverage) { <Specification>::cases(a0, a1) }
+fn _covered_by_1(a0: &Specification, a1: &[concord::Log]) -> std::result::Result<Coverage, LogError> { <Specification>::covered_by(a0, a1) }
+fn _validate_1(a0: &Specification, a1: &concord::Log) -> std::result::Result<Validated, LogError> { <Specification>::validate(a0, a1) }
+const fn _DEFAULT_WIDTH_1() -> usize { <Specification>::DEFAULT_WIDTH }
+const fn _DEFAULT_STATES_1() -> usize { <Specification>::DEFAULT_STATES }
+fn _new_1(a0: impl concord_checker::checker::Checkable, a1: &str, a2: Option<&str>) -> Specification { <Specification>::new(a0, a1, a2) }
+fn _limits_1(a0: Specification, a1: concord::history::Limits) -> Specification { <Specification>::limits(a0, a1) }
+fn _error_1<'this>(a0: &'this Specification) -> Option<&'this str> { <Specification>::error(a0) }
+fn _name_1(a0: &Specification) -> String { <Specification>::name(a0) }
+fn _impls_11(x: Box<Specification>) -> Box<impl ?Sized + Send + Sync + Unpin> { x }
+fn _Validated_1(x: &Validated) { match x { Validated { files: f0, verdict: f1, lines: f2, ignored: f3, ways: f4, hidden: f5, width: f6, torn: f7, exhaustive: f8, refusal: f9, bound: f10, key: f11, warnings: f12, stop: f13, .. } => {is!(f0: Vec<String>); is!(f1: Conformance); is!(f2: usize); is!(f3: usize); is!(f4: u64); is!(f5: usize); is!(f6: usize); is!(f7: Vec<Place>); is!(f8: bool); is!(f9: Option<Refusal>); is!(f10: Option<String>); is!(f11: Option<String>); is!(f12: Vec<String>); is!(f13: Option<concord::history::Stop>);} } }
+fn _assert_conforms_1(a0: &Validated) { <Validated>::assert_conforms(a0) }
+fn _impls_12(x: Box<Validated>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
 }
-mod concord_goals_api { use crate::*;
-use concord::goals::{Bound, Goal, Run, Samples, Verdict, directory, median, read, save};
+mod concord__crdt_api { use crate::*;
+use concord::crdt::{Convergence, ConvergenceModel, Delivery, Exhaustive, Network, NetworkTable, Replicated, Report, Sampled, Schedule, Violation};
+fn _Convergence_1<R>(x: &Convergence<R>) where R: Replicated { match x { Convergence { .. } => {} } }
+fn _new_1<R>(a0: impl Fn(usize) -> R + Send + Sync + 'static) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::new(a0) }
+fn _named_1<R>(a0: Convergence<R>, a1: impl Into<String>) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::named(a0, a1) }
+fn _replicas_1<R>(a0: Convergence<R>, a1: usize) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::replicas(a0, a1) }
+fn _operations_1<R>(a0: Convergence<R>, a1: usize) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::operations(a0, a1) }
+fn _delivery_1<R>(a0: Convergence<R>, a1: Delivery) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::delivery(a0, a1) }
+fn _duplicates_1<R>(a0: Convergence<R>, a1: usize) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::duplicates(a0, a1) }
+fn _merges_1<R>(a0: Convergence<R>, a1: usize, a2: impl Fn(&R) -> R::Message + Send + Sync + 'static) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::merges(a0, a1, a2) }
+fn _deltas_1<R>(a0: Convergence<R>, a1: usize, a2: impl Fn(&mut R, &R) -> R::Message + Send + Sync + 'static) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::deltas(a0, a1, a2) }
+fn _requests_1<R, Q>(a0: Convergence<R>, a1: usize, a2: impl Fn(&mut R) -> Q + Send + Sync + 'static, a3: impl Fn(&mut R, &Q) -> R::Message + Send + Sync + 'static) -> Convergence<R> where R: Replicated, R: 'static, Q: 'static { <Convergence<R>>::requests::<Q>(a0, a1, a2, a3) }
+fn _sessions_1<R>(a0: Convergence<R>, a1: usize, a2: impl Fn(&mut R, &mut R) + Send + Sync + 'static) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::sessions(a0, a1, a2) }
+fn _reloads_1<R>(a0: Convergence<R>, a1: usize, a2: impl Fn(R) -> R + Send + Sync + 'static) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::reloads(a0, a1, a2) }
+fn _satisfies_1<R>(a0: Convergence<R>, a1: concord::crdt::spec::Specification<R::Op, R::Value>) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::satisfies(a0, a1) }
+fn _timeout_1<R>(a0: Convergence<R>, a1: std::time::Duration) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::timeout(a0, a1) }
+fn _max_states_1<R>(a0: Convergence<R>, a1: usize) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::max_states(a0, a1) }
+fn _memory_1<R>(a0: Convergence<R>, a1: usize) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::memory(a0, a1) }
+fn _threads_1<R>(a0: Convergence<R>, a1: usize) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::threads(a0, a1) }
+fn _walks_1<R>(a0: Convergence<R>, a1: u64) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::walks(a0, a1) }
+fn _seed_1<R>(a0: Convergence<R>, a1: u64) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::seed(a0, a1) }
+fn _run_1<R>(a0: &Convergence<R>) -> Report where R: Replicated, R: 'static { <Convergence<R>>::run(a0) }
+fn _networks_1<R>(a0: &Convergence<R>) -> NetworkTable where R: Replicated, R: 'static { <Convergence<R>>::networks(a0) }
+fn _replay_1<R>(a0: &Convergence<R>, a1: &Schedule) -> std::result::Result<(), Violation> where R: Replicated, R: 'static { <Convergence<R>>::replay(a0, a1) }
+fn _rerun_1<R>(a0: &Convergence<R>, a1: &concord_checker::checker::Counterexample) -> concord_checker::checker::Rerun where R: Replicated, R: 'static { <Convergence<R>>::rerun(a0, a1) }
+fn _model_1<R>(a0: &Convergence<R>) -> ConvergenceModel where R: Replicated, R: 'static { <Convergence<R>>::model(a0) }
+fn _impls_1<R>(x: Box<Convergence<R>>) -> Box<impl ?Sized + Send + Sync + Unpin> where R: Replicated { x }
+fn _impls_2<R>(x: Box<concord::Check<ConvergenceModel>>) -> Box<impl ?Sized + From<Convergence<R>>> where R: Replicated, R: 'static { x }
+fn _ConvergenceModel_1(x: &ConvergenceModel) { match x { ConvergenceModel { .. } => {} } }
+fn _check_1(a0: ConvergenceModel) -> concord::Check<ConvergenceModel> { <ConvergenceModel>::check(a0) }
+fn _impls_3(x: Box<ConvergenceModel>) -> Box<impl ?Sized + Clone + Send + Sync + Unpin + concord_checker::check::Searchable + concord_checker::checker::Checkable + stateright::Model> { x }
+fn _Delivery_1(x: &Delivery) { match x { Delivery::Causal => {} Delivery::PerSender => {} Delivery::Any => {} Delivery::Never => {} } }
+fn _impls_4(x: Box<Delivery>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + std::fmt::Display> { x }
+fn _Exhaustive_1(x: &Exhaustive) { match x { Exhaustive { operations: f0, states: f1, reactions: f2, .. } => {is!(f0: usize); is!(f1: usize); is!(f2: usize);} } }
+fn _impls_5(x: Box<Exhaustive>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Network_1(x: &Network) { match x { Network { delivery: f0, duplicates: f1, .. } => {is!(f0: Delivery); is!(f1: bool);} } }
+fn _impls_6(x: Box<Network>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + std::fmt::Display> { x }
+fn _NetworkTable_1(x: &NetworkTable) { match x { NetworkTable { .. } => {} } }
+fn _rows_1<'this>(a0: &'this NetworkTable) -> &'this [(Network, Report)] { <NetworkTable>::rows(a0) }
+fn _weakest_1(a0: &NetworkTable) -> Vec<Network> { <NetworkTable>::weakest(a0) }
+fn _impls_7(x: Box<NetworkTable>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
+const _: () = { struct Stub<T>(T); impl<This, _Op, _Message, _Value> Replicated for Stub<(This, _Op, _Message, _Value,)> where Self: , _Op: Clone + Eq + Hash + Debug, _Message: , _Value: Clone + Eq + Hash + Debug {
+  type Op = _Op;
+  type Message = _Message;
+  type Value = _Value;
+  fn ops(self: &Self, _: char) -> Vec<_Op> { panic!() }
+  fn apply(self: &mut Self, _: &_Op) -> Option<_Message> { panic!() }
+  fn receive(self: &mut Self, _: &_Message) { panic!() }
+  fn value(self: &Self) -> _Value { panic!() } } };
+fn _dyn_1<This, _Op, _Message, _Value>(_: &dyn Replicated<Op = _Op, Message = _Message, Value = _Value>) {  }
+fn _bounds_1<This>() where This: ?Sized + Replicated { fn implied<This>() where This: ?Sized + Replicated, This: , <This as Replicated>::Op: Clone + Eq + Hash + Debug, <This as Replicated>::Message: , <This as Replicated>::Value: Clone + Eq + Hash + Debug {  } implied::<This>() }
+fn _ops_1<This>(a0: &This, a1: char) -> Vec<<This as Replicated>::Op> where This: ?Sized + Replicated { <This as Replicated>::ops(a0, a1) }
+fn _apply_1<This>(a0: &mut This, a1: &<This as Replicated>::Op) -> Option<<This as Replicated>::Message> where This: ?Sized + Replicated { <This as Replicated>::apply(a0, a1) }
+fn _receive_1<This>(a0: &mut This, a1: &<This as Replicated>::Message) where This: ?Sized + Replicated { <This as Replicated>::receive(a0, a1) }
+fn _value_1<This>(a0: &This) -> <This as Replicated>::Value where This: ?Sized + Replicated { <This as Replicated>::value(a0) }
+fn _Report_1(x: &Report) { match x { Report { .. } => {} } }
+fn _holds_1(a0: &Report) -> bool { <Report>::holds(a0) }
+fn _assert_holds_1(a0: &Report) { <Report>::assert_holds(a0) }
+fn _verdict_1(a0: &Report) -> concord::Verdict { <Report>::verdict(a0) }
+fn _violation_1<'this>(a0: &'this Report) -> Option<&'this Violation> { <Report>::violation(a0) }
+fn _error_1<'this>(a0: &'this Report) -> Option<&'this str> { <Report>::error(a0) }
+fn _exhaustive_1(a0: &Report) -> Option<Exhaustive> { <Report>::exhaustive(a0) }
+fn _sampled_1(a0: &Report) -> Option<Sampled> { <Report>::sampled(a0) }
+fn _impls_8(x: Box<Report>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
+fn _Sampled_1(x: &Sampled) { match x { Sampled { walks: f0, operations: f1, seed: f2, .. } => {is!(f0: u64); is!(f1: usize); is!(f2: u64);} } }
+fn _impls_9(x: Box<Sampled>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Schedule_1(x: &Schedule) { match x { Schedule { .. } => {} } }
+fn _impls_10(x: Box<Schedule>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + From<Vec<(u8, u16)>> + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory> { x }
+fn _Violation_1(x: &Violation) { match x { Violation { .. } => {} } }
+fn _property_1<'this>(a0: &'this Violation) -> &'this str { <Violation>::property(a0) }
+fn _operations_2(a0: &Violation) -> usize { <Violation>::operations(a0) }
+fn _values_1<'this>(a0: &'this Violation) -> &'this [String] { <Violation>::values(a0) }
+fn _network_1(a0: &Violation) -> Network { <Violation>::network(a0) }
+fn _heals_1(a0: &Violation) -> Option<bool> { <Violation>::heals(a0) }
+fn _counterexample_1<'this>(a0: &'this Violation) -> &'this concord_checker::checker::Counterexample { <Violation>::counterexample(a0) }
+fn _saved_1(a0: &Violation) -> concord_checker::checker::Saved { <Violation>::saved(a0) }
+fn _diagram_1<'this>(a0: &'this Violation) -> concord_checker::checker::Sequence<'this> { <Violation>::diagram(a0) }
+fn _to_test_1(a0: &Violation, a1: &str) -> String { <Violation>::to_test(a0, a1) }
+fn _impls_11(x: Box<Violation>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+}
+mod concord__crdt__spec_api { use crate::*;
+use concord::crdt::spec::{Edit, Event, MapOp, SetOp, Specification, add_wins_set, counter, last_writer_wins, list, map, multi_value_map, multi_value_register, non_interleaving, remove_wins_set};
+fn _Edit_1(x: &Edit) { match x { Edit::Insert(f0, f1) => {is!(f0: usize); is!(f1: char);} Edit::Delete(f0) => {is!(f0: usize);} } }
+fn _all_1(a0: usize, a1: char) -> Vec<Edit> { <Edit>::all(a0, a1) }
+fn _impls_1(x: Box<Edit>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory> { x }
+fn _Event_1<'a, O, V>(x: &Event<'a, O, V>) { match x { Event { replica: f0, op: f1, before: f2, after: f3, .. } => {is!(f0: usize); is!(f1: &'a O); is!(f2: &'a V); is!(f3: &'a V);} } }
+fn _saw_1<'any, O, V>(a0: &Event<'any, O, V>, a1: &Event<'any, O, V>) -> bool { <Event<'any, O, V>>::saw(a0, a1) }
+fn _impls_2<'a, O, V>(x: Box<Event<'a, O, V>>) -> Box<impl ?Sized + Send + Sync> where O: Sync, V: Sync { x }
+fn _impls_3<'a, O, V>(x: Box<Event<'a, O, V>>) -> Box<impl ?Sized + Unpin> { x }
+fn _impls_4<'a, O, V>(x: Box<Event<'a, O, V>>) -> Box<impl ?Sized + RefUnwindSafe + UnwindSafe> where O: RefUnwindSafe, V: RefUnwindSafe { x }
+fn _impls_5<'a, O, V>(x: Box<Event<'a, O, V>>) -> Box<impl ?Sized + Debug> where O: Debug, V: Debug { x }
+fn _MapOp_1<K, T>(x: &MapOp<K, T>) { match x { MapOp::Put(f0, f1) => {is!(f0: K); is!(f1: T);} MapOp::Remove(f0) => {is!(f0: K);} } }
+fn _all_2<K, T, V>(a0: impl IntoIterator<Item = K>, a1: T, a2: &std::collections::btree_map::BTreeMap<K, V>) -> Vec<MapOp<K, T>> where K: Clone, T: Clone { <MapOp<K, T>>::all::<V>(a0, a1, a2) }
+fn _impls_6<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Send> where K: Send, T: Send { x }
+fn _impls_7<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Sync> where K: Sync, T: Sync { x }
+fn _impls_8<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Unpin> where K: Unpin, T: Unpin { x }
+fn _impls_9<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + UnwindSafe> where K: UnwindSafe, T: UnwindSafe { x }
+fn _impls_10<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + RefUnwindSafe> where K: RefUnwindSafe, T: RefUnwindSafe { x }
+fn _impls_11<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Clone> where K: Clone, T: Clone { x }
+fn _impls_12<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Copy> where K: Copy, T: Copy { x }
+fn _impls_13<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Debug> where K: Debug, T: Debug { x }
+fn _impls_14<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + PartialEq> where K: PartialEq, T: PartialEq { x }
+fn _impls_15<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Eq> where K: Eq, T: Eq { x }
+fn _impls_16<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Hash> where K: Hash, T: Hash { x }
+fn _SetOp_1<T>(x: &SetOp<T>) { match x { SetOp::Add(f0) => {is!(f0: T);} SetOp::Remove(f0) => {is!(f0: T);} } }
+fn _all_3<T>(a0: impl IntoIterator<Item = T>, a1: &std::collections::BTreeSet<T>) -> Vec<SetOp<T>> where T: Clone { <SetOp<T>>::all(a0, a1) }
+fn _impls_17<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
+fn _impls_18<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
+fn _impls_19<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
+fn _impls_20<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + UnwindSafe> where T: UnwindSafe { x }
+fn _impls_21<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + RefUnwindSafe> where T: RefUnwindSafe { x }
+fn _impls_22<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
+fn _impls_23<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Copy> where T: Copy { x }
+fn _impls_24<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Debug> where T: Debug { x }
+fn _impls_25<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + PartialEq> where T: PartialEq { x }
+fn _impls_26<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Eq> where T: Eq { x }
+fn _impls_27<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Hash> where T: Hash { x }
+fn _Specification_1<O, V>(x: &Specification<O, V>) { match x { Specification { .. } => {} } }
+fn _new_1<O, V>(a0: &'static str, a1: impl Fn(&[Event<'_, O, V>], &V) -> std::result::Result<(), String> + Send + Sync + 'static) -> Specification<O, V> where O: 'static, V: 'static { <Specification<O, V>>::new(a0, a1) }
+fn _expecting_1<O, V>(a0: &'static str, a1: impl Fn(&[Event<'_, O, V>]) -> V + Send + Sync + 'static) -> Specification<O, V> where O: 'static, V: 'static, V: PartialEq, V: Debug { <Specification<O, V>>::expecting(a0, a1) }
+fn _named_1<O, V>(a0: Specification<O, V>, a1: &'static str) -> Specification<O, V> where O: 'static, V: 'static { <Specification<O, V>>::named(a0, a1) }
+fn _stated_1<O, V>(a0: Specification<O, V>, a1: &'static str) -> Specification<O, V> where O: 'static, V: 'static { <Specification<O, V>>::stated(a0, a1) }
+fn _project_1<O, V, P, W>(a0: Specification<O, V>, a1: impl Fn(&P) -> Option<O> + Send + Sync + 'static, a2: impl Fn(&W) -> V + Send + Sync + 'static) -> Specification<P, W> where O: 'static, V: 'static { <Specification<O, V>>::project::<P, W>(a0, a1, a2) }
+fn _impls_28<O, V>(x: Box<Specification<O, V>>) -> Box<impl ?Sized + Clone + Send + Sync + Unpin> { x }
+fn _add_wins_set_1<T>() -> Specification<SetOp<T>, std::collections::BTreeSet<T>> where T: Clone, T: Ord, T: Debug, T: 'static { add_wins_set::<T>() }
+fn _counter_1() -> Specification<i64, i64> { counter() }
+fn _last_writer_wins_1<T>() -> Specification<T, Option<T>> where T: PartialEq, T: Debug, T: 'static { last_writer_wins::<T>() }
+fn _list_1() -> Specification<Edit, String> { list() }
+fn _map_1<K, T>() -> Specification<MapOp<K, T>, std::collections::btree_map::BTreeMap<K, T>> where K: Ord, K: Debug, K: 'static, T: PartialEq, T: Debug, T: 'static { map::<K, T>() }
+fn _multi_value_map_1<K, T>() -> Specification<MapOp<K, T>, std::collections::btree_map::BTreeMap<K, std::collections::BTreeSet<T>>> where K: Clone, K: Ord, K: Debug, K: 'static, T: Clone, T: Ord, T: Debug, T: 'static { multi_value_map::<K, T>() }
+fn _multi_value_register_1<T>() -> Specification<T, std::collections::BTreeSet<T>> where T: Clone, T: Ord, T: Debug, T: 'static { multi_value_register::<T>() }
+fn _non_interleaving_1() -> Specification<Edit, String> { non_interleaving() }
+fn _remove_wins_set_1<T>() -> Specification<SetOp<T>, std::collections::BTreeSet<T>> where T: Clone, T: Ord, T: Debug, T: 'static { remove_wins_set::<T>() }
+}
+mod concord__goals_api { use crate::*;
+use concord::goals::{Bound, Comparison, Goal, Run, Samples, Verdict, directory, median, read, read_comparisons, save, save_comparisons};
 fn _Bound_1(x: &Bound) { match x { Bound::AtLeast(f0) => {is!(f0: f64);} Bound::AtMost(f0) => {is!(f0: f64);} } }
 fn _ratio_1(a0: Bound, a1: f64, a2: f64) -> f64 { <Bound>::ratio(a0, a1, a2) }
 fn _holds_1(a0: Bound, a1: f64) -> bool { <Bound>::holds(a0, a1) }
 fn _impls_1(x: Box<Bound>) -> Box<impl ?Sized + Clone + Copy + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
 fn _impls_2<'de>(x: Box<Bound>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Comparison_1(x: &Comparison) { match x { Comparison { operation: f0, function: f1, baseline: f2, nanoseconds: f3, .. } => {is!(f0: String); is!(f1: String); is!(f2: String); is!(f3: [f64; 2]);} } }
+fn _new_1(a0: &str, a1: &str, a2: &str, a3: [f64; 2]) -> Comparison { <Comparison>::new(a0, a1, a2, a3) }
+fn _impls_3(x: Box<Comparison>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_4<'de>(x: Box<Comparison>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Goal_1(x: &Goal) { match x { Goal { id: f0, what: f1, peer: f2, bound: f3, runs: f4 } => {is!(f0: String); is!(f1: String); is!(f2: String); is!(f3: Bound); is!(f4: Vec<Run>);} } }
 fn _median_1(a0: &Goal) -> Option<f64> { <Goal>::median(a0) }
 fn _verdict_1(a0: &Goal) -> Verdict { <Goal>::verdict(a0) }
-fn _impls_3(x: Box<Goal>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_4<'de>(x: Box<Goal>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_5(x: Box<Goal>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_6<'de>(x: Box<Goal>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Run_1(x: &Run) { match x { Run { ratio: f0, samples: f1 } => {is!(f0: Option<f64>); is!(f1: Option<Samples>);} } }
-fn _impls_5(x: Box<Run>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
-fn _impls_6<'de>(x: Box<Run>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_7(x: Box<Run>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _impls_8<'de>(x: Box<Run>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Samples_1(x: &Samples) { match x { Samples { kept: f0, tries: f1 } => {is!(f0: usize); is!(f1: usize);} } }
-fn _impls_7(x: Box<Samples>) -> Box<impl ?Sized + Clone + Copy + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_8<'de>(x: Box<Samples>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_9(x: Box<Samples>) -> Box<impl ?Sized + Clone + Copy + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_10<'de>(x: Box<Samples>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Verdict_1(x: &Verdict) { match x { Verdict::Met => {} Verdict::Missed => {} Verdict::NotValid => {} } }
-fn _impls_9(x: Box<Verdict>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
+fn _impls_11(x: Box<Verdict>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
 fn _directory_1() -> std::path::PathBuf { directory() }
 fn _median_2(a0: Vec<f64>) -> Option<f64> { median(a0) }
 fn _read_1(a0: &std::path::Path) -> std::io::Result<Vec<Goal>> { read(a0) }
+fn _read_comparisons_1(a0: &std::path::Path) -> std::io::Result<Vec<Comparison>> { read_comparisons(a0) }
 fn _save_1(a0: &std::path::Path, a1: &str, a2: &[Goal]) -> std::io::Result<()> { save(a0, a1, a2) }
+fn _save_comparisons_1(a0: &std::path::Path, a1: &[Comparison]) -> std::io::Result<()> { save_comparisons(a0, a1) }
+}
+mod concord__history_api { use crate::*;
+use concord::history::{Convergence, Counts, Effect, Event, Eventual, History, Limits, Model, Operation, Outcome, Report, Sequential, Stop, Violation};
+fn _Convergence_1(x: &Convergence) { match x { Convergence { final_reads: f0, inferred: f1, unchecked_keys: f2, .. } => {is!(f0: usize); is!(f1: bool); is!(f2: usize);} } }
+fn _impls_1(x: Box<Convergence>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _Counts_1(x: &Counts) { match x { Counts { operations: f0, ok: f1, failed: f2, unknown: f3, ignored: f4, partitions: f5, states: f6, .. } => {is!(f0: usize); is!(f1: usize); is!(f2: usize); is!(f3: usize); is!(f4: usize); is!(f5: usize); is!(f6: usize);} } }
+fn _impls_2(x: Box<Counts>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _Effect_1<State>(x: &Effect<State>) { match x { Effect::Any => {} Effect::ReadOnly => {} Effect::Total => {} Effect::Read(f0) => {is!(f0: State);} Effect::Overwrite(f0) => {is!(f0: State);} Effect::Swap(f0, f1) => {is!(f0: State); is!(f1: State);} _ => {} } }
+fn _impls_3<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Send> where State: Send { x }
+fn _impls_4<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Sync> where State: Sync { x }
+fn _impls_5<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Unpin> where State: Unpin { x }
+fn _impls_6<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + UnwindSafe> where State: UnwindSafe { x }
+fn _impls_7<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + RefUnwindSafe> where State: RefUnwindSafe { x }
+fn _impls_8<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Clone> where State: Clone { x }
+fn _impls_9<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Copy> where State: Copy { x }
+fn _impls_10<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Debug> where State: Debug { x }
+fn _impls_11<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + PartialEq> where State: PartialEq { x }
+fn _impls_12<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Eq> where State: Eq { x }
+fn _impls_13<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Hash> where State: Hash { x }
+fn _Event_1(x: &Event) { match x { Event { position: f0, time: f1, line: f2, .. } => {is!(f0: u64); is!(f1: Option<serde_json::Number>); is!(f2: Option<u64>);} } }
+fn _impls_14(x: Box<Event>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Eventual_1(x: &Eventual) { match x { Eventual { .. } => {} } }
+fn _new_1() -> Eventual { <Eventual>::new() }
+fn _read_your_writes_1(a0: Eventual, a1: bool) -> Eventual { <Eventual>::read_your_writes(a0, a1) }
+fn _monotonic_reads_1(a0: Eventual, a1: bool) -> Eventual { <Eventual>::monotonic_reads(a0, a1) }
+fn _only_marked_final_1(a0: Eventual, a1: bool) -> Eventual { <Eventual>::only_marked_final(a0, a1) }
+fn _impls_15(x: Box<Eventual>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _History_1(x: &History) { match x { History { .. } => {} } }
+fn _check_eventual_1(a0: &History, a1: Model, a2: Eventual, a3: &Limits) -> std::result::Result<Report, concord::conformance::LogError> { <History>::check_eventual(a0, a1, a2, a3) }
+fn _check_with_1<S>(a0: &History, a1: &S, a2: &Limits) -> std::result::Result<Report, concord::conformance::LogError> where S: Sequential { <History>::check_with::<S>(a0, a1, a2) }
+fn _check_1(a0: &History, a1: Model, a2: &Limits) -> std::result::Result<Report, concord::conformance::LogError> { <History>::check(a0, a1, a2) }
+fn _read_1(a0: impl IntoIterator<Item = impl AsRef<std::path::Path>>) -> std::result::Result<History, concord::conformance::LogError> { <History>::read(a0) }
+fn _parse_1(a0: &str, a1: impl std::io::BufRead) -> std::result::Result<History, concord::conformance::LogError> { <History>::parse(a0, a1) }
+fn _from_sources_1<'a>(a0: impl IntoIterator<Item = (String, Box<dyn std::io::BufRead + 'a>)>, a1: &Limits) -> std::result::Result<History, concord::conformance::LogError> { <History>::from_sources(a0, a1) }
+fn _new_2() -> History { <History>::new() }
+fn _push_1(a0: &mut History, a1: Operation) { <History>::push(a0, a1) }
+fn _invoke_1(a0: &mut History, a1: Operation) -> usize { <History>::invoke(a0, a1) }
+fn _complete_1(a0: &mut History, a1: usize, a2: Outcome, a3: impl Into<serde_json::Value>) { <History>::complete(a0, a1, a2, a3) }
+fn _operations_1<'this>(a0: &'this History) -> &'this [Operation] { <History>::operations(a0) }
+fn _impls_16(x: Box<History>) -> Box<impl ?Sized + Clone + Debug + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::iter::FromIterator<Operation>> { x }
+fn _Limits_1(x: &Limits) { match x { Limits { threads: f0, max_states: f1, timeout: f2, memory: f3, interrupt: f4 } => {is!(f0: usize); is!(f1: Option<usize>); is!(f2: Option<std::time::Duration>); is!(f3: Option<usize>); is!(f4: Option<std::sync::Arc<std::sync::atomic::AtomicBool>>);} } }
+fn _default_memory_1(a0: usize) -> usize { <Limits>::default_memory(a0) }
+fn _impls_17(x: Box<Limits>) -> Box<impl ?Sized + Clone + Debug + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Model_1(x: &Model) { match x { Model::Register => {} Model::Kv => {} Model::Set => {} Model::Counter => {} _ => {} } }
+const fn _ALL_1() -> &'static [Model] { <Model>::ALL }
+fn _name_1(a0: Model) -> &'static str { <Model>::name(a0) }
+fn _impls_18(x: Box<Model>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
+fn _Operation_1(x: &Operation) { match x { Operation { process: f0, function: f1, key: f2, argument: f3, result: f4, outcome: f5, invoked: f6, completed: f7, file: f8, is_final: f9, .. } => {is!(f0: String); is!(f1: String); is!(f2: Option<serde_json::Value>); is!(f3: serde_json::Value); is!(f4: serde_json::Value); is!(f5: Outcome); is!(f6: Event); is!(f7: Option<Event>); is!(f8: Option<std::sync::Arc<str>>); is!(f9: bool);} } }
+fn _new_3(a0: impl std::fmt::Display, a1: &str, a2: impl Into<serde_json::Value>) -> Operation { <Operation>::new(a0, a1, a2) }
+fn _key_1(a0: Operation, a1: impl Into<serde_json::Value>) -> Operation { <Operation>::key(a0, a1) }
+fn _during_1(a0: Operation, a1: u64, a2: u64) -> Operation { <Operation>::during(a0, a1, a2) }
+fn _ok_1(a0: Operation, a1: impl Into<serde_json::Value>) -> Operation { <Operation>::ok(a0, a1) }
+fn _failed_1(a0: Operation) -> Operation { <Operation>::failed(a0) }
+fn _mark_final_1(a0: Operation) -> Operation { <Operation>::mark_final(a0) }
+fn _precedes_1(a0: &Operation, a1: &Operation) -> bool { <Operation>::precedes(a0, a1) }
+fn _impls_19(x: Box<Operation>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _impls_20(x: Box<History>) -> Box<impl ?Sized + std::iter::FromIterator<Operation>> { x }
+fn _Outcome_1(x: &Outcome) { match x { Outcome::Ok => {} Outcome::Fail => {} Outcome::Info => {} _ => {} } }
+fn _impls_21(x: Box<Outcome>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Report_1(x: &Report) { match x { Report { files: f0, model: f1, consistency: f2, verdict: f3, counts: f4, torn: f5, violation: f6, convergence: f7, limit: f8, .. } => {is!(f0: Vec<String>); is!(f1: String); is!(f2: String); is!(f3: concord::conformance::Conformance); is!(f4: Counts); is!(f5: Vec<String>); is!(f6: Option<Violation>); is!(f7: Option<Convergence>); is!(f8: Option<Stop>);} } }
+fn _assert_conforms_1(a0: &Report) { <Report>::assert_conforms(a0) }
+fn _impls_22(x: Box<Report>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+const _: () = { struct Stub<T>(T); impl<This, _State, _Call> Sequential for Stub<(This, _State, _Call,)> where Self: , _State: Clone + Eq + Hash, _Call: Eq + Hash {
+  type State = _State;
+  type Call = _Call;
+  fn initial(self: &Self) -> _State { panic!() }
+  fn call(self: &Self, _: &Operation) -> std::result::Result<Option<_Call>, String> { panic!() }
+  fn apply(self: &Self, _: &_State, _: &_Call) -> Option<_State> { panic!() } } };
+const _: () = { struct Stub<T>(T); impl<This, _State, _Call> Sequential for Stub<(This, _State, _Call,)> where Self: , _State: Clone + Eq + Hash, _Call: Eq + Hash {
+  type State = _State;
+  type Call = _Call;
+  fn name(self: &Self) -> &str { panic!() }
+  fn initial(self: &Self) -> _State { panic!() }
+  fn call(self: &Self, _: &Operation) -> std::result::Result<Option<_Call>, String> { panic!() }
+  fn apply(self: &Self, _: &_State, _: &_Call) -> Option<_State> { panic!() }
+  fn effect(self: &Self, _: &_Call) -> Effect<_State> { panic!() }
+  fn is_reachable(self: &Self, _: &_State, _: &_Call) -> bool { panic!() }
+  fn leads_to(self: &Self, _: &_State, _: &_Call, _: &_Call) -> bool { panic!() }
+  fn contributes(self: &Self, _: &_Call, _: &_Call) -> bool { panic!() } } };
+fn _dyn_1<This, _State, _Call>(_: &dyn Sequential<State = _State, Call = _Call>) {  }
+fn _bounds_1<This>() where This: ?Sized + Sequential { fn implied<This>() where This: ?Sized + Sequential, This: , <This as Sequential>::State: Clone + Eq + Hash, <This as Sequential>::Call: Eq + Hash {  } implied::<This>() }
+fn _name_2<'this, This>(a0: &'this This) -> &'this str where This: ?Sized + Sequential { <This as Sequential>::name(a0) }
+fn _initial_1<This>(a0: &This) -> <This as Sequential>::State where This: ?Sized + Sequential { <This as Sequential>::initial(a0) }
+fn _call_1<This>(a0: &This, a1: &Operation) -> std::result::Result<Option<<This as Sequential>::Call>, String> where This: ?Sized + Sequential { <This as Sequential>::call(a0, a1) }
+fn _apply_1<This>(a0: &This, a1: &<This as Sequential>::State, a2: &<This as Sequential>::Call) -> Option<<This as Sequential>::State> where This: ?Sized + Sequential { <This as Sequential>::apply(a0, a1, a2) }
+fn _effect_1<This>(a0: &This, a1: &<This as Sequential>::Call) -> Effect<<This as Sequential>::State> where This: ?Sized + Sequential { <This as Sequential>::effect(a0, a1) }
+fn _is_reachable_1<This>(a0: &This, a1: &<This as Sequential>::State, a2: &<This as Sequential>::Call) -> bool where This: ?Sized + Sequential { <This as Sequential>::is_reachable(a0, a1, a2) }
+fn _leads_to_1<This>(a0: &This, a1: &<This as Sequential>::State, a2: &<This as Sequential>::Call, a3: &<This as Sequential>::Call) -> bool where This: ?Sized + Sequential { <This as Sequential>::leads_to(a0, a1, a2, a3) }
+fn _contributes_1<This>(a0: &This, a1: &<This as Sequential>::Call, a2: &<This as Sequential>::Call) -> bool where This: ?Sized + Sequential { <This as Sequential>::contributes(a0, a1, a2) }
+fn _Stop_1(x: &Stop) { match x { Stop::States => {} Stop::Time => {} Stop::Memory => {} Stop::Interrupt => {} } }
+fn _impls_23(x: Box<Stop>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_24<'de>(x: Box<Stop>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Violation_1(x: &Violation) { match x { Violation { message: f0, key: f1, operations: f2, culprit: f3, minimal: f4, .. } => {is!(f0: String); is!(f1: Option<serde_json::Value>); is!(f2: Vec<Operation>); is!(f3: usize); is!(f4: bool);} } }
+fn _impls_25(x: Box<Violation>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+}
+mod concord__processes_api { use crate::*;
+use concord::processes::{Part, PartValue, Parts, Processes};
+fn _Part_1<T>(x: &Part<T>) { match x { Part { .. } => {} } }
+const fn _new_1<T>(a0: T) -> Part<T> { <Part<T>>::new(a0) }
+fn _set_1<T>(a0: &mut Part<T>, a1: T) { <Part<T>>::set(a0, a1) }
+fn _impls_1<T>(x: Box<Part<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
+fn _impls_2<T>(x: Box<Part<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
+fn _impls_3<T>(x: Box<Part<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
+fn _impls_4<T>(x: Box<Part<T>>) -> Box<impl ?Sized + UnwindSafe> where T: UnwindSafe { x }
+fn _impls_5<T>(x: Box<Part<T>>) -> Box<impl ?Sized + RefUnwindSafe> where T: RefUnwindSafe { x }
+fn _impls_6<T>(x: Box<Part<T>>) -> Box<impl ?Sized + Default> where T: Default { x }
+fn _impls_7<T>(x: Box<Part<T>>) -> Box<impl ?Sized + std::ops::Deref<Target = T> + std::ops::DerefMut> { x }
+fn _impls_8<T>(x: Box<Part<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
+fn _impls_9<T>(x: Box<Part<T>>) -> Box<impl ?Sized + Eq + PartialEq> where T: Eq { x }
+fn _impls_10<T>(x: Box<Part<T>>) -> Box<impl ?Sized + Ord + PartialOrd> where T: Ord { x }
+fn _impls_11<T>(x: Box<Part<T>>) -> Box<impl ?Sized + Hash> where T: Hash { x }
+fn _impls_12<T>(x: Box<Part<T>>) -> Box<impl ?Sized + Debug> where T: Debug { x }
+fn _impls_13<T>(x: Box<Part<T>>) -> Box<impl ?Sized + serde::Serialize> where T: serde::Serialize { x }
+fn _bounds_1<This>() where This: ?Sized + PartValue { fn implied<This>() where This: ?Sized + PartValue, This: Clone + Eq + Hash + Debug + Send + Sync + 'static {  } implied::<This>() }
+fn _Parts_1<'a>(x: &Parts<'a>) { match x { Parts { .. } => {} } }
+fn _add_1<'any, 'this, T>(a0: &'this mut Parts<'any>, a1: &mut Part<T>) -> &'this mut Parts<'any> where T: PartValue { <Parts<'any>>::add::<T>(a0, a1) }
+fn _add_all_1<'any, 'this, 'p, T>(a0: &'this mut Parts<'any>, a1: impl IntoIterator<Item = &'p mut Part<T>>) -> &'this mut Parts<'any> where T: PartValue { <Parts<'any>>::add_all::<T>(a0, a1) }
+fn _impls_14<'a>(x: Box<Parts<'a>>) -> Box<impl ?Sized + Unpin> { x }
+const _: () = { struct Stub<T>(T); impl<This> Processes for Stub<(This,)> where Self: concord_checker::check::Searchable {
+  fn processes(self: &Self) -> usize { panic!() }
+  fn process_actions(self: &Self, _: &<Self as stateright::Model>::State, _: usize, _: &mut Vec<<Self as stateright::Model>::Action>) { panic!() }
+  fn parts(_: &mut <Self as stateright::Model>::State, _: &mut Parts<'_>) { panic!() } } };
+const _: () = { struct Stub<T>(T); impl<This> Processes for Stub<(This,)> where Self: concord_checker::check::Searchable {
+  fn processes(self: &Self) -> usize { panic!() }
+  fn process_actions(self: &Self, _: &<Self as stateright::Model>::State, _: usize, _: &mut Vec<<Self as stateright::Model>::Action>) { panic!() }
+  fn parts(_: &mut <Self as stateright::Model>::State, _: &mut Parts<'_>) { panic!() }
+  fn all_actions(self: &Self, _: &<Self as stateright::Model>::State, _: &mut Vec<<Self as stateright::Model>::Action>) { panic!() } } };
+fn _bounds_2<This>() where This: ?Sized + Processes { fn implied<This>() where This: ?Sized + Processes, This: concord_checker::check::Searchable {  } implied::<This>() }
+fn _processes_1<This>(a0: &This) -> usize where This: ?Sized + Processes { <This as Processes>::processes(a0) }
+fn _process_actions_1<This>(a0: &This, a1: &<This as stateright::Model>::State, a2: usize, a3: &mut Vec<<This as stateright::Model>::Action>) where This: ?Sized + Processes { <This as Processes>::process_actions(a0, a1, a2, a3) }
+fn _parts_1<This>(a0: &mut <This as stateright::Model>::State, a1: &mut Parts<'_>) where This: ?Sized + Processes { <This as Processes>::parts(a0, a1) }
+fn _all_actions_1<This>(a0: &This, a1: &<This as stateright::Model>::State, a2: &mut Vec<<This as stateright::Model>::Action>) where This: ?Sized + Processes { <This as Processes>::all_actions(a0, a1, a2) }
 }
 mod concord_adapters_api { use crate::*;
 use concord_adapters::{Address, Applied, CallError, CommitError, Counter, Database, Durability, Error, Flaw, Ids, MerkleTables, Network, Offline, OpenError, Schema, SharedCounter, SharedWriter, StatsTables, StorageBackend, Unreachable};
@@ -439,10 +827,15 @@ fn _impls_41<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + Schema<Disk = conc
 const _: () = { struct Stub<T>(T); impl<This> Network for Stub<(This,)> where Self:  {
   fn announce(self: &mut Self, _: &[Address]) -> std::result::Result<(), Unreachable> { panic!() }
   fn fetch(self: &mut Self, _: &Address) -> Option<Vec<u8>> { panic!() } } };
+const _: () = { struct Stub<T>(T); impl<This> Network for Stub<(This,)> where Self:  {
+  fn announce(self: &mut Self, _: &[Address]) -> std::result::Result<(), Unreachable> { panic!() }
+  fn fetch(self: &mut Self, _: &Address) -> Option<Vec<u8>> { panic!() }
+  fn needs_blocks(self: &Self) -> bool { panic!() } } };
 fn _dyn_1<This>(_: &dyn Network) {  }
 fn _bounds_1<This>() where This: ?Sized + Network { fn implied<This>() where This: ?Sized + Network, This:  {  } implied::<This>() }
 fn _announce_1<This>(a0: &mut This, a1: &[Address]) -> std::result::Result<(), Unreachable> where This: ?Sized + Network { <This as Network>::announce(a0, a1) }
 fn _fetch_1<This>(a0: &mut This, a1: &Address) -> Option<Vec<u8>> where This: ?Sized + Network { <This as Network>::fetch(a0, a1) }
+fn _needs_blocks_1<This>(a0: &This) -> bool where This: ?Sized + Network { <This as Network>::needs_blocks(a0) }
 fn _Offline_1(x: &Offline) { match x { Offline => {} } }
 fn _impls_42(x: Box<Offline>) -> Box<impl ?Sized + Clone + Copy + Debug + Network + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _OpenError_1(x: OpenError) -> OpenError<Error> { x }
@@ -470,14 +863,17 @@ const _: () = { struct Stub<T>(T); impl<This, _Disk, _Write> Schema for Stub<(Th
   fn clear(_: &redb::WriteTransaction) -> std::result::Result<(), redb::Error> { panic!() }
   fn load(_: &redb::ReadTransaction) -> std::result::Result<_Disk, Flaw> { panic!() }
   fn load_working(_: &redb::ReadTransaction) -> std::result::Result<_Disk, Flaw> { panic!() }
+  fn prune(_: &redb::WriteTransaction) -> std::result::Result<Option<bool>, redb::Error> { panic!() }
   fn apply(_: &redb::WriteTransaction, _: &_Write) -> std::result::Result<(), redb::Error> { panic!() } } };
 fn _bounds_2<This>() where This: ?Sized + Schema { fn implied<This>() where This: ?Sized + Schema, This: 'static, <This as Schema>::Disk: , <This as Schema>::Write:  {  } implied::<This>() }
 fn _format_1<This>() -> String where This: ?Sized + Schema { <This as Schema>::format() }
 fn _clear_1<This>(a0: &redb::WriteTransaction) -> std::result::Result<(), redb::Error> where This: ?Sized + Schema { <This as Schema>::clear(a0) }
 fn _load_1<This>(a0: &redb::ReadTransaction) -> std::result::Result<<This as Schema>::Disk, Flaw> where This: ?Sized + Schema { <This as Schema>::load(a0) }
 fn _load_working_1<This>(a0: &redb::ReadTransaction) -> std::result::Result<<This as Schema>::Disk, Flaw> where This: ?Sized + Schema { <This as Schema>::load_working(a0) }
+fn _prune_1<This>(a0: &redb::WriteTransaction) -> std::result::Result<Option<bool>, redb::Error> where This: ?Sized + Schema { <This as Schema>::prune(a0) }
 fn _apply_1<This>(a0: &redb::WriteTransaction, a1: &<This as Schema>::Write) -> std::result::Result<(), redb::Error> where This: ?Sized + Schema { <This as Schema>::apply(a0, a1) }
 fn _SharedCounter_1<B, N>(x: &SharedCounter<B, N>) where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { match x { SharedCounter { .. } => {} } }
+fn _status_1(a0: &SharedCounter<Database<MerkleTables<concord_systems::counter::Text<[u8; 32]>>>, concord_adapters::counter::Announcer>) -> concord_adapters::counter::Status { <SharedCounter<Database<MerkleTables<concord_systems::counter::Text<[u8; 32]>>>, concord_adapters::counter::Announcer>>::status(a0) }
 fn _open_3<N>(a0: impl AsRef<std::path::Path>, a1: &str, a2: N, a3: Durability) -> std::result::Result<SharedCounter<Database<MerkleTables<Ids>>, N>, OpenError> where N: Network, N: Send, N: 'static { <SharedCounter<Database<MerkleTables<Ids>>, N>>::open(a0, a1, a2, a3) }
 fn _resume_2<N>(a0: impl AsRef<std::path::Path>, a1: &str, a2: N, a3: Durability) -> std::result::Result<SharedCounter<Database<MerkleTables<Ids>>, N>, OpenError> where N: Network, N: Send, N: 'static { <SharedCounter<Database<MerkleTables<Ids>>, N>>::resume(a0, a1, a2, a3) }
 fn _on_2<B, N>(a0: B, a1: &str, a2: concord_systems::counter::Generation, a3: N, a4: Durability) -> std::result::Result<SharedCounter<B, N>, OpenError<B::Error>> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>>, B: Send, B: 'static, N: Network, N: Send, N: 'static { <SharedCounter<B, N>>::on(a0, a1, a2, a3, a4) }
@@ -518,7 +914,7 @@ fn _impls_61<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + Schema<Disk = conco
 fn _Unreachable_1(x: &Unreachable) { match x { Unreachable => {} } }
 fn _impls_62(x: Box<Unreachable>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
 }
-mod concord_adapters_catalog_api { use crate::*;
+mod concord_adapters__catalog_api { use crate::*;
 use concord_adapters::catalog::{Checkpoint, MvccStore, Options, Watcher};
 fn _Checkpoint_1(x: &Checkpoint) { match x { Checkpoint { .. } => {} } }
 fn _impls_1(x: Box<Checkpoint>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
@@ -534,8 +930,8 @@ fn _Watcher_1(x: &Watcher) { match x { Watcher { .. } => {} } }
 fn _start_1<S>(a0: S, a1: concord_systems::catalog::shell::SharedEngine, a2: concord_systems::catalog::Settings, a3: Options, a4: impl Fn(&concord_systems::catalog::Error) + Send + 'static) -> std::io::Result<Watcher> where S: concord_systems::catalog::Store, S: Send, S: 'static { <Watcher>::start::<S>(a0, a1, a2, a3, a4) }
 fn _impls_4(x: Box<Watcher>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::ops::Drop> { x }
 }
-mod concord_adapters_causal_api { use crate::*;
-use concord_adapters::causal::{Authority, CertificateError, Certified, Config, ConnectionError, Directory, Durable, Event, Files, Folder, Found, Identity, IdentityError, Incoming, Limits, MAX_BODY, Mark, Node, NodeError, Opened, Outgoing, Past, Peer, Recorder, Relief, RequestError, Requests, Since, StoreError, Timeouts, write_certificates};
+mod concord_adapters__causal_api { use crate::*;
+use concord_adapters::causal::{Authority, CertificateError, Certified, Config, ConnectionError, Directory, Durable, DurableReplica, Event, Files, Folder, Found, Identity, IdentityError, Incoming, Limits, MAX_BODY, Mark, Node, NodeError, Opened, Outgoing, Past, Peer, PeerStatus, Recorder, Relief, RequestError, Requests, Since, Status, StoreError, Timeouts, write_certificates};
 fn _Authority_1(x: &Authority) { match x { Authority { .. } => {} } }
 fn _new_1() -> std::result::Result<Authority, CertificateError> { <Authority>::new() }
 fn _certificate_1(a0: &Authority) -> String { <Authority>::certificate(a0) }
@@ -578,7 +974,7 @@ fn _state_1<'this, D>(a0: &'this Durable<D>) -> &'this concord_systems::causal::
 fn _member_1<'this, D>(a0: &'this Durable<D>) -> &'this concord_systems::causal::incarnation::Member where D: Directory { <Durable<D>>::member(a0) }
 fn _files_2<'this, D>(a0: &'this Durable<D>) -> &'this Files<D> where D: Directory { <Durable<D>>::files(a0) }
 fn _step_1<D>(a0: &mut Durable<D>, a1: concord_systems::causal::Input) -> std::result::Result<concord_systems::causal::Output, StoreError> where D: Directory { <Durable<D>>::step(a0, a1) }
-fn _look_1<D>(a0: &mut Durable<D>, a1: &concord_systems::causal::trace::live::Look) -> std::result::Result<concord_systems::replay::Answer, StoreError> where D: Directory { <Durable<D>>::look(a0, a1) }
+fn _look_1<D>(a0: &mut Durable<D>, a1: &concord_systems::causal::trace::live::Look) -> std::result::Result<concord_trace::Answer, StoreError> where D: Directory { <Durable<D>>::look(a0, a1) }
 fn _tidy_1<D>(a0: &mut Durable<D>) -> std::result::Result<(), StoreError> where D: Directory { <Durable<D>>::tidy(a0) }
 fn _checkpoint_1<D>(a0: &mut Durable<D>) -> std::result::Result<(), StoreError> where D: Directory { <Durable<D>>::checkpoint(a0) }
 fn _close_1<D>(a0: Durable<D>) -> std::result::Result<(), StoreError> where D: Directory { <Durable<D>>::close(a0) }
@@ -592,93 +988,112 @@ fn _impls_8<D>(x: Box<Durable<D>>) -> Box<impl ?Sized + Unpin> where D: Unpin { 
 fn _impls_9<D>(x: Box<Durable<D>>) -> Box<impl ?Sized + UnwindSafe> where D: UnwindSafe { x }
 fn _impls_10<D>(x: Box<Durable<D>>) -> Box<impl ?Sized + RefUnwindSafe> where D: RefUnwindSafe { x }
 fn _impls_11<D>(x: Box<Durable<D>>) -> Box<impl ?Sized + Debug> where D: Debug { x }
-fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Incoming { from: f0, error: f1 } => {is!(f0: std::net::SocketAddr); is!(f1: &'a (dyn std::error::Error));} Event::Accept(f0) => {is!(f0: &'a std::io::Error);} Event::Lost { peer: f0, error: f1 } => {is!(f0: &'a concord_systems::causal::Name); is!(f1: &'a ConnectionError);} Event::Reached { peer: f0 } => {is!(f0: &'a concord_systems::causal::Name);} Event::Late { peer: f0 } => {is!(f0: &'a concord_systems::causal::Name);} Event::Unnamed => {} Event::Behind => {} Event::CaughtUp { submitted: f0 } => {is!(f0: usize);} Event::Failed(f0) => {is!(f0: &'a StoreError);} _ => {} } }
-fn _impls_12<'a>(x: Box<Event<'a>>) -> Box<impl ?Sized + Debug + Unpin> { x }
+fn _DurableReplica_1<D>(x: &DurableReplica<D>) { match x { DurableReplica { .. } => {} } }
+fn _open_2<D>(a0: D, a1: std::sync::Arc<concord_systems::causal::Settings>, a2: Option<&std::path::Path>) -> std::result::Result<DurableReplica<D>, StoreError> where D: Directory { <DurableReplica<D>>::open(a0, a1, a2) }
+const fn _replica_1<'this, D>(a0: &'this DurableReplica<D>) -> &'this concord_systems::causal::replica::Replica where D: Directory { <DurableReplica<D>>::replica(a0) }
+fn _submit_1<D>(a0: &mut DurableReplica<D>, a1: &concord_systems::causal::FramedRequest) -> std::result::Result<std::result::Result<concord_systems::causal::Submitted, concord_systems::causal::SubmitError>, StoreError> where D: Directory { <DurableReplica<D>>::submit(a0, a1) }
+fn _step_2<D, T, E>(a0: &mut DurableReplica<D>, a1: impl FnOnce(&mut concord_systems::causal::replica::Replica) -> std::result::Result<(Option<concord_systems::causal::replica::Commit>, T), E>) -> std::result::Result<std::result::Result<T, E>, StoreError> where D: Directory { <DurableReplica<D>>::step::<T, E>(a0, a1) }
+fn _look_2<D>(a0: &mut DurableReplica<D>, a1: &concord_systems::causal::trace::live::Look) -> std::result::Result<concord_trace::Answer, StoreError> where D: Directory { <DurableReplica<D>>::look(a0, a1) }
+fn _tidy_2<D>(a0: &mut DurableReplica<D>) -> std::result::Result<(), StoreError> where D: Directory { <DurableReplica<D>>::tidy(a0) }
+fn _close_2<D>(a0: DurableReplica<D>) -> std::result::Result<(), StoreError> where D: Directory { <DurableReplica<D>>::close(a0) }
+fn _impls_12<D>(x: Box<DurableReplica<D>>) -> Box<impl ?Sized + Send> where D: Send { x }
+fn _impls_13<D>(x: Box<DurableReplica<D>>) -> Box<impl ?Sized + Sync> where D: Sync { x }
+fn _impls_14<D>(x: Box<DurableReplica<D>>) -> Box<impl ?Sized + Unpin> where D: Unpin { x }
+fn _impls_15<D>(x: Box<DurableReplica<D>>) -> Box<impl ?Sized + UnwindSafe> where D: UnwindSafe { x }
+fn _impls_16<D>(x: Box<DurableReplica<D>>) -> Box<impl ?Sized + RefUnwindSafe> where D: RefUnwindSafe { x }
+fn _impls_17<D>(x: Box<DurableReplica<D>>) -> Box<impl ?Sized + Debug> where D: Debug { x }
+fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Incoming { from: f0, error: f1 } => {is!(f0: std::net::SocketAddr); is!(f1: &'a (dyn std::error::Error));} Event::Accept(f0) => {is!(f0: &'a std::io::Error);} Event::Lost { peer: f0, error: f1 } => {is!(f0: &'a concord_systems::causal::Name); is!(f1: &'a ConnectionError);} Event::Reached { peer: f0 } => {is!(f0: &'a concord_systems::causal::Name);} Event::Late { peer: f0 } => {is!(f0: &'a concord_systems::causal::Name);} Event::Unnamed => {} Event::Behind => {} Event::CaughtUp { submitted: f0 } => {is!(f0: usize);} Event::Incompatible { peer: f0, reason: f1 } => {is!(f0: &'a concord_systems::causal::Name); is!(f1: &'a concord_systems::causal::replica::Incompatible);} Event::Failed(f0) => {is!(f0: &'a StoreError);} _ => {} } }
+fn _impls_18<'a>(x: Box<Event<'a>>) -> Box<impl ?Sized + Debug + Unpin> { x }
 fn _Files_1<D>(x: &Files<D>) { match x { Files { .. } => {} } }
-fn _open_2<D>(a0: D, a1: std::sync::Arc<concord_systems::causal::Settings>, a2: Option<Mark>) -> std::result::Result<(Files<D>, Opened), StoreError> where D: Directory { <Files<D>>::open(a0, a1, a2) }
+fn _open_3<D>(a0: D, a1: std::sync::Arc<concord_systems::causal::Settings>, a2: Option<Mark>) -> std::result::Result<(Files<D>, Opened), StoreError> where D: Directory { <Files<D>>::open(a0, a1, a2) }
 fn _mark_1<D>(a0: &Files<D>) -> Mark where D: Directory { <Files<D>>::mark(a0) }
 fn _directory_1<'this, D>(a0: &'this Files<D>) -> &'this D where D: Directory { <Files<D>>::directory(a0) }
 fn _write_1<D>(a0: &mut Files<D>, a1: &concord_systems::causal::Write) -> std::result::Result<(), StoreError> where D: Directory { <Files<D>>::write(a0, a1) }
 fn _sync_2<D>(a0: &mut Files<D>) -> std::result::Result<(), StoreError> where D: Directory { <Files<D>>::sync(a0) }
-fn _tidy_2<D>(a0: &mut Files<D>, a1: &concord_systems::causal::Disk) -> std::result::Result<(), StoreError> where D: Directory { <Files<D>>::tidy(a0, a1) }
+fn _tidy_3<D>(a0: &mut Files<D>, a1: &concord_systems::causal::Disk) -> std::result::Result<(), StoreError> where D: Directory { <Files<D>>::tidy(a0, a1) }
 fn _checkpoint_2<D>(a0: &mut Files<D>, a1: &concord_systems::causal::Disk) -> std::result::Result<(), StoreError> where D: Directory { <Files<D>>::checkpoint(a0, a1) }
-fn _impls_13<D>(x: Box<Files<D>>) -> Box<impl ?Sized + Send> where D: Send { x }
-fn _impls_14<D>(x: Box<Files<D>>) -> Box<impl ?Sized + Sync> where D: Sync { x }
-fn _impls_15<D>(x: Box<Files<D>>) -> Box<impl ?Sized + Unpin> where D: Unpin { x }
-fn _impls_16<D>(x: Box<Files<D>>) -> Box<impl ?Sized + UnwindSafe> where D: UnwindSafe { x }
-fn _impls_17<D>(x: Box<Files<D>>) -> Box<impl ?Sized + RefUnwindSafe> where D: RefUnwindSafe { x }
-fn _impls_18<D>(x: Box<Files<D>>) -> Box<impl ?Sized + Debug> where D: Debug { x }
+fn _impls_19<D>(x: Box<Files<D>>) -> Box<impl ?Sized + Send> where D: Send { x }
+fn _impls_20<D>(x: Box<Files<D>>) -> Box<impl ?Sized + Sync> where D: Sync { x }
+fn _impls_21<D>(x: Box<Files<D>>) -> Box<impl ?Sized + Unpin> where D: Unpin { x }
+fn _impls_22<D>(x: Box<Files<D>>) -> Box<impl ?Sized + UnwindSafe> where D: UnwindSafe { x }
+fn _impls_23<D>(x: Box<Files<D>>) -> Box<impl ?Sized + RefUnwindSafe> where D: RefUnwindSafe { x }
+fn _impls_24<D>(x: Box<Files<D>>) -> Box<impl ?Sized + Debug> where D: Debug { x }
 fn _Folder_1(x: &Folder) { match x { Folder { .. } => {} } }
-fn _open_3(a0: impl Into<std::path::PathBuf>) -> std::result::Result<Folder, StoreError> { <Folder>::open(a0) }
+fn _open_4(a0: impl Into<std::path::PathBuf>) -> std::result::Result<Folder, StoreError> { <Folder>::open(a0) }
 fn _path_1<'this>(a0: &'this Folder) -> &'this std::path::Path { <Folder>::path(a0) }
-fn _impls_19(x: Box<Folder>) -> Box<impl ?Sized + Debug + Directory + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_25(x: Box<Folder>) -> Box<impl ?Sized + Debug + Directory + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Found_1(x: &Found) { match x { Found::New => {} Found::Unused => {} Found::Used { since: f0, tails: f1 } => {is!(f0: Option<Since>); is!(f1: u64);} } }
-fn _impls_20(x: Box<Found>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_26(x: Box<Found>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Identity_1(x: &Identity) { match x { Identity { .. } => {} } }
 fn _dial_1<P>(a0: &Identity, a1: &str, a2: &str, a3: Timeouts, a4: impl FnOnce(&std::net::TcpStream) -> std::io::Result<P>) -> std::result::Result<(Outgoing, P), ConnectionError> { <Identity>::dial::<P>(a0, a1, a2, a3, a4) }
 fn _welcome_1(a0: &Identity, a1: std::net::TcpStream, a2: Timeouts) -> std::result::Result<Incoming, ConnectionError> { <Identity>::welcome(a0, a1, a2) }
 fn _load_1(a0: &std::path::Path, a1: &std::path::Path, a2: &std::path::Path) -> std::result::Result<Identity, IdentityError> { <Identity>::load(a0, a1, a2) }
-fn _impls_21(x: Box<Identity>) -> Box<impl ?Sized + Clone + Debug + Send + Sync + Unpin> { x }
+fn _impls_27(x: Box<Identity>) -> Box<impl ?Sized + Clone + Debug + Send + Sync + Unpin> { x }
 fn _IdentityError_1(x: &IdentityError) { match x { IdentityError::Pem { file: f0, expected: f1, source: f2 } => {is!(f0: std::path::PathBuf); is!(f1: &'static str); is!(f2: rustls::pki_types::pem::Error);} IdentityError::Roots { file: f0, found: f1 } => {is!(f0: std::path::PathBuf); is!(f1: usize);} IdentityError::Unusable { file: f0, why: f1 } => {is!(f0: std::path::PathBuf); is!(f1: String);} _ => {} } }
-fn _impls_22(x: Box<IdentityError>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
+fn _impls_28(x: Box<IdentityError>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
 fn _Incoming_1(x: &Incoming) { match x { Incoming { .. } => {} } }
 fn _receive_1(a0: &mut Incoming) -> std::result::Result<Option<bytes::Bytes>, ConnectionError> { <Incoming>::receive(a0) }
 fn _confirm_1(a0: &mut Incoming, a1: u32) -> std::result::Result<(), ConnectionError> { <Incoming>::confirm(a0, a1) }
-fn _close_2(a0: Incoming) { <Incoming>::close(a0) }
-fn _impls_23(x: Box<Incoming>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
+fn _close_3(a0: Incoming) { <Incoming>::close(a0) }
+fn _impls_29(x: Box<Incoming>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
 fn _Limits_1(x: &Limits) { match x { Limits { timeouts: f0, connections: f1, pause: f2, longest_pause: f3, bulk: f4 } => {is!(f0: Timeouts); is!(f1: usize); is!(f2: std::time::Duration); is!(f3: std::time::Duration); is!(f4: usize);} } }
-fn _impls_24(x: Box<Limits>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_30(x: Box<Limits>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 const fn _MAX_BODY_1() -> usize { MAX_BODY }
 fn _Mark_1(x: &Mark) { match x { Mark { generation: f0, send: f1, receive: f2, journal: f3 } => {is!(f0: u64); is!(f1: u64); is!(f2: u64); is!(f3: u64);} } }
-fn _impls_25(x: Box<Mark>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_26<'de>(x: Box<Mark>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_31(x: Box<Mark>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_32<'de>(x: Box<Mark>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Node_1(x: &Node) { match x { Node { .. } => {} } }
 fn _start_1(a0: Config, a1: impl Fn(Event<'_>) + Send + Sync + 'static) -> std::result::Result<Node, NodeError> { <Node>::start(a0, a1) }
 fn _address_1(a0: &Node) -> std::net::SocketAddr { <Node>::address(a0) }
 fn _requests_1(a0: &Node) -> Requests { <Node>::requests(a0) }
 fn _shutdown_1(a0: Node) -> std::result::Result<(), NodeError> { <Node>::shutdown(a0) }
-fn _impls_27(x: Box<Node>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
+fn _impls_33(x: Box<Node>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
 fn _NodeError_1(x: &NodeError) { match x { NodeError::Store(f0) => {is!(f0: StoreError);} NodeError::Listen(f0) => {is!(f0: std::io::Error);} NodeError::Peers { found: f0, expected: f1 } => {is!(f0: String); is!(f1: String);} NodeError::Certificate { found: f0, expected: f1 } => {is!(f0: String); is!(f1: String);} NodeError::Thread(f0) => {is!(f0: std::io::Error);} NodeError::Panicked => {} _ => {} } }
-fn _impls_28(x: Box<NodeError>) -> Box<impl ?Sized + Debug + From<StoreError> + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
+fn _impls_34(x: Box<NodeError>) -> Box<impl ?Sized + Debug + From<StoreError> + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
 fn _Opened_1(x: &Opened) { match x { Opened { disk: f0, is_new: f1, since: f2 } => {is!(f0: concord_systems::causal::Disk); is!(f1: bool); is!(f2: Option<Since>);} } }
-fn _impls_29(x: Box<Opened>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_35(x: Box<Opened>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Outgoing_1(x: &Outgoing) { match x { Outgoing { .. } => {} } }
 fn _transfer_1(a0: &mut Outgoing, a1: &[u8]) -> std::result::Result<(), ConnectionError> { <Outgoing>::transfer(a0, a1) }
 fn _greet_1(a0: &mut Outgoing, a1: &concord_systems::causal::incarnation::Greeting) -> std::result::Result<Option<concord_systems::causal::incarnation::Welcome>, ConnectionError> { <Outgoing>::greet(a0, a1) }
-fn _close_3(a0: Outgoing) { <Outgoing>::close(a0) }
-fn _impls_30(x: Box<Outgoing>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
+fn _close_4(a0: Outgoing) { <Outgoing>::close(a0) }
+fn _impls_36(x: Box<Outgoing>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
 fn _Past_1(x: &Past) { match x { Past { .. } => {} } }
 fn _mark_2(a0: &Past) -> Option<Mark> { <Past>::mark(a0) }
-fn _impls_31(x: Box<Past>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_37(x: Box<Past>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Peer_1(x: &Peer) { match x { Peer { address: f0, server_name: f1 } => {is!(f0: String); is!(f1: String);} } }
 fn _parse_1(a0: &str) -> Option<Peer> { <Peer>::parse(a0) }
-fn _impls_32(x: Box<Peer>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_38(x: Box<Peer>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _PeerStatus_1(x: &PeerStatus) { match x { PeerStatus::Unknown => {} PeerStatus::Ahead => {} PeerStatus::Current => {} PeerStatus::Incompatible => {} _ => {} } }
+fn _impls_39(x: Box<PeerStatus>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Recorder_1(x: &Recorder) { match x { Recorder { .. } => {} } }
-fn _open_4(a0: &std::path::Path, a1: &concord_systems::causal::Settings) -> std::result::Result<(Recorder, Past), StoreError> { <Recorder>::open(a0, a1) }
+fn _open_5(a0: &std::path::Path, a1: &concord_systems::causal::Settings) -> std::result::Result<(Recorder, Past), StoreError> { <Recorder>::open(a0, a1) }
 fn _begin_1(a0: &mut Recorder, a1: &str, a2: serde_json::Value, a3: Mark) -> std::result::Result<(), StoreError> { <Recorder>::begin(a0, a1, a2, a3) }
-fn _end_1(a0: &mut Recorder, a1: &concord_systems::replay::Answer) -> std::result::Result<(), StoreError> { <Recorder>::end(a0, a1) }
-fn _note_1(a0: &mut Recorder, a1: &str, a2: serde_json::Value, a3: &concord_systems::replay::Answer) -> std::result::Result<(), StoreError> { <Recorder>::note(a0, a1, a2, a3) }
+fn _end_1(a0: &mut Recorder, a1: &concord_trace::Answer) -> std::result::Result<(), StoreError> { <Recorder>::end(a0, a1) }
+fn _note_1(a0: &mut Recorder, a1: &str, a2: serde_json::Value, a3: &concord_trace::Answer) -> std::result::Result<(), StoreError> { <Recorder>::note(a0, a1, a2, a3) }
 fn _begin_recovery_1(a0: &mut Recorder, a1: &Past, a2: Found, a3: Mark) -> std::result::Result<Option<u64>, StoreError> { <Recorder>::begin_recovery(a0, a1, a2, a3) }
-fn _impls_33(x: Box<Recorder>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_40(x: Box<Recorder>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Relief_1(x: &Relief) { match x { Relief::NotDue => {} Relief::Given(f0) => {is!(f0: Vec<concord_systems::causal::Name>);} Relief::Impossible { peer: f0, bytes: f1 } => {is!(f0: concord_systems::causal::Name); is!(f1: u64);} } }
-fn _impls_34(x: Box<Relief>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_41(x: Box<Relief>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _RequestError_1(x: &RequestError) { match x { RequestError::TooLarge { bytes: f0, limit: f1 } => {is!(f0: usize); is!(f1: usize);} RequestError::Unanswered(f0) => {is!(f0: concord_systems::causal::shell::Unanswered);} _ => {} } }
-fn _impls_35(x: Box<RequestError>) -> Box<impl ?Sized + Debug + From<concord_systems::causal::shell::Unanswered> + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+fn _impls_42(x: Box<RequestError>) -> Box<impl ?Sized + Debug + From<concord_systems::causal::shell::Unanswered> + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
 fn _Requests_1(x: &Requests) { match x { Requests { .. } => {} } }
-fn _submit_1(a0: &Requests, a1: concord_systems::causal::FramedRequest) -> std::result::Result<std::result::Result<concord_systems::causal::Submitted, concord_systems::causal::SubmitError>, RequestError> { <Requests>::submit(a0, a1) }
-fn _look_2(a0: &Requests, a1: concord_systems::causal::trace::live::Look) -> std::result::Result<concord_systems::replay::Answer, RequestError> { <Requests>::look(a0, a1) }
+fn _submit_2(a0: &Requests, a1: concord_systems::causal::FramedRequest) -> std::result::Result<std::result::Result<concord_systems::causal::Submitted, concord_systems::causal::SubmitError>, RequestError> { <Requests>::submit(a0, a1) }
+fn _status_1(a0: &Requests) -> std::result::Result<Status, RequestError> { <Requests>::status(a0) }
+fn _look_3(a0: &Requests, a1: concord_systems::causal::trace::live::Look) -> std::result::Result<concord_trace::Answer, RequestError> { <Requests>::look(a0, a1) }
 fn _settings_1<'this>(a0: &'this Requests) -> &'this concord_systems::causal::Settings { <Requests>::settings(a0) }
-fn _impls_36(x: Box<Requests>) -> Box<impl ?Sized + Clone + Debug + Send + Sync + Unpin> { x }
+fn _impls_43(x: Box<Requests>) -> Box<impl ?Sized + Clone + Debug + Send + Sync + Unpin> { x }
 fn _Since_1(x: &Since) { match x { Since { sent: f0, sent_whole: f1, received: f2, delivered: f3, cursors: f4, removed: f5 } => {is!(f0: u64); is!(f1: bool); is!(f2: u64); is!(f3: u64); is!(f4: u64); is!(f5: bool);} } }
-fn _impls_37(x: Box<Since>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_44(x: Box<Since>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Status_1(x: &Status) { match x { Status { incarnation: f0, heads: f1, peers: f2, .. } => {is!(f0: u64); is!(f1: Vec<concord_systems::causal::replica::MessageId>); is!(f2: std::collections::btree_map::BTreeMap<concord_systems::causal::Name, PeerStatus>);} } }
+fn _impls_45(x: Box<Status>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _StoreError_1(x: &StoreError) { match x { StoreError::InUse { directory: f0 } => {is!(f0: String);} StoreError::Unchanged { file: f0, task: f1, source: f2 } => {is!(f0: String); is!(f1: &'static str); is!(f2: std::io::Error);} StoreError::Damaged { file: f0, offset: f1, found: f2, expected: f3 } => {is!(f0: String); is!(f1: u64); is!(f2: String); is!(f3: String);} StoreError::OtherNode { file: f0, found: f1, expected: f2 } => {is!(f0: String); is!(f1: String); is!(f2: String);} StoreError::RolledBack { file: f0, node: f1, reached: f2, found: f3 } => {is!(f0: String); is!(f1: String); is!(f2: u64); is!(f3: u64);} StoreError::Unrecoverable { directory: f0, source: f1 } => {is!(f0: String); is!(f1: concord_systems::causal::RecoverError);} StoreError::SetBack { directory: f0, source: f1 } => {is!(f0: String); is!(f1: concord_systems::causal::incarnation::TakeOverError);} StoreError::Write { file: f0, task: f1, offset: f2, source: f3 } => {is!(f0: String); is!(f1: &'static str); is!(f2: u64); is!(f3: std::io::Error);} StoreError::Stopped { directory: f0 } => {is!(f0: String);} StoreError::Unsupported { directory: f0, found: f1 } => {is!(f0: String); is!(f1: &'static str);} _ => {} } }
-fn _impls_38(x: Box<StoreError>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
-fn _impls_39(x: Box<NodeError>) -> Box<impl ?Sized + From<StoreError>> { x }
+fn _impls_46(x: Box<StoreError>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
+fn _impls_47(x: Box<NodeError>) -> Box<impl ?Sized + From<StoreError>> { x }
 fn _Timeouts_1(x: &Timeouts) { match x { Timeouts { connect: f0, handshake: f1, progress: f2, idle: f3 } => {is!(f0: std::time::Duration); is!(f1: std::time::Duration); is!(f2: std::time::Duration); is!(f3: std::time::Duration);} } }
-fn _impls_40(x: Box<Timeouts>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_48(x: Box<Timeouts>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _write_certificates_1(a0: &std::path::Path, a1: &[String]) -> std::result::Result<(), CertificateError> { write_certificates(a0, a1) }
 }
-mod concord_adapters_codec_api { use crate::*;
+mod concord_adapters__codec_api { use crate::*;
 use concord_adapters::codec::{Bytes, Codec, decode_block, decode_entry, encode_block, encode_entry, sha256};
 const _: () = { struct Stub<T>(T); impl<This> Bytes for Stub<(This,)> where Self: Sized {
   fn to_bytes(self: &Self) -> impl AsRef<[u8]> { [] }
@@ -703,13 +1118,13 @@ fn _encode_block_1<I>(a0: &concord_systems::merkle::Block<I>) -> Vec<u8> where I
 fn _encode_entry_1<I>(a0: &concord_systems::merkle::Entry<I>) -> Vec<u8> where I: Codec { encode_entry::<I>(a0) }
 fn _sha256_1<I>(a0: &concord_systems::merkle::Block<I>) -> [u8; 32] where I: Codec { sha256::<I>(a0) }
 }
-mod concord_adapters_counter_api { use crate::*;
-use concord_adapters::counter::{Announcer, Config, Event, Limits, Node, NodeCounter, NodeError, Options, PostError, Posts, RequestError, Requests, Traffic};
+mod concord_adapters__counter_api { use crate::*;
+use concord_adapters::counter::{Announcer, Config, Event, Limits, Node, NodeCounter, NodeError, Options, PostError, Posts, RequestError, Requests, Status, Traffic};
 fn _Announcer_1(x: &Announcer) { match x { Announcer { .. } => {} } }
 fn _impls_1(x: Box<Announcer>) -> Box<impl ?Sized + Clone + Debug + Send + Sync + Unpin + concord_adapters::Network + concord_systems::broadcast::PubSub<Vec<u8>, Error = std::io::Error>> { x }
 fn _Config_1(x: &Config) { match x { Config { name: f0, store: f1, listener: f2, peers: f3, identity: f4, durability: f5, limits: f6 } => {is!(f0: String); is!(f1: std::path::PathBuf); is!(f2: std::net::TcpListener); is!(f3: std::collections::btree_map::BTreeMap<String, concord_adapters::causal::Peer>); is!(f4: Option<concord_adapters::causal::Identity>); is!(f5: concord_adapters::Durability); is!(f6: Limits);} } }
 fn _impls_2(x: Box<Config>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
-fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Peers(f0) => {is!(f0: concord_adapters::peers::Event<'a>);} Event::Failed(f0) => {is!(f0: &'a concord_adapters::CallError);} _ => {} } }
+fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Peers(f0) => {is!(f0: concord_adapters::peers::Event<'a>);} Event::Failed(f0) => {is!(f0: &'a concord_adapters::CallError);} Event::NewGeneration => {} _ => {} } }
 fn _impls_3<'a>(x: Box<Event<'a>>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
 fn _Limits_1(x: &Limits) { match x { Limits { connections: f0, announcements: f1, reannounce: f2, repair: f3 } => {is!(f0: concord_adapters::peers::Limits); is!(f1: std::num::NonZeroU64); is!(f2: std::time::Duration); is!(f3: std::time::Duration);} } }
 fn _impls_4(x: Box<Limits>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
@@ -727,7 +1142,7 @@ fn _impls_5(x: Box<Node>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x 
 fn _NodeCounter_1(x: &NodeCounter) { is!(x: concord_adapters::SharedCounter<concord_adapters::Database<concord_adapters::MerkleTables<concord_adapters::Ids>>, Announcer>) }
 fn _NodeError_1(x: &NodeError) { match x { NodeError::Open(f0) => {is!(f0: concord_adapters::OpenError);} NodeError::Peers(f0) => {is!(f0: concord_adapters::peers::PeersError);} NodeError::Trace { file: f0, source: f1 } => {is!(f0: std::path::PathBuf); is!(f1: std::io::Error);} NodeError::Thread(f0) => {is!(f0: std::io::Error);} _ => {} } }
 fn _impls_6(x: Box<NodeError>) -> Box<impl ?Sized + Debug + From<concord_adapters::OpenError> + From<concord_adapters::peers::PeersError> + From<std::io::Error> + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
-fn _Options_1(x: &Options) { match x { Options { resume: f0, trace: f1, .. } => {is!(f0: bool); is!(f1: Option<std::path::PathBuf>);} } }
+fn _Options_1(x: &Options) { match x { Options { resume: f0, keep_blocks: f1, trace: f2, .. } => {is!(f0: bool); is!(f1: bool); is!(f2: Option<std::path::PathBuf>);} } }
 fn _impls_7(x: Box<Options>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _PostError_1(x: &PostError) { match x { PostError::Refused(f0) => {is!(f0: concord_systems::stats::Failure);} PostError::Request(f0) => {is!(f0: RequestError);} _ => {} } }
 fn _impls_8(x: Box<PostError>) -> Box<impl ?Sized + Debug + From<RequestError> + From<concord_systems::stats::Failure> + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
@@ -736,16 +1151,23 @@ fn _act_1(a0: &Posts, a1: concord_systems::stats::Op<std::sync::Arc<str>>) -> st
 fn _count_1(a0: &Posts, a1: concord_systems::stats::Stat, a2: &str) -> std::result::Result<u64, PostError> { <Posts>::count(a0, a1, a2) }
 fn _stats_1(a0: &Posts, a1: &str) -> std::result::Result<concord_systems::stats::TweetStats<std::sync::Arc<str>>, PostError> { <Posts>::stats(a0, a1) }
 fn _impls_9(x: Box<Posts>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
-fn _RequestError_1(x: &RequestError) { match x { RequestError::Commit(f0) => {is!(f0: concord_adapters::CommitError);} RequestError::Call(f0) => {is!(f0: concord_adapters::CallError);} RequestError::Trace(f0) => {is!(f0: std::io::Error);} _ => {} } }
+fn _RequestError_1(x: &RequestError) { match x { RequestError::Commit(f0) => {is!(f0: concord_adapters::CommitError);} RequestError::Call(f0) => {is!(f0: concord_adapters::CallError);} RequestError::Trace(f0) => {is!(f0: std::io::Error);} RequestError::Amount(f0) => {is!(f0: u64);} _ => {} } }
 fn _impls_10(x: Box<RequestError>) -> Box<impl ?Sized + Debug + From<concord_adapters::CallError> + From<concord_adapters::CommitError> + From<std::io::Error> + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
 fn _impls_11(x: Box<PostError>) -> Box<impl ?Sized + From<RequestError>> { x }
 fn _Requests_1(x: &Requests) { match x { Requests { .. } => {} } }
 fn _increment_1(a0: &mut Requests, a1: &str) -> std::result::Result<(), RequestError> { <Requests>::increment(a0, a1) }
 fn _decrement_1(a0: &mut Requests, a1: &str) -> std::result::Result<(), RequestError> { <Requests>::decrement(a0, a1) }
 fn _commit_1(a0: &Requests) -> std::result::Result<(), RequestError> { <Requests>::commit(a0) }
+fn _stage_1(a0: &mut Requests, a1: concord_systems::counter::Direction, a2: &str, a3: u64) -> std::result::Result<(), RequestError> { <Requests>::stage(a0, a1, a2, a3) }
+fn _stage_action_1(a0: &mut Requests, a1: &Posts, a2: concord_systems::stats::Op<std::sync::Arc<str>>) -> std::result::Result<concord_systems::stats::Returns<std::sync::Arc<str>>, PostError> { <Requests>::stage_action(a0, a1, a2) }
+fn _flush_1(a0: &mut Requests) -> std::result::Result<(), RequestError> { <Requests>::flush(a0) }
 fn _read_1(a0: &Requests, a1: &str) -> std::result::Result<u64, RequestError> { <Requests>::read(a0, a1) }
 fn _impls_12(x: Box<Requests>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
+fn _Status_1(x: &Status) { match x { Status { generation: f0, heads: f1, is_complete: f2, peers: f3, .. } => {is!(f0: concord_systems::counter::Generation); is!(f1: usize); is!(f2: bool); is!(f3: Vec<String>);} } }
+fn _impls_13(x: Box<Status>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Traffic_1(x: &Traffic) { match x { Traffic { .. } => {} } }
+fn _entries_sent_1(a0: &Traffic) -> u64 { <Traffic>::entries_sent(a0) }
+fn _entries_received_1(a0: &Traffic) -> u64 { <Traffic>::entries_received(a0) }
 fn _announced_1(a0: &Traffic) -> u64 { <Traffic>::announced(a0) }
 fn _heard_1(a0: &Traffic) -> u64 { <Traffic>::heard(a0) }
 fn _dropped_1(a0: &Traffic) -> u64 { <Traffic>::dropped(a0) }
@@ -753,9 +1175,9 @@ fn _merged_1(a0: &Traffic) -> u64 { <Traffic>::merged(a0) }
 fn _unfetched_1(a0: &Traffic) -> u64 { <Traffic>::unfetched(a0) }
 fn _queued_1(a0: &Traffic) -> u64 { <Traffic>::queued(a0) }
 fn _behind_1(a0: &Traffic) -> std::collections::btree_map::BTreeMap<String, u64> { <Traffic>::behind(a0) }
-fn _impls_13(x: Box<Traffic>) -> Box<impl ?Sized + Debug + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_14(x: Box<Traffic>) -> Box<impl ?Sized + Debug + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
-mod concord_adapters_gossip_api { use crate::*;
+mod concord_adapters__gossip_api { use crate::*;
 use concord_adapters::gossip::{Gossip, GossipError, HEARTBEAT, STALL};
 fn _Gossip_1(x: &Gossip) { match x { Gossip { .. } => {} } }
 fn _open_1(a0: std::net::TcpListener, a1: impl Into<Box<[std::net::SocketAddr]>>, a2: std::time::Duration) -> std::result::Result<Gossip, GossipError> { <Gossip>::open(a0, a1, a2) }
@@ -768,7 +1190,7 @@ fn _impls_2(x: Box<GossipError>) -> Box<impl ?Sized + Debug + Send + Sync + Unpi
 const fn _HEARTBEAT_1() -> std::time::Duration { HEARTBEAT }
 const fn _STALL_1() -> std::time::Duration { STALL }
 }
-mod concord_adapters_peers_api { use crate::*;
+mod concord_adapters__peers_api { use crate::*;
 use concord_adapters::peers::{Config, Event, Limits, Peers, PeersError, Served};
 fn _Config_1(x: &Config) { match x { Config { name: f0, listener: f1, peers: f2, identity: f3, limits: f4 } => {is!(f0: String); is!(f1: std::net::TcpListener); is!(f2: std::collections::btree_map::BTreeMap<String, concord_adapters::causal::Peer>); is!(f3: Option<concord_adapters::causal::Identity>); is!(f4: Limits);} } }
 fn _impls_1(x: Box<Config>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
@@ -797,7 +1219,7 @@ fn _bounds_1<This>() where This: ?Sized + Served { fn implied<This>() where This
 fn _answer_1<This>(a0: &This, a1: &[u8]) -> Option<Vec<u8>> where This: ?Sized + Served { <This as Served>::answer(a0, a1) }
 fn _greeting_1<This>(a0: &This) -> Option<Vec<u8>> where This: ?Sized + Served { <This as Served>::greeting(a0) }
 }
-mod concord_adapters_pullsync_api { use crate::*;
+mod concord_adapters__pullsync_api { use crate::*;
 use concord_adapters::pullsync::{ChunkStore, Config, Event, Intervals, Limits, Node, NodeError, Peer, Requests, Status, Synced, Tally};
 fn _ChunkStore_1(x: &ChunkStore) { match x { ChunkStore { .. } => {} } }
 fn _open_1(a0: impl AsRef<std::path::Path>, a1: concord_systems::pullsync::Address, a2: usize) -> std::result::Result<ChunkStore, concord_adapters::Error> { <ChunkStore>::open(a0, a1, a2) }
@@ -815,7 +1237,7 @@ fn _sync_1(a0: &ChunkStore) -> std::result::Result<(), concord_systems::pullsync
 fn _impls_1(x: Box<ChunkStore>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + concord_systems::pullsync::Storage<concord_systems::pullsync::Real>> { x }
 fn _Config_1(x: &Config) { match x { Config { overlay: f0, batches: f1, depth: f2, store: f3, listener: f4, peers: f5, limits: f6 } => {is!(f0: concord_systems::pullsync::Address); is!(f1: concord_systems::pullsync::Batches); is!(f2: u8); is!(f3: std::path::PathBuf); is!(f4: std::net::TcpListener); is!(f5: Vec<String>); is!(f6: Limits);} } }
 fn _impls_2(x: Box<Config>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Accept(f0) => {is!(f0: &'a std::io::Error);} Event::Incoming { from: f0, error: f1 } => {is!(f0: std::net::SocketAddr); is!(f1: &'a concord_adapters::pullsync::transport::TransportError);} Event::Lost { peer: f0, error: f1 } => {is!(f0: &'a str); is!(f1: &'a concord_adapters::pullsync::transport::TransportError);} Event::Connected { peer: f0 } => {is!(f0: concord_systems::pullsync::Address);} Event::Exposed { address: f0 } => {is!(f0: &'a str);} Event::Rejected { peer: f0 } => {is!(f0: concord_systems::pullsync::Address);} Event::Failed(f0) => {is!(f0: &'a concord_systems::pullsync::StoreError);} _ => {} } }
+fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Accept(f0) => {is!(f0: &'a std::io::Error);} Event::Incoming { from: f0, error: f1 } => {is!(f0: std::net::SocketAddr); is!(f1: &'a concord_adapters::pullsync::transport::TransportError);} Event::Lost { peer: f0, error: f1 } => {is!(f0: &'a str); is!(f1: &'a concord_adapters::pullsync::transport::TransportError);} Event::Connected { peer: f0 } => {is!(f0: concord_systems::pullsync::Address);} Event::Exposed { address: f0 } => {is!(f0: &'a str);} Event::Rejected { peer: f0 } => {is!(f0: concord_systems::pullsync::Address);} Event::Failed(f0) => {is!(f0: &'a concord_systems::pullsync::StoreError);} Event::Cloned { peer: f0, alias: f1 } => {is!(f0: concord_systems::pullsync::Address); is!(f1: concord_systems::pullsync::Address);} _ => {} } }
 fn _impls_3<'a>(x: Box<Event<'a>>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
 fn _Intervals_1(x: &Intervals) { match x { Intervals { peer: f0, bin: f1, set: f2 } => {is!(f0: concord_systems::pullsync::Address); is!(f1: u8); is!(f2: String);} } }
 fn _impls_4(x: Box<Intervals>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -848,7 +1270,7 @@ fn _impls_11(x: Box<Synced>) -> Box<impl ?Sized + Clone + Copy + Debug + Default
 fn _Tally_1(x: &Tally) { match x { Tally { sealed: f0, failed: f1, stopped: f2, stored: f3, rejected: f4 } => {is!(f0: u64); is!(f1: u64); is!(f2: u64); is!(f3: u64); is!(f4: u64);} } }
 fn _impls_12(x: Box<Tally>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 }
-mod concord_adapters_pullsync_transport_api { use crate::*;
+mod concord_adapters__pullsync__transport_api { use crate::*;
 use concord_adapters::pullsync::transport::{Bounds, Connection, Opener, Side, Stream, TransportError, connect, receive};
 fn _Bounds_1(x: &Bounds) { match x { Bounds { patience: f0, streams: f1 } => {is!(f0: std::time::Duration); is!(f1: usize);} } }
 fn _impls_1(x: Box<Bounds>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
@@ -872,165 +1294,39 @@ fn _impls_6(x: Box<TransportError>) -> Box<impl ?Sized + Debug + From<std::io::E
 async fn _connect_1(a0: &[std::net::SocketAddr], a1: std::time::Duration) -> std::result::Result<tokio::net::TcpStream, TransportError> { connect(a0, a1).await }
 async fn _receive_1(a0: &mut (impl tokio::io::AsyncRead + Unpin), a1: &mut concord_systems::pullsync::wire::Reader, a2: concord_systems::pullsync::wire::Kind) -> std::result::Result<concord_systems::pullsync::wire::Message, concord_systems::pullsync::Reason> { receive(a0, a1, a2).await }
 }
-mod concord_models_api { use crate::*;
-use concord_models::{SYSTEMS};
-const fn _SYSTEMS_1() -> &'static [concord_models::registry::System] { SYSTEMS }
-}
-mod concord_models_broadcast_api { use crate::*;
-use concord_models::broadcast::{Action, Call, End, Process, Program, Publications, Returned, SYSTEM, Thread, Threads};
-fn _Action_1(x: &Action) { match x { Action::Begin(f0) => {is!(f0: u8);} Action::Receive(f0, f1, f2) => {is!(f0: u8); is!(f1: concord_systems::broadcast::ReceiveStep); is!(f2: Option<concord_systems::broadcast::Choice>);} Action::Next(f0, f1, f2) => {is!(f0: u8); is!(f1: concord_systems::broadcast::NextStep); is!(f2: Option<concord_systems::broadcast::Choice>);} Action::Broadcast(f0) => {is!(f0: u8);} Action::Published(f0) => {is!(f0: u8);} Action::Stuck(f0) => {is!(f0: u8);} } }
-fn _impls_1(x: Box<Action>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_2<'de>(x: Box<Action>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Call_1(x: &Call) { match x { Call::Receive(f0) => {is!(f0: u8);} Call::Next => {} Call::Broadcast(f0) => {is!(f0: u8);} Call::Cancel => {} Call::Signal(f0) => {is!(f0: u8);} } }
-fn _impls_3(x: Box<Call>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _End_1(x: &End) { match x { End::Done => {} End::Stopped(f0) => {is!(f0: concord_systems::broadcast::Stop);} End::Stuck => {} } }
-fn _impls_4(x: Box<End>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Process_1(x: &Process) { match x { Process { .. } => {} } }
-fn _impls_5(x: Box<Process>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Program_1(x: &Program) { match x { Program { name: f0, calls: f1, repeats: f2 } => {is!(f0: &'static str); is!(f1: Vec<Call>); is!(f2: bool);} } }
-fn _impls_6(x: Box<Program>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Publications_1(x: &Publications) { match x { Publications::Whenever => {} Publications::Last => {} } }
-fn _impls_7(x: Box<Publications>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Returned_1(x: &Returned) { match x { Returned::Received(f0) => {is!(f0: concord_systems::broadcast::Receipt);} Returned::Taken(f0) => {is!(f0: std::result::Result<concord_systems::broadcast::Taken<u8>, concord_systems::broadcast::Stop>);} Returned::Done => {} } }
-fn _impls_8(x: Box<Returned>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
-const fn _SYSTEM_1() -> concord_models::registry::System { SYSTEM }
-fn _Thread_1(x: &Thread) { match x { Thread { .. } => {} } }
-fn _impls_9(x: Box<Thread>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Threads_1(x: &Threads) { match x { Threads { capacity: f0, strategies: f1, programs: f2, pending: f3, cancelled: f4, publications: f5, order: f6, keeps_returns: f7, fair: f8 } => {is!(f0: std::num::NonZeroU64); is!(f1: concord_systems::broadcast::Strategies); is!(f2: Vec<Program>); is!(f3: Vec<u8>); is!(f4: bool); is!(f5: Publications); is!(f6: Vec<concord_systems::broadcast::Choice>); is!(f7: bool); is!(f8: bool);} } }
-fn _impls_10(x: Box<Threads>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_models::checker::Checkable + stateright::Model<State = Process, Action = Action>> { x }
-}
-mod concord_models_broadcast_cases_api { use crate::*;
-use concord_models::broadcast::cases::{ALL, Case, Outcome, Outcomes, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9, outcomes};
-const fn _ALL_1() -> [Case; 12] { ALL }
-fn _Case_1(x: &Case) { match x { Case { name: f0, capacity: f1, pending: f2, cancelled: f3, threads: f4 } => {is!(f0: &'static str); is!(f1: std::num::NonZeroU64); is!(f2: &'static [u8]); is!(f3: bool); is!(f4: &'static [&'static [concord_models::broadcast::Call]]);} } }
-fn _impls_1(x: Box<Case>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Outcome_1(x: &Outcome) { match x { Outcome { calls: f0, closed: f1, dropped: f2, rejected: f3, pending: f4, aborted: f5 } => {is!(f0: Vec<Vec<concord_models::broadcast::Returned>>); is!(f1: bool); is!(f2: u64); is!(f3: u64); is!(f4: Vec<u8>); is!(f5: Option<concord_systems::broadcast::Abort>);} } }
-fn _impls_2(x: Box<Outcome>) -> Box<impl ?Sized + Clone + Debug + Eq + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
-fn _Outcomes_1(x: &Outcomes) { match x { Outcomes { ended: f0, stuck: f1 } => {is!(f0: std::collections::BTreeSet<Outcome>); is!(f1: std::collections::BTreeSet<Outcome>);} } }
-fn _impls_3(x: Box<Outcomes>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-const fn _W1_1() -> Case { W1 }
-const fn _W2_1() -> Case { W2 }
-const fn _W3_1() -> Case { W3 }
-const fn _W4_1() -> Case { W4 }
-const fn _W5_1() -> Case { W5 }
-const fn _W6_1() -> Case { W6 }
-const fn _W7_1() -> Case { W7 }
-const fn _W8A_1() -> Case { W8A }
-const fn _W8B_1() -> Case { W8B }
-const fn _W8C_1() -> Case { W8C }
-const fn _W8D_1() -> Case { W8D }
-const fn _W9_1() -> Case { W9 }
-fn _outcomes_1(a0: &Case, a1: concord_systems::broadcast::Strategies, a2: &[concord_systems::broadcast::Choice]) -> Outcomes { outcomes(a0, a1, a2) }
-}
-mod concord_models_catalog_api { use crate::*;
-use concord_models::catalog::{SYSTEM};
-const fn _SYSTEM_1() -> concord_models::registry::System { SYSTEM }
-}
-mod concord_models_catalog_nodes_api { use crate::*;
-use concord_models::catalog::nodes::{Action, Cluster, Nodes, Stage};
-fn _Action_1(x: &Action) { match x { Action::Start(f0) => {is!(f0: u8);} Action::Crash(f0) => {is!(f0: u8);} Action::Bootstrap(f0) => {is!(f0: u8);} Action::Tick(f0) => {is!(f0: u8);} Action::Read(f0) => {is!(f0: u8);} Action::Edit(f0, f1) => {is!(f0: u8); is!(f1: u8);} Action::Step(f0, f1, f2) => {is!(f0: u8); is!(f1: u8); is!(f2: Stage);} Action::Write(f0) => {is!(f0: u8);} Action::Checkpoint => {} Action::Rollback => {} Action::Register => {} } }
-fn _impls_1(x: Box<Action>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_2<'de>(x: Box<Action>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Cluster_1(x: &Cluster) { match x { Cluster { .. } => {} } }
-fn _impls_3(x: Box<Cluster>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Nodes_1(x: &Nodes) { match x { Nodes { .. } => {} } }
-fn _impls_4(x: Box<Nodes>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_models::checker::Checkable + stateright::Model<State = Cluster, Action = Action>> { x }
-fn _Stage_1(x: &Stage) { match x { Stage::Routes => {} Stage::Commit => {} Stage::Adopt => {} Stage::Bootstrap => {} Stage::Sync => {} } }
-fn _impls_5(x: Box<Stage>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_6<'de>(x: Box<Stage>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-}
-mod concord_models_catalog_store_oracle_api { use crate::*;
-use concord_models::catalog::store::oracle::{History};
-fn _History_1(x: &History) { match x { History { .. } => {} } }
-fn _put_1(a0: &mut History, a1: &bytes::Bytes, a2: &bytes::Bytes, a3: u64, a4: u64) { <History>::put(a0, a1, a2, a3, a4) }
-fn _delete_1(a0: &mut History, a1: &bytes::Bytes, a2: u64) { <History>::delete(a0, a1, a2) }
-fn _commit_1(a0: &mut History, a1: &[concord_systems::catalog::Mutation], a2: u64, a3: concord_systems::catalog::CommitAt) -> std::result::Result<u64, &'static str> { <History>::commit(a0, a1, a2, a3) }
-fn _compact_1(a0: &mut History, a1: u64) { <History>::compact(a0, a1) }
-fn _set_min_retained_ts_1(a0: &mut History, a1: u64) { <History>::set_min_retained_ts(a0, a1) }
-fn _get_1(a0: &History, a1: &[u8], a2: u64) -> std::result::Result<bytes::Bytes, &'static str> { <History>::get(a0, a1, a2) }
-fn _exists_1(a0: &History, a1: &[u8], a2: u64) -> std::result::Result<bool, &'static str> { <History>::exists(a0, a1, a2) }
-fn _scan_1(a0: &History, a1: &[u8], a2: Option<&[u8]>, a3: usize, a4: u64) -> std::result::Result<Vec<concord_systems::catalog::Pair>, &'static str> { <History>::scan(a0, a1, a2, a3, a4) }
-fn _reverse_scan_1(a0: &History, a1: &[u8], a2: Option<&[u8]>, a3: usize, a4: u64) -> std::result::Result<Vec<concord_systems::catalog::Pair>, &'static str> { <History>::reverse_scan(a0, a1, a2, a3, a4) }
-fn _latest_commit_ts_1(a0: &History, a1: &[u8]) -> Option<u64> { <History>::latest_commit_ts(a0, a1) }
-fn _last_commit_ts_1(a0: &History) -> u64 { <History>::last_commit_ts(a0) }
-fn _min_retained_ts_1(a0: &History) -> u64 { <History>::min_retained_ts(a0) }
-fn _hides_by_expiry_1(a0: &History, a1: &[u8], a2: u64) -> bool { <History>::hides_by_expiry(a0, a1, a2) }
-fn _impls_1(x: Box<History>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-}
-mod concord_models_causal_api { use crate::*;
-use concord_models::causal::{Applies, Call, Causal, Packet, SYSTEM, Tick, Wire};
-fn _Applies_1(x: &Applies) { match x { Applies::Anytime => {} Applies::AtOnce => {} } }
-fn _impls_1(x: Box<Applies>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Call_1(x: &Call) { match x { Call::Submit(f0) => {is!(f0: concord_systems::causal::Request);} Call::Stranger(f0) => {is!(f0: Wire);} } }
-fn _impls_2(x: Box<Call>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_3<'de>(x: Box<Call>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Causal_1(x: &Causal) { match x { Causal { settings: f0, applies: f1, fair: f2 } => {is!(f0: Vec<std::sync::Arc<concord_systems::causal::Settings>>); is!(f1: Applies); is!(f2: bool);} } }
-fn _profile_1(a0: &Causal) -> concord_systems::causal::Profile { <Causal>::profile(a0) }
-fn _impls_4(x: Box<Causal>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_models::cluster::Protocol<Machine = concord_systems::causal::State, Disk = concord_systems::causal::Disk, Message = Packet, Call = Call, Reply = bool, Query = (), Answer = (), Tick = Tick>> { x }
-fn _Packet_1(x: &Packet) { match x { Packet::Transfer { upto: f0, wire: f1 } => {is!(f0: u64); is!(f1: Wire);} Packet::Stored { upto: f0 } => {is!(f0: u64);} } }
-fn _impls_5(x: Box<Packet>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_6<'de>(x: Box<Packet>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-const fn _SYSTEM_1() -> concord_models::registry::System { SYSTEM }
-fn _Tick_1(x: &Tick) { match x { Tick::Flush(f0) => {is!(f0: concord_systems::causal::Node);} Tick::Apply => {} } }
-fn _impls_7(x: Box<Tick>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_8<'de>(x: Box<Tick>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Wire_1(x: &Wire) { match x { Wire(f0) => {is!(f0: bytes::Bytes);} } }
-fn _impls_9(x: Box<Wire>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_10<'de>(x: Box<Wire>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-}
-mod concord_models_causal_oracle_api { use crate::*;
-use concord_models::causal::oracle::{Element, Elements, Place, expected, observed};
-fn _Element_1(x: &Element) { match x { Element { dots: f0, contents: f1 } => {is!(f0: std::collections::BTreeSet<(usize, u64)>); is!(f1: concord_systems::causal::Contents);} } }
-fn _impls_1(x: Box<Element>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Elements_1(x: &Elements) { is!(x: std::collections::btree_map::BTreeMap<Place, Element>) }
-fn _Place_1(x: &Place) { match x { Place { user: f0, mails_of: f1, pair: f2 } => {is!(f0: concord_systems::causal::Name); is!(f1: Option<concord_systems::causal::Name>); is!(f2: concord_systems::causal::Pair);} } }
-fn _impls_2(x: Box<Place>) -> Box<impl ?Sized + Clone + Debug + Eq + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _expected_1(a0: &[&concord_systems::causal::Message]) -> Elements { expected(a0) }
-fn _observed_1(a0: &concord_systems::causal::Sets) -> Elements { observed(a0) }
-}
-mod concord_models_causal_workload_api { use crate::*;
-use concord_models::causal::workload::{Cluster, Shape, history, reordered};
-fn _Cluster_1(x: &Cluster) { match x { Cluster { .. } => {} } }
-fn _new_1(a0: u64, a1: concord_systems::causal::Profile, a2: u16) -> Cluster { <Cluster>::new(a0, a1, a2) }
-fn _record_1<'this>(a0: &'this Cluster, a1: concord_systems::causal::Node) -> &'this concord_systems::causal::Record { <Cluster>::record(a0, a1) }
-fn _messages_1<'this>(a0: &'this Cluster) -> &'this [std::sync::Arc<concord_systems::causal::Message>] { <Cluster>::messages(a0) }
-fn _submit_1(a0: &mut Cluster, a1: concord_systems::causal::Node) -> std::sync::Arc<concord_systems::causal::Message> { <Cluster>::submit(a0, a1) }
-fn _deliver_1(a0: &mut Cluster, a1: concord_systems::causal::Node) -> bool { <Cluster>::deliver(a0, a1) }
-fn _settle_1(a0: &mut Cluster) { <Cluster>::settle(a0) }
-fn _impls_1(x: Box<Cluster>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Shape_1(x: &Shape) { match x { Shape { profile: f0, nodes: f1, messages: f2 } => {is!(f0: concord_systems::causal::Profile); is!(f1: u16); is!(f2: usize);} } }
-fn _impls_2(x: Box<Shape>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _history_1(a0: u64, a1: Shape) -> Vec<std::sync::Arc<concord_systems::causal::Message>> { history(a0, a1) }
-fn _reordered_1(a0: u64, a1: &[std::sync::Arc<concord_systems::causal::Message>]) -> Vec<std::sync::Arc<concord_systems::causal::Message>> { reordered(a0, a1) }
-}
-mod concord_models_check_api { use crate::*;
-use concord_models::check::{Named, Path};
+mod concord_checker__check_api { use crate::*;
+use concord_checker::check::{Named, Path, Searchable, SearchableActor, SearchableHistory};
 fn _Named_1(x: &Named) { match x { Named { .. } => {} } }
-fn _full_1<M>(a0: Named, a1: impl Into<concord::Check<M>>) -> Named where M: stateright::Model, M: Send, M: Sync, M: 'static, M::State: Clone, M::State: PartialEq, M::State: Hash, M::State: Debug, M::State: Send, M::State: Sync, M::Action: Clone, M::Action: PartialEq, M::Action: Debug { <Named>::full::<M>(a0, a1) }
-fn _variant_1<M>(a0: Named, a1: &'static str, a2: &'static [&'static str], a3: impl Into<concord::Check<M>>) -> Named where M: stateright::Model, M: Send, M: Sync, M: 'static, M::State: Clone, M::State: PartialEq, M::State: Hash, M::State: Debug, M::State: Send, M::State: Sync, M::Action: Clone, M::Action: PartialEq, M::Action: Debug { <Named>::variant::<M>(a0, a1, a2, a3) }
+fn _full_1<M>(a0: Named, a1: impl Into<concord::Check<M>>) -> Named where M: Searchable { <Named>::full::<M>(a0, a1) }
+fn _variant_1<M>(a0: Named, a1: &'static str, a2: &'static [&'static str], a3: impl Into<concord::Check<M>>) -> Named where M: Searchable { <Named>::variant::<M>(a0, a1, a2, a3) }
 fn _may_stop_1(a0: Named) -> Named { <Named>::may_stop(a0) }
-fn _impls_1(x: Box<Named>) -> Box<impl ?Sized + Clone + Send + Sync + Unpin + concord_models::registry::Subject> { x }
+fn _impls_1(x: Box<Named>) -> Box<impl ?Sized + Clone + Send + Sync + Unpin + concord_checker::registry::Subject> { x }
+fn _impls_2(x: Box<Box<dyn concord_checker::registry::Subject>>) -> Box<impl ?Sized + From<Named>> { x }
 fn _Path_1<M>(x: &Path<M>) where M: stateright::Model { match x { Path { start: f0, steps: f1, cycle_start: f2 } => {is!(f0: M::State); is!(f1: Vec<(M::Action, M::State)>); is!(f2: Option<usize>);} } }
-fn _impls_2<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Send> where <M as stateright::Model>::State: Send, <M as stateright::Model>::Action: Send, M: stateright::Model { x }
-fn _impls_3<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Sync> where <M as stateright::Model>::State: Sync, <M as stateright::Model>::Action: Sync, M: stateright::Model { x }
-fn _impls_4<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Unpin> where <M as stateright::Model>::State: Unpin, <M as stateright::Model>::Action: Unpin, M: stateright::Model { x }
-fn _impls_5<M>(x: Box<Path<M>>) -> Box<impl ?Sized + UnwindSafe> where <M as stateright::Model>::State: UnwindSafe, <M as stateright::Model>::Action: UnwindSafe, M: stateright::Model { x }
-fn _impls_6<M>(x: Box<Path<M>>) -> Box<impl ?Sized + RefUnwindSafe> where <M as stateright::Model>::State: RefUnwindSafe, <M as stateright::Model>::Action: RefUnwindSafe, M: stateright::Model { x }
-fn _impls_7<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Debug> where M: stateright::Model<State: Debug, Action: Debug> { x }
+fn _impls_3<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Send> where <M as stateright::Model>::State: Send, <M as stateright::Model>::Action: Send, M: stateright::Model { x }
+fn _impls_4<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Sync> where <M as stateright::Model>::State: Sync, <M as stateright::Model>::Action: Sync, M: stateright::Model { x }
+fn _impls_5<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Unpin> where <M as stateright::Model>::State: Unpin, <M as stateright::Model>::Action: Unpin, M: stateright::Model { x }
+fn _impls_6<M>(x: Box<Path<M>>) -> Box<impl ?Sized + UnwindSafe> where <M as stateright::Model>::State: UnwindSafe, <M as stateright::Model>::Action: UnwindSafe, M: stateright::Model { x }
+fn _impls_7<M>(x: Box<Path<M>>) -> Box<impl ?Sized + RefUnwindSafe> where <M as stateright::Model>::State: RefUnwindSafe, <M as stateright::Model>::Action: RefUnwindSafe, M: stateright::Model { x }
+fn _impls_8<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Debug> where M: stateright::Model<State: Debug, Action: Debug> { x }
+fn _bounds_1<This>() where This: ?Sized + Searchable { fn implied<This>() where This: ?Sized + Searchable, This: stateright::Model<State: Clone + PartialEq + Hash + Debug + Send + Sync, Action: Clone + PartialEq + Debug> + Send + Sync + 'static {  } implied::<This>() }
+fn _bounds_2<This>() where This: ?Sized + SearchableActor { fn implied<This>() where This: ?Sized + SearchableActor, This: stateright::actor::Actor<Msg: Ord + Send + Sync, Timer: Ord + Send + Sync, State: Send + Sync, Storage: Send + Sync, Random: Send + Sync> + 'static {  } implied::<This>() }
+fn _bounds_3<This>() where This: ?Sized + SearchableHistory { fn implied<This>() where This: ?Sized + SearchableHistory, This: Clone + Debug + Hash + PartialEq + Send + Sync + 'static {  } implied::<This>() }
 }
-mod concord_models_checker_api { use crate::*;
-use concord_models::checker::{Bound, Bounds, CORRECT, Checkable, Claim, Counterexample, Coverage, DiskError, Drawing, Edge, Enabled, Estimate, Explained, Explanation, FairKinds, Fairness, Goal, Job, Judgement, Kind, Lane, Limits, Line, Mark, MarkKind, Node, Notice, Observer, Outcome, Peer, Picture, Pictured, Predicate, Progress, PropertyVerdict, Reference, Report, Reproduction, Rerun, RerunVerdict, Run, SCHEMA, Saved, SearchError, Sequence, Simulated, Stated, States, Step, Stop, Trial, Walk, Walks, bounds, check, check_distributed, check_on_disk, claims, digest, draw, explain_found, explore, peer, peer_depth_first, peer_with, picture, reproduce, rerun, safety, set_bound, shape, simulate, tell, tell_path, trial, walk};
+mod concord_checker__checker_api { use crate::*;
+use concord_checker::checker::{Assurance, Bound, Bounds, CORRECT, Checkable, Claim, Comparison, Counterexample, Coverage, DiskError, Drawing, Edge, Enabled, Estimate, Explained, Explanation, FairKinds, Fairness, Goal, Job, Judgement, Kind, Lane, Line, Mark, MarkKind, Node, Notice, Observer, Outcome, Peer, Picture, Pictured, Predicate, Progress, PropertyVerdict, Reference, Report, Reproduction, Rerun, RerunVerdict, Run, SCHEMA, Saved, SearchError, Sequence, Simulated, Stated, States, Step, Trial, Walk, Walks, abort_check, bounds, check, check_distributed, check_on_disk, claims, digest, draw, explain_found, explore, peer, peer_depth_first, peer_with, picture, reproduce, rerun, safety, set_bound, shape, simulate, tell, tell_path, trial, walk};
+fn _Assurance_1(x: &Assurance) { match x { Assurance { comparison: f0, fingerprint_bits: f1, fingerprint_seed: f2, symmetry: f3, cut_transitions: f4, warnings: f5, .. } => {is!(f0: Comparison); is!(f1: u32); is!(f2: u64); is!(f3: bool); is!(f4: Option<u64>); is!(f5: Vec<String>);} } }
+fn _impls_1(x: Box<Assurance>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
 fn _Bound_1<'a>(x: &Bound<'a>) { match x { Bound { .. } => {} } }
 fn _by_1<'a>(a0: impl FnOnce(u64) -> std::result::Result<(), String> + 'a) -> Bound<'a> { <Bound<'a>>::by(a0) }
 fn _number_1<'a, N>(a0: &'a mut N) -> Bound<'a> where N: std::convert::TryFrom<u64, Error: std::fmt::Display> { <Bound<'a>>::number::<N>(a0) }
-fn _impls_1<'a>(x: Box<Bound<'a>>) -> Box<impl ?Sized + Unpin> { x }
+fn _impls_2<'a>(x: Box<Bound<'a>>) -> Box<impl ?Sized + Unpin> { x }
 fn _Bounds_1(x: &Bounds) { is!(x: serde_json::Map<String, serde_json::Value>) }
 const fn _CORRECT_1() -> &'static str { CORRECT }
 const _: () = { struct Stub<T>(T); impl<This> Checkable for Stub<(This,)> where Self: stateright::Model<State: Clone + Eq + Hash + Debug + serde::Serialize + Send + Sync, Action: Clone + Eq + Debug + serde::Serialize + serde::de::DeserializeOwned + Send + Sync> + Send + Sync + Sized + 'static {
   fn bounds(self: &Self) -> Bounds { panic!() }
   fn kinds(self: &Self) -> Vec<&'static str> { panic!() }
   fn kind_of(self: &Self, _: &<Self as stateright::Model>::Action) -> &'static str { panic!() }
-  fn instance_of(self: &Self, _: &<Self as stateright::Model>::Action) -> u64 { panic!() }
   fn describe(self: &Self, _: &<Self as stateright::Model>::Action) -> String { panic!() }
   fn claims(self: &Self) -> Vec<Claim<Self>> { panic!() } } };
 const _: () = { struct Stub<T>(T); impl<This> Checkable for Stub<(This,)> where Self: stateright::Model<State: Clone + Eq + Hash + Debug + serde::Serialize + Send + Sync, Action: Clone + Eq + Debug + serde::Serialize + serde::de::DeserializeOwned + Send + Sync> + Send + Sync + Sized + 'static {
@@ -1038,17 +1334,23 @@ const _: () = { struct Stub<T>(T); impl<This> Checkable for Stub<(This,)> where 
   fn kinds(self: &Self) -> Vec<&'static str> { panic!() }
   fn kind_of(self: &Self, _: &<Self as stateright::Model>::Action) -> &'static str { panic!() }
   fn knows(self: &Self, _: &str) -> bool { panic!() }
+  fn is_optional(self: &Self, _: &str) -> bool { panic!() }
   fn instance_of(self: &Self, _: &<Self as stateright::Model>::Action) -> u64 { panic!() }
+  fn may_terminate(self: &Self, _: &<Self as stateright::Model>::State) -> bool { panic!() }
   fn describe(self: &Self, _: &<Self as stateright::Model>::Action) -> String { panic!() }
   fn claims(self: &Self) -> Vec<Claim<Self>> { panic!() }
   fn readable(self: &Self, _: &<Self as stateright::Model>::State) -> serde_json::Value { panic!() }
+  fn displayed(self: &Self, _: &<Self as stateright::Model>::State) -> serde_json::Value { panic!() }
+  fn views(self: &Self, _: &<Self as stateright::Model>::State) -> Vec<(String, String)> { panic!() }
   fn logged_state(self: &Self, _: &<Self as stateright::Model>::State) -> serde_json::Value { panic!() }
   fn logged_action(self: &Self, _: &<Self as stateright::Model>::Action) -> (String, serde_json::Value) { panic!() }
+  fn logged_counters(self: &Self) -> &'static [&'static str] { panic!() }
   fn may_log(self: &Self, _: &str) -> bool { panic!() }
   fn label(self: &Self, _: &<Self as stateright::Model>::State) -> Option<String> { panic!() }
   fn lanes(self: &Self, _: &<Self as stateright::Model>::State) -> Vec<Lane> { panic!() }
   fn mark(self: &Self, _: &<Self as stateright::Model>::Action) -> Option<Mark> { panic!() }
   fn marks(self: &Self, _: &[<Self as stateright::Model>::State], _: &[<Self as stateright::Model>::Action]) -> Vec<Vec<Mark>> { panic!() }
+  fn conclusion(self: &Self, _: &[<Self as stateright::Model>::State], _: &[<Self as stateright::Model>::Action]) -> Vec<String> { panic!() }
   fn representative(self: &Self, _: &<Self as stateright::Model>::State) -> Option<<Self as stateright::Model>::State> { panic!() }
   fn use_symmetry(self: &mut Self) -> std::result::Result<(), String> { panic!() }
   fn changeable(self: &mut Self) -> Vec<(&'static str, Bound<'_>)> { panic!() }
@@ -1058,196 +1360,208 @@ fn _bounds_2<This>(a0: &This) -> Bounds where This: ?Sized + Checkable { <This a
 fn _kinds_1<This>(a0: &This) -> Vec<&'static str> where This: ?Sized + Checkable { <This as Checkable>::kinds(a0) }
 fn _kind_of_1<This>(a0: &This, a1: &<This as stateright::Model>::Action) -> &'static str where This: ?Sized + Checkable { <This as Checkable>::kind_of(a0, a1) }
 fn _knows_1<This>(a0: &This, a1: &str) -> bool where This: ?Sized + Checkable { <This as Checkable>::knows(a0, a1) }
+fn _is_optional_1<This>(a0: &This, a1: &str) -> bool where This: ?Sized + Checkable { <This as Checkable>::is_optional(a0, a1) }
 fn _instance_of_1<This>(a0: &This, a1: &<This as stateright::Model>::Action) -> u64 where This: ?Sized + Checkable { <This as Checkable>::instance_of(a0, a1) }
+fn _may_terminate_1<This>(a0: &This, a1: &<This as stateright::Model>::State) -> bool where This: ?Sized + Checkable { <This as Checkable>::may_terminate(a0, a1) }
 fn _describe_1<This>(a0: &This, a1: &<This as stateright::Model>::Action) -> String where This: ?Sized + Checkable { <This as Checkable>::describe(a0, a1) }
 fn _claims_1<This>(a0: &This) -> Vec<Claim<This>> where This: ?Sized + Checkable { <This as Checkable>::claims(a0) }
 fn _readable_1<This>(a0: &This, a1: &<This as stateright::Model>::State) -> serde_json::Value where This: ?Sized + Checkable { <This as Checkable>::readable(a0, a1) }
+fn _displayed_1<This>(a0: &This, a1: &<This as stateright::Model>::State) -> serde_json::Value where This: ?Sized + Checkable { <This as Checkable>::displayed(a0, a1) }
+fn _views_1<This>(a0: &This, a1: &<This as stateright::Model>::State) -> Vec<(String, String)> where This: ?Sized + Checkable { <This as Checkable>::views(a0, a1) }
 fn _logged_state_1<This>(a0: &This, a1: &<This as stateright::Model>::State) -> serde_json::Value where This: ?Sized + Checkable { <This as Checkable>::logged_state(a0, a1) }
 fn _logged_action_1<This>(a0: &This, a1: &<This as stateright::Model>::Action) -> (String, serde_json::Value) where This: ?Sized + Checkable { <This as Checkable>::logged_action(a0, a1) }
+fn _logged_counters_1<This>(a0: &This) -> &'static [&'static str] where This: ?Sized + Checkable { <This as Checkable>::logged_counters(a0) }
 fn _may_log_1<This>(a0: &This, a1: &str) -> bool where This: ?Sized + Checkable { <This as Checkable>::may_log(a0, a1) }
 fn _label_1<This>(a0: &This, a1: &<This as stateright::Model>::State) -> Option<String> where This: ?Sized + Checkable { <This as Checkable>::label(a0, a1) }
 fn _lanes_1<This>(a0: &This, a1: &<This as stateright::Model>::State) -> Vec<Lane> where This: ?Sized + Checkable { <This as Checkable>::lanes(a0, a1) }
 fn _mark_1<This>(a0: &This, a1: &<This as stateright::Model>::Action) -> Option<Mark> where This: ?Sized + Checkable { <This as Checkable>::mark(a0, a1) }
 fn _marks_1<This>(a0: &This, a1: &[<This as stateright::Model>::State], a2: &[<This as stateright::Model>::Action]) -> Vec<Vec<Mark>> where This: ?Sized + Checkable { <This as Checkable>::marks(a0, a1, a2) }
+fn _conclusion_1<This>(a0: &This, a1: &[<This as stateright::Model>::State], a2: &[<This as stateright::Model>::Action]) -> Vec<String> where This: ?Sized + Checkable { <This as Checkable>::conclusion(a0, a1, a2) }
 fn _representative_1<This>(a0: &This, a1: &<This as stateright::Model>::State) -> Option<<This as stateright::Model>::State> where This: ?Sized + Checkable { <This as Checkable>::representative(a0, a1) }
 fn _use_symmetry_1<This>(a0: &mut This) -> std::result::Result<(), String> where This: ?Sized + Checkable { <This as Checkable>::use_symmetry(a0) }
 fn _changeable_1<'this, This>(a0: &'this mut This) -> Vec<(&'static str, Bound<'this>)> where This: ?Sized + Checkable { <This as Checkable>::changeable(a0) }
 fn _heap_bytes_1<This>(a0: &This, a1: &<This as stateright::Model>::State) -> usize where This: ?Sized + Checkable { <This as Checkable>::heap_bytes(a0, a1) }
 fn _Claim_1<M>(x: &Claim<M>) where M: stateright::Model { match x { Claim { name: f0, goal: f1, fairness: f2 } => {is!(f0: &'static str); is!(f1: Goal<M>); is!(f2: Fairness);} } }
-fn _stated_1<M>(a0: Claim<M>, a1: &'static str) -> Stated<M> where M: stateright::Model { <Claim<M>>::stated(a0, a1) }
 fn _always_1<M>(a0: &'static str, a1: Predicate<M>) -> Claim<M> where M: stateright::Model { <Claim<M>>::always(a0, a1) }
 fn _sometimes_1<M>(a0: &'static str, a1: Predicate<M>) -> Claim<M> where M: stateright::Model { <Claim<M>>::sometimes(a0, a1) }
 fn _leads_to_1<M>(a0: &'static str, a1: Predicate<M>, a2: Predicate<M>, a3: Fairness) -> Claim<M> where M: stateright::Model { <Claim<M>>::leads_to(a0, a1, a2, a3) }
-fn _impls_2<M>(x: Box<Claim<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> where M: stateright::Model { x }
+fn _stated_1<M>(a0: Claim<M>, a1: &'static str) -> Stated<M> where M: stateright::Model { <Claim<M>>::stated(a0, a1) }
+fn _impls_3<M>(x: Box<Claim<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> where M: stateright::Model { x }
+fn _Comparison_1(x: &Comparison) { match x { Comparison::Exact => {} Comparison::Sampled => {} _ => {} } }
+fn _impls_4(x: Box<Comparison>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Counterexample_1(x: &Counterexample) { match x { Counterexample { schema: f0, system: f1, model: f2, variant: f3, bounds: f4, property: f5, kind: f6, fairness: f7, init: f8, steps: f9, cycle_start: f10 } => {is!(f0: String); is!(f1: String); is!(f2: String); is!(f3: String); is!(f4: Bounds); is!(f5: String); is!(f6: Kind); is!(f7: Option<FairKinds>); is!(f8: String); is!(f9: Vec<Step>); is!(f10: Option<usize>);} } }
 fn _file_name_1(a0: &Counterexample) -> String { <Counterexample>::file_name(a0) }
 fn _actions_1(a0: &Counterexample) -> Vec<serde_json::Value> { <Counterexample>::actions(a0) }
-fn _impls_3(x: Box<Counterexample>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_4<'de>(x: Box<Counterexample>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _to_itf_1(a0: &Counterexample, a1: &Explanation) -> String { <Counterexample>::to_itf(a0, a1) }
+fn _impls_5(x: Box<Counterexample>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_6<'de>(x: Box<Counterexample>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Coverage_1(x: &Coverage) { match x { Coverage { walks: f0, pairs: f1, counts_all_states: f2, .. } => {is!(f0: u64); is!(f1: usize); is!(f2: bool);} } }
-fn _impls_5(x: Box<Coverage>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_7(x: Box<Coverage>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _DiskError_1(x: &DiskError) { is!(x: SearchError) }
 fn _Drawing_1(x: &Drawing) { match x { Drawing { nodes: f0, edges: f1, is_cut: f2 } => {is!(f0: Vec<Node>); is!(f1: Vec<Edge>); is!(f2: bool);} } }
 fn _components_1(a0: Drawing) -> Drawing { <Drawing>::components(a0) }
 fn _merged_1(a0: Drawing) -> Drawing { <Drawing>::merged(a0) }
 fn _to_dot_1(a0: &Drawing, a1: &str) -> String { <Drawing>::to_dot(a0, a1) }
-fn _impls_6(x: Box<Drawing>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _impls_7(x: Box<Picture>) -> Box<impl ?Sized + From<Drawing>> { x }
+fn _impls_8(x: Box<Drawing>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_9(x: Box<Picture>) -> Box<impl ?Sized + From<Drawing>> { x }
 fn _Edge_1(x: &Edge) { match x { Edge { from: f0, to: f1, text: f2 } => {is!(f0: usize); is!(f1: usize); is!(f2: String);} } }
-fn _impls_8(x: Box<Edge>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_10(x: Box<Edge>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Enabled_1(x: &Enabled) { match x { Enabled { action: f0, text: f1 } => {is!(f0: serde_json::Value); is!(f1: String);} } }
-fn _impls_9(x: Box<Enabled>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_11(x: Box<Enabled>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Estimate_1(x: &Estimate) { match x { Estimate { growth: f0, states: f1, rate: f2, .. } => {is!(f0: f64); is!(f1: Option<std::ops::RangeInclusive<usize>>); is!(f2: f64);} } }
-fn _impls_10(x: Box<Estimate>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_12(x: Box<Estimate>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Explained_1(x: &Explained) { match x { Explained { change: f0, marks: f1, .. } => {is!(f0: serde_json::Value); is!(f1: Vec<Mark>);} } }
-fn _impls_11(x: Box<Explained>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_12<'de>(x: Box<Explained>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Explanation_1(x: &Explanation) { match x { Explanation { statement: f0, id: f1, lanes: f2, start: f3, steps: f4, .. } => {is!(f0: String); is!(f1: Option<String>); is!(f2: Vec<Lane>); is!(f3: serde_json::Value); is!(f4: Vec<Explained>);} } }
+fn _impls_13(x: Box<Explained>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_14<'de>(x: Box<Explained>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Explanation_1(x: &Explanation) { match x { Explanation { cause: f0, statement: f1, id: f2, lanes: f3, start: f4, steps: f5, views: f6, conclusion: f7, .. } => {is!(f0: String); is!(f1: String); is!(f2: Option<String>); is!(f3: Vec<Lane>); is!(f4: serde_json::Value); is!(f5: Vec<Explained>); is!(f6: Vec<Vec<(String, String)>>); is!(f7: Vec<String>);} } }
 fn _states_1(a0: &Explanation) -> Vec<serde_json::Value> { <Explanation>::states(a0) }
 fn _changes_1(a0: &Explanation) -> Vec<Vec<String>> { <Explanation>::changes(a0) }
-fn _impls_13(x: Box<Explanation>) -> Box<impl ?Sized + Clone + Debug + Default + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_14<'de>(x: Box<Explanation>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_15(x: Box<Explanation>) -> Box<impl ?Sized + Clone + Debug + Default + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_16<'de>(x: Box<Explanation>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _FairKinds_1(x: &FairKinds) { match x { FairKinds { weak: f0, strong: f1 } => {is!(f0: Vec<String>); is!(f1: Vec<String>);} } }
-fn _impls_15(x: Box<FairKinds>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_16<'de>(x: Box<FairKinds>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_17(x: Box<FairKinds>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_18<'de>(x: Box<FairKinds>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Fairness_1(x: &Fairness) { match x { Fairness { weak: f0, strong: f1 } => {is!(f0: &'static [&'static str]); is!(f1: &'static [&'static str]);} } }
-fn _impls_17(x: Box<Fairness>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_19(x: Box<Fairness>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Goal_1<M>(x: &Goal<M>) where M: stateright::Model { match x { Goal::Always(f0) => {is!(f0: Predicate<M>);} Goal::Sometimes(f0) => {is!(f0: Predicate<M>);} Goal::Eventually(f0) => {is!(f0: Predicate<M>);} Goal::LeadsTo(f0, f1) => {is!(f0: Predicate<M>); is!(f1: Predicate<M>);} } }
 fn _kind_1<M>(a0: &Goal<M>) -> Kind where M: stateright::Model { <Goal<M>>::kind(a0) }
 fn _is_liveness_1<M>(a0: &Goal<M>) -> bool where M: stateright::Model { <Goal<M>>::is_liveness(a0) }
-fn _impls_18<M>(x: Box<Goal<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> where M: stateright::Model { x }
+fn _impls_20<M>(x: Box<Goal<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> where M: stateright::Model { x }
 fn _Job_1<'a>(x: &Job<'a>) { match x { Job { model: f0, variant: f1 } => {is!(f0: &'a str); is!(f1: Option<(&'a str, &'a [&'a str])>);} } }
-fn _impls_19<'a>(x: Box<Job<'a>>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_21<'a>(x: Box<Job<'a>>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Judgement_1(x: &Judgement) { match x { Judgement::Pass => {} Judgement::Fail => {} Judgement::Inconclusive => {} } }
-fn _impls_20(x: Box<Judgement>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_21<'de>(x: Box<Judgement>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_22(x: Box<Judgement>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_23<'de>(x: Box<Judgement>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Kind_1(x: &Kind) { match x { Kind::Always => {} Kind::Sometimes => {} Kind::Eventually => {} Kind::LeadsTo => {} } }
 fn _name_1(a0: Kind) -> &'static str { <Kind>::name(a0) }
 fn _is_liveness_2(a0: Kind) -> bool { <Kind>::is_liveness(a0) }
-fn _impls_22(x: Box<Kind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_23<'de>(x: Box<Kind>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_24(x: Box<Kind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_25<'de>(x: Box<Kind>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Lane_1(x: &Lane) { match x { Lane { name: f0, runs: f1 } => {is!(f0: String); is!(f1: bool);} } }
-fn _impls_24(x: Box<Lane>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_25<'de>(x: Box<Lane>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Limits_1(x: &Limits) { match x { Limits { threads: f0, max_states: f1, timeout: f2, memory: f3, interrupt: f4 } => {is!(f0: usize); is!(f1: Option<usize>); is!(f2: Option<std::time::Duration>); is!(f3: Option<usize>); is!(f4: Option<std::sync::Arc<std::sync::atomic::AtomicBool>>);} } }
-fn _impls_26(x: Box<Limits>) -> Box<impl ?Sized + Clone + Debug + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Line_1(x: &Line) { match x { Line::Step { number: f0, text: f1, violates: f2 } => {is!(f0: usize); is!(f1: String); is!(f2: Option<String>);} Line::State(f0) => {is!(f0: String);} Line::Then(f0) => {is!(f0: String);} _ => {} } }
-fn _impls_27(x: Box<Line>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
+fn _impls_26(x: Box<Lane>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_27<'de>(x: Box<Lane>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Line_1(x: &Line) { match x { Line::Step { number: f0, text: f1, violates: f2 } => {is!(f0: usize); is!(f1: String); is!(f2: Option<String>);} Line::State(f0) => {is!(f0: String);} Line::Then(f0) => {is!(f0: String);} Line::Conclusion(f0) => {is!(f0: String);} _ => {} } }
+fn _impls_28(x: Box<Line>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
 fn _Mark_1(x: &Mark) { match x { Mark { kind: f0, lane: f1, from: f2, text: f3, sent: f4, .. } => {is!(f0: MarkKind); is!(f1: String); is!(f2: Option<String>); is!(f3: Option<String>); is!(f4: Option<usize>);} } }
 fn _new_1(a0: MarkKind, a1: impl Into<String>) -> Mark { <Mark>::new(a0, a1) }
 fn _from_1(a0: Mark, a1: impl Into<String>) -> Mark { <Mark>::from(a0, a1) }
 fn _saying_1(a0: Mark, a1: impl Into<String>) -> Mark { <Mark>::saying(a0, a1) }
 fn _sent_1(a0: Mark, a1: usize) -> Mark { <Mark>::sent(a0, a1) }
-fn _impls_28(x: Box<Mark>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_29<'de>(x: Box<Mark>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_29(x: Box<Mark>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_30<'de>(x: Box<Mark>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _MarkKind_1(x: &MarkKind) { match x { MarkKind::Message => {} MarkKind::Repeated => {} MarkKind::Lost => {} MarkKind::Damaged => {} MarkKind::Answer => {} MarkKind::Write => {} MarkKind::Start => {} MarkKind::Stop => {} MarkKind::Crash => {} MarkKind::Fault => {} MarkKind::Local => {} _ => {} } }
-fn _impls_30(x: Box<MarkKind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_31<'de>(x: Box<MarkKind>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_31(x: Box<MarkKind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_32<'de>(x: Box<MarkKind>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Node_1(x: &Node) { match x { Node { digest: f0, text: f1, is_initial: f2 } => {is!(f0: String); is!(f1: String); is!(f2: bool);} } }
-fn _impls_32(x: Box<Node>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Notice_1(x: &Notice) { match x { Notice::Resumed { states: f0, depth: f1 } => {is!(f0: usize); is!(f1: usize);} Notice::LivenessGivenUp => {} Notice::DiskFailed(f0) => {is!(f0: String);} _ => {} } }
-fn _impls_33(x: Box<Notice>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
+fn _impls_33(x: Box<Node>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Notice_1(x: &Notice) { match x { Notice::Resumed { states: f0, depth: f1 } => {is!(f0: usize); is!(f1: usize);} Notice::LivenessGivenUp => {} Notice::DiskFailed(f0) => {is!(f0: String);} Notice::Collision(f0) => {is!(f0: String);} Notice::Invalid(f0) => {is!(f0: String);} Notice::Reason { property: f0, why: f1 } => {is!(f0: String); is!(f1: String);} Notice::Hint(f0) => {is!(f0: String);} Notice::MemoizationGivenUp => {} _ => {} } }
+fn _impls_34(x: Box<Notice>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
 const _: () = { struct Stub<T>(T); impl<This> Observer for Stub<(This,)> where Self:  {
   fn progress(self: &Self, _: &Progress) { panic!() } } };
 const _: () = { struct Stub<T>(T); impl<This> Observer for Stub<(This,)> where Self:  {
   fn progress(self: &Self, _: &Progress) { panic!() }
   fn estimated(self: &Self, _: &Progress, _: &Estimate) { panic!() }
-  fn notice(self: &Self, _: &Notice) { panic!() } } };
+  fn notice(self: &Self, _: &Notice) { panic!() }
+  fn violated(self: &Self, _: &str, _: &[String]) { panic!() }
+  fn finished(self: &Self, _: &Assurance) { panic!() } } };
 fn _dyn_1<This>(_: &dyn Observer) {  }
 fn _bounds_3<This>() where This: ?Sized + Observer { fn implied<This>() where This: ?Sized + Observer, This:  {  } implied::<This>() }
 fn _progress_1<This>(a0: &This, a1: &Progress) where This: ?Sized + Observer { <This as Observer>::progress(a0, a1) }
 fn _estimated_1<This>(a0: &This, a1: &Progress, a2: &Estimate) where This: ?Sized + Observer { <This as Observer>::estimated(a0, a1, a2) }
 fn _notice_1<This>(a0: &This, a1: &Notice) where This: ?Sized + Observer { <This as Observer>::notice(a0, a1) }
-fn _Outcome_1(x: &Outcome) { match x { Outcome { run: f0, counterexamples: f1, stop: f2 } => {is!(f0: Run); is!(f1: Vec<Counterexample>); is!(f2: Option<Stop>);} } }
-fn _impls_34(x: Box<Outcome>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _violated_1<This>(a0: &This, a1: &str, a2: &[String]) where This: ?Sized + Observer { <This as Observer>::violated(a0, a1, a2) }
+fn _finished_1<This>(a0: &This, a1: &Assurance) where This: ?Sized + Observer { <This as Observer>::finished(a0, a1) }
+fn _Outcome_1(x: &Outcome) { match x { Outcome { run: f0, counterexamples: f1, stop: f2 } => {is!(f0: Run); is!(f1: Vec<Counterexample>); is!(f2: Option<concord::history::Stop>);} } }
+fn _impls_35(x: Box<Outcome>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Peer_1(x: &Peer) { match x { Peer { states: f0, generated: f1, depth: f2, verdicts: f3 } => {is!(f0: usize); is!(f1: usize); is!(f2: usize); is!(f3: std::collections::btree_map::BTreeMap<&'static str, concord::Verdict>);} } }
-fn _impls_35(x: Box<Peer>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_36(x: Box<Peer>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Picture_1(x: &Picture) { match x { Picture { drawing: f0, states: f1, condensed: f2, .. } => {is!(f0: Drawing); is!(f1: Vec<Pictured>); is!(f2: Option<usize>);} } }
-fn _to_dot_2(a0: &Picture, a1: &str) -> String { <Picture>::to_dot(a0, a1) }
 fn _to_mermaid_1(a0: &Picture) -> String { <Picture>::to_mermaid(a0) }
-fn _impls_36(x: Box<Picture>) -> Box<impl ?Sized + Clone + Debug + Eq + From<Drawing> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _mermaid_states_1(a0: &Picture) -> usize { <Picture>::mermaid_states(a0) }
+fn _to_dot_2(a0: &Picture, a1: &str) -> String { <Picture>::to_dot(a0, a1) }
+fn _impls_37(x: Box<Picture>) -> Box<impl ?Sized + Clone + Debug + Eq + From<Drawing> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Pictured_1(x: &Pictured) { match x { Pictured { label: f0, violated: f1, .. } => {is!(f0: String); is!(f1: Vec<&'static str>);} } }
-fn _impls_37(x: Box<Pictured>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_38(x: Box<Pictured>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Predicate_1<M>(x: &Predicate<M>) where M: stateright::Model { is!(x: fn(&M, &<M as stateright::Model>::State) -> bool) }
 fn _Progress_1(x: &Progress) { match x { Progress { states: f0, transitions: f1, depth: f2, queue: f3, elapsed: f4 } => {is!(f0: usize); is!(f1: u64); is!(f2: usize); is!(f3: usize); is!(f4: std::time::Duration);} } }
-fn _impls_38(x: Box<Progress>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_39(x: Box<Progress>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _PropertyVerdict_1(x: &PropertyVerdict) { match x { PropertyVerdict { name: f0, kind: f1, fairness: f2, verdict: f3, expected: f4, counterexample: f5 } => {is!(f0: String); is!(f1: Kind); is!(f2: Option<FairKinds>); is!(f3: concord::Verdict); is!(f4: Option<concord::Verdict>); is!(f5: Option<Reference>);} } }
-fn _impls_39(x: Box<PropertyVerdict>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_40<'de>(x: Box<PropertyVerdict>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_40(x: Box<PropertyVerdict>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_41<'de>(x: Box<PropertyVerdict>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Reference_1(x: &Reference) { match x { Reference { length: f0, file: f1 } => {is!(f0: usize); is!(f1: Option<String>);} } }
-fn _impls_41(x: Box<Reference>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_42<'de>(x: Box<Reference>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_42(x: Box<Reference>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_43<'de>(x: Box<Reference>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Report_1(x: &Report) { match x { Report { schema: f0, verdict: f1, seconds: f2, runs: f3 } => {is!(f0: String); is!(f1: Judgement); is!(f2: f64); is!(f3: Vec<Run>);} } }
 fn _new_2(a0: Vec<Run>, a1: f64) -> Report { <Report>::new(a0, a1) }
 fn _exit_code_1(a0: &Report) -> u8 { <Report>::exit_code(a0) }
-fn _impls_43(x: Box<Report>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_44<'de>(x: Box<Report>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Reproduction_1(x: &Reproduction) { match x { Reproduction::Confirmed => {} Reproduction::StatesDiffer { step: f0, changes: f1 } => {is!(f0: Option<usize>); is!(f1: Vec<String>);} Reproduction::NotViolated { step: f0, why: f1 } => {is!(f0: Option<usize>); is!(f1: String);} Reproduction::NotPossible { step: f0, text: f1 } => {is!(f0: usize); is!(f1: String);} Reproduction::Unusable { step: f0, why: f1 } => {is!(f0: Option<usize>); is!(f1: String);} _ => {} } }
+fn _impls_44(x: Box<Report>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_45<'de>(x: Box<Report>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Reproduction_1(x: &Reproduction) { match x { Reproduction::Confirmed => {} Reproduction::StatesDiffer { step: f0, changes: f1 } => {is!(f0: Option<usize>); is!(f1: Vec<String>);} Reproduction::OtherPath => {} Reproduction::NotViolated { step: f0, why: f1 } => {is!(f0: Option<usize>); is!(f1: String);} Reproduction::NotPossible { step: f0, text: f1 } => {is!(f0: usize); is!(f1: String);} Reproduction::Unusable { step: f0, why: f1 } => {is!(f0: Option<usize>); is!(f1: String);} _ => {} } }
 fn _unusable_1(a0: impl Into<String>) -> Reproduction { <Reproduction>::unusable(a0) }
 fn _verdict_1(a0: &Reproduction) -> RerunVerdict { <Reproduction>::verdict(a0) }
 fn _step_1(a0: &Reproduction) -> Option<usize> { <Reproduction>::step(a0) }
 fn _message_1(a0: &Reproduction) -> Option<String> { <Reproduction>::message(a0) }
 fn _document_1<'a>(a0: &Reproduction, a1: &'a str) -> impl serde::Serialize + use<'a> { <Reproduction>::document(a0, a1) }
-fn _impls_45(x: Box<Reproduction>) -> Box<impl ?Sized + Clone + Debug + Eq + From<Rerun> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _impls_46(x: Box<Rerun>) -> Box<impl ?Sized + From<Reproduction>> { x }
+fn _impls_46(x: Box<Reproduction>) -> Box<impl ?Sized + Clone + Debug + Eq + From<Rerun> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_47(x: Box<Rerun>) -> Box<impl ?Sized + From<Reproduction>> { x }
 fn _Rerun_1(x: &Rerun) { match x { Rerun { verdict: f0, step: f1, message: f2 } => {is!(f0: RerunVerdict); is!(f1: Option<usize>); is!(f2: Option<String>);} } }
 fn _unusable_2(a0: impl Into<String>) -> Rerun { <Rerun>::unusable(a0) }
 fn _document_2<'a>(a0: &Rerun, a1: &'a str) -> impl serde::Serialize + use<'a> { <Rerun>::document(a0, a1) }
 fn _exit_code_2(a0: &Rerun) -> u8 { <Rerun>::exit_code(a0) }
-fn _impls_47(x: Box<Rerun>) -> Box<impl ?Sized + Clone + Debug + Eq + From<Reproduction> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _impls_48(x: Box<Reproduction>) -> Box<impl ?Sized + From<Rerun>> { x }
+fn _impls_48(x: Box<Rerun>) -> Box<impl ?Sized + Clone + Debug + Eq + From<Reproduction> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_49(x: Box<Reproduction>) -> Box<impl ?Sized + From<Rerun>> { x }
 fn _RerunVerdict_1(x: &RerunVerdict) { match x { RerunVerdict::Confirmed => {} RerunVerdict::NotReproduced => {} RerunVerdict::Unusable => {} } }
-fn _impls_49(x: Box<RerunVerdict>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_50(x: Box<RerunVerdict>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Run_1(x: &Run) { match x { Run { system: f0, model: f1, variant: f2, bounds: f3, strategy: f4, threads: f5, states: f6, transitions: f7, depth: f8, complete: f9, seconds: f10, states_per_second: f11, peak_bytes: f12, actions: f13, properties: f14 } => {is!(f0: String); is!(f1: String); is!(f2: String); is!(f3: Bounds); is!(f4: String); is!(f5: usize); is!(f6: usize); is!(f7: u64); is!(f8: usize); is!(f9: bool); is!(f10: f64); is!(f11: u64); is!(f12: usize); is!(f13: std::collections::btree_map::BTreeMap<String, u64>); is!(f14: Vec<PropertyVerdict>);} } }
 fn _is_correct_1(a0: &Run) -> bool { <Run>::is_correct(a0) }
 fn _name_2(a0: &Run) -> String { <Run>::name(a0) }
 fn _judgement_1(a0: &Run) -> Judgement { <Run>::judgement(a0) }
 fn _failures_1(a0: &Run) -> Vec<String> { <Run>::failures(a0) }
-fn _impls_50(x: Box<Run>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_51<'de>(x: Box<Run>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_51(x: Box<Run>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_52<'de>(x: Box<Run>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 const fn _SCHEMA_1() -> &'static str { SCHEMA }
 fn _Saved_1(x: &Saved) { match x { Saved { counterexample: f0, explanation: f1 } => {is!(f0: Counterexample); is!(f1: Option<Explanation>);} } }
 fn _read_1(a0: &[u8]) -> std::result::Result<Saved, String> { <Saved>::read(a0) }
-fn _impls_52(x: Box<Saved>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_53<'de>(x: Box<Saved>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _SearchError_1(x: &SearchError) { match x { SearchError::Io { path: f0, source: f1 } => {is!(f0: std::path::PathBuf); is!(f1: std::io::Error);} SearchError::InUse { path: f0 } => {is!(f0: std::path::PathBuf);} SearchError::Foreign { path: f0, what: f1, found: f2, expected: f3 } => {is!(f0: std::path::PathBuf); is!(f1: String); is!(f2: String); is!(f3: String);} SearchError::Damaged { path: f0, why: f1 } => {is!(f0: std::path::PathBuf); is!(f1: String);} SearchError::Unstable => {} SearchError::Unsupported { model: f0 } => {is!(f0: String);} SearchError::Absent { process: f0, why: f1 } => {is!(f0: usize); is!(f1: String);} SearchError::Unlike { process: f0, what: f1, found: f2, expected: f3 } => {is!(f0: usize); is!(f1: String); is!(f2: String); is!(f3: String);} SearchError::Lost { process: f0, why: f1 } => {is!(f0: usize); is!(f1: String);} _ => {} } }
-fn _impls_54(x: Box<SearchError>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
+fn _impls_53(x: Box<Saved>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_54<'de>(x: Box<Saved>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _SearchError_1(x: &SearchError) { match x { SearchError::Invalid { why: f0 } => {is!(f0: String);} SearchError::Io { path: f0, source: f1 } => {is!(f0: std::path::PathBuf); is!(f1: std::io::Error);} SearchError::InUse { path: f0 } => {is!(f0: std::path::PathBuf);} SearchError::Foreign { path: f0, what: f1, found: f2, expected: f3 } => {is!(f0: std::path::PathBuf); is!(f1: String); is!(f2: String); is!(f3: String);} SearchError::Damaged { path: f0, why: f1 } => {is!(f0: std::path::PathBuf); is!(f1: String);} SearchError::Unstable => {} SearchError::Unsupported { model: f0 } => {is!(f0: String);} SearchError::Absent { process: f0, why: f1 } => {is!(f0: usize); is!(f1: String);} SearchError::Unlike { process: f0, what: f1, found: f2, expected: f3 } => {is!(f0: usize); is!(f1: String); is!(f2: String); is!(f3: String);} SearchError::Lost { process: f0, why: f1 } => {is!(f0: usize); is!(f1: String);} _ => {} } }
+fn _impls_55(x: Box<SearchError>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
 fn _Sequence_1<'a>(x: &Sequence<'a>) { match x { Sequence { .. } => {} } }
+fn _to_mermaid_2<'any>(a0: &Sequence<'any>) -> String { <Sequence<'any>>::to_mermaid(a0) }
 fn _new_3<'a>(a0: &'a [Step], a1: &'a Explanation) -> Sequence<'a> { <Sequence<'a>>::new(a0, a1) }
 fn _of_1<'a>(a0: &'a Counterexample, a1: &'a Explanation) -> Sequence<'a> { <Sequence<'a>>::of(a0, a1) }
 fn _embedded_1<'a>(a0: Sequence<'a>) -> Sequence<'a> { <Sequence<'a>>::embedded(a0) }
 fn _page_style_1<'a>() -> String { <Sequence<'a>>::page_style() }
 fn _to_svg_1<'a>(a0: &Sequence<'a>) -> String { <Sequence<'a>>::to_svg(a0) }
-fn _to_mermaid_2<'a>(a0: &Sequence<'a>) -> String { <Sequence<'a>>::to_mermaid(a0) }
-fn _impls_55<'a>(x: Box<Sequence<'a>>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_56<'a>(x: Box<Sequence<'a>>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Simulated_1(x: &Simulated) { match x { Simulated { outcome: f0, coverage: f1, .. } => {is!(f0: Outcome); is!(f1: Coverage);} } }
-fn _impls_56(x: Box<Simulated>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_57(x: Box<Simulated>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Stated_1<M>(x: &Stated<M>) where M: stateright::Model { match x { Stated { claim: f0, statement: f1, id: f2, witness: f3, .. } => {is!(f0: Claim<M>); is!(f1: &'static str); is!(f2: Option<&'static str>); is!(f3: Option<&'static str>);} } }
 fn _id_1<M>(a0: Stated<M>, a1: &'static str) -> Stated<M> where M: stateright::Model { <Stated<M>>::id(a0, a1) }
 fn _named_in_spec_1<M>(a0: Stated<M>) -> Stated<M> where M: stateright::Model { <Stated<M>>::named_in_spec(a0) }
 fn _witness_1<M>(a0: Stated<M>, a1: &'static str) -> Stated<M> where M: stateright::Model { <Stated<M>>::witness(a0, a1) }
 fn _when_1<M>(a0: Stated<M>, a1: bool) -> Stated<M> where M: stateright::Model { <Stated<M>>::when(a0, a1) }
-fn _impls_57<M>(x: Box<Stated<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> where M: stateright::Model { x }
+fn _explains_1<M>(a0: Stated<M>, a1: fn(&M, &M::State) -> String) -> Stated<M> where M: stateright::Model { <Stated<M>>::explains(a0, a1) }
+fn _explains_path_1<M>(a0: Stated<M>, a1: fn(&M, &[<M as stateright::Model>::State], &[<M as stateright::Model>::Action]) -> String) -> Stated<M> where M: stateright::Model { <Stated<M>>::explains_path(a0, a1) }
+fn _impls_58<M>(x: Box<Stated<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> where M: stateright::Model { x }
 fn _States_1(x: &States) { match x { States::Changes => {} States::Full => {} States::None => {} } }
-fn _impls_58(x: Box<States>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_59(x: Box<States>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Step_1(x: &Step) { match x { Step { action: f0, text: f1, state: f2 } => {is!(f0: serde_json::Value); is!(f1: String); is!(f2: String);} } }
-fn _impls_59(x: Box<Step>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_60<'de>(x: Box<Step>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Stop_1(x: &Stop) { match x { Stop::States => {} Stop::Time => {} Stop::Memory => {} Stop::Interrupt => {} } }
-fn _impls_61(x: Box<Stop>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_62<'de>(x: Box<Stop>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_60(x: Box<Step>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_61<'de>(x: Box<Step>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Trial_1(x: &Trial) { match x { Trial::NotEnabled { step: f0 } => {is!(f0: usize);} Trial::Unknown { step: f0, message: f1 } => {is!(f0: usize); is!(f1: String);} Trial::Executed { violated: f0 } => {is!(f0: Vec<&'static str>);} } }
 fn _is_harmless_1(a0: &Trial) -> bool { <Trial>::is_harmless(a0) }
-fn _impls_63(x: Box<Trial>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_62(x: Box<Trial>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Walk_1(x: &Walk) { match x { Walk { beginnings: f0, steps: f1, explanation: f2, enabled: f3, violated: f4, .. } => {is!(f0: usize); is!(f1: Vec<Step>); is!(f2: Explanation); is!(f3: Vec<Enabled>); is!(f4: Vec<String>);} } }
-fn _impls_64(x: Box<Walk>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_63(x: Box<Walk>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Walks_1(x: &Walks) { match x { Walks { seed: f0, count: f1, depth: f2, .. } => {is!(f0: u64); is!(f1: u64); is!(f2: usize);} } }
 fn _new_4(a0: u64, a1: u64, a2: usize) -> Walks { <Walks>::new(a0, a1, a2) }
-fn _impls_65(x: Box<Walks>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_64(x: Box<Walks>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _abort_check_1(a0: impl std::fmt::Display) -> ! { abort_check(a0) }
 fn _bounds_4<N>(a0: impl IntoIterator<Item = (&'static str, N)>) -> Bounds where N: Into<serde_json::Value> { bounds::<N>(a0) }
-fn _check_1<M>(a0: &M, a1: Job<'_>, a2: &Limits, a3: &(dyn Observer)) -> Outcome where M: Checkable { check::<M>(a0, a1, a2, a3) }
-fn _check_distributed_1<M>(a0: &M, a1: Job<'_>, a2: &Limits, a3: &concord::Process, a4: &(dyn Observer)) -> std::result::Result<Outcome, SearchError> where M: Checkable { check_distributed::<M>(a0, a1, a2, a3, a4) }
-fn _check_on_disk_1<M>(a0: &M, a1: Job<'_>, a2: &Limits, a3: &concord::Disk, a4: &(dyn Observer)) -> std::result::Result<Outcome, SearchError> where M: Checkable { check_on_disk::<M>(a0, a1, a2, a3, a4) }
+fn _check_1<M>(a0: &M, a1: Job<'_>, a2: &concord::history::Limits, a3: &(dyn Observer)) -> Outcome where M: Checkable { check::<M>(a0, a1, a2, a3) }
+fn _check_distributed_1<M>(a0: &M, a1: Job<'_>, a2: &concord::history::Limits, a3: &concord::Process, a4: &(dyn Observer)) -> std::result::Result<Outcome, SearchError> where M: Checkable { check_distributed::<M>(a0, a1, a2, a3, a4) }
+fn _check_on_disk_1<M>(a0: &M, a1: Job<'_>, a2: &concord::history::Limits, a3: &concord::Disk, a4: &(dyn Observer)) -> std::result::Result<Outcome, SearchError> where M: Checkable { check_on_disk::<M>(a0, a1, a2, a3, a4) }
 fn _claims_2<M>(a0: Vec<Stated<M>>) -> Vec<Claim<M>> where M: stateright::Model { claims::<M>(a0) }
 fn _digest_1<S>(a0: &S) -> String where S: serde::Serialize, S: Debug { digest::<S>(a0) }
 fn _draw_1<M>(a0: &M, a1: usize) -> Drawing where M: Checkable { draw::<M>(a0, a1) }
@@ -1262,14 +1576,14 @@ fn _rerun_1<M>(a0: &M, a1: &Counterexample) -> Rerun where M: Checkable { rerun:
 fn _safety_1<M>(a0: &[Claim<M>]) -> Vec<stateright::Property<M>> where M: stateright::Model { safety::<M>(a0) }
 fn _set_bound_1<M>(a0: &mut M, a1: &str, a2: u64) -> std::result::Result<(), String> where M: Checkable { set_bound::<M>(a0, a1, a2) }
 fn _shape_1<M>(a0: &M) -> String where M: Checkable { shape::<M>(a0) }
-fn _simulate_1<M>(a0: &M, a1: Job<'_>, a2: Walks, a3: &Limits, a4: &(dyn Observer)) -> Simulated where M: Checkable { simulate::<M>(a0, a1, a2, a3, a4) }
+fn _simulate_1<M>(a0: &M, a1: Job<'_>, a2: Walks, a3: &concord::history::Limits, a4: &(dyn Observer)) -> Simulated where M: Checkable { simulate::<M>(a0, a1, a2, a3, a4) }
 fn _tell_1(a0: &Counterexample, a1: Option<&Explanation>, a2: States) -> Vec<Line> { tell(a0, a1, a2) }
 fn _tell_path_1(a0: &Counterexample, a1: Option<&Explanation>, a2: States, a3: Option<&str>) -> Vec<Line> { tell_path(a0, a1, a2, a3) }
 fn _trial_1<M>(a0: &M, a1: &[serde_json::Value]) -> Trial where M: Checkable { trial::<M>(a0, a1) }
 fn _walk_1<M>(a0: &M, a1: usize, a2: &[serde_json::Value]) -> std::result::Result<Walk, String> where M: Checkable { walk::<M>(a0, a1, a2) }
 }
-mod concord_models_cluster_api { use crate::*;
-use concord_models::cluster::{Action, ActionOf, Cause, Client, ClientProgram, Cluster, ClusterBounds, Counts, Effect, Event, Faults, Host, Links, Network, Order, Outbox, Packet, Past, Protocol, Publications, Replica, Replicas, Running, Seen, State, Timers, call_of, letter, replicas, token};
+mod concord_checker__cluster_api { use crate::*;
+use concord_checker::cluster::{Action, ActionOf, Cause, Client, ClientProgram, Cluster, ClusterBounds, Counts, Effect, Event, Faults, Host, Links, Network, Order, Outbox, Packet, Past, Protocol, Publications, Replica, Replicas, Running, Seen, State, Timers, call_of, changing, letter, replicas, token};
 fn _Action_1<P>(x: &Action<P>) where P: Protocol { is!(x: ActionOf<<P as Protocol>::Call, <P as Protocol>::Message, <P as Protocol>::Query, <P as Protocol>::Tick>) }
 fn _ActionOf_1<C, M, Q, T>(x: &ActionOf<C, M, Q, T>) { match x { ActionOf::Start { node: f0 } => {is!(f0: u8);} ActionOf::Call { client: f0, call: f1 } => {is!(f0: u8); is!(f1: C);} ActionOf::Deliver { to: f0, from: f1, message: f2 } => {is!(f0: u8); is!(f1: u8); is!(f2: M);} ActionOf::Duplicate { to: f0, from: f1, message: f2 } => {is!(f0: u8); is!(f1: u8); is!(f2: M);} ActionOf::Lose { to: f0, from: f1, message: f2 } => {is!(f0: u8); is!(f1: u8); is!(f2: M);} ActionOf::Damage { to: f0, from: f1, message: f2, damaged: f3 } => {is!(f0: u8); is!(f1: u8); is!(f2: M); is!(f3: M);} ActionOf::Answer { node: f0, query: f1, from: f2 } => {is!(f0: u8); is!(f1: Q); is!(f2: u8);} ActionOf::CorruptAnswer { node: f0, query: f1, from: f2 } => {is!(f0: u8); is!(f1: Q); is!(f2: u8);} ActionOf::GiveUp { node: f0, query: f1 } => {is!(f0: u8); is!(f1: Q);} ActionOf::FailQuery { node: f0, query: f1 } => {is!(f0: u8); is!(f1: Q);} ActionOf::Publish { node: f0, ticket: f1 } => {is!(f0: u8); is!(f1: u32);} ActionOf::FailPublish { node: f0, ticket: f1 } => {is!(f0: u8); is!(f1: u32);} ActionOf::Tick { node: f0, tick: f1 } => {is!(f0: u8); is!(f1: T);} ActionOf::Crash { node: f0, kept: f1 } => {is!(f0: u8); is!(f1: u8);} ActionOf::CrashDuring { action: f0, effects: f1, kept: f2, point: f3 } => {is!(f0: Box<ActionOf<C, M, Q, T>>); is!(f1: u8); is!(f2: u8); is!(f3: std::borrow::Cow<'static, str>);} ActionOf::LoseData { node: f0 } => {is!(f0: u8);} ActionOf::Close { node: f0 } => {is!(f0: u8);} ActionOf::Partition { node: f0 } => {is!(f0: u8);} ActionOf::Heal { node: f0 } => {is!(f0: u8);} } }
 fn _impls_1<C, M, Q, T>(x: Box<ActionOf<C, M, Q, T>>) -> Box<impl ?Sized + Send> where C: Send, M: Send, Q: Send, T: Send { x }
@@ -1292,15 +1606,21 @@ fn _impls_16<P>(x: Box<Cause<P>>) -> Box<impl ?Sized + UnwindSafe> where <P as P
 fn _impls_17<P>(x: Box<Cause<P>>) -> Box<impl ?Sized + RefUnwindSafe> where <P as Protocol>::Call: RefUnwindSafe, <P as Protocol>::Message: RefUnwindSafe, <P as Protocol>::Query: RefUnwindSafe, <P as Protocol>::Tick: RefUnwindSafe, <P as Protocol>::Answer: RefUnwindSafe, P: Protocol { x }
 fn _impls_18<P>(x: Box<Cause<P>>) -> Box<impl ?Sized + Debug> where P: Protocol { x }
 fn _Client_1(x: &Client) { match x { Client { made: f0, waiting: f1 } => {is!(f0: u8); is!(f1: bool);} } }
-fn _impls_19(x: Box<Client>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_19(x: Box<Client>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
 fn _ClientProgram_1<P>(x: &ClientProgram<P>) where P: Protocol { match x { ClientProgram { node: f0, calls: f1 } => {is!(f0: usize); is!(f1: Vec<P::Call>);} } }
 fn _of_1<P>(a0: &[(usize, &[P::Call])]) -> Vec<ClientProgram<P>> where P: Protocol { <ClientProgram<P>>::of(a0) }
 fn _impls_20<P>(x: Box<ClientProgram<P>>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + Send + Sync> where P: Protocol { x }
 fn _impls_21<P>(x: Box<ClientProgram<P>>) -> Box<impl ?Sized + Unpin> where <P as Protocol>::Call: Unpin, P: Protocol { x }
 fn _impls_22<P>(x: Box<ClientProgram<P>>) -> Box<impl ?Sized + UnwindSafe> where <P as Protocol>::Call: UnwindSafe, P: Protocol { x }
 fn _impls_23<P>(x: Box<ClientProgram<P>>) -> Box<impl ?Sized + RefUnwindSafe> where <P as Protocol>::Call: RefUnwindSafe, P: Protocol { x }
-fn _Cluster_1<P>(x: &Cluster<P>) where P: Protocol { match x { Cluster { protocol: f0, bounds: f1, claims: f2, .. } => {is!(f0: P); is!(f1: ClusterBounds<P>); is!(f2: fn(&Cluster<P>) -> Vec<concord_models::checker::Claim<Cluster<P>>>);} } }
+fn _Cluster_1<P>(x: &Cluster<P>) where P: Protocol { match x { Cluster { protocol: f0, bounds: f1, claims: f2, .. } => {is!(f0: P); is!(f1: ClusterBounds<P>); is!(f2: fn(&Cluster<P>) -> Vec<concord_checker::checker::Claim<Cluster<P>>>);} } }
 fn _declared_crash_points_1<P>(a0: &Cluster<P>) -> Vec<&'static str> where P: Protocol { <Cluster<P>>::declared_crash_points(a0) }
+const fn _with_backups_1<P>(a0: Cluster<P>, a1: u8) -> Cluster<P> where P: Protocol { <Cluster<P>>::with_backups(a0, a1) }
+const fn _with_deaths_1<P>(a0: Cluster<P>, a1: u8) -> Cluster<P> where P: Protocol { <Cluster<P>>::with_deaths(a0, a1) }
+const fn _with_one_way_links_1<P>(a0: Cluster<P>, a1: u8) -> Cluster<P> where P: Protocol { <Cluster<P>>::with_one_way_links(a0, a1) }
+const fn _with_restarts_1<P>(a0: Cluster<P>, a1: u8) -> Cluster<P> where P: Protocol { <Cluster<P>>::with_restarts(a0, a1) }
+fn _is_dead_1<P>(a0: &Cluster<P>, a1: &State<P>, a2: usize) -> bool where P: Protocol { <Cluster<P>>::is_dead(a0, a1, a2) }
+fn _is_cut_1<P>(a0: &Cluster<P>, a1: &State<P>, a2: usize, a3: usize) -> bool where P: Protocol { <Cluster<P>>::is_cut(a0, a1, a2, a3) }
 fn _all_running_1<P>(a0: &Cluster<P>, a1: &State<P>) -> bool where P: Protocol { <Cluster<P>>::all_running(a0, a1) }
 fn _all_connected_1<P>(a0: &Cluster<P>, a1: &State<P>) -> bool where P: Protocol { <Cluster<P>>::all_connected(a0, a1) }
 fn _nothing_in_flight_1<P>(a0: &Cluster<P>, a1: &State<P>) -> bool where P: Protocol { <Cluster<P>>::nothing_in_flight(a0, a1) }
@@ -1313,8 +1633,8 @@ fn _some_fault_1<P>(a0: &Cluster<P>, a1: &State<P>) -> bool where P: Protocol { 
 fn _spent_1<P>(a0: &Cluster<P>, a1: &State<P>) -> Faults where P: Protocol { <Cluster<P>>::spent(a0, a1) }
 fn _struck_1<P>(a0: &Cluster<P>, a1: &State<P>, a2: &str) -> bool where P: Protocol { <Cluster<P>>::struck(a0, a1, a2) }
 fn _sequence_diagram_1<P>(a0: &Cluster<P>, a1: &[(State<P>, Option<Action<P>>)]) -> String where P: Protocol { <Cluster<P>>::sequence_diagram(a0, a1) }
-fn _new_1<P>(a0: P, a1: ClusterBounds<P>, a2: fn(&Cluster<P>) -> Vec<concord_models::checker::Claim<Cluster<P>>>) -> Cluster<P> where P: Protocol { <Cluster<P>>::new(a0, a1, a2) }
-fn _impls_24<P>(x: Box<Cluster<P>>) -> Box<impl ?Sized + Send + Sync + concord_models::checker::Checkable + stateright::Model<State = State<P>, Action = ActionOf<<P as Protocol>::Call, <P as Protocol>::Message, <P as Protocol>::Query, <P as Protocol>::Tick>>> where P: Protocol { x }
+fn _new_1<P>(a0: P, a1: ClusterBounds<P>, a2: fn(&Cluster<P>) -> Vec<concord_checker::checker::Claim<Cluster<P>>>) -> Cluster<P> where P: Protocol { <Cluster<P>>::new(a0, a1, a2) }
+fn _impls_24<P>(x: Box<Cluster<P>>) -> Box<impl ?Sized + Send + Sync + concord_checker::checker::Checkable + stateright::Model<State = State<P>, Action = ActionOf<<P as Protocol>::Call, <P as Protocol>::Message, <P as Protocol>::Query, <P as Protocol>::Tick>>> where P: Protocol { x }
 fn _impls_25<P>(x: Box<Cluster<P>>) -> Box<impl ?Sized + Unpin> where P: Unpin, <P as Protocol>::Call: Unpin, P: Protocol { x }
 fn _impls_26<P>(x: Box<Cluster<P>>) -> Box<impl ?Sized + UnwindSafe> where P: UnwindSafe, <P as Protocol>::Call: UnwindSafe, P: Protocol { x }
 fn _impls_27<P>(x: Box<Cluster<P>>) -> Box<impl ?Sized + RefUnwindSafe> where P: RefUnwindSafe, <P as Protocol>::Call: RefUnwindSafe, P: Protocol { x }
@@ -1325,7 +1645,7 @@ fn _impls_30<P>(x: Box<ClusterBounds<P>>) -> Box<impl ?Sized + Unpin> where <P a
 fn _impls_31<P>(x: Box<ClusterBounds<P>>) -> Box<impl ?Sized + UnwindSafe> where <P as Protocol>::Call: UnwindSafe, P: Protocol { x }
 fn _impls_32<P>(x: Box<ClusterBounds<P>>) -> Box<impl ?Sized + RefUnwindSafe> where <P as Protocol>::Call: RefUnwindSafe, P: Protocol { x }
 fn _Counts_1(x: &Counts) { match x { Counts { clients: f0, left: f1, isolated: f2, struck: f3 } => {is!(f0: Vec<Client>); is!(f1: Faults); is!(f2: u8); is!(f3: u32);} } }
-fn _impls_33(x: Box<Counts>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_33(x: Box<Counts>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory> { x }
 fn _Effect_1<P>(x: &Effect<P>) where P: Protocol { match x { Effect::Write(f0) => {is!(f0: P::Write);} Effect::Sync => {} Effect::Send { to: f0, message: f1 } => {is!(f0: usize); is!(f1: P::Message);} Effect::Broadcast(f0) => {is!(f0: P::Message);} Effect::Reply { token: f0, reply: f1 } => {is!(f0: u32); is!(f1: P::Reply);} } }
 fn _impls_34<P>(x: Box<Effect<P>>) -> Box<impl ?Sized + Clone + Debug + Send + Sync> where P: Protocol { x }
 fn _impls_35<P>(x: Box<Effect<P>>) -> Box<impl ?Sized + Unpin> where <P as Protocol>::Write: Unpin, <P as Protocol>::Message: Unpin, <P as Protocol>::Reply: Unpin, P: Protocol { x }
@@ -1341,7 +1661,7 @@ fn _impls_43<P>(x: Box<Event<P>>) -> Box<impl ?Sized + Clone + Debug> where P: P
 fn _Faults_1(x: &Faults) { match x { Faults { crashes: f0, data_losses: f1, closes: f2, losses: f3, damages: f4, duplicates: f5, partitions: f6, failed_queries: f7, corrupt_answers: f8, failed_publications: f9 } => {is!(f0: u8); is!(f1: u8); is!(f2: u8); is!(f3: u8); is!(f4: u8); is!(f5: u8); is!(f6: u8); is!(f7: u8); is!(f8: u8); is!(f9: u8);} } }
 const fn _named_1(a0: &Faults) -> [(&'static str, u8); 10] { <Faults>::named(a0) }
 const fn _spent_2(a0: &Faults, a1: &Faults) -> Faults { <Faults>::spent(a0, a1) }
-fn _impls_44(x: Box<Faults>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_44(x: Box<Faults>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
 fn _Host_1<P>(x: &Host<P>) where P: Protocol { match x { Host { .. } => {} } }
 fn _durable_1<'a, P>(a0: &'a Host<P>, a1: &P) -> &'a P::Disk where P: Protocol { <Host<P>>::durable(a0, a1) }
 fn _unsynced_1<'this, P>(a0: &'this Host<P>) -> &'this [P::Write] where P: Protocol { <Host<P>>::unsynced(a0) }
@@ -1350,7 +1670,7 @@ fn _impls_46<P>(x: Box<Host<P>>) -> Box<impl ?Sized + Unpin> where <P as Protoco
 fn _impls_47<P>(x: Box<Host<P>>) -> Box<impl ?Sized + UnwindSafe> where <P as Protocol>::Machine: UnwindSafe, <P as Protocol>::Disk: RefUnwindSafe, <P as Protocol>::Disk: UnwindSafe, <P as Protocol>::Write: UnwindSafe, P: Protocol { x }
 fn _impls_48<P>(x: Box<Host<P>>) -> Box<impl ?Sized + RefUnwindSafe> where <P as Protocol>::Machine: RefUnwindSafe, <P as Protocol>::Disk: RefUnwindSafe, <P as Protocol>::Write: RefUnwindSafe, P: Protocol { x }
 fn _Links_1(x: &Links) { match x { Links::Concurrent => {} Links::InTurn => {} } }
-fn _impls_49(x: Box<Links>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_49(x: Box<Links>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory> { x }
 fn _Network_1<M>(x: &Network<M>) { match x { Network { .. } => {} } }
 fn _packets_1<'this, M>(a0: &'this Network<M>) -> &'this [Packet<M>] { <Network<M>>::packets(a0) }
 fn _is_empty_1<M>(a0: &Network<M>) -> bool { <Network<M>>::is_empty(a0) }
@@ -1359,15 +1679,15 @@ fn _impls_51<M>(x: Box<Network<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x
 fn _impls_52<M>(x: Box<Network<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin { x }
 fn _impls_53<M>(x: Box<Network<M>>) -> Box<impl ?Sized + UnwindSafe> where M: UnwindSafe { x }
 fn _impls_54<M>(x: Box<Network<M>>) -> Box<impl ?Sized + RefUnwindSafe> where M: RefUnwindSafe { x }
-fn _impls_55<M>(x: Box<Network<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
-fn _impls_56<M>(x: Box<Network<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
-fn _impls_57<M>(x: Box<Network<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
-fn _impls_58<M>(x: Box<Network<M>>) -> Box<impl ?Sized + Default> { x }
+fn _impls_55<M>(x: Box<Network<M>>) -> Box<impl ?Sized + Default> { x }
+fn _impls_56<M>(x: Box<Network<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
+fn _impls_57<M>(x: Box<Network<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
+fn _impls_58<M>(x: Box<Network<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
 fn _impls_59<M>(x: Box<Network<M>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq { x }
 fn _impls_60<M>(x: Box<Network<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
 fn _impls_61<M>(x: Box<Network<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
 fn _Order_1(x: &Order) { match x { Order::Unordered => {} Order::Fifo => {} } }
-fn _impls_62(x: Box<Order>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_62(x: Box<Order>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory> { x }
 fn _Outbox_1<M>(x: &Outbox<M>) { match x { Outbox { .. } => {} } }
 fn _send_1<M>(a0: &mut Outbox<M>, a1: usize, a2: M) { <Outbox<M>>::send(a0, a1, a2) }
 fn _broadcast_1<M>(a0: &mut Outbox<M>, a1: M) { <Outbox<M>>::broadcast(a0, a1) }
@@ -1409,9 +1729,6 @@ const _: () = { struct Stub<T>(T); impl<This, _Machine, _Disk, _Write, _Message,
   fn apply(self: &Self, _: &mut _Disk, _: &_Write) { panic!() }
   fn step(self: &Self, _: &mut _Machine, _: Event<Self>, _: &mut Vec<Effect<Self>>) { panic!() }
   fn ticks(self: &Self, _: &_Machine) -> Vec<_Tick> { panic!() }
-  fn queries(self: &Self, _: &_Machine) -> Vec<_Query> { panic!() }
-  fn publications(self: &Self, _: &_Machine) -> Vec<(u32, _Message)> { panic!() }
-  fn answer(self: &Self, _: &_Machine, _: &_Query) -> Option<_Answer> { panic!() }
   fn observe(self: &Self, _: &mut _Ghost, _: &Seen<'_, Self>) { panic!() }
   fn write_name(self: &Self, _: &_Write) -> &'static str { panic!() }
   fn call_name(self: &Self, _: &_Call) -> &'static str { panic!() }
@@ -1435,9 +1752,13 @@ const _: () = { struct Stub<T>(T); impl<This, _Machine, _Disk, _Write, _Message,
   fn has_backups(self: &Self) -> bool { panic!() }
   fn apply(self: &Self, _: &mut _Disk, _: &_Write) { panic!() }
   fn step(self: &Self, _: &mut _Machine, _: Event<Self>, _: &mut Vec<Effect<Self>>) { panic!() }
+  fn has_failed(self: &Self, _: &_Machine) -> bool { panic!() }
+  fn repeated_call(self: &Self, _: &_Call, _: usize) -> _Call { panic!() }
   fn ready(self: &Self, _: &_Machine, _: &_Message) -> bool { panic!() }
   fn stream(self: &Self, _: &_Message) -> u64 { panic!() }
   fn lane(self: &Self, _: &_Message) -> u64 { panic!() }
+  fn coalesces(self: &Self, _: &_Message) -> bool { panic!() }
+  fn delays_timers(self: &Self, _: &_Message) -> bool { panic!() }
   fn may_lose(self: &Self, _: &_Message) -> bool { panic!() }
   fn damages(self: &Self, _: &_Message) -> Vec<_Message> { panic!() }
   fn damage_name(self: &Self, _: &_Message) -> &'static str { panic!() }
@@ -1452,6 +1773,7 @@ const _: () = { struct Stub<T>(T); impl<This, _Machine, _Disk, _Write, _Message,
   fn corrupt(self: &Self, _: _Answer) -> Option<_Answer> { panic!() }
   fn claims_note_reads(self: &Self) -> bool { panic!() }
   fn has_anonymous_listeners(self: &Self, _: &Faults) -> bool { panic!() }
+  fn is_resizable(self: &Self) -> bool { panic!() }
   fn rename(self: &Self, _: &mut _Machine, _: usize) { panic!() }
   fn observe(self: &Self, _: &mut _Ghost, _: &Seen<'_, Self>) { panic!() }
   fn surveys(self: &Self, _: &Cause<Self>, _: bool, _: &[Effect<Self>]) -> bool { panic!() }
@@ -1461,6 +1783,7 @@ const _: () = { struct Stub<T>(T); impl<This, _Machine, _Disk, _Write, _Message,
   fn tick_name(self: &Self, _: &_Tick) -> &'static str { panic!() }
   fn crash_points(self: &Self) -> Vec<&'static str> { panic!() }
   fn tick_names(self: &Self) -> Vec<&'static str> { panic!() }
+  fn is_optional(self: &Self, _: &str) -> bool { panic!() }
   fn has_queries(self: &Self) -> bool { panic!() }
   fn has_publications(self: &Self) -> bool { panic!() }
   fn bounds(self: &Self) -> Vec<(&'static str, serde_json::Value)> { panic!() }
@@ -1468,7 +1791,14 @@ const _: () = { struct Stub<T>(T); impl<This, _Machine, _Disk, _Write, _Message,
   fn readable_disk(self: &Self, _: &_Disk) -> serde_json::Value { panic!() }
   fn readable_memory(self: &Self, _: &_Machine) -> serde_json::Value { panic!() }
   fn readable_history(self: &Self, _: &_Ghost) -> serde_json::Value { panic!() }
+  fn displayed_disk(self: &Self, _: &_Disk) -> serde_json::Value { panic!() }
+  fn displayed_memory(self: &Self, _: &_Machine) -> serde_json::Value { panic!() }
+  fn displayed_history(self: &Self, _: &_Ghost) -> serde_json::Value { panic!() }
+  fn displayed_message(self: &Self, _: &_Message) -> String { panic!() }
+  fn displayed_write(self: &Self, _: &_Write) -> String { panic!() }
+  fn view(self: &Self, _: &_Disk, _: Option<&_Machine>) -> Option<String> { panic!() }
   fn logged(self: &Self, _: &_Disk) -> Option<serde_json::Value> { panic!() }
+  fn logged_counters(self: &Self) -> &'static [&'static str] { panic!() }
   fn message_text(self: &Self, _: &_Message) -> String { panic!() }
   fn query_text(self: &Self, _: &_Query) -> String { panic!() }
   fn ticket_text(self: &Self, _: u32) -> String { panic!() }
@@ -1481,9 +1811,13 @@ fn _disk_1<'a, This>(a0: &This, a1: &'a <This as Protocol>::Machine) -> &'a <Thi
 fn _has_backups_1<This>(a0: &This) -> bool where This: ?Sized + Protocol { <This as Protocol>::has_backups(a0) }
 fn _apply_1<This>(a0: &This, a1: &mut <This as Protocol>::Disk, a2: &<This as Protocol>::Write) where This: ?Sized + Protocol { <This as Protocol>::apply(a0, a1, a2) }
 fn _step_1<This>(a0: &This, a1: &mut <This as Protocol>::Machine, a2: Event<This>, a3: &mut Vec<Effect<This>>) where This: ?Sized + Protocol { <This as Protocol>::step(a0, a1, a2, a3) }
+fn _has_failed_1<This>(a0: &This, a1: &<This as Protocol>::Machine) -> bool where This: ?Sized + Protocol { <This as Protocol>::has_failed(a0, a1) }
+fn _repeated_call_1<This>(a0: &This, a1: &<This as Protocol>::Call, a2: usize) -> <This as Protocol>::Call where This: ?Sized + Protocol { <This as Protocol>::repeated_call(a0, a1, a2) }
 fn _ready_1<This>(a0: &This, a1: &<This as Protocol>::Machine, a2: &<This as Protocol>::Message) -> bool where This: ?Sized + Protocol { <This as Protocol>::ready(a0, a1, a2) }
 fn _stream_1<This>(a0: &This, a1: &<This as Protocol>::Message) -> u64 where This: ?Sized + Protocol { <This as Protocol>::stream(a0, a1) }
 fn _lane_1<This>(a0: &This, a1: &<This as Protocol>::Message) -> u64 where This: ?Sized + Protocol { <This as Protocol>::lane(a0, a1) }
+fn _coalesces_1<This>(a0: &This, a1: &<This as Protocol>::Message) -> bool where This: ?Sized + Protocol { <This as Protocol>::coalesces(a0, a1) }
+fn _delays_timers_1<This>(a0: &This, a1: &<This as Protocol>::Message) -> bool where This: ?Sized + Protocol { <This as Protocol>::delays_timers(a0, a1) }
 fn _may_lose_1<This>(a0: &This, a1: &<This as Protocol>::Message) -> bool where This: ?Sized + Protocol { <This as Protocol>::may_lose(a0, a1) }
 fn _damages_1<This>(a0: &This, a1: &<This as Protocol>::Message) -> Vec<<This as Protocol>::Message> where This: ?Sized + Protocol { <This as Protocol>::damages(a0, a1) }
 fn _damage_name_1<This>(a0: &This, a1: &<This as Protocol>::Message) -> &'static str where This: ?Sized + Protocol { <This as Protocol>::damage_name(a0, a1) }
@@ -1498,6 +1832,7 @@ fn _answer_1<This>(a0: &This, a1: &<This as Protocol>::Machine, a2: &<This as Pr
 fn _corrupt_1<This>(a0: &This, a1: <This as Protocol>::Answer) -> Option<<This as Protocol>::Answer> where This: ?Sized + Protocol { <This as Protocol>::corrupt(a0, a1) }
 fn _claims_note_reads_1<This>(a0: &This) -> bool where This: ?Sized + Protocol { <This as Protocol>::claims_note_reads(a0) }
 fn _has_anonymous_listeners_1<This>(a0: &This, a1: &Faults) -> bool where This: ?Sized + Protocol { <This as Protocol>::has_anonymous_listeners(a0, a1) }
+fn _is_resizable_1<This>(a0: &This) -> bool where This: ?Sized + Protocol { <This as Protocol>::is_resizable(a0) }
 fn _rename_1<This>(a0: &This, a1: &mut <This as Protocol>::Machine, a2: usize) where This: ?Sized + Protocol { <This as Protocol>::rename(a0, a1, a2) }
 fn _observe_1<This>(a0: &This, a1: &mut <This as Protocol>::Ghost, a2: &Seen<'_, This>) where This: ?Sized + Protocol { <This as Protocol>::observe(a0, a1, a2) }
 fn _surveys_1<This>(a0: &This, a1: &Cause<This>, a2: bool, a3: &[Effect<This>]) -> bool where This: ?Sized + Protocol { <This as Protocol>::surveys(a0, a1, a2, a3) }
@@ -1507,6 +1842,7 @@ fn _call_name_1<This>(a0: &This, a1: &<This as Protocol>::Call) -> &'static str 
 fn _tick_name_1<This>(a0: &This, a1: &<This as Protocol>::Tick) -> &'static str where This: ?Sized + Protocol { <This as Protocol>::tick_name(a0, a1) }
 fn _crash_points_1<This>(a0: &This) -> Vec<&'static str> where This: ?Sized + Protocol { <This as Protocol>::crash_points(a0) }
 fn _tick_names_1<This>(a0: &This) -> Vec<&'static str> where This: ?Sized + Protocol { <This as Protocol>::tick_names(a0) }
+fn _is_optional_1<This>(a0: &This, a1: &str) -> bool where This: ?Sized + Protocol { <This as Protocol>::is_optional(a0, a1) }
 fn _has_queries_1<This>(a0: &This) -> bool where This: ?Sized + Protocol { <This as Protocol>::has_queries(a0) }
 fn _has_publications_1<This>(a0: &This) -> bool where This: ?Sized + Protocol { <This as Protocol>::has_publications(a0) }
 fn _bounds_2<This>(a0: &This) -> Vec<(&'static str, serde_json::Value)> where This: ?Sized + Protocol { <This as Protocol>::bounds(a0) }
@@ -1514,14 +1850,21 @@ fn _heap_bytes_1<This>(a0: &This, a1: &<This as Protocol>::Machine) -> usize whe
 fn _readable_disk_1<This>(a0: &This, a1: &<This as Protocol>::Disk) -> serde_json::Value where This: ?Sized + Protocol { <This as Protocol>::readable_disk(a0, a1) }
 fn _readable_memory_1<This>(a0: &This, a1: &<This as Protocol>::Machine) -> serde_json::Value where This: ?Sized + Protocol { <This as Protocol>::readable_memory(a0, a1) }
 fn _readable_history_1<This>(a0: &This, a1: &<This as Protocol>::Ghost) -> serde_json::Value where This: ?Sized + Protocol { <This as Protocol>::readable_history(a0, a1) }
+fn _displayed_disk_1<This>(a0: &This, a1: &<This as Protocol>::Disk) -> serde_json::Value where This: ?Sized + Protocol { <This as Protocol>::displayed_disk(a0, a1) }
+fn _displayed_memory_1<This>(a0: &This, a1: &<This as Protocol>::Machine) -> serde_json::Value where This: ?Sized + Protocol { <This as Protocol>::displayed_memory(a0, a1) }
+fn _displayed_history_1<This>(a0: &This, a1: &<This as Protocol>::Ghost) -> serde_json::Value where This: ?Sized + Protocol { <This as Protocol>::displayed_history(a0, a1) }
+fn _displayed_message_1<This>(a0: &This, a1: &<This as Protocol>::Message) -> String where This: ?Sized + Protocol { <This as Protocol>::displayed_message(a0, a1) }
+fn _displayed_write_1<This>(a0: &This, a1: &<This as Protocol>::Write) -> String where This: ?Sized + Protocol { <This as Protocol>::displayed_write(a0, a1) }
+fn _view_1<This>(a0: &This, a1: &<This as Protocol>::Disk, a2: Option<&<This as Protocol>::Machine>) -> Option<String> where This: ?Sized + Protocol { <This as Protocol>::view(a0, a1, a2) }
 fn _logged_1<This>(a0: &This, a1: &<This as Protocol>::Disk) -> Option<serde_json::Value> where This: ?Sized + Protocol { <This as Protocol>::logged(a0, a1) }
+fn _logged_counters_1<This>(a0: &This) -> &'static [&'static str] where This: ?Sized + Protocol { <This as Protocol>::logged_counters(a0) }
 fn _message_text_1<This>(a0: &This, a1: &<This as Protocol>::Message) -> String where This: ?Sized + Protocol { <This as Protocol>::message_text(a0, a1) }
 fn _query_text_1<This>(a0: &This, a1: &<This as Protocol>::Query) -> String where This: ?Sized + Protocol { <This as Protocol>::query_text(a0, a1) }
 fn _ticket_text_1<This>(a0: &This, a1: u32) -> String where This: ?Sized + Protocol { <This as Protocol>::ticket_text(a0, a1) }
 fn _call_text_1<This>(a0: &This, a1: &<This as Protocol>::Call) -> String where This: ?Sized + Protocol { <This as Protocol>::call_text(a0, a1) }
 fn _tick_text_1<This>(a0: &This, a1: &<This as Protocol>::Tick) -> String where This: ?Sized + Protocol { <This as Protocol>::tick_text(a0, a1) }
 fn _Publications_1(x: &Publications) { match x { Publications::Awaited => {} Publications::AtOnce => {} } }
-fn _impls_82(x: Box<Publications>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_82(x: Box<Publications>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory> { x }
 const _: () = { struct Stub<T>(T); impl<This, _Call, _Message> Replica for Stub<(This, _Call, _Message,)> where Self: Clone + Eq + Hash + Debug + serde::Serialize + Send + Sync + 'static, _Call: Clone + Eq + Hash + Debug + serde::Serialize + serde::de::DeserializeOwned + Send + Sync, _Message: Clone + Ord + Hash + Debug + serde::Serialize + serde::de::DeserializeOwned + Send + Sync {
   type Call = _Call;
   type Message = _Message;
@@ -1532,6 +1875,7 @@ const _: () = { struct Stub<T>(T); impl<This, _Call, _Message> Replica for Stub<
   type Call = _Call;
   type Message = _Message;
   const TIMER: Option<&'static str> = panic!();
+  const SYMMETRIC: bool = panic!();
   fn new(_: usize) -> Self { panic!() }
   fn call(self: &mut Self, _: _Call, _: &mut Outbox<_Message>) { panic!() }
   fn receive(self: &mut Self, _: usize, _: _Message, _: &mut Outbox<_Message>) { panic!() }
@@ -1540,6 +1884,7 @@ const _: () = { struct Stub<T>(T); impl<This, _Call, _Message> Replica for Stub<
   fn restart(self: &mut Self) { panic!() } } };
 fn _bounds_3<This>() where This: ?Sized + Replica { fn implied<This>() where This: ?Sized + Replica, This: Clone + Eq + Hash + Debug + serde::Serialize + Send + Sync + 'static, <This as Replica>::Call: Clone + Eq + Hash + Debug + serde::Serialize + serde::de::DeserializeOwned + Send + Sync, <This as Replica>::Message: Clone + Ord + Hash + Debug + serde::Serialize + serde::de::DeserializeOwned + Send + Sync {  } implied::<This>() }
 const fn _TIMER_1<This>() -> Option<&'static str> where This: ?Sized + Replica { <This as Replica>::TIMER }
+const fn _SYMMETRIC_1<This>() -> bool where This: ?Sized + Replica { <This as Replica>::SYMMETRIC }
 fn _new_2<This>(a0: usize) -> This where This: ?Sized + Replica { <This as Replica>::new(a0) }
 fn _call_1<This>(a0: &mut This, a1: <This as Replica>::Call, a2: &mut Outbox<<This as Replica>::Message>) where This: ?Sized + Replica { <This as Replica>::call(a0, a1, a2) }
 fn _receive_1<This>(a0: &mut This, a1: usize, a2: <This as Replica>::Message, a3: &mut Outbox<<This as Replica>::Message>) where This: ?Sized + Replica { <This as Replica>::receive(a0, a1, a2, a3) }
@@ -1573,134 +1918,49 @@ fn _connected_1<P>(a0: &State<P>, a1: usize, a2: usize) -> bool where P: Protoco
 fn _impls_95<P>(x: Box<State<P>>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + Send + Sync + Unpin + serde::Serialize> where P: Protocol { x }
 fn _impls_96<P>(x: Box<State<P>>) -> Box<impl ?Sized + RefUnwindSafe + UnwindSafe> where <P as Protocol>::Ghost: RefUnwindSafe, <P as Protocol>::Message: RefUnwindSafe, <P as Protocol>::Machine: RefUnwindSafe, <P as Protocol>::Disk: RefUnwindSafe, <P as Protocol>::Write: RefUnwindSafe, P: Protocol { x }
 fn _Timers_1(x: &Timers) { match x { Timers::Anytime => {} Timers::AfterOwnDelivery => {} Timers::AfterDelivery => {} } }
-fn _impls_97(x: Box<Timers>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_97(x: Box<Timers>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory> { x }
 const fn _call_of_1(a0: u32) -> (usize, usize) { call_of(a0) }
+fn _changing_1(a0: &(impl Debug)) -> serde_json::Value { changing(a0) }
 fn _letter_1(a0: u8) -> char { letter(a0) }
 fn _replicas_1<R>(a0: ClusterBounds<Replicas<R>>) -> Cluster<Replicas<R>> where R: Replica { replicas::<R>(a0) }
 const fn _token_1(a0: usize, a1: usize) -> u32 { token(a0, a1) }
 }
-mod concord_models_conformance_api { use crate::*;
-use concord_models::conformance::{Allowed, Cases, Conformance, Cover, Coverage, LogError, Place, Refusal, Share, Specification, Validated};
-fn _Allowed_1(x: &Allowed) { match x { Allowed { action: f0, differences: f1, .. } => {is!(f0: String); is!(f1: Vec<String>);} } }
-fn _impls_1(x: Box<Allowed>) -> Box<impl ?Sized + Clone + Debug + Eq + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Cases_1<'a>(x: &Cases<'a>) { match x { Cases { .. } => {} } }
-fn _none_1<'a>(a0: &'a Specification) -> Cases<'a> { <Cases<'a>>::none(a0) }
-fn _and_walks_1<'a>(a0: Cases<'a>, a1: u64, a2: usize, a3: usize) -> Cases<'a> { <Cases<'a>>::and_walks(a0, a1, a2, a3) }
-fn _impls_2<'a>(x: Box<Cases<'a>>) -> Box<impl ?Sized + Unpin> { x }
-fn _impls_3<'any>(x: Box<Cases<'any>>) -> Box<impl ?Sized + Iterator<Item = Vec<serde_json::Value>>> { x }
-fn _Conformance_1(x: &Conformance) { match x { Conformance::Conforms => {} Conformance::Refused => {} Conformance::Incomplete => {} Conformance::Inconclusive => {} _ => {} } }
-fn _impls_4(x: Box<Conformance>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Cover_1(x: &Cover) { match x { Cover::Kinds => {} Cover::KindPairs => {} Cover::Actions => {} Cover::ActionPairs => {} _ => {} } }
-fn _impls_5(x: Box<Cover>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Coverage_1(x: &Coverage) { match x { Coverage { complete: f0, kinds: f1, kind_pairs: f2, actions: f3, action_pairs: f4, witnesses: f5, states: f6, .. } => {is!(f0: bool); is!(f1: Share); is!(f2: Share); is!(f3: Share); is!(f4: Share); is!(f5: Share); is!(f6: Share);} } }
-fn _rows_1<'this>(a0: &'this Coverage) -> [(&'static str, &'this Share); 6] { <Coverage>::rows(a0) }
-fn _impls_6(x: Box<Coverage>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _LogError_1(x: &LogError) { match x { LogError { place: f0, why: f1, .. } => {is!(f0: String); is!(f1: String);} } }
-fn _impls_7(x: Box<LogError>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
-fn _Place_1(x: &Place) { match x { Place { file: f0, line: f1, .. } => {is!(f0: std::sync::Arc<str>); is!(f1: u64);} } }
-fn _impls_8(x: Box<Place>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
-fn _Refusal_1(x: &Refusal) { match x { Refusal { place: f0, why: f1, others: f2, state_count: f3, states: f4, allowed: f5, more_allowed: f6, prefix: f7, .. } => {is!(f0: Place); is!(f1: String); is!(f2: Vec<String>); is!(f3: usize); is!(f4: Vec<serde_json::Value>); is!(f5: Vec<Allowed>); is!(f6: usize); is!(f7: Option<concord_models::checker::Saved>);} } }
-fn _impls_9(x: Box<Refusal>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
-fn _Share_1(x: &Share) { match x { Share { visited: f0, all: f1, missed: f2, .. } => {is!(f0: usize); is!(f1: usize); is!(f2: Vec<String>);} } }
-fn _impls_10(x: Box<Share>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Specification_1(x: &Specification) { match x { Specification { .. } => {} } }
-fn _cases_1<'this>(a0: &'this Specification, a1: Cover) -> (Cases<'this>, Coverage) { <Specification>::cases(a0, a1) }
-fn _covered_by_1(a0: &Specification, a1: &[concord::Log]) -> std::result::Result<Coverage, LogError> { <Specification>::covered_by(a0, a1) }
-fn _validate_1(a0: &Specification, a1: &concord::Log) -> std::result::Result<Validated, LogError> { <Specification>::validate(a0, a1) }
-const fn _DEFAULT_WIDTH_1() -> usize { <Specification>::DEFAULT_WIDTH }
-const fn _DEFAULT_STATES_1() -> usize { <Specification>::DEFAULT_STATES }
-fn _new_1(a0: impl concord_models::checker::Checkable, a1: &str, a2: Option<&str>) -> Specification { <Specification>::new(a0, a1, a2) }
-fn _limits_1(a0: Specification, a1: concord_models::checker::Limits) -> Specification { <Specification>::limits(a0, a1) }
-fn _name_1(a0: &Specification) -> String { <Specification>::name(a0) }
-fn _impls_11(x: Box<Specification>) -> Box<impl ?Sized + Unpin> { x }
-fn _Validated_1(x: &Validated) { match x { Validated { files: f0, verdict: f1, lines: f2, ignored: f3, ways: f4, hidden: f5, width: f6, torn: f7, refusal: f8, stop: f9, .. } => {is!(f0: Vec<String>); is!(f1: Conformance); is!(f2: usize); is!(f3: usize); is!(f4: u64); is!(f5: usize); is!(f6: usize); is!(f7: Vec<Place>); is!(f8: Option<Refusal>); is!(f9: Option<concord_models::checker::Stop>);} } }
-fn _assert_conforms_1(a0: &Validated) { <Validated>::assert_conforms(a0) }
-fn _impls_12(x: Box<Validated>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
-}
-mod concord_models_counter_api { use crate::*;
-use concord_models::counter::{Call, Counter, Generations, SYSTEM};
-fn _Call_1(x: &Call) { match x { Call::Increment(f0) => {is!(f0: u8);} Call::Decrement(f0) => {is!(f0: u8);} Call::IncrementUnreadable(f0) => {is!(f0: u8);} Call::Flush => {} Call::Forge(f0, f1) => {is!(f0: u8); is!(f1: u64);} } }
-fn _impls_1(x: Box<Call>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_2<'de>(x: Box<Call>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Counter_1(x: &Counter) { match x { Counter { strategies: f0, contract: f1, generations: f2, syncs: f3, fair: f4 } => {is!(f0: concord_systems::counter::Strategies); is!(f1: concord_systems::counter::Commit); is!(f2: Generations); is!(f3: bool); is!(f4: bool);} } }
-fn _impls_3(x: Box<Counter>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_models::cluster::Protocol<Machine = concord_systems::counter::State<concord_systems::counter::Small>, Disk = concord_systems::merkle::Disk<concord_systems::counter::Small>, Write = concord_systems::merkle::Write<concord_systems::counter::Small>, Call = Call, Reply = std::result::Result<Option<u64>, concord_systems::counter::Failure>, Query = concord_systems::counter::SmallAddress>> { x }
-fn _Generations_1(x: &Generations) { match x { Generations::Fresh => {} Generations::Reused => {} Generations::OfStore => {} } }
-fn _impls_4(x: Box<Generations>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-const fn _SYSTEM_1() -> concord_models::registry::System { SYSTEM }
-}
-mod concord_models_counter_workload_api { use crate::*;
-use concord_models::counter::workload::{BumpFault, Operation, Shape, Trouble, trace, workload};
-fn _BumpFault_1(x: &BumpFault) { match x { BumpFault::Write => {} BumpFault::Publish => {} BumpFault::CrashAfterBlock => {} } }
-fn _impls_1(x: Box<BumpFault>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Operation_1(x: &Operation) { match x { Operation::Bump { node: f0, direction: f1, key: f2, fault: f3 } => {is!(f0: u8); is!(f1: concord_systems::counter::Direction); is!(f2: u8); is!(f3: Option<BumpFault>);} Operation::Read { node: f0, key: f1 } => {is!(f0: u8); is!(f1: u8);} Operation::Exchange { node: f0, source: f1, trouble: f2 } => {is!(f0: u8); is!(f1: u8); is!(f2: Trouble);} Operation::Repair { node: f0, source: f1, trouble: f2 } => {is!(f0: u8); is!(f1: u8); is!(f2: Trouble);} Operation::Crash { node: f0 } => {is!(f0: u8);} Operation::LoseData { node: f0 } => {is!(f0: u8);} } }
-fn _impls_2(x: Box<Operation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Shape_1(x: &Shape) { match x { Shape { nodes: f0, keys: f1, operations: f2, faults: f3 } => {is!(f0: u8); is!(f1: u8); is!(f2: usize); is!(f3: bool);} } }
-fn _impls_3(x: Box<Shape>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Trouble_1(x: &Trouble) { match x { Trouble { withheld: f0, crash_after: f1 } => {is!(f0: u64); is!(f1: Option<u8>);} } }
-fn _serves_1(a0: &Trouble, a1: u32) -> bool { <Trouble>::serves(a0, a1) }
-fn _impls_4(x: Box<Trouble>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _trace_1(a0: u64, a1: u8, a2: u8, a3: usize) -> String { trace(a0, a1, a2, a3) }
-fn _workload_1(a0: u64, a1: Shape) -> Vec<Operation> { workload(a0, a1) }
-}
-mod concord_models_laws_api { use crate::*;
-use concord_models::laws::{Broken, associative, commutative, delivered, delivery_keeps, every_order, idempotent, merge_keeps, merges, round_trips, some_orders};
+mod concord_checker__laws_api { use crate::*;
+use concord_checker::laws::{Broken, Replicas, associative, commutative, complete_schedule, delivered, delivery_keeps, every_order, idempotent, merge_keeps, merges, round_trips, some_orders};
 fn _Broken_1(x: &Broken) { match x { Broken { law: f0, values: f1 } => {is!(f0: &'static str); is!(f1: Vec<(&'static str, String)>);} } }
+fn _is_vacuous_1(a0: &Broken) -> bool { <Broken>::is_vacuous(a0) }
 fn _impls_1(x: Box<Broken>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+fn _Replicas_1<'a, T, V>(x: &Replicas<'a, T, V>) { match x { Replicas { .. } => {} } }
+fn _delivered_1<'any, T, V, U>(a0: &Replicas<'any, T, V>, a1: &[U], a2: impl IntoIterator<Item = Vec<usize>>, a3: impl FnMut(&mut T, &U)) -> std::result::Result<(), Broken> where V: Debug, U: Debug, V: PartialEq { <Replicas<'any, T, V>>::delivered::<U>(a0, a1, a2, a3) }
+fn _delivery_keeps_1<'any, T, V, U>(a0: &Replicas<'any, T, V>, a1: &[U], a2: impl IntoIterator<Item = Vec<usize>>, a3: impl FnMut(&mut T, &U), a4: impl Fn(&V, &U) -> bool) -> std::result::Result<(), Broken> where V: Debug, U: Debug { <Replicas<'any, T, V>>::delivery_keeps::<U>(a0, a1, a2, a3, a4) }
+fn _merges_1<'any, T, V>(a0: &Replicas<'any, T, V>, a1: impl Fn(&mut T, &T)) -> std::result::Result<(), Broken> where V: PartialEq, V: Debug { <Replicas<'any, T, V>>::merges(a0, a1) }
+fn _merge_keeps_1<'any, T, V>(a0: &Replicas<'any, T, V>, a1: impl Fn(&mut T, &T), a2: impl Fn(&V, &V) -> bool) -> std::result::Result<(), Broken> where V: PartialEq, V: Debug { <Replicas<'any, T, V>>::merge_keeps(a0, a1, a2) }
+fn _new_1<'a, T, V>(a0: usize, a1: impl Fn(usize) -> T + 'a, a2: impl Fn(&T) -> V + 'a) -> Replicas<'a, T, V> where T: 'a, V: PartialEq, V: Debug, V: 'a { <Replicas<'a, T, V>>::new(a0, a1, a2) }
+fn _impls_2<'a, T, V>(x: Box<Replicas<'a, T, V>>) -> Box<impl ?Sized + Unpin> { x }
+fn _impls_3<'any, T, V>(x: Box<Replicas<'any, T, V>>) -> Box<impl ?Sized + Debug> { x }
 fn _associative_1<T>(a0: &T, a1: &T, a2: &T, a3: impl Fn(&mut T, &T)) -> std::result::Result<(), Broken> where T: Clone, T: PartialEq, T: Debug { associative::<T>(a0, a1, a2, a3) }
 fn _commutative_1<T>(a0: &T, a1: &T, a2: impl Fn(&mut T, &T)) -> std::result::Result<(), Broken> where T: Clone, T: PartialEq, T: Debug { commutative::<T>(a0, a1, a2) }
-fn _delivered_1<S, U>(a0: &S, a1: &[U], a2: impl IntoIterator<Item = Vec<usize>>, a3: impl FnMut(&mut S, &U)) -> std::result::Result<(), Broken> where S: Clone, S: PartialEq, S: Debug, U: Debug { delivered::<S, U>(a0, a1, a2, a3) }
-fn _delivery_keeps_1<S, U>(a0: &S, a1: &[U], a2: impl IntoIterator<Item = Vec<usize>>, a3: impl FnMut(&mut S, &U), a4: impl Fn(&S, &U) -> bool) -> std::result::Result<(), Broken> where S: Clone, S: Debug, U: Debug { delivery_keeps::<S, U>(a0, a1, a2, a3, a4) }
+fn _complete_schedule_1(a0: Vec<usize>, a1: usize) -> Vec<usize> { complete_schedule(a0, a1) }
+fn _delivered_2<S, U>(a0: &S, a1: &[U], a2: impl IntoIterator<Item = Vec<usize>>, a3: impl FnMut(&mut S, &U)) -> std::result::Result<(), Broken> where S: Clone, S: PartialEq, S: Debug, U: Debug { delivered::<S, U>(a0, a1, a2, a3) }
+fn _delivery_keeps_2<S, U>(a0: &S, a1: &[U], a2: impl IntoIterator<Item = Vec<usize>>, a3: impl FnMut(&mut S, &U), a4: impl Fn(&S, &U) -> bool) -> std::result::Result<(), Broken> where S: Clone, S: Debug, U: Debug { delivery_keeps::<S, U>(a0, a1, a2, a3, a4) }
 fn _every_order_1(a0: usize) -> impl Iterator<Item = Vec<usize>> { every_order(a0) }
 fn _idempotent_1<T>(a0: &T, a1: impl Fn(&mut T, &T)) -> std::result::Result<(), Broken> where T: Clone, T: PartialEq, T: Debug { idempotent::<T>(a0, a1) }
-fn _merge_keeps_1<T>(a0: &[T], a1: impl Fn(&mut T, &T), a2: impl Fn(&T, &T) -> bool) -> std::result::Result<(), Broken> where T: Clone, T: PartialEq, T: Debug { merge_keeps::<T>(a0, a1, a2) }
-fn _merges_1<T>(a0: &[T], a1: impl Fn(&mut T, &T)) -> std::result::Result<(), Broken> where T: Clone, T: PartialEq, T: Debug { merges::<T>(a0, a1) }
+fn _merge_keeps_2<T>(a0: &[T], a1: impl Fn(&mut T, &T), a2: impl Fn(&T, &T) -> bool) -> std::result::Result<(), Broken> where T: Clone, T: PartialEq, T: Debug { merge_keeps::<T>(a0, a1, a2) }
+fn _merges_2<T>(a0: &[T], a1: impl Fn(&mut T, &T)) -> std::result::Result<(), Broken> where T: Clone, T: PartialEq, T: Debug { merges::<T>(a0, a1) }
 fn _round_trips_1<T, B, E>(a0: &T, a1: impl Fn(&T) -> B, a2: impl Fn(&B) -> std::result::Result<T, E>) -> std::result::Result<(), Broken> where T: PartialEq, T: Debug, B: Debug, E: Debug { round_trips::<T, B, E>(a0, a1, a2) }
 fn _some_orders_1(a0: usize, a1: u64) -> impl Iterator<Item = Vec<usize>> { some_orders(a0, a1) }
 }
-mod concord_models_pullsync_api { use crate::*;
-use concord_models::pullsync::{SYSTEM};
-const fn _SYSTEM_1() -> concord_models::registry::System { SYSTEM }
-}
-mod concord_models_pullsync_chain_api { use crate::*;
-use concord_models::pullsync::chain::{Body, Call, Chain, End, Forgery, History, Ids, Member, Packet, Part, Stream, Tick};
-fn _Body_1(x: &Body) { match x { Body::Connected => {} Body::Part(f0) => {is!(f0: Part);} } }
-fn _impls_1(x: Box<Body>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_2<'de>(x: Box<Body>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Call_1(x: &Call) { match x { Call::Put(f0, f1) => {is!(f0: concord_systems::pullsync::Mode); is!(f1: concord_systems::pullsync::Chunk<Ids>);} Call::Delete(f0) => {is!(f0: u8);} Call::Evict(f0) => {is!(f0: u8);} Call::Expire(f0) => {is!(f0: concord_systems::pullsync::Worker);} Call::Drop => {} Call::Return => {} Call::Refuse(f0) => {is!(f0: concord_systems::pullsync::store::Failing);} Call::Unreachable => {} Call::Close => {} Call::Ask { to: f0, nth: f1, ruid: f2, bin: f3, from: f4, until: f5 } => {is!(f0: u8); is!(f1: u8); is!(f2: u32); is!(f3: i32); is!(f4: u64); is!(f5: u64);} } }
-fn _impls_3(x: Box<Call>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_4<'de>(x: Box<Call>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Chain_1(x: &Chain) { match x { Chain { settings: f0, held: f1, forgeries: f2, epochs: f3, claimed: f4, fair: f5 } => {is!(f0: Vec<std::sync::Arc<concord_systems::pullsync::Settings<Ids>>>); is!(f1: Vec<(usize, concord_systems::pullsync::Mode, concord_systems::pullsync::Chunk<Ids>)>); is!(f2: &'static [Forgery]); is!(f3: bool); is!(f4: Vec<&'static str>); is!(f5: bool);} } }
-fn _impls_5(x: Box<Chain>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_models::cluster::Protocol<Machine = Member, Disk = concord_systems::pullsync::Disk<concord_systems::pullsync::Small<2>>, Write = concord_systems::pullsync::Write<concord_systems::pullsync::Small<2>>, Message = Packet, Call = Call, Reply = (), Query = (), Answer = (), Tick = Tick, Ghost = History>> { x }
-fn _End_1(x: &End) { match x { End::Open => {} End::Finished => {} End::Reset => {} End::Cut => {} } }
-fn _impls_6(x: Box<End>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_7<'de>(x: Box<End>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Forgery_1(x: &Forgery) { match x { Forgery::Cut => {} Forgery::RepeatedHash => {} Forgery::ZeroHash => {} Forgery::TopmostBelow => {} Forgery::TopmostAbove => {} Forgery::TopmostMax => {} Forgery::ShortCursors => {} Forgery::InvalidChunk => {} Forgery::Unsolicited => {} } }
-fn _impls_8(x: Box<Forgery>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _History_1(x: &History) { match x { History { .. } => {} } }
-fn _impls_9(x: Box<History>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Ids_1(x: &Ids) { is!(x: concord_systems::pullsync::Small<2>) }
-fn _Member_1(x: &Member) { match x { Member { core: f0, listed: f1, .. } => {is!(f0: concord_systems::pullsync::State<Ids>); is!(f1: bool);} } }
-fn _impls_10(x: Box<Member>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Packet_1(x: &Packet) { match x { Packet { body: f0, .. } => {is!(f0: Body);} } }
-fn _impls_11(x: Box<Packet>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_12<'de>(x: Box<Packet>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Part_1(x: &Part) { match x { Part { stream: f0, opens: f1, messages: f2, end: f3 } => {is!(f0: Stream); is!(f1: Option<concord_systems::pullsync::Protocol>); is!(f2: Vec<concord_systems::pullsync::Message<Ids>>); is!(f3: End);} } }
-fn _impls_13(x: Box<Part>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_14<'de>(x: Box<Part>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Stream_1(x: &Stream) { is!(x: (u8, u32)) }
-fn _Tick_1(x: &Tick) { match x { Tick::Retry => {} Tick::Idle(f0) => {is!(f0: Stream);} } }
-fn _impls_15(x: Box<Tick>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_16<'de>(x: Box<Tick>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-}
-mod concord_models_readable_api { use crate::*;
-use concord_models::readable::{apply, changes, compact, cut, data, flagged, lines, of, parts, patch, short, unnamed, visible, visible_lines, without};
+mod concord_checker__readable_api { use crate::*;
+use concord_checker::readable::{apply, changes, compact, counted, cut, data, flagged, lines, lossless, of, parts, patch, short, unnamed, visible, visible_lines, without};
 fn _apply_1(a0: &mut serde_json::Value, a1: &serde_json::Value) { apply(a0, a1) }
 fn _changes_1(a0: &serde_json::Value, a1: &serde_json::Value) -> Vec<String> { changes(a0, a1) }
 fn _compact_1(a0: &serde_json::Value) -> String { compact(a0) }
+fn _counted_1(a0: usize, a1: &str) -> String { counted(a0, a1) }
 fn _cut_1(a0: String, a1: usize) -> String { cut(a0, a1) }
 fn _data_1(a0: &(impl Debug)) -> serde_json::Value { data(a0) }
 fn _flagged_1(a0: serde_json::Value) -> serde_json::Value { flagged(a0) }
 fn _lines_1(a0: &serde_json::Value) -> Vec<String> { lines(a0) }
+fn _lossless_1(a0: impl FnOnce() -> serde_json::Value) -> serde_json::Value { lossless(a0) }
 fn _of_1(a0: &(impl Debug)) -> serde_json::Value { of(a0) }
 fn _parts_1<K>(a0: impl IntoIterator<Item = (K, serde_json::Value)>) -> serde_json::Value where K: Into<String> { parts::<K>(a0) }
 fn _patch_1(a0: &serde_json::Value, a1: &serde_json::Value) -> serde_json::Value { patch(a0, a1) }
@@ -1710,19 +1970,20 @@ fn _visible_1(a0: &str) -> String { visible(a0) }
 fn _visible_lines_1(a0: &str) -> String { visible_lines(a0) }
 fn _without_1(a0: serde_json::Value, a1: &[&str]) -> serde_json::Value { without(a0, a1) }
 }
-mod concord_models_registry_api { use crate::*;
-use concord_models::registry::{Budget, Claimed, Family, Fault, ListedModel, ListedProperty, ListedSystem, Listing, NotExpressible, Origin, Property, Reduction, Source, Status, Subject, System, Target, Variant, VariantOf, family, names, resolve, targets};
+mod concord_checker__registry_api { use crate::*;
+use concord_checker::registry::{Budget, CheckOptions, Claimed, Family, Fault, ListedModel, ListedProperty, ListedSystem, Listing, NotExpressible, Origin, Property, Reduction, Source, Status, Subject, System, Target, Variant, VariantOf, family, names, resolve, targets};
 fn _Budget_1(x: &Budget) { match x { Budget::Quick => {} Budget::Full => {} } }
 fn _impls_1(x: Box<Budget>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Claimed_1(x: &Claimed) { match x { Claimed { name: f0, kind: f1, fairness: f2 } => {is!(f0: &'static str); is!(f1: concord_models::checker::Kind); is!(f2: Option<concord_models::checker::FairKinds>);} } }
-fn _impls_2(x: Box<Claimed>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Family_1<M>(x: &Family<M>) where M: concord_models::checker::Checkable { match x { Family { name: f0, properties: f1, faults: f2, build: f3 } => {is!(f0: &'static str); is!(f1: Vec<Property>); is!(f2: Vec<Variant>); is!(f3: fn(Option<&str>, Budget) -> M);} } }
-fn _impls_3<M>(x: Box<Family<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> where <M as stateright::Model>::Action: for<'de> Sized, <M as stateright::Model>::State: Sized, M: concord_models::checker::Checkable { x }
-fn _impls_4<M>(x: Box<Family<M>>) -> Box<impl ?Sized + Subject> where M: concord_models::checker::Checkable { x }
+fn _CheckOptions_1(x: &CheckOptions) { match x { CheckOptions { only: f0, no_deadlock: f1, fail_fast: f2, strict: f3, exact: f4, fingerprint_seed: f5, wide_fingerprints: f6, .. } => {is!(f0: Vec<String>); is!(f1: bool); is!(f2: bool); is!(f3: bool); is!(f4: bool); is!(f5: Option<u64>); is!(f6: bool);} } }
+fn _impls_2(x: Box<CheckOptions>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Claimed_1(x: &Claimed) { match x { Claimed { name: f0, kind: f1, fairness: f2 } => {is!(f0: &'static str); is!(f1: concord_checker::checker::Kind); is!(f2: Option<concord_checker::checker::FairKinds>);} } }
+fn _impls_3(x: Box<Claimed>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Family_1<M>(x: &Family<M>) where M: concord_checker::checker::Checkable { match x { Family { name: f0, properties: f1, faults: f2, build: f3 } => {is!(f0: &'static str); is!(f1: Vec<Property>); is!(f2: Vec<Variant>); is!(f3: fn(Option<&str>, Budget) -> M);} } }
+fn _impls_4<M>(x: Box<Family<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> where <M as stateright::Model>::Action: for<'de> Sized, <M as stateright::Model>::State: Sized, M: concord_checker::checker::Checkable { x }
 fn _Fault_1(x: &Fault) { is!(x: Variant) }
-fn _ListedModel_1(x: &ListedModel) { match x { ListedModel { name: f0, bounds: f1, properties: f2, faults: f3 } => {is!(f0: &'static str); is!(f1: std::collections::btree_map::BTreeMap<&'static str, concord_models::checker::Bounds>); is!(f2: Vec<ListedProperty>); is!(f3: Vec<Variant>);} } }
+fn _ListedModel_1(x: &ListedModel) { match x { ListedModel { name: f0, bounds: f1, properties: f2, faults: f3 } => {is!(f0: &'static str); is!(f1: std::collections::btree_map::BTreeMap<&'static str, concord_checker::checker::Bounds>); is!(f2: Vec<ListedProperty>); is!(f3: Vec<Variant>);} } }
 fn _impls_5(x: Box<ListedModel>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _ListedProperty_1(x: &ListedProperty) { match x { ListedProperty { name: f0, id: f1, kind: f2, fairness: f3, statement: f4, killed_by: f5, witness: f6 } => {is!(f0: &'static str); is!(f1: Option<&'static str>); is!(f2: concord_models::checker::Kind); is!(f3: Option<concord_models::checker::FairKinds>); is!(f4: &'static str); is!(f5: Vec<&'static str>); is!(f6: Option<&'static str>);} } }
+fn _ListedProperty_1(x: &ListedProperty) { match x { ListedProperty { name: f0, id: f1, kind: f2, fairness: f3, statement: f4, killed_by: f5, witness: f6 } => {is!(f0: &'static str); is!(f1: Option<&'static str>); is!(f2: concord_checker::checker::Kind); is!(f3: Option<concord_checker::checker::FairKinds>); is!(f4: &'static str); is!(f5: Vec<&'static str>); is!(f6: Option<&'static str>);} } }
 fn _impls_6(x: Box<ListedProperty>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _ListedSystem_1(x: &ListedSystem) { match x { ListedSystem { name: f0, models: f1, not_expressible: f2 } => {is!(f0: &'static str); is!(f1: Vec<ListedModel>); is!(f2: &'static [NotExpressible]);} } }
 fn _impls_7(x: Box<ListedSystem>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -1743,69 +2004,75 @@ fn _Status_1(x: &Status) { match x { Status::Present => {} Status::Fixed => {} }
 fn _impls_13(x: Box<Status>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 const _: () = { struct Stub<T>(T); impl<This> Subject for Stub<(This,)> where Self: Send + Sync {
   fn name(self: &Self) -> &'static str { panic!() }
-  fn bounds(self: &Self, _: Budget) -> concord_models::checker::Bounds { panic!() }
+  fn bounds(self: &Self, _: Budget) -> concord_checker::checker::Bounds { panic!() }
   fn properties(self: &Self) -> &[Property] { panic!() }
   fn faults(self: &Self) -> &[Variant] { panic!() }
   fn claims(self: &Self, _: Option<&str>, _: Budget) -> Vec<Claimed> { panic!() }
-  fn check(self: &Self, _: Option<&str>, _: Budget, _: &concord_models::checker::Limits, _: &(dyn concord_models::checker::Observer)) -> concord_models::checker::Outcome { panic!() }
-  fn rerun(self: &Self, _: &concord_models::checker::Counterexample) -> concord_models::checker::Rerun { panic!() }
-  fn trial(self: &Self, _: Option<&str>, _: Budget, _: &[serde_json::Value]) -> concord_models::checker::Trial { panic!() }
+  fn check(self: &Self, _: Option<&str>, _: Budget, _: &concord::history::Limits, _: &(dyn concord_checker::checker::Observer)) -> concord_checker::checker::Outcome { panic!() }
+  fn rerun(self: &Self, _: &concord_checker::checker::Counterexample) -> concord_checker::checker::Rerun { panic!() }
+  fn trial(self: &Self, _: Option<&str>, _: Budget, _: &[serde_json::Value]) -> concord_checker::checker::Trial { panic!() }
   fn explore(self: &Self, _: Option<&str>, _: Budget, _: &str) -> std::io::Result<()> { panic!() }
-  fn graph(self: &Self, _: Option<&str>, _: Budget, _: usize) -> concord_models::checker::Drawing { panic!() }
-  fn peer(self: &Self, _: Option<&str>, _: Budget) -> concord_models::checker::Peer { panic!() }
-  fn peer_depth_first(self: &Self, _: Option<&str>, _: Budget) -> concord_models::checker::Peer { panic!() } } };
+  fn graph(self: &Self, _: Option<&str>, _: Budget, _: usize) -> concord_checker::checker::Drawing { panic!() }
+  fn peer(self: &Self, _: Option<&str>, _: Budget) -> concord_checker::checker::Peer { panic!() }
+  fn peer_depth_first(self: &Self, _: Option<&str>, _: Budget) -> concord_checker::checker::Peer { panic!() } } };
 const _: () = { struct Stub<T>(T); impl<This> Subject for Stub<(This,)> where Self: Send + Sync {
   fn name(self: &Self) -> &'static str { panic!() }
-  fn bounds(self: &Self, _: Budget) -> concord_models::checker::Bounds { panic!() }
+  fn bounds(self: &Self, _: Budget) -> concord_checker::checker::Bounds { panic!() }
   fn properties(self: &Self) -> &[Property] { panic!() }
   fn faults(self: &Self) -> &[Variant] { panic!() }
   fn claims(self: &Self, _: Option<&str>, _: Budget) -> Vec<Claimed> { panic!() }
-  fn check(self: &Self, _: Option<&str>, _: Budget, _: &concord_models::checker::Limits, _: &(dyn concord_models::checker::Observer)) -> concord_models::checker::Outcome { panic!() }
-  fn check_on_disk(self: &Self, _: Option<&str>, _: Budget, _: &concord_models::checker::Limits, _: &concord::Disk, _: &(dyn concord_models::checker::Observer)) -> std::result::Result<concord_models::checker::Outcome, concord_models::checker::SearchError> { panic!() }
-  fn check_distributed(self: &Self, _: Option<&str>, _: Budget, _: &concord_models::checker::Limits, _: &concord::Process, _: &(dyn concord_models::checker::Observer)) -> std::result::Result<concord_models::checker::Outcome, concord_models::checker::SearchError> { panic!() }
-  fn simulate(self: &Self, _: Option<&str>, _: Budget, _: concord_models::checker::Walks, _: &concord_models::checker::Limits, _: &(dyn concord_models::checker::Observer)) -> Option<concord_models::checker::Simulated> { panic!() }
-  fn specification(self: &Self, _: Option<&str>, _: Budget) -> Option<concord_models::conformance::Specification> { panic!() }
-  fn rerun(self: &Self, _: &concord_models::checker::Counterexample) -> concord_models::checker::Rerun { panic!() }
-  fn reproduce(self: &Self, _: &concord_models::checker::Counterexample, _: Option<&concord_models::checker::Explanation>) -> concord_models::checker::Reproduction { panic!() }
-  fn explain(self: &Self, _: &concord_models::checker::Counterexample) -> Option<concord_models::checker::Explanation> { panic!() }
-  fn walk(self: &Self, _: Option<&str>, _: Budget, _: usize, _: &[serde_json::Value]) -> std::result::Result<concord_models::checker::Walk, String> { panic!() }
+  fn check(self: &Self, _: Option<&str>, _: Budget, _: &concord::history::Limits, _: &(dyn concord_checker::checker::Observer)) -> concord_checker::checker::Outcome { panic!() }
+  fn check_on_disk(self: &Self, _: Option<&str>, _: Budget, _: &concord::history::Limits, _: &concord::Disk, _: &(dyn concord_checker::checker::Observer)) -> std::result::Result<concord_checker::checker::Outcome, concord_checker::checker::SearchError> { panic!() }
+  fn check_distributed(self: &Self, _: Option<&str>, _: Budget, _: &concord::history::Limits, _: &concord::Process, _: &(dyn concord_checker::checker::Observer)) -> std::result::Result<concord_checker::checker::Outcome, concord_checker::checker::SearchError> { panic!() }
+  fn simulate(self: &Self, _: Option<&str>, _: Budget, _: concord_checker::checker::Walks, _: &concord::history::Limits, _: &(dyn concord_checker::checker::Observer)) -> Option<concord_checker::checker::Simulated> { panic!() }
+  fn specification(self: &Self, _: Option<&str>, _: Budget) -> Option<concord::conformance::Specification> { panic!() }
+  fn rerun(self: &Self, _: &concord_checker::checker::Counterexample) -> concord_checker::checker::Rerun { panic!() }
+  fn reproduce(self: &Self, _: &concord_checker::checker::Counterexample, _: Option<&concord_checker::checker::Explanation>) -> concord_checker::checker::Reproduction { panic!() }
+  fn recheck(self: &Self, _: &concord_checker::checker::Counterexample, _: &concord::history::Limits) -> Option<concord::Verdict> { panic!() }
+  fn explain(self: &Self, _: &concord_checker::checker::Counterexample) -> Option<concord_checker::checker::Explanation> { panic!() }
+  fn itf(self: &Self, _: &concord_checker::checker::Counterexample) -> Option<String> { panic!() }
+  fn walk(self: &Self, _: Option<&str>, _: Budget, _: usize, _: &[serde_json::Value]) -> std::result::Result<concord_checker::checker::Walk, String> { panic!() }
   fn set_bound(self: &mut Self, _: &str, _: u64) -> std::result::Result<(), String> { panic!() }
   fn reduce(self: &mut Self, _: Reduction, _: Budget) -> std::result::Result<(), String> { panic!() }
-  fn trial(self: &Self, _: Option<&str>, _: Budget, _: &[serde_json::Value]) -> concord_models::checker::Trial { panic!() }
+  fn set_options(self: &mut Self, _: &CheckOptions) -> std::result::Result<(), String> { panic!() }
+  fn trial(self: &Self, _: Option<&str>, _: Budget, _: &[serde_json::Value]) -> concord_checker::checker::Trial { panic!() }
   fn explore(self: &Self, _: Option<&str>, _: Budget, _: &str) -> std::io::Result<()> { panic!() }
-  fn graph(self: &Self, _: Option<&str>, _: Budget, _: usize) -> concord_models::checker::Drawing { panic!() }
-  fn picture(self: &Self, _: Option<&str>, _: Budget, _: usize, _: bool) -> concord_models::checker::Picture { panic!() }
+  fn graph(self: &Self, _: Option<&str>, _: Budget, _: usize) -> concord_checker::checker::Drawing { panic!() }
+  fn picture(self: &Self, _: Option<&str>, _: Budget, _: usize, _: bool) -> concord_checker::checker::Picture { panic!() }
   fn shape(self: &Self, _: Option<&str>, _: Budget) -> String { panic!() }
-  fn peer(self: &Self, _: Option<&str>, _: Budget) -> concord_models::checker::Peer { panic!() }
-  fn peer_with(self: &Self, _: Option<&str>, _: Budget, _: usize) -> concord_models::checker::Peer { panic!() }
-  fn peer_depth_first(self: &Self, _: Option<&str>, _: Budget) -> concord_models::checker::Peer { panic!() } } };
+  fn peer(self: &Self, _: Option<&str>, _: Budget) -> concord_checker::checker::Peer { panic!() }
+  fn peer_with(self: &Self, _: Option<&str>, _: Budget, _: usize) -> concord_checker::checker::Peer { panic!() }
+  fn peer_depth_first(self: &Self, _: Option<&str>, _: Budget) -> concord_checker::checker::Peer { panic!() } } };
 fn _dyn_2<This>(_: &dyn Subject) {  }
 fn _bounds_2<This>() where This: ?Sized + Subject { fn implied<This>() where This: ?Sized + Subject, This: Send + Sync {  } implied::<This>() }
 fn _name_1<This>(a0: &This) -> &'static str where This: ?Sized + Subject { <This as Subject>::name(a0) }
-fn _bounds_3<This>(a0: &This, a1: Budget) -> concord_models::checker::Bounds where This: ?Sized + Subject { <This as Subject>::bounds(a0, a1) }
+fn _bounds_3<This>(a0: &This, a1: Budget) -> concord_checker::checker::Bounds where This: ?Sized + Subject { <This as Subject>::bounds(a0, a1) }
 fn _properties_1<'this, This>(a0: &'this This) -> &'this [Property] where This: ?Sized + Subject { <This as Subject>::properties(a0) }
 fn _faults_1<'this, This>(a0: &'this This) -> &'this [Variant] where This: ?Sized + Subject { <This as Subject>::faults(a0) }
 fn _claims_1<This>(a0: &This, a1: Option<&str>, a2: Budget) -> Vec<Claimed> where This: ?Sized + Subject { <This as Subject>::claims(a0, a1, a2) }
-fn _check_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: &concord_models::checker::Limits, a4: &(dyn concord_models::checker::Observer)) -> concord_models::checker::Outcome where This: ?Sized + Subject { <This as Subject>::check(a0, a1, a2, a3, a4) }
-fn _check_on_disk_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: &concord_models::checker::Limits, a4: &concord::Disk, a5: &(dyn concord_models::checker::Observer)) -> std::result::Result<concord_models::checker::Outcome, concord_models::checker::SearchError> where This: ?Sized + Subject { <This as Subject>::check_on_disk(a0, a1, a2, a3, a4, a5) }
-fn _check_distributed_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: &concord_models::checker::Limits, a4: &concord::Process, a5: &(dyn concord_models::checker::Observer)) -> std::result::Result<concord_models::checker::Outcome, concord_models::checker::SearchError> where This: ?Sized + Subject { <This as Subject>::check_distributed(a0, a1, a2, a3, a4, a5) }
-fn _simulate_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: concord_models::checker::Walks, a4: &concord_models::checker::Limits, a5: &(dyn concord_models::checker::Observer)) -> Option<concord_models::checker::Simulated> where This: ?Sized + Subject { <This as Subject>::simulate(a0, a1, a2, a3, a4, a5) }
-fn _specification_1<This>(a0: &This, a1: Option<&str>, a2: Budget) -> Option<concord_models::conformance::Specification> where This: ?Sized + Subject { <This as Subject>::specification(a0, a1, a2) }
-fn _rerun_1<This>(a0: &This, a1: &concord_models::checker::Counterexample) -> concord_models::checker::Rerun where This: ?Sized + Subject { <This as Subject>::rerun(a0, a1) }
-fn _reproduce_1<This>(a0: &This, a1: &concord_models::checker::Counterexample, a2: Option<&concord_models::checker::Explanation>) -> concord_models::checker::Reproduction where This: ?Sized + Subject { <This as Subject>::reproduce(a0, a1, a2) }
-fn _explain_1<This>(a0: &This, a1: &concord_models::checker::Counterexample) -> Option<concord_models::checker::Explanation> where This: ?Sized + Subject { <This as Subject>::explain(a0, a1) }
-fn _walk_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: usize, a4: &[serde_json::Value]) -> std::result::Result<concord_models::checker::Walk, String> where This: ?Sized + Subject { <This as Subject>::walk(a0, a1, a2, a3, a4) }
+fn _check_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: &concord::history::Limits, a4: &(dyn concord_checker::checker::Observer)) -> concord_checker::checker::Outcome where This: ?Sized + Subject { <This as Subject>::check(a0, a1, a2, a3, a4) }
+fn _check_on_disk_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: &concord::history::Limits, a4: &concord::Disk, a5: &(dyn concord_checker::checker::Observer)) -> std::result::Result<concord_checker::checker::Outcome, concord_checker::checker::SearchError> where This: ?Sized + Subject { <This as Subject>::check_on_disk(a0, a1, a2, a3, a4, a5) }
+fn _check_distributed_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: &concord::history::Limits, a4: &concord::Process, a5: &(dyn concord_checker::checker::Observer)) -> std::result::Result<concord_checker::checker::Outcome, concord_checker::checker::SearchError> where This: ?Sized + Subject { <This as Subject>::check_distributed(a0, a1, a2, a3, a4, a5) }
+fn _simulate_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: concord_checker::checker::Walks, a4: &concord::history::Limits, a5: &(dyn concord_checker::checker::Observer)) -> Option<concord_checker::checker::Simulated> where This: ?Sized + Subject { <This as Subject>::simulate(a0, a1, a2, a3, a4, a5) }
+fn _specification_1<This>(a0: &This, a1: Option<&str>, a2: Budget) -> Option<concord::conformance::Specification> where This: ?Sized + Subject { <This as Subject>::specification(a0, a1, a2) }
+fn _rerun_1<This>(a0: &This, a1: &concord_checker::checker::Counterexample) -> concord_checker::checker::Rerun where This: ?Sized + Subject { <This as Subject>::rerun(a0, a1) }
+fn _reproduce_1<This>(a0: &This, a1: &concord_checker::checker::Counterexample, a2: Option<&concord_checker::checker::Explanation>) -> concord_checker::checker::Reproduction where This: ?Sized + Subject { <This as Subject>::reproduce(a0, a1, a2) }
+fn _recheck_1<This>(a0: &This, a1: &concord_checker::checker::Counterexample, a2: &concord::history::Limits) -> Option<concord::Verdict> where This: ?Sized + Subject { <This as Subject>::recheck(a0, a1, a2) }
+fn _explain_1<This>(a0: &This, a1: &concord_checker::checker::Counterexample) -> Option<concord_checker::checker::Explanation> where This: ?Sized + Subject { <This as Subject>::explain(a0, a1) }
+fn _itf_1<This>(a0: &This, a1: &concord_checker::checker::Counterexample) -> Option<String> where This: ?Sized + Subject { <This as Subject>::itf(a0, a1) }
+fn _walk_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: usize, a4: &[serde_json::Value]) -> std::result::Result<concord_checker::checker::Walk, String> where This: ?Sized + Subject { <This as Subject>::walk(a0, a1, a2, a3, a4) }
 fn _set_bound_1<This>(a0: &mut This, a1: &str, a2: u64) -> std::result::Result<(), String> where This: ?Sized + Subject { <This as Subject>::set_bound(a0, a1, a2) }
 fn _reduce_1<This>(a0: &mut This, a1: Reduction, a2: Budget) -> std::result::Result<(), String> where This: ?Sized + Subject { <This as Subject>::reduce(a0, a1, a2) }
-fn _trial_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: &[serde_json::Value]) -> concord_models::checker::Trial where This: ?Sized + Subject { <This as Subject>::trial(a0, a1, a2, a3) }
+fn _set_options_1<This>(a0: &mut This, a1: &CheckOptions) -> std::result::Result<(), String> where This: ?Sized + Subject { <This as Subject>::set_options(a0, a1) }
+fn _trial_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: &[serde_json::Value]) -> concord_checker::checker::Trial where This: ?Sized + Subject { <This as Subject>::trial(a0, a1, a2, a3) }
 fn _explore_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: &str) -> std::io::Result<()> where This: ?Sized + Subject { <This as Subject>::explore(a0, a1, a2, a3) }
-fn _graph_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: usize) -> concord_models::checker::Drawing where This: ?Sized + Subject { <This as Subject>::graph(a0, a1, a2, a3) }
-fn _picture_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: usize, a4: bool) -> concord_models::checker::Picture where This: ?Sized + Subject { <This as Subject>::picture(a0, a1, a2, a3, a4) }
+fn _graph_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: usize) -> concord_checker::checker::Drawing where This: ?Sized + Subject { <This as Subject>::graph(a0, a1, a2, a3) }
+fn _picture_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: usize, a4: bool) -> concord_checker::checker::Picture where This: ?Sized + Subject { <This as Subject>::picture(a0, a1, a2, a3, a4) }
 fn _shape_1<This>(a0: &This, a1: Option<&str>, a2: Budget) -> String where This: ?Sized + Subject { <This as Subject>::shape(a0, a1, a2) }
-fn _peer_1<This>(a0: &This, a1: Option<&str>, a2: Budget) -> concord_models::checker::Peer where This: ?Sized + Subject { <This as Subject>::peer(a0, a1, a2) }
-fn _peer_with_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: usize) -> concord_models::checker::Peer where This: ?Sized + Subject { <This as Subject>::peer_with(a0, a1, a2, a3) }
-fn _peer_depth_first_1<This>(a0: &This, a1: Option<&str>, a2: Budget) -> concord_models::checker::Peer where This: ?Sized + Subject { <This as Subject>::peer_depth_first(a0, a1, a2) }
-fn _System_1(x: &System) { match x { System { name: f0, summary: f1, models: f2, replay: f3, not_expressible: f4 } => {is!(f0: &'static str); is!(f1: &'static str); is!(f2: fn() -> Vec<Box<dyn Subject>>); is!(f3: fn(&mut (dyn Source)) -> std::io::Result<concord_systems::replay::Replayed>); is!(f4: &'static [NotExpressible]);} } }
+fn _peer_1<This>(a0: &This, a1: Option<&str>, a2: Budget) -> concord_checker::checker::Peer where This: ?Sized + Subject { <This as Subject>::peer(a0, a1, a2) }
+fn _peer_with_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: usize) -> concord_checker::checker::Peer where This: ?Sized + Subject { <This as Subject>::peer_with(a0, a1, a2, a3) }
+fn _peer_depth_first_1<This>(a0: &This, a1: Option<&str>, a2: Budget) -> concord_checker::checker::Peer where This: ?Sized + Subject { <This as Subject>::peer_depth_first(a0, a1, a2) }
+fn _System_1(x: &System) { match x { System { name: f0, summary: f1, models: f2, replay: f3, not_expressible: f4 } => {is!(f0: &'static str); is!(f1: &'static str); is!(f2: fn() -> Vec<Box<dyn Subject>>); is!(f3: fn(&mut (dyn Source)) -> std::io::Result<concord_trace::Replayed>); is!(f4: &'static [NotExpressible]);} } }
 fn _list_1(a0: &System) -> ListedSystem { <System>::list(a0) }
 fn _judge_1(a0: &System) -> &'static str { <System>::judge(a0) }
 fn _impls_14(x: Box<System>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
@@ -1821,12 +2088,238 @@ fn _mutant_2<M>(a0: &'static str, a1: &'static [&'static str], a2: &'static str,
 fn _violating_1<M>(a0: VariantOf<M>, a1: &'static [&'static str]) -> VariantOf<M> { <VariantOf<M>>::violating(a0, a1) }
 fn _variant_1<'this, M>(a0: &'this VariantOf<M>) -> &'this Variant { <VariantOf<M>>::variant(a0) }
 fn _impls_17<M>(x: Box<VariantOf<M>>) -> Box<impl ?Sized + Send + Sync + Unpin> { x }
-fn _family_1<M>(a0: &'static str, a1: fn(Budget) -> M, a2: fn(&M) -> Vec<concord_models::checker::Stated<M>>, a3: Vec<VariantOf<M>>) -> Box<dyn Subject> where M: concord_models::checker::Checkable { family::<M>(a0, a1, a2, a3) }
+fn _family_1<M>(a0: &'static str, a1: fn(Budget) -> M, a2: fn(&M) -> Vec<concord_checker::checker::Stated<M>>, a3: Vec<VariantOf<M>>) -> Box<dyn Subject> where M: concord_checker::checker::Checkable { family::<M>(a0, a1, a2, a3) }
 fn _names_1(a0: &[System]) -> Vec<String> { names(a0) }
 fn _resolve_1(a0: &'static [System], a1: &str) -> Option<Vec<Target>> { resolve(a0, a1) }
 fn _targets_1(a0: &'static [System], a1: impl Fn(&str, &str) -> bool, a2: impl Fn(&str) -> bool) -> Vec<Target> { targets(a0, a1, a2) }
 }
-mod concord_models_scale_api { use crate::*;
+mod concord_cli_api { use crate::*;
+use concord_cli::{Console, command_with};
+fn _Console_1<'a>(x: &Console<'a>) { match x { Console { input: f0, output: f1, errors: f2, width: f3, interrupt: f4, owns_process: f5 } => {is!(f0: &'a mut (dyn std::io::Read)); is!(f1: &'a mut (dyn std::io::Write)); is!(f2: &'a mut (dyn std::io::Write)); is!(f3: Option<usize>); is!(f4: std::sync::Arc<std::sync::atomic::AtomicBool>); is!(f5: bool);} } }
+fn _impls_1<'a>(x: Box<Console<'a>>) -> Box<impl ?Sized + Unpin> { x }
+fn _command_with_1(a0: impl IntoIterator<Item = concord_checker::check::Named>, a1: impl IntoIterator<Item = std::ffi::OsString>, a2: &mut Console<'_>) -> u8 { command_with(a0, a1, a2) }
+}
+mod concord_cli__exit_api { use crate::*;
+use concord_cli::exit::{HOLDS, INCONCLUSIVE, INTERNAL, INTERRUPTED, USAGE, VIOLATED};
+const fn _HOLDS_1() -> u8 { HOLDS }
+const fn _INCONCLUSIVE_1() -> u8 { INCONCLUSIVE }
+const fn _INTERNAL_1() -> u8 { INTERNAL }
+const fn _INTERRUPTED_1() -> u8 { INTERRUPTED }
+const fn _USAGE_1() -> u8 { USAGE }
+const fn _VIOLATED_1() -> u8 { VIOLATED }
+}
+mod concord_foreign_api { use crate::*;
+use concord_foreign::{Audit, Error, ForeignNode, Scenario};
+fn _Audit_1(x: &Audit) { match x { Audit { .. } => {} } }
+fn _impls_1(x: Box<Audit>) -> Box<impl ?Sized + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _Error_1(x: &Error) { match x { Error::Invalid(f0) => {is!(f0: String);} Error::Interrupted => {} } }
+fn _impls_2(x: Box<Error>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+fn _ForeignNode_1(x: &ForeignNode) { match x { ForeignNode { .. } => {} } }
+fn _start_1(a0: Vec<String>, a1: Scenario, a2: Option<std::time::Duration>, a3: std::sync::Arc<std::sync::atomic::AtomicBool>) -> std::result::Result<ForeignNode, Error> { <ForeignNode>::start(a0, a1, a2, a3) }
+fn _models_1(a0: &ForeignNode) -> std::result::Result<(Vec<concord_checker::check::Named>, Vec<&'static str>), Error> { <ForeignNode>::models(a0) }
+fn _audit_1(a0: &ForeignNode, a1: &concord::history::Limits) -> std::result::Result<Audit, Error> { <ForeignNode>::audit(a0, a1) }
+fn _error_1(a0: &ForeignNode) -> Option<Error> { <ForeignNode>::error(a0) }
+fn _stop_1(a0: &ForeignNode) -> String { <ForeignNode>::stop(a0) }
+fn _impls_3(x: Box<ForeignNode>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::ops::Drop> { x }
+fn _Scenario_1(x: &Scenario) { match x { Scenario { .. } => {} } }
+fn _standard_1() -> Scenario { <Scenario>::standard() }
+fn _read_1(a0: impl std::io::BufRead) -> std::result::Result<Scenario, Error> { <Scenario>::read(a0) }
+fn _impls_4(x: Box<Scenario>) -> Box<impl ?Sized + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_5<'de>(x: Box<Scenario>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where Scenario: Default { x }
+}
+mod concord_models_api { use crate::*;
+use concord_models::{SYSTEMS};
+const fn _SYSTEMS_1() -> &'static [concord_checker::registry::System] { SYSTEMS }
+}
+mod concord_models__broadcast_api { use crate::*;
+use concord_models::broadcast::{Action, Call, End, Process, Program, Publications, Returned, SYSTEM, Thread, Threads};
+fn _Action_1(x: &Action) { match x { Action::Begin(f0) => {is!(f0: u8);} Action::Receive(f0, f1, f2) => {is!(f0: u8); is!(f1: concord_systems::broadcast::ReceiveStep); is!(f2: Option<concord_systems::broadcast::Choice>);} Action::Next(f0, f1, f2) => {is!(f0: u8); is!(f1: concord_systems::broadcast::NextStep); is!(f2: Option<concord_systems::broadcast::Choice>);} Action::Broadcast(f0) => {is!(f0: u8);} Action::Published(f0) => {is!(f0: u8);} Action::Stuck(f0) => {is!(f0: u8);} } }
+fn _impls_1(x: Box<Action>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_2<'de>(x: Box<Action>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Call_1(x: &Call) { match x { Call::Receive(f0) => {is!(f0: u8);} Call::Next => {} Call::Broadcast(f0) => {is!(f0: u8);} Call::Cancel => {} Call::Signal(f0) => {is!(f0: u8);} } }
+fn _impls_3(x: Box<Call>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _End_1(x: &End) { match x { End::Done => {} End::Stopped(f0) => {is!(f0: concord_systems::broadcast::Stop);} End::Stuck => {} } }
+fn _impls_4(x: Box<End>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _Process_1(x: &Process) { match x { Process { .. } => {} } }
+fn _impls_5(x: Box<Process>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _Program_1(x: &Program) { match x { Program { name: f0, calls: f1, repeats: f2 } => {is!(f0: &'static str); is!(f1: Vec<Call>); is!(f2: bool);} } }
+fn _impls_6(x: Box<Program>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Publications_1(x: &Publications) { match x { Publications::Whenever => {} Publications::Last => {} } }
+fn _impls_7(x: Box<Publications>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Returned_1(x: &Returned) { match x { Returned::Received(f0) => {is!(f0: concord_systems::broadcast::Receipt);} Returned::Taken(f0) => {is!(f0: std::result::Result<concord_systems::broadcast::Taken<u8>, concord_systems::broadcast::Stop>);} Returned::Done => {} } }
+fn _impls_8(x: Box<Returned>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::fmt::Display> { x }
+const fn _SYSTEM_1() -> concord_checker::registry::System { SYSTEM }
+fn _Thread_1(x: &Thread) { match x { Thread { .. } => {} } }
+fn _impls_9(x: Box<Thread>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _Threads_1(x: &Threads) { match x { Threads { capacity: f0, strategies: f1, programs: f2, pending: f3, cancelled: f4, publications: f5, order: f6, keeps_returns: f7, fair: f8 } => {is!(f0: std::num::NonZeroU64); is!(f1: concord_systems::broadcast::Strategies); is!(f2: Vec<Program>); is!(f3: Vec<u8>); is!(f4: bool); is!(f5: Publications); is!(f6: Vec<concord_systems::broadcast::Choice>); is!(f7: bool); is!(f8: bool);} } }
+fn _impls_10(x: Box<Threads>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::Processes + concord_checker::check::Searchable + concord_checker::checker::Checkable + stateright::Model<State = Process, Action = Action>> { x }
+}
+mod concord_models__broadcast__cases_api { use crate::*;
+use concord_models::broadcast::cases::{ALL, Case, Outcome, Outcomes, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9, outcomes};
+const fn _ALL_1() -> [Case; 12] { ALL }
+fn _Case_1(x: &Case) { match x { Case { name: f0, capacity: f1, pending: f2, cancelled: f3, threads: f4 } => {is!(f0: &'static str); is!(f1: std::num::NonZeroU64); is!(f2: &'static [u8]); is!(f3: bool); is!(f4: &'static [&'static [concord_models::broadcast::Call]]);} } }
+fn _impls_1(x: Box<Case>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Outcome_1(x: &Outcome) { match x { Outcome { calls: f0, closed: f1, dropped: f2, rejected: f3, pending: f4, aborted: f5 } => {is!(f0: Vec<Vec<concord_models::broadcast::Returned>>); is!(f1: bool); is!(f2: u64); is!(f3: u64); is!(f4: Vec<u8>); is!(f5: Option<concord_systems::broadcast::Abort>);} } }
+fn _impls_2(x: Box<Outcome>) -> Box<impl ?Sized + Clone + Debug + Eq + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
+fn _Outcomes_1(x: &Outcomes) { match x { Outcomes { ended: f0, stuck: f1 } => {is!(f0: std::collections::BTreeSet<Outcome>); is!(f1: std::collections::BTreeSet<Outcome>);} } }
+fn _impls_3(x: Box<Outcomes>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+const fn _W1_1() -> Case { W1 }
+const fn _W2_1() -> Case { W2 }
+const fn _W3_1() -> Case { W3 }
+const fn _W4_1() -> Case { W4 }
+const fn _W5_1() -> Case { W5 }
+const fn _W6_1() -> Case { W6 }
+const fn _W7_1() -> Case { W7 }
+const fn _W8A_1() -> Case { W8A }
+const fn _W8B_1() -> Case { W8B }
+const fn _W8C_1() -> Case { W8C }
+const fn _W8D_1() -> Case { W8D }
+const fn _W9_1() -> Case { W9 }
+fn _outcomes_1(a0: &Case, a1: concord_systems::broadcast::Strategies, a2: &[concord_systems::broadcast::Choice]) -> Outcomes { outcomes(a0, a1, a2) }
+}
+mod concord_models__catalog_api { use crate::*;
+use concord_models::catalog::{SYSTEM};
+const fn _SYSTEM_1() -> concord_checker::registry::System { SYSTEM }
+}
+mod concord_models__catalog__nodes_api { use crate::*;
+use concord_models::catalog::nodes::{Action, Cluster, Nodes, Stage};
+fn _Action_1(x: &Action) { match x { Action::Start(f0) => {is!(f0: u8);} Action::Crash(f0) => {is!(f0: u8);} Action::Bootstrap(f0) => {is!(f0: u8);} Action::Tick(f0) => {is!(f0: u8);} Action::Read(f0) => {is!(f0: u8);} Action::Edit(f0, f1) => {is!(f0: u8); is!(f1: u8);} Action::Step(f0, f1, f2) => {is!(f0: u8); is!(f1: u8); is!(f2: Stage);} Action::Write(f0) => {is!(f0: u8);} Action::Checkpoint => {} Action::Rollback => {} Action::Register => {} } }
+fn _impls_1(x: Box<Action>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_2<'de>(x: Box<Action>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Cluster_1(x: &Cluster) { match x { Cluster { .. } => {} } }
+fn _impls_3(x: Box<Cluster>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _Nodes_1(x: &Nodes) { match x { Nodes { .. } => {} } }
+fn _impls_4(x: Box<Nodes>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::Processes + concord_checker::check::Searchable + concord_checker::checker::Checkable + stateright::Model<State = Cluster, Action = Action>> { x }
+fn _Stage_1(x: &Stage) { match x { Stage::Routes => {} Stage::Commit => {} Stage::Adopt => {} Stage::Bootstrap => {} Stage::Sync => {} } }
+fn _impls_5(x: Box<Stage>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_6<'de>(x: Box<Stage>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+}
+mod concord_models__catalog__store__oracle_api { use crate::*;
+use concord_models::catalog::store::oracle::{History};
+fn _History_1(x: &History) { match x { History { .. } => {} } }
+fn _put_1(a0: &mut History, a1: &bytes::Bytes, a2: &bytes::Bytes, a3: u64, a4: u64) { <History>::put(a0, a1, a2, a3, a4) }
+fn _delete_1(a0: &mut History, a1: &bytes::Bytes, a2: u64) { <History>::delete(a0, a1, a2) }
+fn _commit_1(a0: &mut History, a1: &[concord_systems::catalog::Mutation], a2: u64, a3: concord_systems::catalog::CommitAt) -> std::result::Result<u64, &'static str> { <History>::commit(a0, a1, a2, a3) }
+fn _compact_1(a0: &mut History, a1: u64) { <History>::compact(a0, a1) }
+fn _set_min_retained_ts_1(a0: &mut History, a1: u64) { <History>::set_min_retained_ts(a0, a1) }
+fn _get_1(a0: &History, a1: &[u8], a2: u64) -> std::result::Result<bytes::Bytes, &'static str> { <History>::get(a0, a1, a2) }
+fn _exists_1(a0: &History, a1: &[u8], a2: u64) -> std::result::Result<bool, &'static str> { <History>::exists(a0, a1, a2) }
+fn _scan_1(a0: &History, a1: &[u8], a2: Option<&[u8]>, a3: usize, a4: u64) -> std::result::Result<Vec<concord_systems::catalog::Pair>, &'static str> { <History>::scan(a0, a1, a2, a3, a4) }
+fn _reverse_scan_1(a0: &History, a1: &[u8], a2: Option<&[u8]>, a3: usize, a4: u64) -> std::result::Result<Vec<concord_systems::catalog::Pair>, &'static str> { <History>::reverse_scan(a0, a1, a2, a3, a4) }
+fn _latest_commit_ts_1(a0: &History, a1: &[u8]) -> Option<u64> { <History>::latest_commit_ts(a0, a1) }
+fn _last_commit_ts_1(a0: &History) -> u64 { <History>::last_commit_ts(a0) }
+fn _min_retained_ts_1(a0: &History) -> u64 { <History>::min_retained_ts(a0) }
+fn _hides_by_expiry_1(a0: &History, a1: &[u8], a2: u64) -> bool { <History>::hides_by_expiry(a0, a1, a2) }
+fn _impls_1(x: Box<History>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+}
+mod concord_models__causal_api { use crate::*;
+use concord_models::causal::{Applies, Call, Causal, Packet, SYSTEM, Tick, Wire};
+fn _Applies_1(x: &Applies) { match x { Applies::Anytime => {} Applies::AtOnce => {} } }
+fn _impls_1(x: Box<Applies>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Call_1(x: &Call) { match x { Call::Submit(f0) => {is!(f0: concord_systems::causal::Request);} Call::Stranger(f0) => {is!(f0: Wire);} } }
+fn _impls_2(x: Box<Call>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _impls_3<'de>(x: Box<Call>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Causal_1(x: &Causal) { match x { Causal { settings: f0, applies: f1, fair: f2 } => {is!(f0: Vec<std::sync::Arc<concord_systems::causal::Settings>>); is!(f1: Applies); is!(f2: bool);} } }
+fn _profile_1(a0: &Causal) -> concord_systems::causal::Profile { <Causal>::profile(a0) }
+fn _impls_4(x: Box<Causal>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_checker::cluster::Protocol<Machine = concord_systems::causal::State, Disk = concord_systems::causal::Disk, Message = Packet, Call = Call, Reply = bool, Query = (), Answer = (), Tick = Tick>> { x }
+fn _Packet_1(x: &Packet) { match x { Packet::Transfer { upto: f0, wire: f1 } => {is!(f0: u64); is!(f1: Wire);} Packet::Stored { upto: f0 } => {is!(f0: u64);} } }
+fn _impls_5(x: Box<Packet>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _impls_6<'de>(x: Box<Packet>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+const fn _SYSTEM_1() -> concord_checker::registry::System { SYSTEM }
+fn _Tick_1(x: &Tick) { match x { Tick::Flush(f0) => {is!(f0: concord_systems::causal::Node);} Tick::Apply => {} } }
+fn _impls_7(x: Box<Tick>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _impls_8<'de>(x: Box<Tick>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Wire_1(x: &Wire) { match x { Wire(f0) => {is!(f0: bytes::Bytes);} } }
+fn _impls_9(x: Box<Wire>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _impls_10<'de>(x: Box<Wire>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+}
+mod concord_models__causal__oracle_api { use crate::*;
+use concord_models::causal::oracle::{Element, Elements, Place, expected, observed};
+fn _Element_1(x: &Element) { match x { Element { dots: f0, contents: f1 } => {is!(f0: std::collections::BTreeSet<(usize, u64)>); is!(f1: concord_systems::causal::Contents);} } }
+fn _impls_1(x: Box<Element>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Elements_1(x: &Elements) { is!(x: std::collections::btree_map::BTreeMap<Place, Element>) }
+fn _Place_1(x: &Place) { match x { Place { user: f0, mails_of: f1, pair: f2 } => {is!(f0: concord_systems::causal::Name); is!(f1: Option<concord_systems::causal::Name>); is!(f2: concord_systems::causal::Pair);} } }
+fn _impls_2(x: Box<Place>) -> Box<impl ?Sized + Clone + Debug + Eq + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _expected_1(a0: &[&concord_systems::causal::Message]) -> Elements { expected(a0) }
+fn _observed_1(a0: &concord_systems::causal::Sets) -> Elements { observed(a0) }
+}
+mod concord_models__causal__workload_api { use crate::*;
+use concord_models::causal::workload::{Cluster, Shape, history, reordered};
+fn _Cluster_1(x: &Cluster) { match x { Cluster { .. } => {} } }
+fn _new_1(a0: u64, a1: concord_systems::causal::Profile, a2: u16) -> Cluster { <Cluster>::new(a0, a1, a2) }
+fn _record_1<'this>(a0: &'this Cluster, a1: concord_systems::causal::Node) -> &'this concord_systems::causal::Record { <Cluster>::record(a0, a1) }
+fn _messages_1<'this>(a0: &'this Cluster) -> &'this [std::sync::Arc<concord_systems::causal::Message>] { <Cluster>::messages(a0) }
+fn _submit_1(a0: &mut Cluster, a1: concord_systems::causal::Node) -> std::sync::Arc<concord_systems::causal::Message> { <Cluster>::submit(a0, a1) }
+fn _deliver_1(a0: &mut Cluster, a1: concord_systems::causal::Node) -> bool { <Cluster>::deliver(a0, a1) }
+fn _settle_1(a0: &mut Cluster) { <Cluster>::settle(a0) }
+fn _impls_1(x: Box<Cluster>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Shape_1(x: &Shape) { match x { Shape { profile: f0, nodes: f1, messages: f2 } => {is!(f0: concord_systems::causal::Profile); is!(f1: u16); is!(f2: usize);} } }
+fn _impls_2(x: Box<Shape>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _history_1(a0: u64, a1: Shape) -> Vec<std::sync::Arc<concord_systems::causal::Message>> { history(a0, a1) }
+fn _reordered_1(a0: u64, a1: &[std::sync::Arc<concord_systems::causal::Message>]) -> Vec<std::sync::Arc<concord_systems::causal::Message>> { reordered(a0, a1) }
+}
+mod concord_models__counter_api { use crate::*;
+use concord_models::counter::{Call, Counter, Generations, SYSTEM, cluster};
+fn _Call_1(x: &Call) { match x { Call::Increment(f0) => {is!(f0: u8);} Call::Decrement(f0) => {is!(f0: u8);} Call::IncrementUnreadable(f0) => {is!(f0: u8);} Call::Flush => {} Call::Forge(f0, f1) => {is!(f0: u8); is!(f1: u64);} } }
+fn _impls_1(x: Box<Call>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _impls_2<'de>(x: Box<Call>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Counter_1(x: &Counter) { match x { Counter { strategies: f0, contract: f1, generations: f2, syncs: f3, fair: f4 } => {is!(f0: concord_systems::counter::Strategies); is!(f1: concord_systems::counter::Commit); is!(f2: Generations); is!(f3: bool); is!(f4: bool);} } }
+fn _impls_3(x: Box<Counter>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_checker::cluster::Protocol<Machine = concord_systems::counter::State<concord_systems::counter::Small>, Disk = concord_systems::merkle::Disk<concord_systems::counter::Small>, Write = concord_systems::merkle::Write<concord_systems::counter::Small>, Call = Call, Reply = std::result::Result<Option<u64>, concord_systems::counter::Failure>, Query = concord_systems::counter::SmallAddress>> { x }
+fn _Generations_1(x: &Generations) { match x { Generations::Fresh => {} Generations::Reused => {} Generations::OfStore => {} } }
+fn _impls_4(x: Box<Generations>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+const fn _SYSTEM_1() -> concord_checker::registry::System { SYSTEM }
+fn _cluster_1(a0: concord_systems::counter::Commit, a1: concord_checker::cluster::ClusterBounds<Counter>) -> concord_checker::cluster::Cluster<Counter> { cluster(a0, a1) }
+}
+mod concord_models__counter__workload_api { use crate::*;
+use concord_models::counter::workload::{BumpFault, Operation, Shape, Trouble, trace, workload};
+fn _BumpFault_1(x: &BumpFault) { match x { BumpFault::Write => {} BumpFault::Publish => {} BumpFault::CrashAfterBlock => {} } }
+fn _impls_1(x: Box<BumpFault>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Operation_1(x: &Operation) { match x { Operation::Bump { node: f0, direction: f1, key: f2, fault: f3 } => {is!(f0: u8); is!(f1: concord_systems::counter::Direction); is!(f2: u8); is!(f3: Option<BumpFault>);} Operation::Read { node: f0, key: f1 } => {is!(f0: u8); is!(f1: u8);} Operation::Exchange { node: f0, source: f1, trouble: f2 } => {is!(f0: u8); is!(f1: u8); is!(f2: Trouble);} Operation::Repair { node: f0, source: f1, trouble: f2 } => {is!(f0: u8); is!(f1: u8); is!(f2: Trouble);} Operation::Crash { node: f0 } => {is!(f0: u8);} Operation::LoseData { node: f0 } => {is!(f0: u8);} } }
+fn _impls_2(x: Box<Operation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Shape_1(x: &Shape) { match x { Shape { nodes: f0, keys: f1, operations: f2, faults: f3 } => {is!(f0: u8); is!(f1: u8); is!(f2: usize); is!(f3: bool);} } }
+fn _impls_3(x: Box<Shape>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Trouble_1(x: &Trouble) { match x { Trouble { withheld: f0, crash_after: f1 } => {is!(f0: u64); is!(f1: Option<u8>);} } }
+fn _serves_1(a0: &Trouble, a1: u32) -> bool { <Trouble>::serves(a0, a1) }
+fn _impls_4(x: Box<Trouble>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _trace_1(a0: u64, a1: u8, a2: u8, a3: usize) -> String { trace(a0, a1, a2, a3) }
+fn _workload_1(a0: u64, a1: Shape) -> Vec<Operation> { workload(a0, a1) }
+}
+mod concord_models__pullsync_api { use crate::*;
+use concord_models::pullsync::{SYSTEM};
+const fn _SYSTEM_1() -> concord_checker::registry::System { SYSTEM }
+}
+mod concord_models__pullsync__chain_api { use crate::*;
+use concord_models::pullsync::chain::{Body, Call, Chain, End, Forgery, History, Ids, Member, Packet, Part, Stream, Tick};
+fn _Body_1(x: &Body) { match x { Body::Connected => {} Body::Part(f0) => {is!(f0: Part);} } }
+fn _impls_1(x: Box<Body>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _impls_2<'de>(x: Box<Body>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Call_1(x: &Call) { match x { Call::Put(f0, f1) => {is!(f0: concord_systems::pullsync::Mode); is!(f1: concord_systems::pullsync::Chunk<Ids>);} Call::Delete(f0) => {is!(f0: u8);} Call::Evict(f0) => {is!(f0: u8);} Call::Expire(f0) => {is!(f0: concord_systems::pullsync::Worker);} Call::Drop => {} Call::Return => {} Call::Refuse(f0) => {is!(f0: concord_systems::pullsync::store::Failing);} Call::Unreachable => {} Call::Close => {} Call::Ask { to: f0, nth: f1, ruid: f2, bin: f3, from: f4, until: f5 } => {is!(f0: u8); is!(f1: u8); is!(f2: u32); is!(f3: i32); is!(f4: u64); is!(f5: u64);} } }
+fn _impls_3(x: Box<Call>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _impls_4<'de>(x: Box<Call>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Chain_1(x: &Chain) { match x { Chain { settings: f0, held: f1, forgeries: f2, epochs: f3, claimed: f4, fair: f5 } => {is!(f0: Vec<std::sync::Arc<concord_systems::pullsync::Settings<Ids>>>); is!(f1: Vec<(usize, concord_systems::pullsync::Mode, concord_systems::pullsync::Chunk<Ids>)>); is!(f2: &'static [Forgery]); is!(f3: bool); is!(f4: Vec<&'static str>); is!(f5: bool);} } }
+fn _impls_5(x: Box<Chain>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_checker::cluster::Protocol<Machine = Member, Disk = concord_systems::pullsync::Disk<concord_systems::pullsync::Small<2>>, Write = concord_systems::pullsync::Write<concord_systems::pullsync::Small<2>>, Message = Packet, Call = Call, Reply = (), Query = (), Answer = (), Tick = Tick, Ghost = History>> { x }
+fn _End_1(x: &End) { match x { End::Open => {} End::Finished => {} End::Reset => {} End::Cut => {} } }
+fn _impls_6(x: Box<End>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _impls_7<'de>(x: Box<End>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Forgery_1(x: &Forgery) { match x { Forgery::Cut => {} Forgery::RepeatedHash => {} Forgery::ZeroHash => {} Forgery::TopmostBelow => {} Forgery::TopmostAbove => {} Forgery::TopmostMax => {} Forgery::ShortCursors => {} Forgery::InvalidChunk => {} Forgery::Unsolicited => {} } }
+fn _impls_8(x: Box<Forgery>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _History_1(x: &History) { match x { History { .. } => {} } }
+fn _impls_9(x: Box<History>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _Ids_1(x: &Ids) { is!(x: concord_systems::pullsync::Small<2>) }
+fn _Member_1(x: &Member) { match x { Member { core: f0, listed: f1, .. } => {is!(f0: concord_systems::pullsync::State<Ids>); is!(f1: bool);} } }
+fn _impls_10(x: Box<Member>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _Packet_1(x: &Packet) { match x { Packet { body: f0, .. } => {is!(f0: Body);} } }
+fn _impls_11(x: Box<Packet>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _impls_12<'de>(x: Box<Packet>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Part_1(x: &Part) { match x { Part { stream: f0, opens: f1, messages: f2, end: f3 } => {is!(f0: Stream); is!(f1: Option<concord_systems::pullsync::Protocol>); is!(f2: Vec<concord_systems::pullsync::Message<Ids>>); is!(f3: End);} } }
+fn _impls_13(x: Box<Part>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _impls_14<'de>(x: Box<Part>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Stream_1(x: &Stream) { is!(x: (u8, u32)) }
+fn _Tick_1(x: &Tick) { match x { Tick::Retry => {} Tick::Idle(f0) => {is!(f0: Stream);} } }
+fn _impls_15(x: Box<Tick>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _impls_16<'de>(x: Box<Tick>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+}
+mod concord_models__scale_api { use crate::*;
 use concord_models::scale::{Core, DEADLINE_MS, Faults, OutOfRange, Outcome, Scenario, Traffic, Verdict, WORKLOAD_MS, simulate};
 fn _Core_1(x: &Core) { match x { Core::Counter(f0) => {is!(f0: concord_systems::counter::Strategies);} Core::Causal(f0) => {is!(f0: concord_systems::causal::Strategies);} Core::Pullsync(f0) => {is!(f0: concord_systems::pullsync::Strategies);} } }
 const fn _CORRECT_1() -> [Core; 3] { <Core>::CORRECT }
@@ -1850,22 +2343,22 @@ fn _impls_7(x: Box<Verdict>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Pa
 const fn _WORKLOAD_MS_1() -> u64 { WORKLOAD_MS }
 fn _simulate_1(a0: Core, a1: &Scenario, a2: impl FnMut(u64) -> bool) -> std::result::Result<Outcome, OutOfRange> { simulate(a0, a1, a2) }
 }
-mod concord_models_stats_api { use crate::*;
+mod concord_models__stats_api { use crate::*;
 use concord_models::stats::{Call, Identities, SYSTEM, Stats};
 fn _Call_1(x: &Call) { match x { Call::Sound(f0) => {is!(f0: concord_systems::stats::Op<u8>);} Call::Unwritable(f0) => {is!(f0: concord_systems::stats::Op<u8>);} Call::Unreadable(f0) => {is!(f0: concord_systems::stats::Op<u8>);} } }
 fn _op_1<'this>(a0: &'this Call) -> &'this concord_systems::stats::Op<u8> { <Call>::op(a0) }
-fn _impls_1(x: Box<Call>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_1(x: Box<Call>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
 fn _impls_2<'de>(x: Box<Call>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Identities_1(x: &Identities) { match x { Identities::Own => {} Identities::Shared => {} } }
 fn _impls_3(x: Box<Identities>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-const fn _SYSTEM_1() -> concord_models::registry::System { SYSTEM }
+const fn _SYSTEM_1() -> concord_checker::registry::System { SYSTEM }
 fn _Stats_1(x: &Stats) { match x { Stats { layout: f0, strategies: f1, identities: f2, subscribed: f3, fair: f4 } => {is!(f0: concord_systems::stats::Layout); is!(f1: concord_systems::stats::Strategies); is!(f2: Identities); is!(f3: bool); is!(f4: bool);} } }
-fn _impls_4(x: Box<Stats>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_models::cluster::Protocol<Machine = concord_systems::stats::State<concord_systems::stats::Small>, Disk = concord_systems::stats::Disk<concord_systems::stats::Small>, Write = concord_systems::stats::Write<concord_systems::stats::Small>, Call = Call, Reply = std::result::Result<concord_systems::stats::Returns<u8>, concord_systems::stats::Failure>, Query = u64, Answer = std::sync::Arc<concord_systems::merkle::Block<concord_systems::stats::Small>>>> { x }
+fn _impls_4(x: Box<Stats>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_checker::cluster::Protocol<Machine = concord_systems::stats::State<concord_systems::stats::Small>, Disk = concord_systems::stats::Disk<concord_systems::stats::Small>, Write = concord_systems::stats::Write<concord_systems::stats::Small>, Call = Call, Reply = std::result::Result<concord_systems::stats::Returns<u8>, concord_systems::stats::Failure>, Query = u64, Answer = std::sync::Arc<concord_systems::merkle::Block<concord_systems::stats::Small>>>> { x }
 }
-mod concord_systems_broadcast_api { use crate::*;
-use concord_systems::broadcast::{Abort, Broadcast, Broadcaster, CAPACITY, Call, CallId, Channel, Choice, Choices, Close, Counts, Drained, Inbox, Input, Losses, Mutation, Next, NextMessage, NextStep, Output, Overflow, Progress, PubSub, Publication, Reason, Receipt, Receive, ReceiveStep, Shutdown, Signal, State, Stop, Strategies, TOPIC, Taken, Waiting};
+mod concord_systems__broadcast_api { use crate::*;
+use concord_systems::broadcast::{Abort, Broadcast, Broadcaster, CAPACITY, Call, CallId, Channel, Choice, Choices, Close, Counts, Drained, Inbox, Input, Losses, Mutation, Next, NextMessage, NextStep, Output, Overflow, Progress, PubSub, Publication, Reason, Receipt, Receive, ReceiveStep, Shutdown, Signal, State, StateLayout, Stop, Strategies, TOPIC, Taken, Waiting};
 fn _Abort_1(x: &Abort) { match x { Abort::AppendToClosed => {} Abort::ClosedTwice => {} } }
-fn _impls_1(x: Box<Abort>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_1(x: Box<Abort>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::error::Error + std::fmt::Display> { x }
 fn _Broadcast_1<M>(x: &Broadcast<M>) { match x { Broadcast::Locking(f0) => {is!(f0: M);} Broadcast::Ready(f0) => {is!(f0: M);} Broadcast::Publishing => {} } }
 fn _impls_2<M>(x: Box<Broadcast<M>>) -> Box<impl ?Sized + Send> where M: Send { x }
 fn _impls_3<M>(x: Box<Broadcast<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x }
@@ -2031,11 +2524,11 @@ fn _publish_1<M, This>(a0: &This, a1: &str, a2: M) -> std::result::Result<(), <T
 fn _Publication_1(x: &Publication) { match x { Publication::Unlocked => {} Publication::Locked => {} } }
 fn _impls_90(x: Box<Publication>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Reason_1(x: &Reason) { match x { Reason::Cancelled => {} Reason::Expired => {} } }
-fn _impls_91(x: Box<Reason>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_91(x: Box<Reason>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::error::Error + std::fmt::Display> { x }
 fn _impls_92<'de>(x: Box<Reason>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Receipt_1(x: &Receipt) { match x { Receipt::Queued => {} Receipt::DroppedOldest => {} Receipt::Rejected => {} Receipt::DroppedNewest => {} } }
 const fn _is_pending_1(a0: Receipt) -> bool { <Receipt>::is_pending(a0) }
-fn _impls_93(x: Box<Receipt>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_93(x: Box<Receipt>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _Receive_1<M>(x: &Receive<M>) { match x { Receive { .. } => {} } }
 const fn _new_5<M>(a0: M) -> Receive<M> { <Receive<M>>::new(a0) }
 const fn _at_2<M>(a0: &Receive<M>) -> ReceiveStep { <Receive<M>>::at(a0) }
@@ -2088,44 +2581,78 @@ fn _impls_117<M>(x: Box<State<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
 fn _impls_118<M>(x: Box<State<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
 fn _impls_119<M>(x: Box<State<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
 fn _impls_120<M>(x: Box<State<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
-fn _impls_121<M>(x: Box<State<M>>) -> Box<impl ?Sized + concord_systems::machine::Machine<Input = Input<M>, Output = Output<M>>> where M: Clone, M: Eq, M: Hash, M: Debug { x }
+fn _impls_121<M>(x: Box<State<M>>) -> Box<impl ?Sized + StateLayout<M>> { x }
+fn _impls_122<M>(x: Box<State<M>>) -> Box<impl ?Sized + concord_systems::machine::Machine<Input = Input<M>, Output = Output<M>>> where M: Clone, M: Eq, M: Hash, M: Debug { x }
+const _: () = { struct Stub<T>(T); impl<M, This> StateLayout<M> for Stub<(This,)> where Self: Sized {
+  fn channel(self: &Self) -> &Channel<M> { panic!() }
+  fn channel_mut(self: &mut Self) -> &mut Channel<M> { panic!() }
+  fn aborted(self: &Self) -> Option<Abort> { panic!() }
+  fn abort(self: &mut Self, _: Abort) { panic!() }
+  fn call(self: &Self, _: CallId) -> Option<&Call<M>> { panic!() }
+  fn insert_call(self: &mut Self, _: CallId, _: Call<M>) { panic!() }
+  fn remove_call(self: &mut Self, _: CallId) -> Option<Call<M>> { panic!() }
+  fn change_nexts(self: &mut Self, _: impl FnMut(&mut Next)) { panic!() } } };
+const _: () = { struct Stub<T>(T); impl<M, This> StateLayout<M> for Stub<(This,)> where Self: Sized {
+  fn channel(self: &Self) -> &Channel<M> { panic!() }
+  fn channel_mut(self: &mut Self) -> &mut Channel<M> { panic!() }
+  fn aborted(self: &Self) -> Option<Abort> { panic!() }
+  fn abort(self: &mut Self, _: Abort) { panic!() }
+  fn call(self: &Self, _: CallId) -> Option<&Call<M>> { panic!() }
+  fn insert_call(self: &mut Self, _: CallId, _: Call<M>) { panic!() }
+  fn remove_call(self: &mut Self, _: CallId) -> Option<Call<M>> { panic!() }
+  fn change_nexts(self: &mut Self, _: impl FnMut(&mut Next)) { panic!() }
+  fn choices(self: &Self, _: CallId) -> Choices { panic!() }
+  fn can_advance(self: &Self, _: CallId) -> bool { panic!() }
+  fn apply(self: &mut Self, _: Input<M>, _: &mut Vec<Output<M>>) where M: Clone { panic!() } } };
+fn _bounds_2<M, This>() where This: ?Sized + StateLayout<M> { fn implied<M, This>() where This: ?Sized + StateLayout<M>, This: Sized {  } implied::<M, This>() }
+fn _channel_2<'this, M, This>(a0: &'this This) -> &'this Channel<M> where This: ?Sized + StateLayout<M> { <This as StateLayout<M>>::channel(a0) }
+fn _channel_mut_1<'this, M, This>(a0: &'this mut This) -> &'this mut Channel<M> where This: ?Sized + StateLayout<M> { <This as StateLayout<M>>::channel_mut(a0) }
+fn _aborted_2<M, This>(a0: &This) -> Option<Abort> where This: ?Sized + StateLayout<M> { <This as StateLayout<M>>::aborted(a0) }
+fn _abort_1<M, This>(a0: &mut This, a1: Abort) where This: ?Sized + StateLayout<M> { <This as StateLayout<M>>::abort(a0, a1) }
+fn _call_2<'this, M, This>(a0: &'this This, a1: CallId) -> Option<&'this Call<M>> where This: ?Sized + StateLayout<M> { <This as StateLayout<M>>::call(a0, a1) }
+fn _insert_call_1<M, This>(a0: &mut This, a1: CallId, a2: Call<M>) where This: ?Sized + StateLayout<M> { <This as StateLayout<M>>::insert_call(a0, a1, a2) }
+fn _remove_call_1<M, This>(a0: &mut This, a1: CallId) -> Option<Call<M>> where This: ?Sized + StateLayout<M> { <This as StateLayout<M>>::remove_call(a0, a1) }
+fn _change_nexts_1<M, This>(a0: &mut This, a1: impl FnMut(&mut Next)) where This: ?Sized + StateLayout<M> { <This as StateLayout<M>>::change_nexts(a0, a1) }
+fn _choices_4<M, This>(a0: &This, a1: CallId) -> Choices where This: ?Sized + StateLayout<M> { <This as StateLayout<M>>::choices(a0, a1) }
+fn _can_advance_2<M, This>(a0: &This, a1: CallId) -> bool where This: ?Sized + StateLayout<M> { <This as StateLayout<M>>::can_advance(a0, a1) }
+fn _apply_1<M, This>(a0: &mut This, a1: Input<M>, a2: &mut Vec<Output<M>>) where This: ?Sized + StateLayout<M>, M: Clone { <This as StateLayout<M>>::apply(a0, a1, a2) }
 fn _Stop_1(x: &Stop) { match x { Stop::Caller(f0) => {is!(f0: Reason);} Stop::Cancelled => {} Stop::Ended => {} } }
-fn _impls_122(x: Box<Stop>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_123(x: Box<Stop>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::error::Error + std::fmt::Display> { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { overflow: f0, drained: f1, shutdown: f2, losses: f3, close: f4, publication: f5, waiting: f6, mutation: f7 } => {is!(f0: Overflow); is!(f1: Drained); is!(f2: Shutdown); is!(f3: Losses); is!(f4: Close); is!(f5: Publication); is!(f6: Waiting); is!(f7: Mutation);} } }
 const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
 const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
 const fn _REMEDIED_1() -> Strategies { <Strategies>::REMEDIED }
-fn _impls_123(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_124(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 const fn _TOPIC_1() -> &'static str { TOPIC }
 fn _Taken_1<M>(x: &Taken<M>) { match x { Taken { message: f0, missed: f1 } => {is!(f0: Option<M>); is!(f1: u64);} } }
-fn _impls_124<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Send> where M: Send { x }
-fn _impls_125<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x }
-fn _impls_126<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin { x }
-fn _impls_127<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + UnwindSafe> where M: UnwindSafe { x }
-fn _impls_128<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + RefUnwindSafe> where M: RefUnwindSafe { x }
-fn _impls_129<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
-fn _impls_130<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Copy> where M: Copy { x }
-fn _impls_131<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq { x }
-fn _impls_132<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
-fn _impls_133<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + PartialOrd> where M: PartialOrd { x }
-fn _impls_134<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Ord> where M: Ord { x }
-fn _impls_135<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
-fn _impls_136<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
-fn _impls_137<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
+fn _impls_125<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Send> where M: Send { x }
+fn _impls_126<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x }
+fn _impls_127<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin { x }
+fn _impls_128<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + UnwindSafe> where M: UnwindSafe { x }
+fn _impls_129<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + RefUnwindSafe> where M: RefUnwindSafe { x }
+fn _impls_130<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
+fn _impls_131<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Copy> where M: Copy { x }
+fn _impls_132<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq { x }
+fn _impls_133<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
+fn _impls_134<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + PartialOrd> where M: PartialOrd { x }
+fn _impls_135<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Ord> where M: Ord { x }
+fn _impls_136<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
+fn _impls_137<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
+fn _impls_138<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
 fn _Waiting_1(x: &Waiting) { match x { Waiting::Atomic => {} Waiting::Unchecked => {} Waiting::SpunUnchecked => {} Waiting::SpinnersOnly => {} } }
-fn _impls_138(x: Box<Waiting>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_139(x: Box<Waiting>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 }
-mod concord_systems_broadcast_trace_api { use crate::*;
+mod concord_systems__broadcast__trace_api { use crate::*;
 use concord_systems::broadcast::trace::{Step, Words, replay};
 fn _Step_1(x: &Step) { match x { Step { .. } => {} } }
 fn _impls_1(x: Box<Step>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Words_1(x: &Words) { match x { Words { .. } => {} } }
-fn _impls_2(x: Box<Words>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::replay::Vocabulary<Step = Step>> { x }
-fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_systems::replay::Replayed> { replay(a0) }
+fn _impls_2(x: Box<Words>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_trace::Vocabulary<Step = Step>> { x }
+fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_trace::Replayed> { replay(a0) }
 }
-mod concord_systems_catalog_api { use crate::*;
-use concord_systems::catalog::{Access, Admission, Bootstrapping, Call, Change, CommitAt, Delta, Engine, EngineRoute, Error, Input, KeyRange, Level, Memory, Mutation, Node, Op, Output, Pair, Progress, Returned, Route, SavePlan, Saved, Settings, Snapshot, Split, SplitPlan, State, Store, StoreCall, Strategies, Table, Task, catalog_order, floor, normalise, overlap, validate_each};
+mod concord_systems__catalog_api { use crate::*;
+use concord_systems::catalog::{Access, Admission, Bootstrapping, Call, Change, CommitAt, Delta, Engine, EngineRoute, Error, Input, KeyRange, Level, Memory, Mutation, Node, Op, Output, Pair, Progress, Returned, Route, SavePlan, Saved, Settings, Snapshot, Split, SplitPlan, State, StateLayout, Store, StoreCall, Strategies, Table, Task, catalog_order, floor, normalise, overlap, validate_each};
 fn _Access_1(x: &Access) { match x { Access { load: f0, hot: f1 } => {is!(f0: u64); is!(f1: bool);} } }
 fn _impls_1(x: Box<Access>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Admission_1(x: &Admission) { match x { Admission::Strict => {} Admission::Permissive => {} } }
@@ -2243,8 +2770,8 @@ fn _Saved_1(x: &Saved) { match x { Saved { version: f0, routes: f1, commit_ts: f
 fn _impls_32(x: Box<Saved>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Settings_1(x: &Settings) { match x { Settings { level: f0, admission: f1, strategies: f2 } => {is!(f0: Level); is!(f1: Admission); is!(f2: Strategies);} } }
 const fn _strict_1(a0: Level) -> Settings { <Settings>::strict(a0) }
-const fn _reference_1(a0: Level, a1: Admission) -> Settings { <Settings>::reference(a0, a1) }
 const fn _correct_1(a0: Level, a1: Admission) -> Settings { <Settings>::correct(a0, a1) }
+const fn _reference_1(a0: Level, a1: Admission) -> Settings { <Settings>::reference(a0, a1) }
 fn _impls_33(x: Box<Settings>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Snapshot_1(x: &Snapshot) { match x { Snapshot { version: f0, routes: f1, read_ts: f2 } => {is!(f0: u64); is!(f1: Vec<Route>); is!(f2: u64);} } }
 const fn _is_unseeded_1(a0: &Snapshot) -> bool { <Snapshot>::is_unseeded(a0) }
@@ -2267,7 +2794,24 @@ fn _store_1<'this>(a0: &'this State) -> &'this Memory { <State>::store(a0) }
 fn _checkpoint_1<'this>(a0: &'this State) -> Option<&'this Memory> { <State>::checkpoint(a0) }
 const fn _settings_2<'this>(a0: &'this State) -> &'this Settings { <State>::settings(a0) }
 fn _node_1<'this>(a0: &'this State, a1: u8) -> Option<&'this Node> { <State>::node(a0, a1) }
-fn _impls_37(x: Box<State>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::machine::Machine<Input = Input, Output = Output> + serde::Serialize> { x }
+fn _impls_37(x: Box<State>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + StateLayout + Sync + Unpin + UnwindSafe + concord_systems::machine::Machine<Input = Input, Output = Output> + serde::Serialize> { x }
+const _: () = { struct Stub<T>(T); impl<This> StateLayout for Stub<(This,)> where Self: Sized {
+  fn settings(self: &Self) -> &Settings { panic!() }
+  fn store_mut(self: &mut Self) -> &mut std::sync::Arc<Memory> { panic!() }
+  fn checkpoint_mut(self: &mut Self) -> &mut Option<std::sync::Arc<Memory>> { panic!() }
+  fn node_mut(self: &mut Self, _: u8) -> Option<&mut Option<std::sync::Arc<Node>>> { panic!() } } };
+const _: () = { struct Stub<T>(T); impl<This> StateLayout for Stub<(This,)> where Self: Sized {
+  fn settings(self: &Self) -> &Settings { panic!() }
+  fn store_mut(self: &mut Self) -> &mut std::sync::Arc<Memory> { panic!() }
+  fn checkpoint_mut(self: &mut Self) -> &mut Option<std::sync::Arc<Memory>> { panic!() }
+  fn node_mut(self: &mut Self, _: u8) -> Option<&mut Option<std::sync::Arc<Node>>> { panic!() }
+  fn apply(self: &mut Self, _: Input, _: &mut Vec<Output>) { panic!() } } };
+fn _bounds_1<This>() where This: ?Sized + StateLayout { fn implied<This>() where This: ?Sized + StateLayout, This: Sized {  } implied::<This>() }
+fn _settings_3<'this, This>(a0: &'this This) -> &'this Settings where This: ?Sized + StateLayout { <This as StateLayout>::settings(a0) }
+fn _store_mut_1<'this, This>(a0: &'this mut This) -> &'this mut std::sync::Arc<Memory> where This: ?Sized + StateLayout { <This as StateLayout>::store_mut(a0) }
+fn _checkpoint_mut_1<'this, This>(a0: &'this mut This) -> &'this mut Option<std::sync::Arc<Memory>> where This: ?Sized + StateLayout { <This as StateLayout>::checkpoint_mut(a0) }
+fn _node_mut_1<'this, This>(a0: &'this mut This, a1: u8) -> Option<&'this mut Option<std::sync::Arc<Node>>> where This: ?Sized + StateLayout { <This as StateLayout>::node_mut(a0, a1) }
+fn _apply_3<This>(a0: &mut This, a1: Input, a2: &mut Vec<Output>) where This: ?Sized + StateLayout { <This as StateLayout>::apply(a0, a1, a2) }
 const _: () = { struct Stub<T>(T); impl<This, _Checkpoint> Store for Stub<(This, _Checkpoint,)> where Self: , _Checkpoint:  {
   type Checkpoint = _Checkpoint;
   fn get_at(self: &Self, _: &[u8], _: u64) -> std::result::Result<bytes::Bytes, Error> { panic!() }
@@ -2304,7 +2848,7 @@ const _: () = { struct Stub<T>(T); impl<This, _Checkpoint> Store for Stub<(This,
   fn checkpoint(self: &mut Self) -> std::result::Result<_Checkpoint, Error> { panic!() }
   fn rollback(self: &mut Self, _: &_Checkpoint) -> std::result::Result<(), Error> { panic!() } } };
 fn _dyn_1<This, _Checkpoint>(_: &dyn Store<Checkpoint = _Checkpoint>) {  }
-fn _bounds_1<This>() where This: ?Sized + Store { fn implied<This>() where This: ?Sized + Store, This: , <This as Store>::Checkpoint:  {  } implied::<This>() }
+fn _bounds_2<This>() where This: ?Sized + Store { fn implied<This>() where This: ?Sized + Store, This: , <This as Store>::Checkpoint:  {  } implied::<This>() }
 fn _get_at_1<This>(a0: &This, a1: &[u8], a2: u64) -> std::result::Result<bytes::Bytes, Error> where This: ?Sized + Store { <This as Store>::get_at(a0, a1, a2) }
 fn _exists_at_1<This>(a0: &This, a1: &[u8], a2: u64) -> std::result::Result<bool, Error> where This: ?Sized + Store { <This as Store>::exists_at(a0, a1, a2) }
 fn _scan_at_1<This>(a0: &This, a1: KeyRange<'_>, a2: usize, a3: u64) -> std::result::Result<Vec<Pair>, Error> where This: ?Sized + Store { <This as Store>::scan_at(a0, a1, a2, a3) }
@@ -2315,7 +2859,7 @@ fn _min_retained_ts_1<This>(a0: &This) -> std::result::Result<u64, Error> where 
 fn _table_info_1<This>(a0: &This, a1: Level, a2: u64, a3: Option<&concord_systems::catalog::store::summary::TableId>) -> std::result::Result<Option<concord_systems::catalog::store::summary::TableInfo>, Error> where This: ?Sized + Store { <This as Store>::table_info(a0, a1, a2, a3) }
 fn _put_at_1<This>(a0: &mut This, a1: bytes::Bytes, a2: bytes::Bytes, a3: u64, a4: u64) -> std::result::Result<(), Error> where This: ?Sized + Store { <This as Store>::put_at(a0, a1, a2, a3, a4) }
 fn _delete_at_1<This>(a0: &mut This, a1: bytes::Bytes, a2: u64) -> std::result::Result<(), Error> where This: ?Sized + Store { <This as Store>::delete_at(a0, a1, a2) }
-fn _apply_3<This>(a0: &mut This, a1: &[Mutation], a2: u64, a3: CommitAt) -> std::result::Result<u64, Error> where This: ?Sized + Store { <This as Store>::apply(a0, a1, a2, a3) }
+fn _apply_4<This>(a0: &mut This, a1: &[Mutation], a2: u64, a3: CommitAt) -> std::result::Result<u64, Error> where This: ?Sized + Store { <This as Store>::apply(a0, a1, a2, a3) }
 fn _apply_built_1<This>(a0: &mut This, a1: u64, a2: CommitAt, a3: impl FnOnce(&This, u64) -> std::result::Result<Vec<Mutation>, Error>) -> std::result::Result<u64, Error> where This: ?Sized + Store, This: Sized { <This as Store>::apply_built(a0, a1, a2, a3) }
 fn _compact_1<This>(a0: &mut This, a1: u64) -> std::result::Result<(), Error> where This: ?Sized + Store { <This as Store>::compact(a0, a1) }
 fn _set_min_retained_ts_1<This>(a0: &mut This, a1: u64) -> std::result::Result<(), Error> where This: ?Sized + Store { <This as Store>::set_min_retained_ts(a0, a1) }
@@ -2343,7 +2887,7 @@ fn _normalise_1(a0: Vec<Route>) -> std::result::Result<Vec<Route>, Error> { norm
 fn _overlap_1(a0: &[Route]) -> Option<(&Route, &Route)> { overlap(a0) }
 fn _validate_each_1<'a>(a0: impl IntoIterator<Item = &'a Route>, a1: impl Fn(u64) -> Error) -> std::result::Result<(), Error> { validate_each(a0, a1) }
 }
-mod concord_systems_catalog_codec_api { use crate::*;
+mod concord_systems__catalog__codec_api { use crate::*;
 use concord_systems::catalog::codec::{decode_delta, decode_delta_floor, decode_next_route_id, decode_route, decode_version, encode_delta, encode_number, encode_route};
 fn _decode_delta_1(a0: &[u8], a1: &concord_systems::catalog::Settings) -> std::result::Result<concord_systems::catalog::Delta, concord_systems::catalog::Error> { decode_delta(a0, a1) }
 fn _decode_delta_floor_1(a0: &[u8]) -> std::result::Result<u64, concord_systems::catalog::Error> { decode_delta_floor(a0) }
@@ -2354,13 +2898,13 @@ fn _encode_delta_1(a0: &concord_systems::catalog::Delta, a1: &concord_systems::c
 fn _encode_number_1(a0: u64) -> bytes::Bytes { encode_number(a0) }
 fn _encode_route_1(a0: &concord_systems::catalog::Route, a1: &concord_systems::catalog::Settings) -> std::result::Result<bytes::Bytes, concord_systems::catalog::Error> { encode_route(a0, a1) }
 }
-mod concord_systems_catalog_delta_api { use crate::*;
+mod concord_systems__catalog__delta_api { use crate::*;
 use concord_systems::catalog::delta::{ChangeKind};
 fn _ChangeKind_1(x: &ChangeKind) { match x { ChangeKind::Upsert => {} ChangeKind::Delete => {} ChangeKind::Unknown => {} } }
 fn _impls_1(x: Box<ChangeKind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _impls_2<'de>(x: Box<ChangeKind>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 }
-mod concord_systems_catalog_durable_api { use crate::*;
+mod concord_systems__catalog__durable_api { use crate::*;
 use concord_systems::catalog::durable::{Adopting, BootstrapStep, Changes, Follower, Reading, SaveStep, SplitStep, Step, SyncStep, Syncing, changes_since, delta_floor, delta_mutations, next_route_id, next_route_id_at, routes_at, snapshot, snapshot_at, version, version_at};
 fn _Adopting_1(x: &Adopting) { match x { Adopting { .. } => {} } }
 const fn _begin_1(a0: u64) -> Adopting { <Adopting>::begin(a0) }
@@ -2415,7 +2959,7 @@ fn _snapshot_at_1<S>(a0: &S, a1: u64, a2: &concord_systems::catalog::Settings) -
 fn _version_2<S>(a0: &S) -> std::result::Result<u64, concord_systems::catalog::Error> where S: concord_systems::catalog::Store { version::<S>(a0) }
 fn _version_at_1<S>(a0: &S, a1: u64) -> std::result::Result<u64, concord_systems::catalog::Error> where S: concord_systems::catalog::Store { version_at::<S>(a0, a1) }
 }
-mod concord_systems_catalog_engine_api { use crate::*;
+mod concord_systems__catalog__engine_api { use crate::*;
 use concord_systems::catalog::engine::{History, Prepared};
 fn _History_1(x: &History) { match x { History { .. } => {} } }
 fn _impls_1(x: Box<History>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -2424,12 +2968,12 @@ const fn _version_1(a0: &Prepared) -> u64 { <Prepared>::version(a0) }
 fn _routes_1<'this>(a0: &'this Prepared) -> &'this [concord_systems::catalog::EngineRoute] { <Prepared>::routes(a0) }
 fn _impls_2(x: Box<Prepared>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 }
-mod concord_systems_catalog_engine_table_api { use crate::*;
+mod concord_systems__catalog__engine__table_api { use crate::*;
 use concord_systems::catalog::engine::table::{intersecting, owner};
 fn _intersecting_1<'a>(a0: &'a [concord_systems::catalog::EngineRoute], a1: &'a [u8], a2: Option<&'a [u8]>) -> impl Iterator<Item = &'a concord_systems::catalog::EngineRoute> { intersecting(a0, a1, a2) }
 fn _owner_1(a0: &[concord_systems::catalog::EngineRoute], a1: &[u8]) -> Option<usize> { owner(a0, a1) }
 }
-mod concord_systems_catalog_index_api { use crate::*;
+mod concord_systems__catalog__index_api { use crate::*;
 use concord_systems::catalog::index::{Index};
 fn _Index_1(x: &Index) { match x { Index { .. } => {} } }
 fn _new_1<'a>(a0: impl Iterator<Item = &'a [u8]>) -> Index { <Index>::new(a0) }
@@ -2438,7 +2982,7 @@ fn _is_empty_1(a0: &Index) -> bool { <Index>::is_empty(a0) }
 fn _predecessor_1(a0: &Index, a1: &[u8]) -> Option<usize> { <Index>::predecessor(a0, a1) }
 fn _impls_1(x: Box<Index>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
-mod concord_systems_catalog_keys_api { use crate::*;
+mod concord_systems__catalog__keys_api { use crate::*;
 use concord_systems::catalog::keys::{DELTA_FLOOR, DELTA_PREFIX, NEXT_ROUTE_ID, ROUTE_END, ROUTE_PREFIX, VERSION, delta, delta_version, is_delta, is_route, route, route_id, successor};
 const fn _DELTA_FLOOR_1() -> &'static [u8] { DELTA_FLOOR }
 const fn _DELTA_PREFIX_1() -> &'static [u8] { DELTA_PREFIX }
@@ -2454,7 +2998,7 @@ fn _route_1(a0: u64) -> bytes::Bytes { route(a0) }
 fn _route_id_1(a0: &[u8]) -> Option<u64> { route_id(a0) }
 fn _successor_1(a0: &[u8]) -> Option<bytes::Bytes> { successor(a0) }
 }
-mod concord_systems_catalog_limits_api { use crate::*;
+mod concord_systems__catalog__limits_api { use crate::*;
 use concord_systems::catalog::limits::{DEFAULT_BATCH, DEFAULT_GROUP, DEFAULT_INTERVAL, DELTA_WINDOW, HISTORY, LAST_STATE, MOST_DELETED};
 const fn _DEFAULT_BATCH_1() -> usize { DEFAULT_BATCH }
 const fn _DEFAULT_GROUP_1() -> u64 { DEFAULT_GROUP }
@@ -2464,7 +3008,7 @@ const fn _HISTORY_1() -> usize { HISTORY }
 const fn _LAST_STATE_1() -> u8 { LAST_STATE }
 const fn _MOST_DELETED_1() -> usize { MOST_DELETED }
 }
-mod concord_systems_catalog_shell_api { use crate::*;
+mod concord_systems__catalog__shell_api { use crate::*;
 use concord_systems::catalog::shell::{Accessor, Collect, Counting, Found, Reader, Seen, SharedEngine, Strategies};
 fn _Accessor_1(x: &Accessor) { match x { Accessor { .. } => {} } }
 fn _record_1<'this>(a0: &'this mut Accessor, a1: &[u8]) -> Option<Seen<'this>> { <Accessor>::record(a0, a1) }
@@ -2518,7 +3062,7 @@ const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
 fn _impls_12(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
-mod concord_systems_catalog_store_api { use crate::*;
+mod concord_systems__catalog__store_api { use crate::*;
 use concord_systems::catalog::store::{Commit, CommitStep};
 fn _Commit_1(x: &Commit) { match x { Commit { .. } => {} } }
 const fn _new_1(a0: std::sync::Arc<[concord_systems::catalog::Mutation]>, a1: u64, a2: concord_systems::catalog::CommitAt) -> Commit { <Commit>::new(a0, a1, a2) }
@@ -2531,7 +3075,7 @@ fn _impls_1(x: Box<Commit>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Par
 fn _CommitStep_1(x: &CommitStep) { match x { CommitStep::Next(f0) => {is!(f0: Commit);} CommitStep::Done(f0) => {is!(f0: std::result::Result<u64, concord_systems::catalog::Error>);} } }
 fn _impls_2(x: Box<CommitStep>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
-mod concord_systems_catalog_store_rules_api { use crate::*;
+mod concord_systems__catalog__store__rules_api { use crate::*;
 use concord_systems::catalog::store::rules::{Version, check_conflicts, check_read, version};
 fn _Version_1(x: &Version) { match x { Version { ts: f0, value: f1, expire_at: f2 } => {is!(f0: u64); is!(f1: Option<bytes::Bytes>); is!(f2: u64);} } }
 const fn _put_1(a0: u64, a1: bytes::Bytes, a2: u64) -> Version { <Version>::put(a0, a1, a2) }
@@ -2543,7 +3087,7 @@ fn _check_conflicts_1<E>(a0: &[concord_systems::catalog::Mutation], a1: u64, a2:
 const fn _check_read_1(a0: u64, a1: u64) -> std::result::Result<(), concord_systems::catalog::Error> { check_read(a0, a1) }
 fn _version_1(a0: usize, a1: &concord_systems::catalog::Mutation, a2: u64) -> std::result::Result<Version, concord_systems::catalog::Error> { version(a0, a1, a2) }
 }
-mod concord_systems_catalog_store_summary_api { use crate::*;
+mod concord_systems__catalog__store__summary_api { use crate::*;
 use concord_systems::catalog::store::summary::{Halves, Summary, TableId, TableInfo};
 fn _Halves_1(x: &Halves) { is!(x: std::sync::Arc<[concord_systems::catalog::Route; 2]>) }
 fn _Summary_1(x: &Summary) { match x { Summary { .. } => {} } }
@@ -2558,7 +3102,7 @@ fn _impls_2(x: Box<TableId>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe 
 fn _TableInfo_1(x: &TableInfo) { match x { TableInfo { id: f0, splits: f1 } => {is!(f0: TableId); is!(f1: Option<Vec<Halves>>);} } }
 fn _impls_3(x: Box<TableInfo>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
-mod concord_systems_catalog_strategy_api { use crate::*;
+mod concord_systems__catalog__strategy_api { use crate::*;
 use concord_systems::catalog::strategy::{Batch, Children, CleanUp, Compaction, ConflictCheck, Conflicts, Counter, DeltaBase, EqualStarts, Expiry, Guard, HalfLoads, Halves, LastCommit, LateBootstrap, LogRead, Neighbours, OpenEnd, Overlapping, ReadGuard, Recheck, Retired, Ring, Rollback, ScanEnd, SecondLook, SplitDelta, Stale, StaleAfterSplit, Surplus, SyncRead, Timestamp, Truncation, Validation, Watermark};
 fn _Batch_1(x: &Batch) { match x { Batch::Whole => {} Batch::Half => {} } }
 fn _impls_1(x: Box<Batch>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -2631,15 +3175,19 @@ fn _impls_34(x: Box<Validation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq 
 fn _Watermark_1(x: &Watermark) { match x { Watermark::WithWrite => {} Watermark::BeforeWrite => {} } }
 fn _impls_35(x: Box<Watermark>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 }
-mod concord_systems_catalog_trace_api { use crate::*;
+mod concord_systems__catalog__trace_api { use crate::*;
 use concord_systems::catalog::trace::{replay};
-fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_systems::replay::Replayed> { replay(a0) }
+fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_trace::Replayed> { replay(a0) }
 }
-mod concord_systems_causal_api { use crate::*;
-use concord_systems::causal::{AckError, Applied, BACKLOG, Change, Clock, Contents, CrashPoint, Deliverability, Delivery, Dependencies, Disk, Dot, Duplicates, Entry, FlushError, Flushed, Found, FramedRequest, Group, GroupError, Halt, Input, Log, LogName, Message, Name, Node, Operation, Output, Pair, Pending, Profile, ReceiveError, Received, Record, RecoverError, Recovered, Refusal, Request, Scan, Set, Sets, Settings, State, Stopped, Strategies, SubmitError, Submitted, TextRequest, UserSets, Write};
+mod concord_systems__causal_api { use crate::*;
+use concord_systems::causal::{AckError, AnyDot, Applied, BACKLOG, Change, Clock, Contents, CrashPoint, Deliverability, Delivery, Dependencies, Disk, Dot, Duplicates, Entry, FlushError, Flushed, Found, FramedRequest, Group, GroupError, Halt, Input, Log, LogName, Message, Name, Node, Operation, Output, Pair, Pending, Profile, ReceiveError, Received, Record, RecoverError, Recovered, Refusal, Request, Scan, Set, Sets, Settings, State, Stopped, Strategies, SubmitError, Submitted, TextRequest, UserSets, Write};
 fn _AckError_1(x: &AckError) { match x { AckError::NodeDown => {} AckError::UnknownPeer => {} AckError::AckBeyondLog { seq: f0, last: f1 } => {is!(f0: u64); is!(f1: u64);} } }
 const fn _code_1(a0: &AckError) -> &'static str { <AckError>::code(a0) }
 fn _impls_1(x: Box<AckError>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+const _: () = { struct Stub<T>(T); impl<This> AnyDot for Stub<(This,)> where Self: Copy + Ord {
+  fn rank(self: &Self) -> (u64, Node) { panic!() } } };
+fn _bounds_1<This>() where This: ?Sized + AnyDot { fn implied<This>() where This: ?Sized + AnyDot, This: Copy + Ord {  } implied::<This>() }
+fn _rank_1<This>(a0: &This) -> (u64, Node) where This: ?Sized + AnyDot { <This as AnyDot>::rank(a0) }
 fn _Applied_1(x: &Applied) { match x { Applied { applied: f0, purged: f1, log: f2, clock: f3 } => {is!(f0: Vec<Delivery>); is!(f1: usize); is!(f2: usize); is!(f3: Clock);} } }
 fn _impls_2(x: Box<Applied>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 const fn _BACKLOG_1() -> usize { BACKLOG }
@@ -2672,7 +3220,7 @@ fn _apply_1(a0: &mut Disk, a1: &Write, a2: &Settings) { <Disk>::apply(a0, a1, a2
 const fn _log_1<'this>(a0: &'this Disk, a1: LogName) -> &'this Log { <Disk>::log(a0, a1) }
 fn _impls_9(x: Box<Disk>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Dot_1(x: &Dot) { match x { Dot { node: f0, seq: f1 } => {is!(f0: Node); is!(f1: u64);} } }
-fn _impls_10(x: Box<Dot>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_10(x: Box<Dot>) -> Box<impl ?Sized + AnyDot + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _Duplicates_1(x: &Duplicates) { match x { Duplicates::AtOrBelow => {} Duplicates::EqualOnly => {} } }
 fn _impls_11(x: Box<Duplicates>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Entry_1(x: &Entry) { match x { Entry { record: f0, message: f1 } => {is!(f0: bytes::Bytes); is!(f1: std::sync::Arc<Message>);} } }
@@ -2727,7 +3275,7 @@ fn _cut_1(a0: &mut Log) -> usize { <Log>::cut(a0) }
 fn _bytes_1(a0: &Log) -> bytes::Bytes { <Log>::bytes(a0) }
 fn _impls_30(x: Box<Log>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _LogName_1(x: &LogName) { match x { LogName::Send => {} LogName::Receive => {} } }
-fn _impls_31(x: Box<LogName>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _impls_31(x: Box<LogName>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::fmt::Display> { x }
 fn _impls_32<'de>(x: Box<LogName>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Message_1(x: &Message) { match x { Message { sender: f0, stamp: f1, operation: f2 } => {is!(f0: Node); is!(f1: Clock); is!(f2: Option<Operation>);} } }
 fn _seq_1(a0: &Message) -> u64 { <Message>::seq(a0) }
@@ -2736,7 +3284,7 @@ fn _impls_34(x: Box<Entry>) -> Box<impl ?Sized + AsRef<Message>> { x }
 fn _Name_1(x: &Name) { is!(x: smol_str::SmolStr) }
 fn _Node_1(x: &Node) { match x { Node(f0) => {is!(f0: u16);} } }
 const fn _index_1(a0: Node) -> usize { <Node>::index(a0) }
-fn _impls_35(x: Box<Node>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_35(x: Box<Node>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _impls_36<'de>(x: Box<Node>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Operation_1(x: &Operation) { match x { Operation::Text(f0) => {is!(f0: concord_systems::causal::text::Operation);} Operation::Framed(f0) => {is!(f0: concord_systems::causal::framed::Operation);} } }
 fn _impls_37(x: Box<Operation>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -2772,51 +3320,64 @@ fn _impls_50(x: Box<Profile>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + H
 fn _ReceiveError_1(x: &ReceiveError) { match x { ReceiveError::NodeDown => {} ReceiveError::Text(f0) => {is!(f0: concord_systems::causal::text::Error);} ReceiveError::Framed(f0) => {is!(f0: concord_systems::causal::framed::Error);} ReceiveError::UnknownSender { index: f0, name: f1 } => {is!(f0: usize); is!(f1: Name);} ReceiveError::FromSelf { index: f0 } => {is!(f0: usize);} ReceiveError::NegativeClockValue { index: f0, name: f1 } => {is!(f0: usize); is!(f1: Name);} ReceiveError::UnknownClockNode { index: f0, name: f1 } => {is!(f0: usize); is!(f1: Name);} ReceiveError::MissingOwnEntry { index: f0 } => {is!(f0: usize);} } }
 const fn _code_3(a0: &ReceiveError) -> &'static str { <ReceiveError>::code(a0) }
 fn _impls_51(x: Box<ReceiveError>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_52(x: Box<concord_systems::causal::replica::UpdateError>) -> Box<impl ?Sized + From<ReceiveError>> { x }
 fn _Received_1(x: &Received) { match x { Received { stored: f0, log: f1 } => {is!(f0: usize); is!(f1: usize);} } }
-fn _impls_52(x: Box<Received>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_53(x: Box<Received>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Record_1(x: &Record) { match x { Record { clock: f0, payload: f1, cursors: f2 } => {is!(f0: Clock); is!(f1: std::sync::Arc<Sets>); is!(f2: Clock);} } }
 fn _new_6(a0: Clock, a1: Node) -> Record { <Record>::new(a0, a1) }
 fn _change_1(a0: &mut Record, a1: &Change, a2: &Strategies) -> bool { <Record>::change(a0, a1, a2) }
-fn _impls_53(x: Box<Record>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_54(x: Box<Record>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _RecoverError_1(x: &RecoverError) { match x { RecoverError::Members { found: f0, expected: f1 } => {is!(f0: usize); is!(f1: usize);} RecoverError::Range { found: f0, largest: f1 } => {is!(f0: u64); is!(f1: u64);} RecoverError::Foreign { log: f0, record: f1, code: f2, expected: f3 } => {is!(f0: LogName); is!(f1: usize); is!(f2: &'static str); is!(f3: &'static str);} RecoverError::Order { record: f0, seq: f1, above: f2 } => {is!(f0: usize); is!(f1: u64); is!(f2: u64);} } }
-fn _impls_54(x: Box<RecoverError>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
-fn _impls_55(x: Box<concord_systems::causal::incarnation::TakeOverError>) -> Box<impl ?Sized + From<RecoverError>> { x }
+fn _impls_55(x: Box<RecoverError>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_56(x: Box<concord_systems::causal::incarnation::TakeOverError>) -> Box<impl ?Sized + From<RecoverError>> { x }
 fn _Recovered_1(x: &Recovered) { match x { Recovered { clock: f0, log: f1, send_log: f2, discarded: f3 } => {is!(f0: Clock); is!(f1: usize); is!(f2: usize); is!(f3: usize);} } }
-fn _impls_56(x: Box<Recovered>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_57(x: Box<Recovered>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Refusal_1(x: &Refusal) { match x { Refusal => {} } }
-fn _impls_57(x: Box<Refusal>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_58(x: Box<Refusal>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
 fn _Request_1(x: &Request) { match x { Request::Text(f0) => {is!(f0: TextRequest);} Request::Framed(f0) => {is!(f0: FramedRequest);} } }
 const fn _user_2<'this>(a0: &'this Request) -> Option<&'this Name> { <Request>::user(a0) }
-fn _impls_58(x: Box<Request>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_59<'de>(x: Box<Request>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_59(x: Box<Request>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_60<'de>(x: Box<Request>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Scan_1(x: &Scan) { match x { Scan::Restart => {} Scan::Sweep => {} } }
-fn _impls_60(x: Box<Scan>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Set_1(x: &Set) { match x { Set { .. } => {} } }
+fn _impls_61(x: Box<Scan>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Set_1(x: Set) -> Set<Dot> { x }
+fn _Set_2<D>(x: &Set<D>) where D: AnyDot { match x { Set { .. } => {} } }
 const fn _EMPTY_1() -> &'static Set { <Set>::EMPTY }
-fn _add_1(a0: &mut Set, a1: Pair, a2: Dot, a3: Contents) { <Set>::add(a0, a1, a2, a3) }
 fn _remove_2(a0: &mut Set, a1: &Pair, a2: &Clock) { <Set>::remove(a0, a1, a2) }
 fn _remove_seen_1(a0: &mut Set, a1: &Clock) { <Set>::remove_seen(a0, a1) }
-fn _is_empty_3(a0: &Set) -> bool { <Set>::is_empty(a0) }
-fn _len_3(a0: &Set) -> usize { <Set>::len(a0) }
-fn _has_value_1(a0: &Set, a1: &str) -> bool { <Set>::has_value(a0, a1) }
-fn _has_pair_1(a0: &Set, a1: &Pair) -> bool { <Set>::has_pair(a0, a1) }
-fn _values_1<'this>(a0: &'this Set) -> impl Iterator<Item = &'this Name> { <Set>::values(a0) }
-fn _of_value_1<'a>(a0: &'a Set, a1: &str) -> impl Iterator<Item = (&'a Pair, &'a Contents)> { <Set>::of_value(a0, a1) }
-fn _tags_with_contents_1<'a>(a0: &'a Set, a1: &str) -> impl Iterator<Item = &'a Name> { <Set>::tags_with_contents(a0, a1) }
-fn _iter_3<'this>(a0: &'this Set) -> impl Iterator<Item = (&'this Pair, &'this concord_systems::map::SortedMap<Dot, Contents>)> { <Set>::iter(a0) }
-fn _with_contents_1<'this>(a0: &'this Set) -> impl Iterator<Item = (&'this Pair, &'this Contents)> { <Set>::with_contents(a0) }
-fn _contents_1<'this>(a0: &'this Set, a1: &Pair) -> Option<&'this Contents> { <Set>::contents(a0, a1) }
-fn _impls_61(x: Box<Set>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _add_1<D>(a0: &mut Set<D>, a1: Pair, a2: D, a3: Contents) where D: AnyDot { <Set<D>>::add(a0, a1, a2, a3) }
+fn _is_empty_3<D>(a0: &Set<D>) -> bool where D: AnyDot { <Set<D>>::is_empty(a0) }
+fn _len_3<D>(a0: &Set<D>) -> usize where D: AnyDot { <Set<D>>::len(a0) }
+fn _has_value_1<D>(a0: &Set<D>, a1: &str) -> bool where D: AnyDot { <Set<D>>::has_value(a0, a1) }
+fn _has_pair_1<D>(a0: &Set<D>, a1: &Pair) -> bool where D: AnyDot { <Set<D>>::has_pair(a0, a1) }
+fn _values_1<'this, D>(a0: &'this Set<D>) -> impl Iterator<Item = &'this Name> where D: AnyDot { <Set<D>>::values(a0) }
+fn _of_value_1<'a, D>(a0: &'a Set<D>, a1: &str) -> impl Iterator<Item = (&'a Pair, &'a Contents)> where D: AnyDot { <Set<D>>::of_value(a0, a1) }
+fn _tags_with_contents_1<'a, D>(a0: &'a Set<D>, a1: &str) -> impl Iterator<Item = &'a Name> where D: AnyDot { <Set<D>>::tags_with_contents(a0, a1) }
+fn _iter_3<'this, D>(a0: &'this Set<D>) -> impl Iterator<Item = (&'this Pair, &'this concord_systems::map::SortedMap<D, Contents>)> where D: AnyDot { <Set<D>>::iter(a0) }
+fn _with_contents_1<'this, D>(a0: &'this Set<D>) -> impl Iterator<Item = (&'this Pair, &'this Contents)> where D: AnyDot { <Set<D>>::with_contents(a0) }
+fn _contents_1<'this, D>(a0: &'this Set<D>, a1: &Pair) -> Option<&'this Contents> where D: AnyDot { <Set<D>>::contents(a0, a1) }
+fn _impls_62<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Send> where D: Send, D: AnyDot { x }
+fn _impls_63<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Sync> where D: Sync, D: AnyDot { x }
+fn _impls_64<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Unpin> where D: Unpin, D: AnyDot { x }
+fn _impls_65<D>(x: Box<Set<D>>) -> Box<impl ?Sized + UnwindSafe> where D: RefUnwindSafe, D: UnwindSafe, D: AnyDot { x }
+fn _impls_66<D>(x: Box<Set<D>>) -> Box<impl ?Sized + RefUnwindSafe> where D: RefUnwindSafe, D: AnyDot { x }
+fn _impls_67<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Clone> where D: Clone, D: AnyDot { x }
+fn _impls_68<D>(x: Box<Set<D>>) -> Box<impl ?Sized + PartialEq> where D: PartialEq, D: AnyDot { x }
+fn _impls_69<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Eq> where D: Eq, D: AnyDot { x }
+fn _impls_70<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Hash> where D: Hash, D: AnyDot { x }
+fn _impls_71<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Debug> where D: Debug, D: AnyDot { x }
+fn _impls_72<D>(x: Box<Set<D>>) -> Box<impl ?Sized + serde::Serialize> where D: serde::Serialize, D: AnyDot { x }
+fn _impls_73(x: Box<Set>) -> Box<impl ?Sized + Default> { x }
 fn _Sets_1(x: &Sets) { match x { Sets { .. } => {} } }
 fn _user_3<'this>(a0: &'this Sets, a1: &Name) -> Option<&'this UserSets> { <Sets>::user(a0, a1) }
 fn _users_1<'this>(a0: &'this Sets) -> impl Iterator<Item = (&'this Name, &'this UserSets)> { <Sets>::users(a0) }
 fn _joined_1(a0: &Sets, a1: &Clock, a2: &Sets, a3: &Clock) -> Sets { <Sets>::joined(a0, a1, a2, a3) }
 fn _apply_2(a0: &mut std::sync::Arc<Sets>, a1: &Message, a2: &Strategies) -> bool { <Sets>::apply(a0, a1, a2) }
-fn _impls_62(x: Box<Sets>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::iter::FromIterator<(smol_str::SmolStr, UserSets)>> { x }
+fn _impls_74(x: Box<Sets>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::iter::FromIterator<(smol_str::SmolStr, UserSets)>> { x }
 fn _Settings_1(x: &Settings) { match x { Settings { profile: f0, group: f1, me: f2, initial: f3, strategies: f4 } => {is!(f0: Profile); is!(f1: Group); is!(f2: Node); is!(f3: Clock); is!(f4: Strategies);} } }
 fn _check_clocks_1(a0: &Settings, a1: &Disk) -> std::result::Result<(), RecoverError> { <Settings>::check_clocks(a0, a1) }
 fn _message_of_1(a0: &Settings, a1: &bytes::Bytes) -> std::result::Result<Message, ReceiveError> { <Settings>::message_of(a0, a1) }
-fn _impls_63(x: Box<Settings>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_75(x: Box<Settings>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _State_1(x: &State) { match x { State { .. } => {} } }
 fn _rejoined_1(a0: &State, a1: &concord_systems::causal::incarnation::Rejoin) -> std::result::Result<State, concord_systems::causal::incarnation::TakeOverError> { <State>::rejoined(a0, a1) }
 fn _holdings_1(a0: &State) -> concord_systems::causal::incarnation::Holdings { <State>::holdings(a0) }
@@ -2827,52 +3388,52 @@ const fn _halted_1(a0: &State) -> Option<Halt> { <State>::halted(a0) }
 fn _received_1<'this>(a0: &'this State) -> impl Iterator<Item = &'this Entry> { <State>::received(a0) }
 fn _unconfirmed_1<'this>(a0: &'this State) -> impl Iterator<Item = &'this Entry> { <State>::unconfirmed(a0) }
 fn _recover_1(a0: std::sync::Arc<Settings>, a1: Disk, a2: &mut Vec<Output>) -> std::result::Result<(State, Recovered), RecoverError> { <State>::recover(a0, a1, a2) }
-fn _impls_64(x: Box<State>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::machine::Machine<Input = Input, Output = Output> + serde::Serialize> { x }
+fn _impls_76(x: Box<State>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::machine::Machine<Input = Input, Output = Output> + serde::Serialize> { x }
 fn _Stopped_1(x: &Stopped) { match x { Stopped { log: f0, send_log: f1 } => {is!(f0: usize); is!(f1: usize);} } }
-fn _impls_65(x: Box<Stopped>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_77(x: Box<Stopped>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { duplicates: f0, dependencies: f1, submit_order: f2, stamping: f3, confirmation: f4, delivery_order: f5, malformed: f6, torn_tail: f7, removal: f8, clock_save: f9, receivers: f10, sending: f11, waiting_entry: f12, delivered_entries: f13, overflow: f14, rename: f15, representable: f16, create: f17, delete: f18, identity: f19, absent: f20, membership: f21 } => {is!(f0: Duplicates); is!(f1: Dependencies); is!(f2: concord_systems::causal::strategy::SubmitOrder); is!(f3: concord_systems::causal::strategy::Stamping); is!(f4: concord_systems::causal::strategy::Confirmation); is!(f5: concord_systems::causal::strategy::DeliveryOrder); is!(f6: concord_systems::causal::strategy::Malformed); is!(f7: concord_systems::causal::strategy::TornTail); is!(f8: concord_systems::causal::strategy::Removal); is!(f9: concord_systems::causal::strategy::ClockSave); is!(f10: concord_systems::causal::strategy::Receivers); is!(f11: concord_systems::causal::strategy::Sending); is!(f12: concord_systems::causal::strategy::WaitingEntry); is!(f13: concord_systems::causal::strategy::DeliveredEntries); is!(f14: concord_systems::causal::strategy::Overflow); is!(f15: concord_systems::causal::strategy::RenameContents); is!(f16: concord_systems::causal::strategy::Representable); is!(f17: concord_systems::causal::strategy::CreateEffect); is!(f18: concord_systems::causal::strategy::DeleteEffect); is!(f19: concord_systems::causal::strategy::Identity); is!(f20: concord_systems::causal::strategy::Absent); is!(f21: concord_systems::causal::strategy::Membership);} } }
 const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
 const fn _UPSTREAM_TEXT_1() -> Strategies { <Strategies>::UPSTREAM_TEXT }
 const fn _UPSTREAM_FRAMED_1() -> Strategies { <Strategies>::UPSTREAM_FRAMED }
 const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
-fn _impls_66(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_78(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _SubmitError_1(x: &SubmitError) { match x { SubmitError::NodeDown => {} SubmitError::UnrepresentableField { what: f0, why: f1 } => {is!(f0: &'static str); is!(f1: &'static str);} SubmitError::MailboxExists(f0) => {is!(f0: Name);} SubmitError::MailboxNotFound(f0) => {is!(f0: Name);} SubmitError::ElementNotFound(f0) => {is!(f0: Name);} SubmitError::EmptyElements => {} SubmitError::TagCountMismatch { tags: f0, elements: f1 } => {is!(f0: usize); is!(f1: usize);} SubmitError::ClockOverflow(f0) => {is!(f0: u64);} SubmitError::Backlog { peer: f0, bytes: f1 } => {is!(f0: Name); is!(f1: u64);} SubmitError::WrongProfile => {} _ => {} } }
 const fn _code_4(a0: &SubmitError) -> &'static str { <SubmitError>::code(a0) }
-fn _impls_67(x: Box<SubmitError>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_79(x: Box<SubmitError>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
 fn _Submitted_1(x: &Submitted) { match x { Submitted { seq: f0, clock: f1, wire: f2 } => {is!(f0: u64); is!(f1: Clock); is!(f2: bytes::Bytes);} } }
-fn _impls_68(x: Box<Submitted>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_80(x: Box<Submitted>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _TextRequest_1(x: &TextRequest) { match x { TextRequest::Send { payload: f0 } => {is!(f0: bytes::Bytes);} TextRequest::Create { user: f0, mailbox: f1, tag: f2 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name);} TextRequest::Delete { user: f0, mailbox: f1 } => {is!(f0: Name); is!(f1: Name);} TextRequest::Append { user: f0, mailbox: f1, value: f2, tag: f3, contents: f4 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name); is!(f3: Name); is!(f4: bytes::Bytes);} TextRequest::Expunge { user: f0, mailbox: f1, value: f2 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name);} TextRequest::Store { user: f0, mailbox: f1, value: f2, new_value: f3, tag: f4, contents: f5 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name); is!(f3: Name); is!(f4: Name); is!(f5: bytes::Bytes);} TextRequest::Rename { user: f0, mailbox: f1, new_mailbox: f2, tag: f3, mail_tags: f4 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name); is!(f3: Name); is!(f4: Vec<Name>);} TextRequest::Copy { user: f0, from: f1, to: f2, values: f3, tags: f4 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name); is!(f3: Vec<Name>); is!(f4: Vec<Name>);} } }
 const fn _user_4<'this>(a0: &'this TextRequest) -> Option<&'this Name> { <TextRequest>::user(a0) }
 fn _payload_1(a0: &TextRequest, a1: Option<&UserSets>, a2: concord_systems::causal::strategy::Representable) -> std::result::Result<(bytes::Bytes, Option<concord_systems::causal::text::Operation>), SubmitError> { <TextRequest>::payload(a0, a1, a2) }
-fn _impls_69(x: Box<TextRequest>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_70<'de>(x: Box<TextRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_81(x: Box<TextRequest>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_82<'de>(x: Box<TextRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _UserSets_1(x: &UserSets) { match x { UserSets { structure: f0, mails: f1 } => {is!(f0: Set); is!(f1: concord_systems::map::SortedMap<Name, Set>);} } }
 fn _mails_of_1<'this>(a0: &'this UserSets, a1: &Name) -> Option<&'this Set> { <UserSets>::mails_of(a0, a1) }
 fn _is_visible_1(a0: &UserSets, a1: &str) -> bool { <UserSets>::is_visible(a0, a1) }
 fn _is_empty_4(a0: &UserSets) -> bool { <UserSets>::is_empty(a0) }
-fn _impls_71(x: Box<UserSets>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_83(x: Box<UserSets>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Write_1(x: &Write) { match x { Write::Append { log: f0, bytes: f1 } => {is!(f0: LogName); is!(f1: bytes::Bytes);} Write::Purge { id: f0 } => {is!(f0: u64);} Write::Truncate { count: f0 } => {is!(f0: usize);} Write::Change(f0) => {is!(f0: Change);} Write::Cut { log: f0 } => {is!(f0: LogName);} Write::Overwrite { .. } => {} Write::ClockFile { .. } => {} Write::Areas { .. } => {} } }
-fn _impls_72(x: Box<Write>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_84(x: Box<Write>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 }
-mod concord_systems_causal_areas_api { use crate::*;
+mod concord_systems__causal__areas_api { use crate::*;
 use concord_systems::causal::areas::{format, parse};
 fn _format_1(a0: &[(i64, i64)]) -> std::result::Result<String, concord_systems::causal::text::Error> { format(a0) }
 fn _parse_1(a0: &[u8]) -> std::result::Result<Vec<(i64, i64)>, concord_systems::causal::text::Error> { parse(a0) }
 }
-mod concord_systems_causal_base64_api { use crate::*;
+mod concord_systems__causal__base64_api { use crate::*;
 use concord_systems::causal::base64::{decode, encode, encoded_len};
 fn _decode_1(a0: &str) -> Option<Vec<u8>> { decode(a0) }
 fn _encode_1(a0: &[u8], a1: &mut String) { encode(a0, a1) }
 fn _encoded_len_1(a0: usize) -> usize { encoded_len(a0) }
 }
-mod concord_systems_causal_clock_file_api { use crate::*;
+mod concord_systems__causal__clock_file_api { use crate::*;
 use concord_systems::causal::clock_file::{format, parse};
 fn _format_1(a0: &std::collections::btree_map::BTreeMap<concord_systems::causal::Name, i64>) -> std::result::Result<String, concord_systems::causal::text::Error> { format(a0) }
 fn _parse_1(a0: &[u8], a1: concord_systems::causal::Profile) -> std::result::Result<std::collections::btree_map::BTreeMap<concord_systems::causal::Name, i64>, concord_systems::causal::text::Error> { parse(a0, a1) }
 }
-mod concord_systems_causal_framed_api { use crate::*;
-use concord_systems::causal::framed::{Append, Create, Delete, Error, Expunge, Msg, Operation, Reason, Store, decode_bulk, decode_confirmation, decode_greeting, decode_welcome, encode_bulk, encode_confirmation, encode_greeting, encode_welcome, first_frame, frame, senders, unframe};
+mod concord_systems__causal__framed_api { use crate::*;
+use concord_systems::causal::framed::{Append, Create, Delete, Error, Expunge, Msg, Operation, Reason, Store, decode_bulk, decode_confirmation, decode_fragment, decode_greeting, decode_welcome, encode_bulk, encode_confirmation, encode_fragment, encode_greeting, encode_welcome, first_frame, frame, senders, unframe};
 fn _Append_1(x: &Append) { match x { Append { user: f0, mailbox: f1, add_tag: f2, add_content: f3 } => {is!(f0: concord_systems::causal::Name); is!(f1: concord_systems::causal::Name); is!(f2: concord_systems::causal::Name); is!(f3: bytes::Bytes);} } }
 fn _impls_1(x: Box<Append>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _impls_2<'de>(x: Box<Append>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
@@ -2904,10 +3465,12 @@ fn _impls_14(x: Box<Store>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + 
 fn _impls_15<'de>(x: Box<Store>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _decode_bulk_1(a0: &bytes::Bytes) -> std::result::Result<bytes::Bytes, Error> { decode_bulk(a0) }
 fn _decode_confirmation_1(a0: &bytes::Bytes) -> std::result::Result<u32, Error> { decode_confirmation(a0) }
+fn _decode_fragment_1(a0: &bytes::Bytes) -> std::result::Result<Option<(bytes::Bytes, bool)>, Error> { decode_fragment(a0) }
 fn _decode_greeting_1(a0: &bytes::Bytes) -> std::result::Result<Option<bytes::Bytes>, Error> { decode_greeting(a0) }
 fn _decode_welcome_1(a0: &bytes::Bytes) -> std::result::Result<Option<bytes::Bytes>, Error> { decode_welcome(a0) }
 fn _encode_bulk_1(a0: &[u8]) -> bytes::Bytes { encode_bulk(a0) }
 fn _encode_confirmation_1(a0: u32) -> bytes::Bytes { encode_confirmation(a0) }
+fn _encode_fragment_1(a0: &[u8], a1: bool) -> bytes::Bytes { encode_fragment(a0, a1) }
 fn _encode_greeting_1(a0: &[u8]) -> bytes::Bytes { encode_greeting(a0) }
 fn _encode_welcome_1(a0: &[u8]) -> bytes::Bytes { encode_welcome(a0) }
 fn _first_frame_1(a0: &[u8]) -> std::result::Result<(std::ops::Range<usize>, usize), Error> { first_frame(a0) }
@@ -2915,7 +3478,7 @@ fn _frame_1(a0: &[u8]) -> bytes::Bytes { frame(a0) }
 fn _senders_1(a0: &bytes::Bytes) -> Vec<concord_systems::causal::Name> { senders(a0) }
 fn _unframe_1(a0: &bytes::Bytes) -> std::result::Result<Vec<bytes::Bytes>, Error> { unframe(a0) }
 }
-mod concord_systems_causal_incarnation_api { use crate::*;
+mod concord_systems__causal__incarnation_api { use crate::*;
 use concord_systems::causal::incarnation::{Element, Greeting, Holdings, Incarnations, Member, Rejoin, Save, TakeOverError, Unreadable, Welcome};
 fn _Element_1(x: &Element) { match x { Element { user: f0, mailbox: f1, value: f2, tag: f3, node: f4, seq: f5, contents: f6 } => {is!(f0: String); is!(f1: Option<String>); is!(f2: String); is!(f3: String); is!(f4: String); is!(f5: u64); is!(f6: Option<bytes::Bytes>);} } }
 fn _mailbox_1<'this>(a0: &'this Element) -> &'this str { <Element>::mailbox(a0) }
@@ -2963,12 +3526,76 @@ fn _to_bytes_3(a0: &Welcome) -> bytes::Bytes { <Welcome>::to_bytes(a0) }
 fn _from_bytes_3(a0: &bytes::Bytes) -> std::result::Result<Welcome, Unreadable> { <Welcome>::from_bytes(a0) }
 fn _impls_11(x: Box<Welcome>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + prost::Message> { x }
 }
-mod concord_systems_causal_orset_file_api { use crate::*;
+mod concord_systems__causal__orset_file_api { use crate::*;
 use concord_systems::causal::orset_file::{format, parse};
 fn _format_1(a0: &std::collections::btree_map::BTreeMap<concord_systems::causal::Name, concord_systems::causal::Name>) -> std::result::Result<String, concord_systems::causal::text::Error> { format(a0) }
 fn _parse_1(a0: &[u8]) -> std::result::Result<std::collections::btree_map::BTreeMap<concord_systems::causal::Name, concord_systems::causal::Name>, concord_systems::causal::text::Error> { parse(a0) }
 }
-mod concord_systems_causal_shell_api { use crate::*;
+mod concord_systems__causal__replica_api { use crate::*;
+use concord_systems::causal::replica::{Bridge, Commit, Incompatible, LegacyRequest, MessageId, Progress, Replica, Store, Update, UpdateError};
+fn _Bridge_1(x: &Bridge) { match x { Bridge { .. } => {} } }
+const fn _new_1(a0: concord_systems::causal::Node) -> Bridge { <Bridge>::new(a0) }
+fn _next_1(a0: &Bridge, a1: &Replica, a2: usize) -> std::result::Result<Option<LegacyRequest>, Incompatible> { <Bridge>::next(a0, a1, a2) }
+fn _greeting_1(a0: &Bridge, a1: &Replica) -> concord_systems::causal::incarnation::Greeting { <Bridge>::greeting(a0, a1) }
+fn _welcomed_1(a0: &mut Bridge, a1: &mut Replica, a2: &concord_systems::causal::incarnation::Greeting, a3: Option<&concord_systems::causal::incarnation::Welcome>) -> std::result::Result<Option<Commit>, UpdateError> { <Bridge>::welcomed(a0, a1, a2, a3) }
+fn _confirmed_1(a0: &Bridge, a1: &mut Replica, a2: MessageId) -> std::result::Result<Option<Commit>, UpdateError> { <Bridge>::confirmed(a0, a1, a2) }
+fn _impls_1(x: Box<Bridge>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Commit_1(x: &Commit) { match x { Commit { update: f0, needs_sync: f1, delivered: f2, late: f3, .. } => {is!(f0: Update); is!(f1: bool); is!(f2: Vec<concord_systems::causal::Delivery>); is!(f3: Vec<concord_systems::causal::Node>);} } }
+fn _impls_2(x: Box<Commit>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Incompatible_1(x: &Incompatible) { match x { Incompatible::Forked => {} Incompatible::NoSnapshots => {} Incompatible::Invalid(f0) => {is!(f0: UpdateError);} _ => {} } }
+fn _impls_3(x: Box<Incompatible>) -> Box<impl ?Sized + Clone + Debug + Eq + From<UpdateError> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+fn _LegacyRequest_1(x: &LegacyRequest) { match x { LegacyRequest::Greeting(f0) => {is!(f0: concord_systems::causal::incarnation::Greeting);} LegacyRequest::Bulk { frames: f0, last: f1 } => {is!(f0: bytes::Bytes); is!(f1: MessageId);} _ => {} } }
+fn _impls_4(x: Box<LegacyRequest>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _MessageId_1(x: &MessageId) { match x { MessageId { member: f0, seq: f1, incarnation: f2, .. } => {is!(f0: concord_systems::causal::Node); is!(f1: u64); is!(f2: u64);} } }
+fn _impls_5(x: Box<MessageId>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::causal::AnyDot + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _Progress_1(x: &Progress) { match x { Progress::None => {} Progress::Heads => {} Progress::Data => {} _ => {} } }
+fn _impls_6(x: Box<Progress>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Replica_1(x: &Replica) { match x { Replica { .. } => {} } }
+fn _greeted_1(a0: &mut Replica, a1: &concord_systems::causal::incarnation::Greeting) -> std::result::Result<(Option<Commit>, concord_systems::causal::incarnation::Welcome), Incompatible> { <Replica>::greeted(a0, a1) }
+fn _accepts_bulks_1(a0: &Replica, a1: &concord_systems::causal::incarnation::Greeting) -> bool { <Replica>::accepts_bulks(a0, a1) }
+fn _receive_bulk_1(a0: &mut Replica, a1: &bytes::Bytes) -> std::result::Result<Option<Commit>, UpdateError> { <Replica>::receive_bulk(a0, a1) }
+fn _new_2(a0: std::sync::Arc<concord_systems::causal::Settings>, a1: Store, a2: u64) -> Replica { <Replica>::new(a0, a1, a2) }
+fn _settings_1<'this>(a0: &'this Replica) -> &'this concord_systems::causal::Settings { <Replica>::settings(a0) }
+const fn _incarnation_1(a0: &Replica) -> u64 { <Replica>::incarnation(a0) }
+const fn _store_1<'this>(a0: &'this Replica) -> &'this Store { <Replica>::store(a0) }
+fn _submit_1(a0: &mut Replica, a1: &concord_systems::causal::FramedRequest) -> std::result::Result<(concord_systems::causal::Submitted, Commit), concord_systems::causal::SubmitError> { <Replica>::submit(a0, a1) }
+fn _probe_1(a0: &Replica, a1: concord_systems::causal::Node) -> Update { <Replica>::probe(a0, a1) }
+fn _offer_1(a0: &Replica, a1: concord_systems::causal::Node) -> Update { <Replica>::offer(a0, a1) }
+fn _receive_1(a0: &mut Replica, a1: Update) -> std::result::Result<(Option<Commit>, Option<Update>), UpdateError> { <Replica>::receive(a0, a1) }
+fn _apply_1(a0: &mut Replica, a1: Update) -> std::result::Result<Option<Commit>, UpdateError> { <Replica>::apply(a0, a1) }
+fn _impls_7(x: Box<Replica>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Store_1(x: &Store) { match x { Store { .. } => {} } }
+fn _migrate_1(a0: &concord_systems::causal::State, a1: &[u64]) -> std::result::Result<Store, UpdateError> { <Store>::migrate(a0, a1) }
+fn _new_3(a0: &concord_systems::causal::Settings) -> Store { <Store>::new(a0) }
+fn _apply_2(a0: &mut Store, a1: &concord_systems::causal::Settings, a2: &Update) -> std::result::Result<(Progress, Vec<concord_systems::causal::Delivery>), UpdateError> { <Store>::apply(a0, a1, a2) }
+fn _is_behind_1(a0: &Store, a1: concord_systems::causal::Node) -> bool { <Store>::is_behind(a0, a1) }
+fn _is_late_1(a0: &Store, a1: &concord_systems::causal::Settings, a2: concord_systems::causal::Node) -> bool { <Store>::is_late(a0, a1, a2) }
+fn _contains_1(a0: &Store, a1: MessageId) -> bool { <Store>::contains(a0, a1) }
+const fn _clock_1<'this>(a0: &'this Store) -> &'this concord_systems::causal::Clock { <Store>::clock(a0) }
+fn _heads_1<'this>(a0: &'this Store) -> &'this [MessageId] { <Store>::heads(a0) }
+fn _heads_of_1<'this>(a0: &'this Store, a1: concord_systems::causal::Node) -> &'this [MessageId] { <Store>::heads_of(a0, a1) }
+fn _is_linear_1(a0: &Store) -> bool { <Store>::is_linear(a0) }
+const fn _sets_1<'this>(a0: &'this Store) -> &'this concord_systems::map::SortedMap<concord_systems::causal::Name, concord_systems::causal::Set<MessageId>> { <Store>::sets(a0) }
+fn _set_1<'this>(a0: &'this Store, a1: &concord_systems::causal::Name) -> &'this concord_systems::causal::Set<MessageId> { <Store>::set(a0, a1) }
+fn _waiting_1(a0: &Store) -> impl Iterator<Item = MessageId> { <Store>::waiting(a0) }
+fn _unconfirmed_1(a0: &Store, a1: &concord_systems::causal::Settings) -> Vec<u64> { <Store>::unconfirmed(a0, a1) }
+fn _acked_1(a0: &Store, a1: &concord_systems::causal::Settings, a2: concord_systems::causal::Node) -> u64 { <Store>::acked(a0, a1, a2) }
+fn _to_bytes_1(a0: &Store, a1: &concord_systems::causal::Settings) -> Vec<u8> { <Store>::to_bytes(a0, a1) }
+fn _from_bytes_1(a0: &concord_systems::causal::Settings, a1: &bytes::Bytes) -> std::result::Result<Store, UpdateError> { <Store>::from_bytes(a0, a1) }
+fn _impls_8(x: Box<Store>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Update_1(x: &Update) { match x { Update { .. } => {} } }
+fn _to_bytes_2(a0: &Update) -> bytes::Bytes { <Update>::to_bytes(a0) }
+fn _from_bytes_2(a0: &bytes::Bytes) -> std::result::Result<Update, UpdateError> { <Update>::from_bytes(a0) }
+fn _peer_1(a0: &Update, a1: &concord_systems::causal::Settings) -> std::result::Result<concord_systems::causal::Node, UpdateError> { <Update>::peer(a0, a1) }
+fn _is_request_1(a0: &Update) -> bool { <Update>::is_request(a0) }
+fn _messages_1<'this>(a0: &'this Update) -> &'this [bytes::Bytes] { <Update>::messages(a0) }
+const fn _has_snapshot_1(a0: &Update) -> bool { <Update>::has_snapshot(a0) }
+fn _impls_9(x: Box<Update>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _UpdateError_1(x: &UpdateError) { match x { UpdateError::Protobuf(f0) => {is!(f0: String);} UpdateError::UnknownMember(f0) => {is!(f0: String);} UpdateError::FromSelf => {} UpdateError::Message(f0) => {is!(f0: concord_systems::causal::ReceiveError);} UpdateError::Inconsistent(f0) => {is!(f0: &'static str);} _ => {} } }
+fn _impls_10(x: Box<UpdateError>) -> Box<impl ?Sized + Clone + Debug + Eq + From<concord_systems::causal::ReceiveError> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+fn _impls_11(x: Box<Incompatible>) -> Box<impl ?Sized + From<UpdateError>> { x }
+}
+mod concord_systems__causal__shell_api { use crate::*;
 use concord_systems::causal::shell::{Abandoned, Answer, Closing, Handover, Owner, Refused, Shell, Strategies, Ticket, Unanswered, Wake, Waking, answer};
 fn _Abandoned_1(x: &Abandoned) { match x { Abandoned => {} } }
 fn _impls_1(x: Box<Abandoned>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
@@ -3034,7 +3661,7 @@ fn _Waking_1(x: &Waking) { match x { Waking::Coalesced => {} Waking::CheckThenSe
 fn _impls_33(x: Box<Waking>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _answer_1<T>() -> (Answer<T>, Ticket<T>) { answer::<T>() }
 }
-mod concord_systems_causal_strategy_api { use crate::*;
+mod concord_systems__causal__strategy_api { use crate::*;
 use concord_systems::causal::strategy::{Absent, ClockSave, Confirmation, CreateEffect, DeleteEffect, DeliveredEntries, DeliveryOrder, Identity, Malformed, Membership, Overflow, Receivers, Removal, RenameContents, Representable, Sending, Stamping, SubmitOrder, TornTail, WaitingEntry};
 fn _Absent_1(x: &Absent) { match x { Absent::Ignored => {} Absent::Fatal => {} } }
 fn _impls_1(x: Box<Absent>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -3077,7 +3704,7 @@ fn _impls_19(x: Box<TornTail>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + 
 fn _WaitingEntry_1(x: &WaitingEntry) { match x { WaitingEntry::Passed => {} WaitingEntry::LookedAtForever => {} } }
 fn _impls_20(x: Box<WaitingEntry>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 }
-mod concord_systems_causal_text_api { use crate::*;
+mod concord_systems__causal__text_api { use crate::*;
 use concord_systems::causal::text::{Action, Error, Kind, Line, Operation, PING, Place, Triple, check_payload, connection_of, format_message, format_message_unchecked, line_of, parse_message, parse_op};
 fn _Action_1(x: &Action) { match x { Action::Create { add: f0 } => {is!(f0: concord_systems::causal::Pair);} Action::Delete { remove: f0 } => {is!(f0: Vec<concord_systems::causal::Pair>);} Action::Append { add: f0 } => {is!(f0: Triple);} Action::Expunge { remove: f0 } => {is!(f0: Vec<concord_systems::causal::Pair>);} Action::Store { remove: f0, add: f1 } => {is!(f0: Vec<concord_systems::causal::Pair>); is!(f1: Triple);} Action::Rename { remove: f0, add: f1, mails: f2 } => {is!(f0: Vec<concord_systems::causal::Pair>); is!(f1: concord_systems::causal::Pair); is!(f2: Vec<Triple>);} Action::Copy { mails: f0 } => {is!(f0: Vec<Triple>);} } }
 fn _impls_1(x: Box<Action>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -3111,32 +3738,37 @@ fn _line_of_1(a0: &[u8]) -> Option<&[u8]> { line_of(a0) }
 fn _parse_message_1(a0: &[u8]) -> std::result::Result<Line, Error> { parse_message(a0) }
 fn _parse_op_1(a0: &[u8]) -> std::result::Result<(&str, &str), Error> { parse_op(a0) }
 }
-mod concord_systems_causal_trace_api { use crate::*;
+mod concord_systems__causal__trace_api { use crate::*;
 use concord_systems::causal::trace::{Step, Words, held, replay};
 fn _Step_1(x: &Step) { match x { Step { .. } => {} } }
 fn _impls_1(x: Box<Step>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Words_1(x: &Words) { match x { Words { .. } => {} } }
 fn _new_1(a0: concord_systems::causal::Profile, a1: concord_systems::causal::Group) -> Words { <Words>::new(a0, a1) }
-fn _impls_2(x: Box<Words>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::replay::Vocabulary<Step = Step>> { x }
+fn _impls_2(x: Box<Words>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_trace::Vocabulary<Step = Step>> { x }
 fn _held_1(a0: &concord_systems::causal::Settings, a1: &concord_systems::causal::Disk) -> serde_json::Value { held(a0, a1) }
-fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_systems::replay::Replayed> { replay(a0) }
+fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_trace::Replayed> { replay(a0) }
 }
-mod concord_systems_causal_trace_live_api { use crate::*;
-use concord_systems::causal::trace::live::{Asked, Look, answer, look, recovered, rejoin, rejoined, step};
+mod concord_systems__causal__trace__live_api { use crate::*;
+use concord_systems::causal::trace::live::{Asked, Look, answer, look, recovered, rejoin, rejoined, started, step, stopped, submit, updated};
 fn _Asked_1(x: &Asked) { match x { Asked::Submit(f0) => {is!(f0: concord_systems::causal::Request);} Asked::Look(f0) => {is!(f0: Look);} } }
-fn _read_1(a0: &concord_systems::causal::trace::Words, a1: &str, a2: &serde_json::Map<String, serde_json::Value>) -> std::result::Result<Asked, concord_systems::replay::Flaw> { <Asked>::read(a0, a1, a2) }
+fn _read_1(a0: &concord_systems::causal::trace::Words, a1: &str, a2: &serde_json::Map<String, serde_json::Value>) -> std::result::Result<Asked, concord_trace::Flaw> { <Asked>::read(a0, a1, a2) }
 fn _impls_1(x: Box<Asked>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Look_1(x: &Look) { match x { Look::Clock => {} Look::Log => {} Look::SendLog => {} Look::Orset(f0) => {is!(f0: concord_systems::causal::Name);} Look::Values { user: f0, mailbox: f1 } => {is!(f0: concord_systems::causal::Name); is!(f1: Option<concord_systems::causal::Name>);} } }
-fn _answer_1(a0: &Look, a1: &concord_systems::causal::State) -> concord_systems::replay::Answer { <Look>::answer(a0, a1) }
+fn _answer_1(a0: &Look, a1: &concord_systems::causal::State) -> concord_trace::Answer { <Look>::answer(a0, a1) }
+fn _answer_of_1(a0: &Look, a1: &concord_systems::causal::replica::Replica) -> concord_trace::Answer { <Look>::answer_of(a0, a1) }
 fn _impls_2(x: Box<Look>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _answer_2(a0: &concord_systems::causal::Group, a1: &[concord_systems::causal::Output]) -> concord_systems::replay::Answer { answer(a0, a1) }
+fn _answer_2(a0: &concord_systems::causal::Group, a1: &[concord_systems::causal::Output]) -> concord_trace::Answer { answer(a0, a1) }
 fn _look_1(a0: &Look) -> (&'static str, serde_json::Value) { look(a0) }
-fn _recovered_1(a0: &concord_systems::causal::Group, a1: &concord_systems::causal::Recovered) -> concord_systems::replay::Answer { recovered(a0, a1) }
+fn _recovered_1(a0: &concord_systems::causal::Group, a1: &concord_systems::causal::Recovered) -> concord_trace::Answer { recovered(a0, a1) }
 fn _rejoin_1(a0: &concord_systems::causal::Group, a1: &concord_systems::causal::incarnation::Rejoin) -> (&'static str, serde_json::Value) { rejoin(a0, a1) }
-fn _rejoined_1(a0: &concord_systems::causal::State) -> concord_systems::replay::Answer { rejoined(a0) }
+fn _rejoined_1(a0: &concord_systems::causal::State) -> concord_trace::Answer { rejoined(a0) }
+fn _started_1(a0: &concord_systems::causal::replica::Replica) -> concord_trace::Answer { started(a0) }
 fn _step_1(a0: &concord_systems::causal::Group, a1: &concord_systems::causal::Input) -> (&'static str, serde_json::Value) { step(a0, a1) }
+fn _stopped_1(a0: &concord_systems::causal::replica::Replica) -> concord_trace::Answer { stopped(a0) }
+fn _submit_1(a0: &concord_systems::causal::FramedRequest) -> (&'static str, serde_json::Value) { submit(a0) }
+fn _updated_1(a0: &concord_systems::causal::replica::Replica, a1: Option<&concord_systems::causal::replica::Commit>) -> concord_trace::Answer { updated(a0, a1) }
 }
-mod concord_systems_causal_trace_together_api { use crate::*;
+mod concord_systems__causal__trace__together_api { use crate::*;
 use concord_systems::causal::trace::together::{Finding, History, Place, Rule, judge, replay};
 fn _Finding_1(x: &Finding) { match x { Finding { rule: f0, message: f1, clock: f2, places: f3 } => {is!(f0: Rule); is!(f1: &'static str); is!(f2: Option<serde_json::Value>); is!(f3: Vec<Place>);} } }
 fn _impls_1(x: Box<Finding>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -3147,10 +3779,10 @@ fn _impls_3(x: Box<Place>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq +
 fn _Rule_1(x: &Rule) { match x { Rule::OneLogEach => {} Rule::OneGroup => {} Rule::EqualSets => {} Rule::Submitted => {} Rule::Received => {} Rule::Acyclic => {} Rule::Complete => {} _ => {} } }
 fn _impls_4(x: Box<Rule>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _judge_1(a0: &[History]) -> std::result::Result<(), Finding> { judge(a0) }
-fn _replay_1(a0: &str, a1: impl std::io::BufRead + std::io::Seek) -> std::io::Result<(concord_systems::replay::Replayed, Option<History>)> { replay(a0, a1) }
+fn _replay_1(a0: &str, a1: impl std::io::BufRead + std::io::Seek) -> std::io::Result<(concord_trace::Replayed, Option<History>)> { replay(a0, a1) }
 }
-mod concord_systems_counter_api { use crate::*;
-use concord_systems::counter::{Acknowledged, CallId, ClosedReads, Commit, DataKey, Difference, Direction, EmptyRead, Failure, FlushedTotal, Fold, Generation, Input, Isolation, Lock, Output, Place, PublishFailure, QueryEnd, Small, SmallAddress, SmallKey, Snapshot, Space, State, Strategies, Text, TotalSource, Totals};
+mod concord_systems__counter_api { use crate::*;
+use concord_systems::counter::{Acknowledged, CallId, ClosedReads, Commit, DataKey, Difference, Direction, EmptyRead, Failure, FlushedTotal, Fold, Generation, Input, Isolation, Lock, MAX_AMOUNT, Output, Place, PublishFailure, QueryEnd, Small, SmallAddress, SmallKey, Snapshot, Space, State, Strategies, Text, TotalSource, Totals};
 fn _Acknowledged_1(x: &Acknowledged) { match x { Acknowledged::Flushed => {} Acknowledged::Counted => {} Acknowledged::AnyFlush => {} } }
 fn _impls_1(x: Box<Acknowledged>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _CallId_1(x: &CallId) { is!(x: u32) }
@@ -3166,7 +3798,7 @@ fn _Difference_1(x: &Difference) { match x { Difference::Clamped => {} Differenc
 fn _impls_5(x: Box<Difference>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Direction_1(x: &Direction) { match x { Direction::Incr => {} Direction::Decr => {} } }
 const fn _segment_1(a0: Direction) -> &'static str { <Direction>::segment(a0) }
-fn _impls_6(x: Box<Direction>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_6(x: Box<Direction>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _impls_7<'de>(x: Box<Direction>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _EmptyRead_1(x: &EmptyRead) { match x { EmptyRead::Zero => {} EmptyRead::Error => {} } }
 fn _impls_8(x: Box<EmptyRead>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -3179,7 +3811,7 @@ fn _Fold_1(x: &Fold) { match x { Fold::RaisedFirst => {} Fold::RaisedLast => {} 
 fn _impls_12(x: Box<Fold>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Generation_1(x: &Generation) { match x { Generation(f0) => {is!(f0: [u8; 16]);} } }
 fn _parse_1(a0: &str) -> Option<Generation> { <Generation>::parse(a0) }
-fn _impls_13(x: Box<Generation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _impls_13(x: Box<Generation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::fmt::Display> { x }
 fn _Input_1<S>(x: &Input<S>) where S: Space { match x { Input::Bump { call: f0, direction: f1, key: f2, unreadable: f3 } => {is!(f0: CallId); is!(f1: Direction); is!(f2: S::DataKey); is!(f3: bool);} Input::Count { direction: f0, key: f1, total: f2 } => {is!(f0: Direction); is!(f1: S::DataKey); is!(f2: u64);} Input::Flush { call: f0 } => {is!(f0: CallId);} Input::RawPut { call: f0, key: f1, value: f2 } => {is!(f0: CallId); is!(f1: S::Key); is!(f2: S::Value);} Input::Read { call: f0, key: f1 } => {is!(f0: CallId); is!(f1: S::DataKey);} Input::Queried { call: f0, end: f1 } => {is!(f0: CallId); is!(f1: QueryEnd);} Input::Published { call: f0, ok: f1 } => {is!(f0: CallId); is!(f1: bool);} Input::Store(f0) => {is!(f0: concord_systems::merkle::Input<S>);} Input::Close => {} } }
 fn _impls_14<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where S: Space { x }
 fn _impls_15<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Unpin> where <S as Space>::DataKey: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, <S as concord_systems::merkle::Ids>::Address: Unpin, S: Space { x }
@@ -3194,6 +3826,7 @@ fn _Isolation_1(x: &Isolation) { match x { Isolation::AnyDepth => {} Isolation::
 fn _impls_23(x: Box<Isolation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Lock_1(x: &Lock) { match x { Lock::AcrossPublication => {} Lock::LocalWrite => {} } }
 fn _impls_24(x: Box<Lock>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+const fn _MAX_AMOUNT_1() -> u64 { MAX_AMOUNT }
 fn _Output_1<S>(x: &Output<S>) where S: Space { match x { Output::Store(f0) => {is!(f0: concord_systems::merkle::Output<S>);} Output::Publish { call: f0, block: f1 } => {is!(f0: CallId); is!(f1: S::Address);} Output::Query { call: f0 } => {is!(f0: CallId);} Output::Returned { call: f0, result: f1 } => {is!(f0: CallId); is!(f1: std::result::Result<Option<u64>, Failure>);} } }
 fn _answer_1<S>(a0: Output<S>, a1: bool) -> Option<Input<S>> where S: Space { <Output<S>>::answer(a0, a1) }
 fn _impls_25<S>(x: Box<Output<S>>) -> Box<impl ?Sized + From<concord_systems::merkle::Output<S>> + Send + Sync + serde::Serialize> where S: Space { x }
@@ -3213,13 +3846,13 @@ fn _QueryEnd_1(x: &QueryEnd) { match x { QueryEnd::Complete => {} QueryEnd::Cut(
 fn _impls_36(x: Box<QueryEnd>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _impls_37<'de>(x: Box<QueryEnd>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Small_1(x: &Small) { match x { Small => {} } }
-fn _impls_38(x: Box<Small>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Space<DataKey = u8, Node = u8, View = (Direction, u8), Generation = u8> + Sync + Unpin + UnwindSafe + concord_systems::merkle::Ids<Key = SmallKey, Value = u64, Address = SmallAddress> + serde::Serialize> { x }
+fn _impls_38(x: Box<Small>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Space<DataKey = u8, Node = u8, View = (Direction, u8), Generation = u8> + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + concord_systems::merkle::Ids<Key = SmallKey, Value = u64, Address = SmallAddress> + serde::Serialize> { x }
 fn _SmallAddress_1(x: &SmallAddress) { match x { SmallAddress { .. } => {} } }
 fn _of_1(a0: &concord_systems::merkle::Block<Small>) -> SmallAddress { <SmallAddress>::of(a0) }
-fn _impls_39(x: Box<SmallAddress>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_39(x: Box<SmallAddress>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _impls_40<'de>(x: Box<SmallAddress>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _SmallKey_1(x: &SmallKey) { match x { SmallKey { direction: f0, key: f1, node: f2, generation: f3 } => {is!(f0: Direction); is!(f1: u8); is!(f2: u8); is!(f3: u8);} } }
-fn _impls_41(x: Box<SmallKey>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_41(x: Box<SmallKey>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _Snapshot_1(x: &Snapshot) { match x { Snapshot::PerQuery => {} Snapshot::Shared => {} } }
 fn _impls_42(x: Box<Snapshot>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 const _: () = { struct Stub<T>(T); impl<This, _DataKey, _Node, _View, _Generation> Space for Stub<(This, _DataKey, _Node, _View, _Generation,)> where Self: concord_systems::merkle::Ids, _DataKey: Clone + Ord + Hash + Debug + serde::Serialize + Send + Sync, _Node: Clone + Ord + Hash + Debug + serde::Serialize + Send + Sync, _View: , _Generation: Copy + Ord + Hash + Debug + serde::Serialize + Send + Sync {
@@ -3293,12 +3926,12 @@ fn _impls_49<S>(x: Box<State<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space
 fn _impls_50<S>(x: Box<State<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Node: Hash, S::Generation: Hash, S::DataKey: Hash { x }
 fn _impls_51<S>(x: Box<State<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Node: Debug, S::Generation: Debug, S::DataKey: Debug { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { publish_failure: f0, snapshot: f1, isolation: f2, closed_reads: f3, lock: f4, empty_read: f5, total: f6, commit: f7, flushed: f8, difference: f9, store: f10 } => {is!(f0: PublishFailure); is!(f1: Snapshot); is!(f2: Isolation); is!(f3: ClosedReads); is!(f4: Lock); is!(f5: EmptyRead); is!(f6: TotalSource); is!(f7: Commit); is!(f8: FlushedTotal); is!(f9: Difference); is!(f10: concord_systems::merkle::Strategies);} } }
+const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
+const fn _REMEDIED_1() -> Strategies { <Strategies>::REMEDIED }
 const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
 const fn _resuming_1(a0: Strategies) -> Strategies { <Strategies>::resuming(a0) }
 const fn _grouped_1(a0: Acknowledged) -> Strategies { <Strategies>::grouped(a0) }
-const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
-const fn _REMEDIED_1() -> Strategies { <Strategies>::REMEDIED }
 fn _impls_52(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Text_1<A>(x: &Text<A>) { match x { Text { .. } => {} } }
 fn _counter_of_1<A>(a0: &str) -> Option<(Direction, DataKey)> { <Text<A>>::counter_of(a0) }
@@ -3331,7 +3964,7 @@ fn _apply_1(a0: &mut Totals, a1: u32, a2: u64) -> u64 { <Totals>::apply(a0, a1, 
 fn _merge_1(a0: &mut Totals, a1: &Totals) { <Totals>::merge(a0, a1) }
 fn _impls_69(x: Box<Totals>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
-mod concord_systems_counter_shell_api { use crate::*;
+mod concord_systems__counter__shell_api { use crate::*;
 use concord_systems::counter::shell::{Counted, Flush, GroupCommit, Handle, Live, LocalHandle, Reader, Writer};
 fn _Counted_1(x: &Counted) { is!(x: ((concord_systems::counter::Direction, concord_systems::counter::DataKey), u64)) }
 fn _Flush_1<'a>(x: &Flush<'a>) { match x { Flush { .. } => {} } }
@@ -3361,6 +3994,7 @@ fn _resume_1(a0: &Live, a1: impl IntoIterator<Item = Counted>) { <Live>::resume(
 fn _total_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: concord_systems::counter::Direction) -> u64 { <Live>::total(a0, a1, a2) }
 fn _merged_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: concord_systems::counter::Direction, a3: u64) { <Live>::merged(a0, a1, a2, a3) }
 fn _load_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: [u64; 2]) { <Live>::load(a0, a1, a2) }
+fn _raise_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: concord_systems::counter::Direction, a3: u64) { <Live>::raise(a0, a1, a2, a3) }
 fn _loaded_1(a0: &Live, a1: &str) -> Option<Reader> { <Live>::loaded(a0, a1) }
 fn _merge_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: concord_systems::counter::Direction, a3: &concord_systems::counter::Totals) { <Live>::merge(a0, a1, a2, a3) }
 fn _apply_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: concord_systems::counter::Direction, a3: u32, a4: u64) { <Live>::apply(a0, a1, a2, a3, a4) }
@@ -3379,17 +4013,102 @@ fn _increment_1(a0: &mut Writer, a1: &str) { <Writer>::increment(a0, a1) }
 fn _decrement_1(a0: &mut Writer, a1: &str) { <Writer>::decrement(a0, a1) }
 fn _impls_11(x: Box<Writer>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::ops::Drop> { x }
 }
-mod concord_systems_counter_trace_api { use crate::*;
+mod concord_systems__counter__trace_api { use crate::*;
 use concord_systems::counter::trace::{Ids, Step, Words, replay, replay_on};
 fn _Ids_1(x: &Ids) { is!(x: concord_systems::counter::Text<u32>) }
 fn _Step_1(x: &Step) { match x { Step { .. } => {} } }
 fn _impls_1(x: Box<Step>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Words_1(x: &Words) { match x { Words { .. } => {} } }
-fn _impls_2(x: Box<Words>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::replay::Vocabulary<Step = Step>> { x }
-fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_systems::replay::Replayed> { replay(a0) }
-fn _replay_on_1<B>(a0: impl std::io::BufRead + std::io::Seek, a1: impl FnMut(&str) -> std::result::Result<B, B::Error>) -> std::io::Result<concord_systems::replay::Replayed> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { replay_on::<B>(a0, a1) }
+fn _impls_2(x: Box<Words>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_trace::Vocabulary<Step = Step>> { x }
+fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_trace::Replayed> { replay(a0) }
+fn _replay_on_1<B>(a0: impl std::io::BufRead + std::io::Seek, a1: impl FnMut(&str) -> std::result::Result<B, B::Error>) -> std::io::Result<concord_trace::Replayed> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { replay_on::<B>(a0, a1) }
 }
-mod concord_systems_machine_api { use crate::*;
+mod concord_systems__counter__transfer_api { use crate::*;
+use concord_systems::counter::transfer::{BlockAddress, BlockHash, Changes, Config, Entries, Incarnation, Message, RangeDigest, Replica, Reply, Table, Ticket, Update, Version, Visitor};
+fn _bounds_1<This>() where This: ?Sized + BlockAddress { fn implied<This>() where This: ?Sized + BlockAddress, This: Copy + Ord + Hash + Debug + serde::Serialize + Send + Sync + 'static {  } implied::<This>() }
+fn _BlockHash_1<A>(x: &BlockHash<A>) where concord_systems::counter::Text<A>: concord_systems::merkle::Ids { is!(x: fn(&concord_systems::merkle::Block<concord_systems::counter::Text<A>>) -> A) }
+fn _Changes_1(x: &Changes) { match x { Changes { entries: f0, increases: f1, .. } => {is!(f0: Entries); is!(f1: Vec<((concord_systems::counter::Direction, concord_systems::counter::DataKey), u64)>);} } }
+fn _impls_1(x: Box<Changes>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Config_1(x: &Config) { match x { Config { node: f0, generation: f1, is_resumed: f2, page_bytes: f3, range_len: f4, max_pending_bytes: f5, max_depth: f6, defect: f7, .. } => {is!(f0: std::sync::Arc<str>); is!(f1: concord_systems::counter::Generation); is!(f2: bool); is!(f3: usize); is!(f4: usize); is!(f5: usize); is!(f6: u8);} } }
+fn _new_1(a0: &str, a1: concord_systems::counter::Generation) -> Config { <Config>::new(a0, a1) }
+fn _impls_2(x: Box<Config>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Entries_1(x: &Entries) { match x { Entries { .. } => {} } }
+fn _len_1(a0: &Entries) -> usize { <Entries>::len(a0) }
+fn _is_empty_1(a0: &Entries) -> bool { <Entries>::is_empty(a0) }
+fn _iter_1<'this>(a0: &'this Entries) -> impl Iterator<Item = (&'this str, Version)> { <Entries>::iter(a0) }
+fn _try_push_1(a0: &mut Entries, a1: &str, a2: Version) -> bool { <Entries>::try_push(a0, a1, a2) }
+fn _merge_1(a0: &mut Entries, a1: Entries) -> Changes { <Entries>::merge(a0, a1) }
+fn _impls_3(x: Box<Entries>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_4<K>(x: Box<Entries>) -> Box<impl ?Sized + std::iter::FromIterator<(K, Version)>> where K: AsRef<str> { x }
+fn _Incarnation_1(x: &Incarnation) { is!(x: u64) }
+fn _Message_1(x: &Message) { match x { Message::Compare(f0) => {is!(f0: Vec<RangeDigest>);} Message::Merge { entries: f0, depth: f1 } => {is!(f0: Entries); is!(f1: Option<u8>);} } }
+fn _impls_5(x: Box<Message>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _RangeDigest_1(x: &RangeDigest) { match x { RangeDigest { first: f0, last: f1, len: f2, digest: f3 } => {is!(f0: String); is!(f1: String); is!(f2: u64); is!(f3: [u8; 16]);} } }
+fn _impls_6(x: Box<RangeDigest>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Replica_1<A>(x: &Replica<A>) where A: BlockAddress { match x { Replica { .. } => {} } }
+fn _blocks_1<'this, A>(a0: &'this Replica<A>) -> &'this concord_systems::merkle::Store<concord_systems::counter::Text<A>> where A: BlockAddress { <Replica<A>>::blocks(a0) }
+fn _blocks_mut_1<'this, A>(a0: &'this mut Replica<A>) -> &'this mut concord_systems::merkle::Store<concord_systems::counter::Text<A>> where A: BlockAddress { <Replica<A>>::blocks_mut(a0) }
+fn _is_logging_1<A>(a0: &Replica<A>) -> bool where A: BlockAddress { <Replica<A>>::is_logging(a0) }
+fn _merge_blocks_1<A, T>(a0: &mut Replica<A>, a1: Vec<concord_systems::merkle::Write<concord_systems::counter::Text<A>>>, a2: &T, a3: BlockHash<A>) -> std::result::Result<Update<A>, T::Error> where A: BlockAddress, T: Table { <Replica<A>>::merge_blocks::<T>(a0, a1, a2, a3) }
+fn _set_block_peer_1<A>(a0: &mut Replica<A>, a1: &str, a2: bool, a3: BlockHash<A>) -> Update<A> where A: BlockAddress { <Replica<A>>::set_block_peer(a0, a1, a2, a3) }
+fn _age_withheld_1<A>(a0: &mut Replica<A>, a1: u32, a2: BlockHash<A>) -> Update<A> where A: BlockAddress { <Replica<A>>::age_withheld(a0, a1, a2) }
+fn _has_stale_log_1<A>(a0: &Replica<A>) -> bool where A: BlockAddress { <Replica<A>>::has_stale_log(a0) }
+fn _repair_inputs_1<A>(a0: &Replica<A>) -> [concord_systems::merkle::Input<concord_systems::counter::Text<A>>; 2] where A: BlockAddress { <Replica<A>>::repair_inputs(a0) }
+fn _pruned_1<A>(a0: &mut Replica<A>) where A: BlockAddress { <Replica<A>>::pruned(a0) }
+fn _block_peer_connected_1<A>(a0: &mut Replica<A>) where A: BlockAddress { <Replica<A>>::block_peer_connected(a0) }
+fn _exports_for_unknown_block_1<A>(a0: &Replica<A>) -> bool where A: BlockAddress { <Replica<A>>::exports_for_unknown_block(a0) }
+fn _export_1<A, T>(a0: &mut Replica<A>, a1: &[u8], a2: &T, a3: BlockHash<A>) -> std::result::Result<Update<A>, T::Error> where A: BlockAddress, T: Table { <Replica<A>>::export::<T>(a0, a1, a2, a3) }
+fn _open_1<A, T>(a0: Config, a1: concord_systems::merkle::Disk<concord_systems::counter::Text<A>>, a2: &T) -> std::result::Result<Replica<A>, T::Error> where A: BlockAddress, T: Table { <Replica<A>>::open::<T>(a0, a1, a2) }
+fn _config_1<'this, A>(a0: &'this Replica<A>) -> &'this Config where A: BlockAddress { <Replica<A>>::config(a0) }
+fn _has_counted_1<A>(a0: &Replica<A>) -> bool where A: BlockAddress { <Replica<A>>::has_counted(a0) }
+fn _sum_1<A, T>(a0: &T, a1: concord_systems::counter::Direction, a2: &concord_systems::counter::DataKey) -> std::result::Result<u64, T::Error> where A: BlockAddress, T: Table { <Replica<A>>::sum::<T>(a0, a1, a2) }
+fn _commit_1<A, T>(a0: &mut Replica<A>, a1: Vec<((concord_systems::counter::Direction, concord_systems::counter::DataKey), u64)>, a2: &T, a3: BlockHash<A>) -> std::result::Result<Update<A>, T::Error> where A: BlockAddress, T: Table { <Replica<A>>::commit::<T>(a0, a1, a2, a3) }
+fn _is_forked_1<A>(a0: &Replica<A>, a1: &Entries) -> bool where A: BlockAddress { <Replica<A>>::is_forked(a0, a1) }
+fn _start_sending_1<A>(a0: &mut Replica<A>, a1: Incarnation) -> bool where A: BlockAddress { <Replica<A>>::start_sending(a0, a1) }
+fn _stop_sending_1<A>(a0: &mut Replica<A>, a1: Incarnation) where A: BlockAddress { <Replica<A>>::stop_sending(a0, a1) }
+fn _next_message_1<A, T>(a0: &mut Replica<A>, a1: Incarnation, a2: &T) -> std::result::Result<Option<Message>, T::Error> where A: BlockAddress, T: Table { <Replica<A>>::next_message::<T>(a0, a1, a2) }
+fn _replied_1<A>(a0: &mut Replica<A>, a1: Incarnation, a2: &Reply) where A: BlockAddress { <Replica<A>>::replied(a0, a1, a2) }
+fn _is_drained_1<A>(a0: &Replica<A>) -> bool where A: BlockAddress { <Replica<A>>::is_drained(a0) }
+fn _require_1<A>(a0: &mut Replica<A>, a1: &str) where A: BlockAddress { <Replica<A>>::require(a0, a1) }
+fn _set_depth_1<A>(a0: &mut Replica<A>, a1: &str, a2: u64, a3: Option<u8>) where A: BlockAddress { <Replica<A>>::set_depth(a0, a1, a2, a3) }
+fn _stop_receiving_1<A>(a0: &mut Replica<A>, a1: &str, a2: u64) where A: BlockAddress { <Replica<A>>::stop_receiving(a0, a1, a2) }
+fn _receive_1<A, T>(a0: &mut Replica<A>, a1: (&str, u64, Incarnation), a2: Message, a3: &T, a4: BlockHash<A>) -> std::result::Result<(Update<A>, Reply), T::Error> where A: BlockAddress, T: Table { <Replica<A>>::receive::<T>(a0, a1, a2, a3, a4) }
+fn _connected_1<'this, A>(a0: &'this Replica<A>) -> impl Iterator<Item = &'this str> where A: BlockAddress { <Replica<A>>::connected(a0) }
+fn _is_complete_1<A>(a0: &Replica<A>) -> bool where A: BlockAddress { <Replica<A>>::is_complete(a0) }
+fn _impls_7<A>(x: Box<Replica<A>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where A: BlockAddress { x }
+fn _impls_8<A>(x: Box<Replica<A>>) -> Box<impl ?Sized + Unpin> where A: Unpin, A: BlockAddress { x }
+fn _impls_9<A>(x: Box<Replica<A>>) -> Box<impl ?Sized + UnwindSafe> where A: UnwindSafe, A: RefUnwindSafe, A: BlockAddress { x }
+fn _impls_10<A>(x: Box<Replica<A>>) -> Box<impl ?Sized + RefUnwindSafe> where A: RefUnwindSafe, A: BlockAddress { x }
+fn _impls_11<A>(x: Box<Replica<A>>) -> Box<impl ?Sized + Clone> where A: Clone, A: BlockAddress { x }
+fn _impls_12<A>(x: Box<Replica<A>>) -> Box<impl ?Sized + PartialEq> where A: PartialEq, A: BlockAddress { x }
+fn _impls_13<A>(x: Box<Replica<A>>) -> Box<impl ?Sized + Eq> where A: Eq, A: BlockAddress { x }
+fn _impls_14<A>(x: Box<Replica<A>>) -> Box<impl ?Sized + Hash> where A: Hash, A: BlockAddress { x }
+fn _impls_15<A>(x: Box<Replica<A>>) -> Box<impl ?Sized + Debug> where A: Debug, A: BlockAddress { x }
+fn _Reply_1(x: &Reply) { is!(x: Vec<bool>) }
+const _: () = { struct Stub<T>(T); impl<This, _Error> Table for Stub<(This, _Error,)> where Self: , _Error:  {
+  type Error = _Error;
+  fn scan(self: &Self, _: &str, _: &mut Visitor<'_>) -> std::result::Result<(), _Error> { panic!() } } };
+fn _dyn_1<This, _Error>(_: &dyn Table<Error = _Error>) {  }
+fn _bounds_2<This>() where This: ?Sized + Table { fn implied<This>() where This: ?Sized + Table, This: , <This as Table>::Error:  {  } implied::<This>() }
+fn _scan_1<This>(a0: &This, a1: &str, a2: &mut Visitor<'_>) -> std::result::Result<(), <This as Table>::Error> where This: ?Sized + Table { <This as Table>::scan(a0, a1, a2) }
+fn _Ticket_1(x: &Ticket) { match x { Ticket { generation: f0, secret: f1 } => {is!(f0: concord_systems::counter::Generation); is!(f1: [u8; 16]);} } }
+fn _redeem_1(a0: Ticket, a1: impl FnOnce(&[u8; 16]) -> bool) -> Option<concord_systems::counter::Generation> { <Ticket>::redeem(a0, a1) }
+fn _impls_16(x: Box<Ticket>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Update_1<A>(x: &Update<A>) where A: BlockAddress { match x { Update { writes: f0, changes: f1, head: f2, .. } => {is!(f0: Vec<concord_systems::merkle::Write<concord_systems::counter::Text<A>>>); is!(f1: Changes); is!(f2: Option<A>);} } }
+fn _impls_17<A>(x: Box<Update<A>>) -> Box<impl ?Sized + Default + Send + Sync> where A: BlockAddress { x }
+fn _impls_18<A>(x: Box<Update<A>>) -> Box<impl ?Sized + Unpin> where A: Unpin, A: BlockAddress { x }
+fn _impls_19<A>(x: Box<Update<A>>) -> Box<impl ?Sized + UnwindSafe> where A: UnwindSafe, A: RefUnwindSafe, A: BlockAddress { x }
+fn _impls_20<A>(x: Box<Update<A>>) -> Box<impl ?Sized + RefUnwindSafe> where A: RefUnwindSafe, A: BlockAddress { x }
+fn _impls_21<A>(x: Box<Update<A>>) -> Box<impl ?Sized + Clone> where A: Clone, A: BlockAddress { x }
+fn _impls_22<A>(x: Box<Update<A>>) -> Box<impl ?Sized + PartialEq> where A: PartialEq, A: BlockAddress { x }
+fn _impls_23<A>(x: Box<Update<A>>) -> Box<impl ?Sized + Eq> where A: Eq, A: BlockAddress { x }
+fn _impls_24<A>(x: Box<Update<A>>) -> Box<impl ?Sized + Debug> where A: Debug, A: BlockAddress { x }
+fn _Version_1(x: &Version) { match x { Version { priority: f0, total: f1 } => {is!(f0: u64); is!(f1: u64);} } }
+fn _of_1<I>(a0: &concord_systems::merkle::Entry<I>) -> Version where I: concord_systems::merkle::Ids<Value = concord_systems::merkle::value::Bytes> { <Version>::of::<I>(a0) }
+fn _impls_25(x: Box<Version>) -> Box<impl ?Sized + BlockAddress + Clone + Copy + Debug + Default + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Visitor_1<'a>(x: &Visitor<'a>) { is!(x: dyn FnMut(&str, Version) -> std::ops::ControlFlow<()> + 'a) }
+}
+mod concord_systems__machine_api { use crate::*;
 use concord_systems::machine::{Machine};
 const _: () = { struct Stub<T>(T); impl<This, _Input, _Output> Machine for Stub<(This, _Input, _Output,)> where Self: Clone + Eq + Hash + Debug, _Input: , _Output:  {
   type Input = _Input;
@@ -3398,7 +4117,7 @@ const _: () = { struct Stub<T>(T); impl<This, _Input, _Output> Machine for Stub<
 fn _bounds_1<This>() where This: ?Sized + Machine { fn implied<This>() where This: ?Sized + Machine, This: Clone + Eq + Hash + Debug, <This as Machine>::Input: , <This as Machine>::Output:  {  } implied::<This>() }
 fn _step_1<This>(a0: &mut This, a1: <This as Machine>::Input, a2: &mut Vec<<This as Machine>::Output>) where This: ?Sized + Machine { <This as Machine>::step(a0, a1, a2) }
 }
-mod concord_systems_map_api { use crate::*;
+mod concord_systems__map_api { use crate::*;
 use concord_systems::map::{Iter, SortedMap, SortedSet};
 fn _Iter_1<'a, K, V>(x: &Iter<'a, K, V>) { match x { Iter::Flat(f0) => {is!(f0: std::slice::Iter<'a, (K, V)>);} Iter::Tree(f0) => {is!(f0: std::collections::btree_map::Range<'a, K, V>);} } }
 fn _impls_1<'a, K, V>(x: Box<Iter<'a, K, V>>) -> Box<impl ?Sized + Send + Sync> where K: Sync, V: Sync { x }
@@ -3427,16 +4146,17 @@ fn _impls_6<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + Sync> where K: S
 fn _impls_7<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + Unpin> where K: Unpin, V: Unpin { x }
 fn _impls_8<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + UnwindSafe> where K: RefUnwindSafe, K: UnwindSafe, V: RefUnwindSafe, V: UnwindSafe { x }
 fn _impls_9<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + RefUnwindSafe> where K: RefUnwindSafe, V: RefUnwindSafe { x }
-fn _impls_10<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + Clone> where K: Clone, V: Clone { x }
-fn _impls_11<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + Default + std::iter::FromIterator<(K, V)>> where K: Ord { x }
-fn _impls_12<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + PartialEq> where K: Ord, V: PartialEq { x }
-fn _impls_13<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + Eq> where K: Ord, V: Eq { x }
-fn _impls_14<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + Hash> where K: Ord, K: Hash, V: Hash { x }
-fn _impls_15<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + Debug> where K: Ord, K: Debug, V: Debug { x }
-fn _impls_16<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + serde::Serialize> where K: Ord, K: serde::Serialize, V: serde::Serialize { x }
+fn _impls_10(x: Box<SortedMap<std::sync::Arc<str>, concord_systems::counter::transfer::Version>>) -> Box<impl ?Sized + concord_systems::counter::transfer::Table<Error = std::convert::Infallible>> { x }
+fn _impls_11<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + Clone> where K: Clone, V: Clone { x }
+fn _impls_12<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + Default + std::iter::FromIterator<(K, V)>> where K: Ord { x }
+fn _impls_13<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + PartialEq> where K: Ord, V: PartialEq { x }
+fn _impls_14<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + Eq> where K: Ord, V: Eq { x }
+fn _impls_15<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + Hash> where K: Ord, K: Hash, V: Hash { x }
+fn _impls_16<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + Debug> where K: Ord, K: Debug, V: Debug { x }
+fn _impls_17<K, V>(x: Box<SortedMap<K, V>>) -> Box<impl ?Sized + serde::Serialize> where K: Ord, K: serde::Serialize, V: serde::Serialize { x }
 fn _SortedSet_1<K>(x: &SortedSet<K>) { is!(x: SortedMap<K, ()>) }
 }
-mod concord_systems_merkle_api { use crate::*;
+mod concord_systems__merkle_api { use crate::*;
 use concord_systems::merkle::{Block, Disk, Entry, Exchanged, Fetched, FirstFetch, Height, Ids, Image, Input, Interruption, LocalWrite, Lookups, Memory, Merge, Output, Patience, Records, Store, Strategies, Unreadable, WalkRoot, Write};
 fn _Block_1<I>(x: &Block<I>) where I: Ids { match x { Block { height: f0, parents: f1, key: f2, value: f3 } => {is!(f0: u64); is!(f1: Vec<I::Address>); is!(f2: I::Key); is!(f3: I::Value);} } }
 fn _outranks_1<I>(a0: &Block<I>, a1: Option<&Entry<I>>) -> bool where I: Ids { <Block<I>>::outranks(a0, a1) }
@@ -3592,10 +4312,10 @@ fn _impls_102<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids,
 fn _impls_103<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Hash> where I: Hash, I: Ids, I::Address: Hash { x }
 fn _impls_104<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Address: Debug { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { local_write: f0, walk_root: f1, interruption: f2, first_fetch: f3, unreadable: f4, merge: f5, height: f6 } => {is!(f0: LocalWrite); is!(f1: WalkRoot); is!(f2: Interruption); is!(f3: FirstFetch); is!(f4: Unreadable); is!(f5: Merge); is!(f6: Height);} } }
-const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
-const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
 const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
 const fn _REMEDIED_1() -> Strategies { <Strategies>::REMEDIED }
+const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
+const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
 fn _impls_105(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Unreadable_1(x: &Unreadable) { match x { Unreadable::Reserved => {} Unreadable::Missing => {} } }
 fn _impls_106(x: Box<Unreadable>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -3614,7 +4334,7 @@ fn _impls_116<I>(x: Box<Write<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I
 fn _impls_117<I>(x: Box<Disk<I>>) -> Box<impl ?Sized + Image<Write<I>>> where I: Ids { x }
 fn _impls_118<S>(x: Box<concord_systems::stats::Write<S>>) -> Box<impl ?Sized + From<Write<S>>> where S: concord_systems::stats::Space { x }
 }
-mod concord_systems_merkle_driver_api { use crate::*;
+mod concord_systems__merkle__driver_api { use crate::*;
 use concord_systems::merkle::driver::{Backend, Durable, Host, Interner, drive, exchange, mixed};
 const _: () = { struct Stub<T>(T); impl<D, W, This, _Error> Backend<D, W> for Stub<(This, _Error,)> where Self: , _Error: std::error::Error + Send + Sync + 'static {
   type Error = _Error;
@@ -3629,6 +4349,7 @@ const _: () = { struct Stub<T>(T); impl<D, W, This, _Error> Backend<D, W> for St
   fn write_last(self: &mut Self, _: &W) -> std::result::Result<(), _Error> { panic!() }
   fn sync(self: &mut Self) -> std::result::Result<(), _Error> { panic!() }
   fn wipe(self: &mut Self) -> std::result::Result<(), _Error> { panic!() }
+  fn prune(self: &mut Self) -> std::result::Result<bool, _Error> { panic!() }
   fn stopped(self: &mut Self, _: D) -> bool { panic!() } } };
 fn _dyn_1<D, W, This, _Error>(_: &dyn Backend<D, W, Error = _Error>) {  }
 fn _bounds_1<D, W, This>() where This: ?Sized + Backend<D, W> { fn implied<D, W, This>() where This: ?Sized + Backend<D, W>, This: , <This as Backend<D, W>>::Error: std::error::Error + Send + Sync + 'static {  } implied::<D, W, This>() }
@@ -3637,6 +4358,7 @@ fn _write_1<D, W, This>(a0: &mut This, a1: &W) -> std::result::Result<(), <This 
 fn _write_last_1<D, W, This>(a0: &mut This, a1: &W) -> std::result::Result<(), <This as Backend<D, W>>::Error> where This: ?Sized + Backend<D, W> { <This as Backend<D, W>>::write_last(a0, a1) }
 fn _sync_1<D, W, This>(a0: &mut This) -> std::result::Result<(), <This as Backend<D, W>>::Error> where This: ?Sized + Backend<D, W> { <This as Backend<D, W>>::sync(a0) }
 fn _wipe_1<D, W, This>(a0: &mut This) -> std::result::Result<(), <This as Backend<D, W>>::Error> where This: ?Sized + Backend<D, W> { <This as Backend<D, W>>::wipe(a0) }
+fn _prune_1<D, W, This>(a0: &mut This) -> std::result::Result<bool, <This as Backend<D, W>>::Error> where This: ?Sized + Backend<D, W> { <This as Backend<D, W>>::prune(a0) }
 fn _stopped_1<D, W, This>(a0: &mut This, a1: D) -> bool where This: ?Sized + Backend<D, W> { <This as Backend<D, W>>::stopped(a0, a1) }
 fn _Durable_1<'a, I>(x: &Durable<'a, I>) where I: concord_systems::merkle::Ids { match x { Durable::Write(f0) => {is!(f0: &'a concord_systems::merkle::Write<I>);} Durable::Sync => {} } }
 fn _impls_1<'a, I>(x: Box<Durable<'a, I>>) -> Box<impl ?Sized + Send + Sync + Unpin> where I: concord_systems::merkle::Ids { x }
@@ -3662,17 +4384,17 @@ fn _drive_1<M, E>(a0: &mut M, a1: M::Input, a2: impl FnMut(&std::sync::Arc<conco
 fn _exchange_1<M, E>(a0: &mut M, a1: concord_systems::merkle::Input<M::Ids>, a2: impl FnMut(&<M::Ids as concord_systems::merkle::Ids>::Address) -> Option<std::sync::Arc<concord_systems::merkle::Block<M::Ids>>>, a3: impl FnMut(Durable<'_, M::Ids>) -> std::result::Result<(), E>) -> std::result::Result<Option<concord_systems::merkle::Exchanged<M::Ids>>, E> where M: Host { exchange::<M, E>(a0, a1, a2, a3) }
 fn _mixed_1(a0: impl IntoIterator<Item = u64>) -> u64 { mixed(a0) }
 }
-mod concord_systems_merkle_key_api { use crate::*;
+mod concord_systems__merkle__key_api { use crate::*;
 use concord_systems::merkle::key::{below, escape, floor, norm};
 fn _below_1<'a>(a0: &str, a1: &'a str) -> Option<&'a str> { below(a0, a1) }
 fn _escape_1(a0: &str) -> String { escape(a0) }
 fn _floor_1(a0: &str) -> String { floor(a0) }
 fn _norm_1(a0: &str) -> String { norm(a0) }
 }
-mod concord_systems_merkle_trace_api { use crate::*;
+mod concord_systems__merkle__trace_api { use crate::*;
 use concord_systems::merkle::trace::{Replica, Told, broken, entries, read_node, read_nodes, run_exchange};
 fn _Replica_1<M, B>(x: &Replica<M, B>) { match x { Replica { name: f0, running: f1, disk: f2 } => {is!(f0: std::sync::Arc<str>); is!(f1: Option<M>); is!(f2: B);} } }
-fn _all_1<M, B, E>(a0: &[String], a1: impl FnMut(&str) -> std::result::Result<B, E>) -> std::result::Result<Vec<Replica<M, B>>, concord_systems::replay::Flaw> where E: std::error::Error { <Replica<M, B>>::all::<E>(a0, a1) }
+fn _all_1<M, B, E>(a0: &[String], a1: impl FnMut(&str) -> std::result::Result<B, E>) -> std::result::Result<Vec<Replica<M, B>>, concord_trace::Flaw> where E: std::error::Error { <Replica<M, B>>::all::<E>(a0, a1) }
 fn _machine_1<'this, M, B>(a0: &'this Replica<M, B>) -> &'this M { <Replica<M, B>>::machine(a0) }
 fn _impls_1<M, B>(x: Box<Replica<M, B>>) -> Box<impl ?Sized + Send> where B: Send, M: Send { x }
 fn _impls_2<M, B>(x: Box<Replica<M, B>>) -> Box<impl ?Sized + Sync> where B: Sync, M: Sync { x }
@@ -3686,22 +4408,22 @@ fn _impls_8<'a, I>(x: Box<Told<'a, I>>) -> Box<impl ?Sized + Unpin> where <I as 
 fn _impls_9<'a, I>(x: Box<Told<'a, I>>) -> Box<impl ?Sized + UnwindSafe> where <I as concord_systems::merkle::Ids>::Key: UnwindSafe, <I as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <I as concord_systems::merkle::Ids>::Value: UnwindSafe, <I as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <I as concord_systems::merkle::Ids>::Address: UnwindSafe, <I as concord_systems::merkle::Ids>::Address: RefUnwindSafe, I: concord_systems::merkle::Ids { x }
 fn _impls_10<'a, I>(x: Box<Told<'a, I>>) -> Box<impl ?Sized + RefUnwindSafe> where <I as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <I as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <I as concord_systems::merkle::Ids>::Address: RefUnwindSafe, I: concord_systems::merkle::Ids { x }
 fn _impls_11<'a, I>(x: Box<Told<'a, I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: concord_systems::merkle::Ids, I::Address: Debug { x }
-fn _broken_1(a0: impl std::error::Error) -> concord_systems::replay::Flaw { broken(a0) }
+fn _broken_1(a0: impl std::error::Error) -> concord_trace::Flaw { broken(a0) }
 fn _entries_1<I>(a0: &concord_systems::merkle::Disk<I>) -> serde_json::Value where I: concord_systems::merkle::Ids<Key = std::sync::Arc<str>, Value = concord_systems::merkle::value::Bytes> { entries::<I>(a0) }
-fn _read_node_1(a0: &[String], a1: &concord_systems::replay::Args<'_>, a2: &str) -> std::result::Result<usize, concord_systems::replay::Flaw> { read_node(a0, a1, a2) }
-fn _read_nodes_1(a0: &concord_systems::replay::Args<'_>) -> std::result::Result<Vec<String>, concord_systems::replay::Flaw> { read_nodes(a0) }
-fn _run_exchange_1<M, B, D, W>(a0: &mut [Replica<M, B>], a1: usize, a2: Told<'_, M::Ids>) -> std::result::Result<concord_systems::merkle::Exchanged<M::Ids>, concord_systems::replay::Flaw> where M: concord_systems::merkle::driver::Host, B: concord_systems::merkle::driver::Backend<D, W>, W: From<concord_systems::merkle::Write<M::Ids>> { run_exchange::<M, B, D, W>(a0, a1, a2) }
+fn _read_node_1(a0: &[String], a1: &concord_trace::Args<'_>, a2: &str) -> std::result::Result<usize, concord_trace::Flaw> { read_node(a0, a1, a2) }
+fn _read_nodes_1(a0: &concord_trace::Args<'_>) -> std::result::Result<Vec<String>, concord_trace::Flaw> { read_nodes(a0) }
+fn _run_exchange_1<M, B, D, W>(a0: &mut [Replica<M, B>], a1: usize, a2: Told<'_, M::Ids>) -> std::result::Result<concord_systems::merkle::Exchanged<M::Ids>, concord_trace::Flaw> where M: concord_systems::merkle::driver::Host, B: concord_systems::merkle::driver::Backend<D, W>, W: From<concord_systems::merkle::Write<M::Ids>> { run_exchange::<M, B, D, W>(a0, a1, a2) }
 }
-mod concord_systems_merkle_value_api { use crate::*;
+mod concord_systems__merkle__value_api { use crate::*;
 use concord_systems::merkle::value::{Bytes, decode, encode};
 fn _Bytes_1(x: &Bytes) { is!(x: smallvec::SmallVec<[u8; 16]>) }
 fn _decode_1(a0: &[u8]) -> u64 { decode(a0) }
 fn _encode_1(a0: u64) -> Bytes { encode(a0) }
 }
-mod concord_systems_pullsync_api { use crate::*;
+mod concord_systems__pullsync_api { use crate::*;
 use concord_systems::pullsync::{Address, ArgumentError, Arrived, Batches, BitVector, Broken, Canceled, Changed, Chunk, Complete, CursorsError, Delivered, Delivery, Disk, Ending, Epoch, Exchange, ExchangeError, Exchanged, Failure, Gap, Handler, HandlerError, HandlerState, Input, IntervalSet, Message, Mode, Neighbour, Node, Offered, Opened, Outcome, Output, Page, PageError, Placed, Protocol, Puller, Purpose, Range, Ranged, Real, Reason, Running, Scan, SealError, Server, Settings, Small, SmallData, Space, Start, State, Storage, StoreError, Strategies, Worker, WorkerState, Write, hist_next, live_next, process_want, seal};
 fn _Address_1(x: &Address) { match x { Address(f0) => {is!(f0: [u8; 32]);} } }
-fn _impls_1(x: Box<Address>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_1(x: Box<Address>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _ArgumentError_1(x: &ArgumentError) { match x { ArgumentError::BinOutOfRange(f0) => {is!(f0: i32);} ArgumentError::InvalidRange { from: f0, to: f1 } => {is!(f0: u64); is!(f1: u64);} } }
 fn _impls_2(x: Box<ArgumentError>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
 fn _impls_3(x: Box<PageError>) -> Box<impl ?Sized + From<ArgumentError>> { x }
@@ -4010,7 +4732,7 @@ fn _impls_222(x: Box<HandlerError>) -> Box<impl ?Sized + From<PageError>> { x }
 fn _Placed_1(x: &Placed) { match x { Placed { bin: f0, bin_id: f1, exists: f2 } => {is!(f0: u8); is!(f1: Option<u64>); is!(f2: bool);} } }
 fn _impls_223(x: Box<Placed>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Protocol_1(x: &Protocol) { match x { Protocol::Pullsync => {} Protocol::Cursors => {} Protocol::Cancel => {} } }
-fn _impls_224(x: Box<Protocol>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_224(x: Box<Protocol>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _impls_225<'de>(x: Box<Protocol>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Puller_1<S>(x: &Puller<S>) where S: Space { match x { Puller { .. } => {} } }
 const fn _with_bins_1<S>(a0: u8) -> Puller<S> where S: Space { <Puller<S>>::with_bins(a0) }
@@ -4035,10 +4757,10 @@ fn _impls_233<S>(x: Box<Puller<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S:
 fn _impls_234<S>(x: Box<Puller<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Peer: Debug { x }
 fn _Purpose_1(x: &Purpose) { match x { Purpose::Fetch => {} Purpose::Pull { bin: f0, worker: f1, range: f2 } => {is!(f0: u8); is!(f1: Worker); is!(f2: Range);} Purpose::Cancel { ruid: f0 } => {is!(f0: u32);} } }
 const fn _protocol_1(a0: Purpose) -> Protocol { <Purpose>::protocol(a0) }
-fn _impls_235(x: Box<Purpose>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_235(x: Box<Purpose>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _impls_236<'de>(x: Box<Purpose>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Range_1(x: &Range) { match x { Range { from: f0, to: f1 } => {is!(f0: u64); is!(f1: u64);} } }
-fn _impls_237(x: Box<Range>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_237(x: Box<Range>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _impls_238<'de>(x: Box<Range>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Ranged_1<S>(x: &Ranged<S>) where S: Space { match x { Ranged::Offered { topmost: f0, hashes: f1 } => {is!(f0: u64); is!(f1: Vec<S::Address>);} Ranged::Empty { topmost: f0 } => {is!(f0: u64);} Ranged::Waiting { found: f0 } => {is!(f0: usize);} } }
 fn _impls_239<S>(x: Box<Ranged<S>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where S: Space { x }
@@ -4051,9 +4773,9 @@ fn _impls_245<S>(x: Box<Ranged<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Spa
 fn _impls_246<S>(x: Box<Ranged<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Address: Hash { x }
 fn _impls_247<S>(x: Box<Ranged<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Address: Debug { x }
 fn _Real_1(x: &Real) { match x { Real => {} } }
-fn _impls_248(x: Box<Real>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Space<Peer = Address, Address = Address, Data = bytes::Bytes, Stamp = bytes::Bytes, Verifier = Batches, Stream = u64> + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_248(x: Box<Real>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Space<Peer = Address, Address = Address, Data = bytes::Bytes, Stamp = bytes::Bytes, Verifier = Batches, Stream = u64> + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _Reason_1(x: &Reason) { match x { Reason::Eof => {} Reason::Timeout => {} Reason::Reset => {} Reason::Canceled => {} Reason::Malformed => {} } }
-fn _impls_249(x: Box<Reason>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_249(x: Box<Reason>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _impls_250<'de>(x: Box<Reason>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Running_1<S>(x: &Running<S>) where S: Space { match x { Running { peer: f0, bin: f1, worker: f2, exchange: f3, .. } => {is!(f0: S::Peer); is!(f1: u8); is!(f2: Worker); is!(f3: Exchange<S>);} } }
 fn _impls_251<S>(x: Box<Running<S>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where S: Space { x }
@@ -4117,7 +4839,7 @@ fn _Small_1(x: Small) -> Small<32> { x }
 fn _Small_2<const BINS: u8>(x: &Small<BINS>) { match x { Small => {} } }
 fn _impls_288<const BINS: u8>(x: Box<Small<BINS>>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Space<Peer = u8, Address = u8, Data = SmallData, Stamp = bool, Verifier = (), Stream = (u8, u32)> + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _SmallData_1(x: &SmallData) { match x { SmallData::Valid => {} SmallData::Invalid => {} } }
-fn _impls_289(x: Box<SmallData>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_289(x: Box<SmallData>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _impls_290<'de>(x: Box<SmallData>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 const _: () = { struct Stub<T>(T); impl<This, _Peer, _Address, _Data, _Stamp, _Verifier, _Stream> Space for Stub<(This, _Peer, _Address, _Data, _Stamp, _Verifier, _Stream,)> where Self: Copy + Eq + Ord + Hash + Debug + Default + serde::Serialize + Send + Sync + 'static, _Peer: Copy + Ord + Hash + Debug + serde::Serialize + Send + Sync, _Address: Copy + Ord + Hash + Debug + serde::Serialize + Send + Sync, _Data: Clone + Ord + Hash + Debug + serde::Serialize + Send + Sync, _Stamp: Clone + Ord + Hash + Debug + serde::Serialize + Send + Sync, _Verifier: Clone + Eq + Hash + Debug + serde::Serialize + Send + Sync, _Stream: Copy + Ord + Hash + Debug + serde::Serialize + Send + Sync {
   type Peer = _Peer;
@@ -4223,12 +4945,12 @@ fn _impls_313(x: Box<SealError>) -> Box<impl ?Sized + From<StoreError>> { x }
 fn _impls_314(x: Box<CursorsError>) -> Box<impl ?Sized + From<StoreError>> { x }
 fn _impls_315(x: Box<concord_systems::pullsync::shell::Undone>) -> Box<impl ?Sized + From<StoreError>> { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { intervals: f0, bin: f1, range: f2, cursor: f3, failed_scan: f4, presence: f5, collected: f6, repeats: f7, zero: f8, topmost: f9, stamps: f10, put_error: f11, hook: f12, partial: f13, keys: f14, unregister: f15, early_cancel: f16, early_want: f17, second_close: f18, cancel_deadline: f19, unopened: f20, sealing: f21, failed_worker: f22, returning: f23, wrong_length: f24, fetching: f25, lost_database: f26, eviction: f27, ranges: f28, live_retry: f29, keys_of_bins: f30, syncing: f31, content: f32, solicited: f33, pages: f34, again: f35, numbers: f36, gone: f37, epochs: f38, restamped: f39 } => {is!(f0: concord_systems::pullsync::strategy::Intervals); is!(f1: concord_systems::pullsync::strategy::BinCheck); is!(f2: concord_systems::pullsync::strategy::RangeCheck); is!(f3: concord_systems::pullsync::strategy::Cursor); is!(f4: concord_systems::pullsync::strategy::FailedScan); is!(f5: concord_systems::pullsync::strategy::Presence); is!(f6: concord_systems::pullsync::strategy::Collected); is!(f7: concord_systems::pullsync::strategy::Repeats); is!(f8: concord_systems::pullsync::strategy::ZeroAddress); is!(f9: concord_systems::pullsync::strategy::Topmost); is!(f10: concord_systems::pullsync::strategy::Stamps); is!(f11: concord_systems::pullsync::strategy::PutError); is!(f12: concord_systems::pullsync::strategy::Hook); is!(f13: concord_systems::pullsync::strategy::Partial); is!(f14: concord_systems::pullsync::strategy::Keys); is!(f15: concord_systems::pullsync::strategy::Unregister); is!(f16: concord_systems::pullsync::strategy::EarlyCancel); is!(f17: concord_systems::pullsync::strategy::EarlyWant); is!(f18: concord_systems::pullsync::strategy::SecondClose); is!(f19: concord_systems::pullsync::strategy::CancelDeadline); is!(f20: concord_systems::pullsync::strategy::Unopened); is!(f21: concord_systems::pullsync::strategy::Sealing); is!(f22: concord_systems::pullsync::strategy::FailedWorker); is!(f23: concord_systems::pullsync::strategy::Returning); is!(f24: concord_systems::pullsync::strategy::WrongLength); is!(f25: concord_systems::pullsync::strategy::Fetching); is!(f26: concord_systems::pullsync::strategy::LostDatabase); is!(f27: concord_systems::pullsync::strategy::Eviction); is!(f28: concord_systems::pullsync::strategy::Ranges); is!(f29: concord_systems::pullsync::strategy::LiveRetry); is!(f30: concord_systems::pullsync::strategy::KeysOfBins); is!(f31: concord_systems::pullsync::strategy::Syncing); is!(f32: concord_systems::pullsync::strategy::Content); is!(f33: concord_systems::pullsync::strategy::Solicited); is!(f34: concord_systems::pullsync::strategy::Pages); is!(f35: concord_systems::pullsync::strategy::Again); is!(f36: concord_systems::pullsync::strategy::Numbers); is!(f37: concord_systems::pullsync::strategy::Gone); is!(f38: concord_systems::pullsync::strategy::Epochs); is!(f39: concord_systems::pullsync::strategy::Restamped);} } }
+const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
 const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
-const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
 fn _impls_316(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Worker_1(x: &Worker) { match x { Worker::Hist => {} Worker::Live => {} } }
-fn _impls_317(x: Box<Worker>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_317(x: Box<Worker>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _impls_318<'de>(x: Box<Worker>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _WorkerState_1(x: &WorkerState) { match x { WorkerState::Running => {} WorkerState::Finished => {} WorkerState::Failed => {} } }
 fn _impls_319(x: Box<WorkerState>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -4247,7 +4969,7 @@ fn _live_next_1<S>(a0: &(impl Storage<S>), a1: &S::Peer, a2: u8, a3: u64, a4: &S
 fn _process_want_1<S>(a0: &(impl Storage<S>), a1: &[S::Address], a2: &[u8], a3: &Strategies) -> std::result::Result<Ending<S>, HandlerError> where S: Space { process_want::<S>(a0, a1, a2, a3) }
 fn _seal_1<S>(a0: &mut (impl Storage<S>), a1: &S::Peer, a2: u8, a3: u64, a4: u64, a5: &Strategies) -> std::result::Result<IntervalSet, SealError> where S: Space { seal::<S>(a0, a1, a2, a3, a4, a5) }
 }
-mod concord_systems_pullsync_bits_api { use crate::*;
+mod concord_systems__pullsync__bits_api { use crate::*;
 use concord_systems::pullsync::bits::{IndexOutOfRange, InvalidLength};
 fn _IndexOutOfRange_1(x: &IndexOutOfRange) { match x { IndexOutOfRange { index: f0, length: f1 } => {is!(f0: usize); is!(f1: usize);} } }
 fn _impls_1(x: Box<IndexOutOfRange>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
@@ -4255,7 +4977,7 @@ fn _InvalidLength_1(x: &InvalidLength) { match x { InvalidLength { length: f0, m
 fn _impls_2(x: Box<InvalidLength>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
 fn _impls_3(x: Box<concord_systems::pullsync::HandlerError>) -> Box<impl ?Sized + From<InvalidLength>> { x }
 }
-mod concord_systems_pullsync_chunk_api { use crate::*;
+mod concord_systems__pullsync__chunk_api { use crate::*;
 use concord_systems::pullsync::chunk::{Kind, OWNER_SIZE, SizeError, Soc, SocError, address, kind, new, proximity, soc_address};
 fn _Kind_1(x: &Kind) { match x { Kind::Cac => {} Kind::Soc => {} Kind::Invalid => {} } }
 fn _impls_1(x: Box<Kind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -4273,14 +4995,14 @@ fn _new_1(a0: &[u8]) -> std::result::Result<(concord_systems::pullsync::Address,
 fn _proximity_1(a0: &concord_systems::pullsync::Address, a1: &concord_systems::pullsync::Address) -> u8 { proximity(a0, a1) }
 fn _soc_address_1(a0: &[u8; 32], a1: &[u8; 20]) -> concord_systems::pullsync::Address { soc_address(a0, a1) }
 }
-mod concord_systems_pullsync_interval_api { use crate::*;
+mod concord_systems__pullsync__interval_api { use crate::*;
 use concord_systems::pullsync::interval::{InvalidRange, ParseError};
 fn _InvalidRange_1(x: &InvalidRange) { match x { InvalidRange { from: f0, to: f1 } => {is!(f0: u64); is!(f1: u64);} } }
 fn _impls_1(x: Box<InvalidRange>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
 fn _ParseError_1(x: &ParseError) { match x { ParseError::Start { field: f0 } => {is!(f0: usize);} ParseError::TooShort { field: f0 } => {is!(f0: usize);} ParseError::RangeStart { field: f0 } => {is!(f0: usize);} ParseError::RangeEnd { field: f0 } => {is!(f0: usize);} ParseError::Inverted { field: f0 } => {is!(f0: usize);} } }
 fn _impls_2(x: Box<ParseError>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
 }
-mod concord_systems_pullsync_limits_api { use crate::*;
+mod concord_systems__pullsync__limits_api { use crate::*;
 use concord_systems::pullsync::limits::{BINS, BRANCHES, CHUNK_SIZE, EPOCHS, FIRST, HASH_SIZE, MAX, MAX_MESSAGE, MAX_PAGE, MIN_SOC_SIZE, PENDING_CANCELS, SIGNATURE_SIZE, SPAN_SIZE, STAMP_SIZE};
 const fn _BINS_1() -> u8 { BINS }
 const fn _BRANCHES_1() -> usize { BRANCHES }
@@ -4297,7 +5019,7 @@ const fn _SIGNATURE_SIZE_1() -> usize { SIGNATURE_SIZE }
 const fn _SPAN_SIZE_1() -> usize { SPAN_SIZE }
 const fn _STAMP_SIZE_1() -> usize { STAMP_SIZE }
 }
-mod concord_systems_pullsync_shell_api { use crate::*;
+mod concord_systems__pullsync__shell_api { use crate::*;
 use concord_systems::pullsync::shell::{Action, Driver, Enrolling, Event, Joining, Member, Reader, Refused, Registering, Routines, Sealing, Shell, Stopped, Stopping, Strategies, Undone, Waiting, Writer};
 fn _Action_1<S>(x: &Action<S>) where S: concord_systems::pullsync::Space { match x { Action::Send(f0) => {is!(f0: concord_systems::pullsync::Message<S>);} Action::Arm => {} Action::Finish => {} Action::Reset => {} } }
 fn _impls_1<S>(x: Box<Action<S>>) -> Box<impl ?Sized + Send + Sync> where S: concord_systems::pullsync::Space { x }
@@ -4368,8 +5090,8 @@ fn _impls_34(x: Box<Stopped>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + P
 fn _Stopping_1(x: &Stopping) { match x { Stopping::Both => {} Stopping::WriterOnly => {} } }
 fn _impls_35(x: Box<Stopping>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { registering: f0, joining: f1, sealing: f2, enrolling: f3, waiting: f4, stopping: f5 } => {is!(f0: Registering); is!(f1: Joining); is!(f2: Sealing); is!(f3: Enrolling); is!(f4: Waiting); is!(f5: Stopping);} } }
-const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
+const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 fn _impls_36(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Undone_1(x: &Undone) { match x { Undone::Refused(f0) => {is!(f0: Refused);} Undone::Store(f0) => {is!(f0: concord_systems::pullsync::StoreError);} } }
 fn _impls_37(x: Box<Undone>) -> Box<impl ?Sized + Clone + Debug + Eq + From<Refused> + From<concord_systems::pullsync::StoreError> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
@@ -4387,10 +5109,10 @@ fn _impls_41<S, D>(x: Box<Writer<S, D>>) -> Box<impl ?Sized + UnwindSafe> where 
 fn _impls_42<S, D>(x: Box<Writer<S, D>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as concord_systems::pullsync::Space>::Stream: RefUnwindSafe, S: concord_systems::pullsync::Space, D: concord_systems::pullsync::Storage<S> { x }
 fn _impls_43<S, D>(x: Box<Writer<S, D>>) -> Box<impl ?Sized + Debug> where S: concord_systems::pullsync::Space, D: concord_systems::pullsync::Storage<S> { x }
 }
-mod concord_systems_pullsync_store_api { use crate::*;
+mod concord_systems__pullsync__store_api { use crate::*;
 use concord_systems::pullsync::store::{Failing, Recording, check, collect, interval_key};
 fn _Failing_1(x: &Failing) { match x { Failing::Put => {} Failing::Scan => {} } }
-fn _impls_1(x: Box<Failing>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_1(x: Box<Failing>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _impls_2<'de>(x: Box<Failing>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Recording_1<'a, S>(x: &Recording<'a, S>) where S: concord_systems::pullsync::Space { match x { Recording { disk: f0, writes: f1, failing: f2 } => {is!(f0: &'a mut concord_systems::pullsync::Disk<S>); is!(f1: &'a mut Vec<concord_systems::pullsync::Write<S>>); is!(f2: &'a std::cell::Cell<Option<Failing>>);} } }
 fn _impls_3<'a, S>(x: Box<Recording<'a, S>>) -> Box<impl ?Sized + Unpin> where S: concord_systems::pullsync::Space { x }
@@ -4400,7 +5122,7 @@ fn _check_1(a0: i32, a1: u64, a2: u64, a3: &concord_systems::pullsync::Strategie
 fn _collect_1<S>(a0: &(impl concord_systems::pullsync::Storage<S>), a1: (i32, u64, u64), a2: usize, a3: bool, a4: &concord_systems::pullsync::Strategies) -> std::result::Result<concord_systems::pullsync::Page<S>, concord_systems::pullsync::PageError> where S: concord_systems::pullsync::Space { collect::<S>(a0, a1, a2, a3, a4) }
 fn _interval_key_1(a0: &concord_systems::pullsync::Address, a1: i32) -> String { interval_key(a0, a1) }
 }
-mod concord_systems_pullsync_strategy_api { use crate::*;
+mod concord_systems__pullsync__strategy_api { use crate::*;
 use concord_systems::pullsync::strategy::{Again, BinCheck, CancelDeadline, Collected, Content, Cursor, EarlyCancel, EarlyWant, Edge, Epochs, Eviction, FailedScan, FailedWorker, Fetching, Full, Gone, Hook, Inside, Intervals, Inverted, Keys, KeysOfBins, LiveRetry, LostDatabase, Numbers, Pages, Parse, Partial, Presence, PutError, RangeCheck, Ranges, Repeats, Restamped, Returning, Sealing, SecondClose, Solicited, Stamps, Syncing, Topmost, Unopened, Unregister, WrongLength, ZeroAddress, ZeroEnd};
 fn _Again_1(x: &Again) { match x { Again::LeftAlone => {} Again::Numbered => {} } }
 fn _impls_1(x: Box<Again>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -4439,9 +5161,9 @@ fn _impls_17(x: Box<Hook>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash
 fn _Inside_1(x: &Inside) { match x { Inside::Merged => {} Inside::Kept => {} } }
 fn _impls_18(x: Box<Inside>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Intervals_1(x: &Intervals) { match x { Intervals { inside: f0, edge: f1, inverted: f2, full: f3, zero_end: f4, parse: f5 } => {is!(f0: Inside); is!(f1: Edge); is!(f2: Inverted); is!(f3: Full); is!(f4: ZeroEnd); is!(f5: Parse);} } }
+const fn _REFERENCE_1() -> Intervals { <Intervals>::REFERENCE }
 const fn _CORRECT_1() -> Intervals { <Intervals>::CORRECT }
 const fn _UPSTREAM_1() -> Intervals { <Intervals>::UPSTREAM }
-const fn _REFERENCE_1() -> Intervals { <Intervals>::REFERENCE }
 fn _impls_19(x: Box<Intervals>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Inverted_1(x: &Inverted) { match x { Inverted::Refused => {} Inverted::Stored => {} } }
 fn _impls_20(x: Box<Inverted>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -4498,11 +5220,11 @@ fn _impls_45(x: Box<ZeroAddress>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq
 fn _ZeroEnd_1(x: &ZeroEnd) { match x { ZeroEnd::Bound => {} ZeroEnd::Unbounded => {} } }
 fn _impls_46(x: Box<ZeroEnd>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 }
-mod concord_systems_pullsync_trace_api { use crate::*;
+mod concord_systems__pullsync__trace_api { use crate::*;
 use concord_systems::pullsync::trace::{replay};
-fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_systems::replay::Replayed> { replay(a0) }
+fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_trace::Replayed> { replay(a0) }
 }
-mod concord_systems_pullsync_wire_api { use crate::*;
+mod concord_systems__pullsync__wire_api { use crate::*;
 use concord_systems::pullsync::wire::{Body, FrameEnd, FrameError, InconsistentHashLength, Kind, Leftover, Malformed, Message, Oversized, Reader, Strategies, frame, protocol_id};
 fn _Body_1(x: &Body) { match x { Body::Whole => {} Body::OneRead => {} } }
 fn _impls_1(x: Box<Body>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -4516,7 +5238,7 @@ const fn _code_2(a0: &InconsistentHashLength) -> &'static str { <InconsistentHas
 fn _impls_4(x: Box<InconsistentHashLength>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
 fn _Kind_1(x: &Kind) { match x { Kind::Syn => {} Kind::Ack => {} Kind::Ruid => {} Kind::GetRange => {} Kind::Offer => {} Kind::Want => {} Kind::Delivery => {} Kind::Cancel => {} } }
 const fn _ALL_1() -> [Kind; 8] { <Kind>::ALL }
-fn _impls_5(x: Box<Kind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_5(x: Box<Kind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _impls_6<'de>(x: Box<Kind>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Leftover_1(x: &Leftover) { match x { Leftover::Kept => {} Leftover::Lost => {} } }
 fn _impls_7(x: Box<Leftover>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -4541,97 +5263,14 @@ fn _end_1(a0: &Reader) -> FrameError { <Reader>::end(a0) }
 fn _rest_1<'this>(a0: &'this Reader) -> &'this [u8] { <Reader>::rest(a0) }
 fn _impls_12(x: Box<Reader>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { frame_end: f0, oversized: f1, leftover: f2, body: f3 } => {is!(f0: FrameEnd); is!(f1: Oversized); is!(f2: Leftover); is!(f3: Body);} } }
+const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
 const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
-const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
 fn _impls_13(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _frame_1(a0: &Message) -> std::result::Result<bytes::Bytes, FrameError> { frame(a0) }
 const fn _protocol_id_1(a0: concord_systems::pullsync::Protocol) -> &'static str { protocol_id(a0) }
 }
-mod concord_systems_replay_api { use crate::*;
-use concord_systems::replay::{Answer, Args, Divergence, Exact, Flaw, Integer, Interpreter, JsonLines, LONGEST_LINE, Live, Outcome, Replayed, Vocabulary, configured, read_text, read_torn_text, replay};
-fn _Answer_1(x: &Answer) { match x { Answer::Returns(f0) => {is!(f0: serde_json::Value);} Answer::Fails(f0) => {is!(f0: &'static str);} } }
-fn _impls_1(x: Box<Answer>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Args_1<'a>(x: &Args<'a>) { match x { Args { .. } => {} } }
-fn _new_1<'a>(a0: impl Into<std::borrow::Cow<'static, str>>, a1: &'a serde_json::Map<String, serde_json::Value>) -> Args<'a> { <Args<'a>>::new(a0, a1) }
-fn _field_1<'a>(a0: &Args<'a>, a1: &str) -> String { <Args<'a>>::field(a0, a1) }
-fn _flaw_1<'a>(a0: &Args<'a>, a1: &str, a2: impl Into<String>) -> Flaw { <Args<'a>>::flaw(a0, a1, a2) }
-fn _string_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<&'a str, Flaw> { <Args<'a>>::string(a0, a1) }
-fn _nullable_string_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Option<&'a str>, Flaw> { <Args<'a>>::nullable_string(a0, a1) }
-fn _optional_string_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Option<&'a str>, Flaw> { <Args<'a>>::optional_string(a0, a1) }
-fn _u64_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<u64, Flaw> { <Args<'a>>::u64(a0, a1) }
-fn _integer_1<'a, T>(a0: &Args<'a>, a1: &str, a2: std::ops::RangeInclusive<T>) -> std::result::Result<T, Flaw> where T: Integer { <Args<'a>>::integer::<T>(a0, a1, a2) }
-fn _integers_1<'a, T>(a0: &Args<'a>, a1: &str, a2: std::ops::RangeInclusive<T>) -> std::result::Result<Vec<T>, Flaw> where T: Integer { <Args<'a>>::integers::<T>(a0, a1, a2) }
-fn _nullable_1<'a, T>(a0: &Args<'a>, a1: &str, a2: impl FnOnce(&Args<'a>, &str) -> std::result::Result<T, Flaw>) -> std::result::Result<Option<T>, Flaw> { <Args<'a>>::nullable::<T>(a0, a1, a2) }
-fn _optional_1<'a, T>(a0: &Args<'a>, a1: &str, a2: impl FnOnce(&Args<'a>, &str) -> std::result::Result<T, Flaw>) -> std::result::Result<Option<T>, Flaw> { <Args<'a>>::optional::<T>(a0, a1, a2) }
-fn _exactly_1<'a, T>(a0: &Args<'a>, a1: impl FnOnce(&mut Exact<'a, '_>) -> std::result::Result<T, Flaw>) -> std::result::Result<T, Flaw> { <Args<'a>>::exactly::<T>(a0, a1) }
-fn _bool_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<bool, Flaw> { <Args<'a>>::bool(a0, a1) }
-fn _optional_u64_1<'a>(a0: &Args<'a>, a1: &str, a2: std::ops::RangeInclusive<u64>) -> std::result::Result<Option<u64>, Flaw> { <Args<'a>>::optional_u64(a0, a1, a2) }
-fn _all_integers_1<'a>(a0: &Args<'a>, a1: std::ops::RangeInclusive<i64>) -> std::result::Result<Vec<(&'a str, i64)>, Flaw> { <Args<'a>>::all_integers(a0, a1) }
-fn _all_strings_1<'a>(a0: &Args<'a>) -> std::result::Result<Vec<(&'a str, &'a str)>, Flaw> { <Args<'a>>::all_strings(a0) }
-fn _all_objects_1<'a>(a0: &Args<'a>) -> std::result::Result<Vec<(&'a str, Args<'a>)>, Flaw> { <Args<'a>>::all_objects(a0) }
-fn _object_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Args<'a>, Flaw> { <Args<'a>>::object(a0, a1) }
-fn _optional_object_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Option<Args<'a>>, Flaw> { <Args<'a>>::optional_object(a0, a1) }
-fn _objects_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<Args<'a>>, Flaw> { <Args<'a>>::objects(a0, a1) }
-fn _strings_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<&'a str>, Flaw> { <Args<'a>>::strings(a0, a1) }
-fn _integer_pairs_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<(i64, i64)>, Flaw> { <Args<'a>>::integer_pairs(a0, a1) }
-fn _optional_strings_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<&'a str>, Flaw> { <Args<'a>>::optional_strings(a0, a1) }
-fn _hex_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<u8>, Flaw> { <Args<'a>>::hex(a0, a1) }
-fn _hexes_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<Vec<u8>>, Flaw> { <Args<'a>>::hexes(a0, a1) }
-fn _array_1<'a, const N: usize>(a0: &Args<'a>, a1: &str) -> std::result::Result<[u8; N], Flaw> { <Args<'a>>::array::<N>(a0, a1) }
-fn _arrays_1<'a, const N: usize>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<[u8; N]>, Flaw> { <Args<'a>>::arrays::<N>(a0, a1) }
-fn _choice_1<'a, T>(a0: &Args<'a>, a1: &str, a2: &[(&str, T)]) -> std::result::Result<T, Flaw> where T: Copy { <Args<'a>>::choice::<T>(a0, a1, a2) }
-fn _optional_choice_1<'a, T>(a0: &Args<'a>, a1: &str, a2: &[(&str, T)]) -> std::result::Result<Option<T>, Flaw> where T: Copy { <Args<'a>>::optional_choice::<T>(a0, a1, a2) }
-fn _unknown_op_1<'a>(a0: &str) -> Flaw { <Args<'a>>::unknown_op(a0) }
-fn _impls_2<'a>(x: Box<Args<'a>>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Divergence_1(x: &Divergence) { match x { Divergence { line: f0, op: f1, expected: f2, actual: f3 } => {is!(f0: u64); is!(f1: String); is!(f2: serde_json::Value); is!(f3: serde_json::Value);} } }
-fn _impls_3(x: Box<Divergence>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Exact_1<'a, 'b>(x: &Exact<'a, 'b>) { match x { Exact { .. } => {} } }
-fn _read_1<'a, 'any, T>(a0: &mut Exact<'a, 'any>, a1: &'static str, a2: impl FnOnce(&Args<'a>, &str) -> std::result::Result<T, Flaw>) -> std::result::Result<T, Flaw> { <Exact<'a, 'any>>::read::<T>(a0, a1, a2) }
-fn _impls_4<'a, 'b>(x: Box<Exact<'a, 'b>>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Flaw_1(x: &Flaw) { match x { Flaw { field: f0, message: f1 } => {is!(f0: Option<String>); is!(f1: String);} } }
-fn _of_1(a0: impl Into<String>, a1: impl Into<String>) -> Flaw { <Flaw>::of(a0, a1) }
-fn _of_line_1(a0: impl Into<String>) -> Flaw { <Flaw>::of_line(a0) }
-fn _is_torn_1(a0: &Flaw) -> bool { <Flaw>::is_torn(a0) }
-fn _impls_5(x: Box<Flaw>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
-fn _bounds_1<This>() where This: ?Sized + Integer { fn implied<This>() where This: ?Sized + Integer, This: std::convert::TryFrom<i128> + PartialOrd + std::fmt::Display {  } implied::<This>() }
-const _: () = { struct Stub<T>(T); impl<This, _Vocabulary> Interpreter for Stub<(This, _Vocabulary,)> where Self: , _Vocabulary: Vocabulary {
-  type Vocabulary = _Vocabulary;
-  fn perform(self: &mut Self, _: <_Vocabulary as Vocabulary>::Step) -> std::result::Result<Answer, Flaw> { panic!() } } };
-fn _dyn_1<This, _Vocabulary>(_: &dyn Interpreter<Vocabulary = _Vocabulary>) {  }
-fn _bounds_2<This>() where This: ?Sized + Interpreter { fn implied<This>() where This: ?Sized + Interpreter, This: , <This as Interpreter>::Vocabulary: Vocabulary {  } implied::<This>() }
-fn _perform_1<This>(a0: &mut This, a1: <<This as Interpreter>::Vocabulary as Vocabulary>::Step) -> std::result::Result<Answer, Flaw> where This: ?Sized + Interpreter { <This as Interpreter>::perform(a0, a1) }
-fn _JsonLines_1<'a>(x: &JsonLines<'a>) { match x { JsonLines { .. } => {} } }
-fn _open_1<'a>(a0: impl std::io::BufRead + 'a) -> std::io::Result<JsonLines<'a>> { <JsonLines<'a>>::open(a0) }
-fn _impls_6<'a>(x: Box<JsonLines<'a>>) -> Box<impl ?Sized + Unpin> { x }
-fn _impls_7<'any>(x: Box<JsonLines<'any>>) -> Box<impl ?Sized + Iterator<Item = std::result::Result<(u64, std::result::Result<serde_json::Map<String, serde_json::Value>, Flaw>), std::io::Error>>> { x }
-const fn _LONGEST_LINE_1() -> usize { LONGEST_LINE }
-fn _Live_1<'a>(x: &Live<'a>) { match x { Live { .. } => {} } }
-fn _new_2<'a>(a0: impl std::io::BufRead + 'a) -> std::io::Result<Live<'a>> { <Live<'a>>::new(a0) }
-fn _impls_8<'a>(x: Box<Live<'a>>) -> Box<impl ?Sized + Unpin> { x }
-fn _impls_9<'any>(x: Box<Live<'any>>) -> Box<impl ?Sized + std::io::BufRead + std::io::Read + std::io::Seek> { x }
-fn _Outcome_1(x: &Outcome) { match x { Outcome::Conforms => {} Outcome::Diverges(f0) => {is!(f0: Divergence);} Outcome::Unusable { line: f0, flaw: f1 } => {is!(f0: u64); is!(f1: Flaw);} } }
-fn _impls_10(x: Box<Outcome>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Replayed_1(x: &Replayed) { match x { Replayed { steps: f0, outcome: f1 } => {is!(f0: u64); is!(f1: Outcome);} } }
-fn _is_incomplete_1(a0: &Replayed) -> bool { <Replayed>::is_incomplete(a0) }
-fn _verdict_1(a0: &Replayed) -> &'static str { <Replayed>::verdict(a0) }
-fn _to_json_1(a0: &Replayed, a1: &str, a2: &str) -> serde_json::Value { <Replayed>::to_json(a0, a1, a2) }
-fn _impls_11(x: Box<Replayed>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-const _: () = { struct Stub<T>(T); impl<This, _Step> Vocabulary for Stub<(This, _Step,)> where Self: Sized, _Step:  {
-  const SYSTEM: &'static str = panic!();
-  type Step = _Step;
-  fn configure(_: &Args<'_>) -> std::result::Result<Self, Flaw> { panic!() }
-  fn parse(self: &mut Self, _: &str, _: &Args<'_>) -> std::result::Result<_Step, Flaw> { panic!() } } };
-fn _bounds_3<This>() where This: ?Sized + Vocabulary { fn implied<This>() where This: ?Sized + Vocabulary, This: Sized, <This as Vocabulary>::Step:  {  } implied::<This>() }
-const fn _SYSTEM_1<This>() -> &'static str where This: ?Sized + Vocabulary { <This as Vocabulary>::SYSTEM }
-fn _configure_1<This>(a0: &Args<'_>) -> std::result::Result<This, Flaw> where This: ?Sized + Vocabulary { <This as Vocabulary>::configure(a0) }
-fn _parse_1<This>(a0: &mut This, a1: &str, a2: &Args<'_>) -> std::result::Result<<This as Vocabulary>::Step, Flaw> where This: ?Sized + Vocabulary { <This as Vocabulary>::parse(a0, a1, a2) }
-fn _configured_1(a0: &mut (impl std::io::BufRead + std::io::Seek), a1: &str) -> std::io::Result<Option<serde_json::Value>> { configured(a0, a1) }
-fn _read_text_1(a0: impl std::io::BufRead) -> std::io::Result<String> { read_text(a0) }
-fn _read_torn_text_1(a0: impl std::io::BufRead) -> std::io::Result<(String, bool)> { read_torn_text(a0) }
-fn _replay_1<T>(a0: impl std::io::BufRead + std::io::Seek, a1: impl FnOnce(&T::Vocabulary) -> std::result::Result<T, Flaw>) -> std::io::Result<Replayed> where T: Interpreter { replay::<T>(a0, a1) }
-}
-mod concord_systems_stats_api { use crate::*;
+mod concord_systems__stats_api { use crate::*;
 use concord_systems::stats::{CallId, Calls, Change, Deletion, Disk, Failure, Format, History, Input, Isolation, Layout, LikeResult, Listing, Local, Op, Output, OwnRetweet, Pair, PutFailure, PutValue, Query, QueryFailure, RepeatedLike, Repeats, RepliesUnder, ReplyParent, Returns, RetweetCounter, Small, SmallKey, Space, Stat, State, Strategies, Subtraction, TweetStats, Write};
 fn _CallId_1(x: &CallId) { is!(x: u32) }
 fn _Calls_1(x: &Calls) { match x { Calls::Overlap => {} Calls::OneAtATime => {} } }
@@ -4681,7 +5320,7 @@ fn _impls_35<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S:
 fn _Isolation_1(x: &Isolation) { match x { Isolation::AnyDepth => {} Isolation::OwnEntries => {} } }
 fn _impls_36(x: Box<Isolation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Layout_1(x: &Layout) { match x { Layout::Documented => {} Layout::Shipped => {} } }
-fn _impls_37(x: Box<Layout>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_37(x: Box<Layout>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _impls_38<'de>(x: Box<Layout>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _LikeResult_1(x: &LikeResult) { match x { LikeResult::LocalCount => {} LikeResult::Sum => {} } }
 fn _impls_39(x: Box<LikeResult>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -4769,9 +5408,9 @@ fn _impls_102<'de, I>(x: Box<Returns<I>>) -> Box<impl ?Sized + serde::de::Deseri
 fn _RetweetCounter_1(x: &RetweetCounter) { match x { RetweetCounter::Counted => {} RetweetCounter::OnlyIfExists => {} RetweetCounter::Twice => {} } }
 fn _impls_103(x: Box<RetweetCounter>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Small_1(x: &Small) { match x { Small => {} } }
-fn _impls_104(x: Box<Small>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Space<Id = u8, Node = u8, View = SmallKey> + Sync + Unpin + UnwindSafe + concord_systems::merkle::Ids<Key = SmallKey, Value = u64, Address = u64> + serde::Serialize> { x }
+fn _impls_104(x: Box<Small>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Space<Id = u8, Node = u8, View = SmallKey> + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + concord_systems::merkle::Ids<Key = SmallKey, Value = u64, Address = u64> + serde::Serialize> { x }
 fn _SmallKey_1(x: &SmallKey) { match x { SmallKey { layout: f0, tweet: f1, under: f2, nested: f3, stat: f4, node: f5 } => {is!(f0: Layout); is!(f1: u8); is!(f2: Stat); is!(f3: u8); is!(f4: Stat); is!(f5: u8);} } }
-fn _impls_105(x: Box<SmallKey>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_105(x: Box<SmallKey>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 const _: () = { struct Stub<T>(T); impl<This, _Id, _Node, _View> Space for Stub<(This, _Id, _Node, _View,)> where Self: concord_systems::merkle::Ids, _Id: Clone + Ord + Hash + Debug + serde::Serialize + Send + Sync, _Node: Clone + Ord + Hash + Debug + serde::Serialize + Send + Sync, _View:  {
   type Id = _Id;
   type Node = _Node;
@@ -4800,7 +5439,7 @@ const fn _ALL_1() -> [Stat; 4] { <Stat>::ALL }
 const fn _segment_1(a0: Stat) -> &'static str { <Stat>::segment(a0) }
 const fn _path_1(a0: Stat) -> &'static str { <Stat>::path(a0) }
 const fn _not_found_1(a0: Stat) -> Failure { <Stat>::not_found(a0) }
-fn _impls_106(x: Box<Stat>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_106(x: Box<Stat>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _impls_107<'de>(x: Box<Stat>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _State_1<S>(x: &State<S>) where S: Space { match x { State { .. } => {} } }
 fn _new_1<S>(a0: S::Node, a1: Layout, a2: Disk<S>, a3: bool) -> State<S> where S: Space { <State<S>>::new(a0, a1, a2, a3) }
@@ -4829,10 +5468,10 @@ fn _impls_114<S>(x: Box<State<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Spac
 fn _impls_115<S>(x: Box<State<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Node: Hash, S::Id: Hash { x }
 fn _impls_116<S>(x: Box<State<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Node: Debug, S::Id: Debug { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { query_failure: f0, calls: f1, put_value: f2, history: f3, retweets: f4, repeats: f5, like_result: f6, reply_parent: f7, own_retweet: f8, deletion: f9, put_failure: f10, repeated_like: f11, replies_under: f12, isolation: f13, listing: f14, subtraction: f15, store: f16 } => {is!(f0: QueryFailure); is!(f1: Calls); is!(f2: PutValue); is!(f3: History); is!(f4: RetweetCounter); is!(f5: Repeats); is!(f6: LikeResult); is!(f7: ReplyParent); is!(f8: OwnRetweet); is!(f9: Deletion); is!(f10: PutFailure); is!(f11: RepeatedLike); is!(f12: RepliesUnder); is!(f13: Isolation); is!(f14: Listing); is!(f15: Subtraction); is!(f16: concord_systems::merkle::Strategies);} } }
-const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
-const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
 const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
 const fn _REMEDIED_1() -> Strategies { <Strategies>::REMEDIED }
+const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
+const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
 fn _impls_117(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Subtraction_1(x: &Subtraction) { match x { Subtraction::StopsAtZero => {} Subtraction::Wraps => {} } }
 fn _impls_118(x: Box<Subtraction>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -4861,17 +5500,17 @@ fn _impls_138<S>(x: Box<Write<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: 
 fn _impls_139<S>(x: Box<Write<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Id: Debug { x }
 fn _impls_140<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + concord_systems::merkle::Image<Write<S>>> where S: Space { x }
 }
-mod concord_systems_stats_trace_api { use crate::*;
+mod concord_systems__stats__trace_api { use crate::*;
 use concord_systems::stats::trace::{Ids, Step, Words, replay, replay_on};
 fn _Ids_1(x: &Ids) { is!(x: concord_systems::counter::Text<u32>) }
 fn _Step_1(x: &Step) { match x { Step { .. } => {} } }
 fn _impls_1(x: Box<Step>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Words_1(x: &Words) { match x { Words { .. } => {} } }
-fn _impls_2(x: Box<Words>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::replay::Vocabulary<Step = Step>> { x }
-fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_systems::replay::Replayed> { replay(a0) }
-fn _replay_on_1<B>(a0: impl std::io::BufRead + std::io::Seek, a1: impl FnMut(&str) -> std::result::Result<B, B::Error>) -> std::io::Result<concord_systems::replay::Replayed> where B: concord_systems::merkle::driver::Backend<concord_systems::stats::Disk<Ids>, concord_systems::stats::Write<Ids>> { replay_on::<B>(a0, a1) }
+fn _impls_2(x: Box<Words>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_trace::Vocabulary<Step = Step>> { x }
+fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_trace::Replayed> { replay(a0) }
+fn _replay_on_1<B>(a0: impl std::io::BufRead + std::io::Seek, a1: impl FnMut(&str) -> std::result::Result<B, B::Error>) -> std::io::Result<concord_trace::Replayed> where B: concord_systems::merkle::driver::Backend<concord_systems::stats::Disk<Ids>, concord_systems::stats::Write<Ids>> { replay_on::<B>(a0, a1) }
 }
-mod concord_systems_sync_api { use crate::*;
+mod concord_systems__sync_api { use crate::*;
 use concord_systems::sync::{Arc, AtomicU64, AtomicU8, Cached, Condvar, Count, Held, Hint, Identity, Loaded, Mutex, MutexGuard, OnceLock, Ordering, Published, SeqCstU64, SingleWriterU64, SmallMutex, fence, is_awaited, let_in, lock, lock_small, on_drop};
 fn _Cached_1<T>(x: &Cached<T>) { match x { Cached { .. } => {} } }
 fn _load_1<'this, T>(a0: &'this mut Cached<T>) -> &'this T { <Cached<T>>::load(a0) }
@@ -4943,4 +5582,87 @@ fn _let_in_1<'a, T>(a0: &'a Mutex<T>, a1: MutexGuard<'a, T>) -> MutexGuard<'a, T
 fn _lock_1<T>(a0: &Mutex<T>) -> MutexGuard<'_, T> { lock::<T>(a0) }
 fn _lock_small_1<T>(a0: &SmallMutex<T>) -> MutexGuard<'_, T> { lock_small::<T>(a0) }
 fn _on_drop_1(a0: impl FnOnce()) { on_drop(a0) }
+}
+mod concord_trace_api { use crate::*;
+use concord_trace::{Answer, Args, Divergence, Exact, Flaw, Integer, Interpreter, JsonLines, LONGEST_LINE, Live, Outcome, Replayed, Vocabulary, configured, read_text, read_torn_text, replay};
+fn _Answer_1(x: &Answer) { match x { Answer::Returns(f0) => {is!(f0: serde_json::Value);} Answer::Fails(f0) => {is!(f0: &'static str);} } }
+fn _impls_1(x: Box<Answer>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Args_1<'a>(x: &Args<'a>) { match x { Args { .. } => {} } }
+fn _new_1<'a>(a0: impl Into<std::borrow::Cow<'static, str>>, a1: &'a serde_json::Map<String, serde_json::Value>) -> Args<'a> { <Args<'a>>::new(a0, a1) }
+fn _field_1<'a>(a0: &Args<'a>, a1: &str) -> String { <Args<'a>>::field(a0, a1) }
+fn _flaw_1<'a>(a0: &Args<'a>, a1: &str, a2: impl Into<String>) -> Flaw { <Args<'a>>::flaw(a0, a1, a2) }
+fn _string_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<&'a str, Flaw> { <Args<'a>>::string(a0, a1) }
+fn _nullable_string_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Option<&'a str>, Flaw> { <Args<'a>>::nullable_string(a0, a1) }
+fn _optional_string_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Option<&'a str>, Flaw> { <Args<'a>>::optional_string(a0, a1) }
+fn _u64_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<u64, Flaw> { <Args<'a>>::u64(a0, a1) }
+fn _integer_1<'a, T>(a0: &Args<'a>, a1: &str, a2: std::ops::RangeInclusive<T>) -> std::result::Result<T, Flaw> where T: Integer { <Args<'a>>::integer::<T>(a0, a1, a2) }
+fn _integers_1<'a, T>(a0: &Args<'a>, a1: &str, a2: std::ops::RangeInclusive<T>) -> std::result::Result<Vec<T>, Flaw> where T: Integer { <Args<'a>>::integers::<T>(a0, a1, a2) }
+fn _nullable_1<'a, T>(a0: &Args<'a>, a1: &str, a2: impl FnOnce(&Args<'a>, &str) -> std::result::Result<T, Flaw>) -> std::result::Result<Option<T>, Flaw> { <Args<'a>>::nullable::<T>(a0, a1, a2) }
+fn _optional_1<'a, T>(a0: &Args<'a>, a1: &str, a2: impl FnOnce(&Args<'a>, &str) -> std::result::Result<T, Flaw>) -> std::result::Result<Option<T>, Flaw> { <Args<'a>>::optional::<T>(a0, a1, a2) }
+fn _exactly_1<'a, T>(a0: &Args<'a>, a1: impl FnOnce(&mut Exact<'a, '_>) -> std::result::Result<T, Flaw>) -> std::result::Result<T, Flaw> { <Args<'a>>::exactly::<T>(a0, a1) }
+fn _bool_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<bool, Flaw> { <Args<'a>>::bool(a0, a1) }
+fn _optional_u64_1<'a>(a0: &Args<'a>, a1: &str, a2: std::ops::RangeInclusive<u64>) -> std::result::Result<Option<u64>, Flaw> { <Args<'a>>::optional_u64(a0, a1, a2) }
+fn _all_integers_1<'a>(a0: &Args<'a>, a1: std::ops::RangeInclusive<i64>) -> std::result::Result<Vec<(&'a str, i64)>, Flaw> { <Args<'a>>::all_integers(a0, a1) }
+fn _all_strings_1<'a>(a0: &Args<'a>) -> std::result::Result<Vec<(&'a str, &'a str)>, Flaw> { <Args<'a>>::all_strings(a0) }
+fn _all_objects_1<'a>(a0: &Args<'a>) -> std::result::Result<Vec<(&'a str, Args<'a>)>, Flaw> { <Args<'a>>::all_objects(a0) }
+fn _object_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Args<'a>, Flaw> { <Args<'a>>::object(a0, a1) }
+fn _optional_object_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Option<Args<'a>>, Flaw> { <Args<'a>>::optional_object(a0, a1) }
+fn _objects_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<Args<'a>>, Flaw> { <Args<'a>>::objects(a0, a1) }
+fn _strings_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<&'a str>, Flaw> { <Args<'a>>::strings(a0, a1) }
+fn _integer_pairs_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<(i64, i64)>, Flaw> { <Args<'a>>::integer_pairs(a0, a1) }
+fn _optional_strings_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<&'a str>, Flaw> { <Args<'a>>::optional_strings(a0, a1) }
+fn _hex_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<u8>, Flaw> { <Args<'a>>::hex(a0, a1) }
+fn _hexes_1<'a>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<Vec<u8>>, Flaw> { <Args<'a>>::hexes(a0, a1) }
+fn _array_1<'a, const N: usize>(a0: &Args<'a>, a1: &str) -> std::result::Result<[u8; N], Flaw> { <Args<'a>>::array::<N>(a0, a1) }
+fn _arrays_1<'a, const N: usize>(a0: &Args<'a>, a1: &str) -> std::result::Result<Vec<[u8; N]>, Flaw> { <Args<'a>>::arrays::<N>(a0, a1) }
+fn _choice_1<'a, T>(a0: &Args<'a>, a1: &str, a2: &[(&str, T)]) -> std::result::Result<T, Flaw> where T: Copy { <Args<'a>>::choice::<T>(a0, a1, a2) }
+fn _optional_choice_1<'a, T>(a0: &Args<'a>, a1: &str, a2: &[(&str, T)]) -> std::result::Result<Option<T>, Flaw> where T: Copy { <Args<'a>>::optional_choice::<T>(a0, a1, a2) }
+fn _unknown_op_1<'a>(a0: &str) -> Flaw { <Args<'a>>::unknown_op(a0) }
+fn _impls_2<'a>(x: Box<Args<'a>>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Divergence_1(x: &Divergence) { match x { Divergence { line: f0, op: f1, expected: f2, actual: f3 } => {is!(f0: u64); is!(f1: String); is!(f2: serde_json::Value); is!(f3: serde_json::Value);} } }
+fn _impls_3(x: Box<Divergence>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Exact_1<'a, 'b>(x: &Exact<'a, 'b>) { match x { Exact { .. } => {} } }
+fn _read_1<'a, 'any, T>(a0: &mut Exact<'a, 'any>, a1: &'static str, a2: impl FnOnce(&Args<'a>, &str) -> std::result::Result<T, Flaw>) -> std::result::Result<T, Flaw> { <Exact<'a, 'any>>::read::<T>(a0, a1, a2) }
+fn _impls_4<'a, 'b>(x: Box<Exact<'a, 'b>>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Flaw_1(x: &Flaw) { match x { Flaw { field: f0, message: f1 } => {is!(f0: Option<String>); is!(f1: String);} } }
+fn _of_1(a0: impl Into<String>, a1: impl Into<String>) -> Flaw { <Flaw>::of(a0, a1) }
+fn _of_line_1(a0: impl Into<String>) -> Flaw { <Flaw>::of_line(a0) }
+fn _is_torn_1(a0: &Flaw) -> bool { <Flaw>::is_torn(a0) }
+fn _impls_5(x: Box<Flaw>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _bounds_1<This>() where This: ?Sized + Integer { fn implied<This>() where This: ?Sized + Integer, This: std::convert::TryFrom<i128> + PartialOrd + std::fmt::Display {  } implied::<This>() }
+const _: () = { struct Stub<T>(T); impl<This, _Vocabulary> Interpreter for Stub<(This, _Vocabulary,)> where Self: , _Vocabulary: Vocabulary {
+  type Vocabulary = _Vocabulary;
+  fn perform(self: &mut Self, _: <_Vocabulary as Vocabulary>::Step) -> std::result::Result<Answer, Flaw> { panic!() } } };
+fn _dyn_1<This, _Vocabulary>(_: &dyn Interpreter<Vocabulary = _Vocabulary>) {  }
+fn _bounds_2<This>() where This: ?Sized + Interpreter { fn implied<This>() where This: ?Sized + Interpreter, This: , <This as Interpreter>::Vocabulary: Vocabulary {  } implied::<This>() }
+fn _perform_1<This>(a0: &mut This, a1: <<This as Interpreter>::Vocabulary as Vocabulary>::Step) -> std::result::Result<Answer, Flaw> where This: ?Sized + Interpreter { <This as Interpreter>::perform(a0, a1) }
+fn _JsonLines_1<'a>(x: &JsonLines<'a>) { match x { JsonLines { .. } => {} } }
+fn _open_1<'a>(a0: impl std::io::BufRead + 'a) -> std::io::Result<JsonLines<'a>> { <JsonLines<'a>>::open(a0) }
+fn _impls_6<'a>(x: Box<JsonLines<'a>>) -> Box<impl ?Sized + Unpin> { x }
+fn _impls_7<'any>(x: Box<JsonLines<'any>>) -> Box<impl ?Sized + Iterator<Item = std::result::Result<(u64, std::result::Result<serde_json::Map<String, serde_json::Value>, Flaw>), std::io::Error>>> { x }
+const fn _LONGEST_LINE_1() -> usize { LONGEST_LINE }
+fn _Live_1<'a>(x: &Live<'a>) { match x { Live { .. } => {} } }
+fn _new_2<'a>(a0: impl std::io::BufRead + 'a) -> std::io::Result<Live<'a>> { <Live<'a>>::new(a0) }
+fn _impls_8<'a>(x: Box<Live<'a>>) -> Box<impl ?Sized + Unpin> { x }
+fn _impls_9<'any>(x: Box<Live<'any>>) -> Box<impl ?Sized + std::io::BufRead + std::io::Read + std::io::Seek> { x }
+fn _Outcome_1(x: &Outcome) { match x { Outcome::Conforms => {} Outcome::Diverges(f0) => {is!(f0: Divergence);} Outcome::Unusable { line: f0, flaw: f1 } => {is!(f0: u64); is!(f1: Flaw);} } }
+fn _impls_10(x: Box<Outcome>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Replayed_1(x: &Replayed) { match x { Replayed { steps: f0, outcome: f1 } => {is!(f0: u64); is!(f1: Outcome);} } }
+fn _is_incomplete_1(a0: &Replayed) -> bool { <Replayed>::is_incomplete(a0) }
+fn _verdict_1(a0: &Replayed) -> &'static str { <Replayed>::verdict(a0) }
+fn _to_json_1(a0: &Replayed, a1: &str, a2: &str) -> serde_json::Value { <Replayed>::to_json(a0, a1, a2) }
+fn _impls_11(x: Box<Replayed>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+const _: () = { struct Stub<T>(T); impl<This, _Step> Vocabulary for Stub<(This, _Step,)> where Self: Sized, _Step:  {
+  const SYSTEM: &'static str = panic!();
+  type Step = _Step;
+  fn configure(_: &Args<'_>) -> std::result::Result<Self, Flaw> { panic!() }
+  fn parse(self: &mut Self, _: &str, _: &Args<'_>) -> std::result::Result<_Step, Flaw> { panic!() } } };
+fn _bounds_3<This>() where This: ?Sized + Vocabulary { fn implied<This>() where This: ?Sized + Vocabulary, This: Sized, <This as Vocabulary>::Step:  {  } implied::<This>() }
+const fn _SYSTEM_1<This>() -> &'static str where This: ?Sized + Vocabulary { <This as Vocabulary>::SYSTEM }
+fn _configure_1<This>(a0: &Args<'_>) -> std::result::Result<This, Flaw> where This: ?Sized + Vocabulary { <This as Vocabulary>::configure(a0) }
+fn _parse_1<This>(a0: &mut This, a1: &str, a2: &Args<'_>) -> std::result::Result<<This as Vocabulary>::Step, Flaw> where This: ?Sized + Vocabulary { <This as Vocabulary>::parse(a0, a1, a2) }
+fn _configured_1(a0: &mut (impl std::io::BufRead + std::io::Seek), a1: &str) -> std::io::Result<Option<serde_json::Value>> { configured(a0, a1) }
+fn _read_text_1(a0: impl std::io::BufRead) -> std::io::Result<String> { read_text(a0) }
+fn _read_torn_text_1(a0: impl std::io::BufRead) -> std::io::Result<(String, bool)> { read_torn_text(a0) }
+fn _replay_1<T>(a0: impl std::io::BufRead + std::io::Seek, a1: impl FnOnce(&T::Vocabulary) -> std::result::Result<T, Flaw>) -> std::io::Result<Replayed> where T: Interpreter { replay::<T>(a0, a1) }
 }
