@@ -12,6 +12,10 @@ permissions:
 
 env:
   PROGRAM: models
+  CACHED: |
+    ~/.cargo/registry
+    ~/.cargo/git
+    target
 
 jobs:
   check:
@@ -27,14 +31,19 @@ jobs:
         run: |
           rustup toolchain install stable --profile minimal
           echo "version=$(rustc --version | tr -cd '[:alnum:].')" >> "$GITHUB_OUTPUT"
-      - uses: actions/cache@v4
+      - id: cache
+        uses: actions/cache/restore@v4
         with:
-          path: |
-            ~/.cargo/registry
-            ~/.cargo/git
-            target
+          path: ${{ env.CACHED }}
           key: models-${{ steps.rust.outputs.version }}-${{ hashFiles('**/Cargo.lock') }}
           restore-keys: models-${{ steps.rust.outputs.version }}-
+      - run: cargo build --locked --release --bin "$PROGRAM"
+      # Saved before the check, so that a violation or a timeout does not discard the build. All shards build the same files.
+      - if: ${{ steps.cache.outputs.cache-hit != 'true' && strategy.job-index == 0 }}
+        uses: actions/cache/save@v4
+        with:
+          path: ${{ env.CACHED }}
+          key: ${{ steps.cache.outputs.cache-primary-key }}
       # Fails on a violation (exit code 1), and on a search that the timeout cut short (3).
       - run: >-
           cargo run --locked --release --bin "$PROGRAM" -- check
