@@ -5,7 +5,7 @@
 
 use std::process::ExitCode;
 
-use common::classics::two_phase::TwoPhase;
+use classics::two_phase::TwoPhase;
 use concord::Check;
 use mimalloc::MiMalloc;
 

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use std::time::{Duration, Instant};
 use std::{env, fmt, fs};
 
-use ::common::classics::promela::Pan;
+use classics::promela::Pan;
 use rustix::time::ClockId;
 use serde::{Deserialize, Serialize};
 

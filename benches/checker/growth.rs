@@ -2,7 +2,7 @@
 
 use std::hint::black_box;
 
-use ::common::classics::grid::Grid;
+use classics::grid::Grid;
 use concord::models::checker::{Job, Limits, check};
 use criterion::{BenchmarkId, Throughput};
 

@@ -1,6 +1,6 @@
 //! The state spaces of the benchmark.
 
-use ::common::classics::two_phase::TwoPhase;
+use classics::two_phase::TwoPhase;
 use concord::Check;
 use concord::models::registry::Budget::{Full, Quick};
 

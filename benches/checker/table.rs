@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use ::common::classics::promela::INSTALL;
+use classics::promela::INSTALL;
 use concord::goals::Bound::{AtLeast, AtMost};
 use concord::goals::{Bound, Run, median};
 

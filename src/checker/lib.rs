@@ -10,6 +10,10 @@
 //! - [`laws`]: algebraic laws of merging, delivery and codecs.
 //! - [`registry`]: models and their variants by name, for the command.
 
+// For the models that unit tests share with `tests/checker`.
+#[cfg(test)]
+extern crate self as concord_checker;
+
 mod actors;
 pub mod check;
 pub mod checker;

@@ -1,7 +1,6 @@
-//! Helpers and models shared by the integration tests.
+//! Helpers shared by the integration tests.
 
 pub mod alterations;
-pub mod classics;
 pub mod decoders;
 pub mod members;
 pub mod notation;

@@ -8,7 +8,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 pub use mutator::Mutator;
 
 /// Returns `long` if `CONCORD_SOAK=1`, and `short` otherwise.
-pub fn soak(short: u64, long: u64) -> u64 {
+pub fn soak<T>(short: T, long: T) -> T {
     if env::var("CONCORD_SOAK").is_ok_and(|soak| soak == "1") {
         long
     } else {

@@ -134,8 +134,10 @@ fn every_dependency_has_its_line() {
         "models/",
         "benches/",
         "tests/",
+        "tests/checker/",
         "tests/common/",
         "tests/fuzzer/",
+        "tests/systems/",
         "tools/instructions/",
         "tools/mutants/",
     ] {

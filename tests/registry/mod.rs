@@ -4,6 +4,7 @@
 //! Each run at the quick bounds is made once and shared by the tests below.
 
 mod broadcast_cases;
+mod causal_bounds;
 mod raised_bounds;
 mod repeated_calls;
 mod scale;

@@ -1,7 +1,7 @@
 //! The test suite's Paxos model, with properties that declare which parts of the state they read.
 
-use ::common::classics::paxos::{System, is_linearizable, is_value_read};
-pub(crate) use ::common::classics::paxos::{system, with_properties};
+use classics::paxos::{System, is_linearizable, is_value_read};
+pub(crate) use classics::paxos::{system, with_properties};
 use concord::Check;
 use stateright::Expectation::Always;
 

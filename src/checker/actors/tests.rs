@@ -8,6 +8,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use fuzzer::soak;
 use stateright::actor::{
     Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id, LossyNetwork, Network, Out,
     model_timeout,
@@ -15,7 +16,7 @@ use stateright::actor::{
 use stateright::{Expectation, Model};
 
 use crate::checker::{Disk, MarkKind, Process, Verdict};
-use crate::engine::tests::{soak, together};
+use crate::engine::tests::fixtures::together;
 use crate::model::{Description, State};
 use crate::search::fingerprint::hash;
 use crate::{Check, Checked};

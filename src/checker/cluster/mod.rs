@@ -42,8 +42,6 @@ mod shown;
 mod state;
 mod structural;
 mod symmetry;
-#[cfg(test)]
-pub(crate) mod tests;
 mod transition;
 
 pub use actions::{Action, ActionOf, letter};

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::hash::{BuildHasher, Hash};
 
 use foldhash::quality::FixedState;
+use fuzzer::soak;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
@@ -12,7 +13,6 @@ use super::bounds::Bounds;
 use super::properties::{COMPARED, CONVERGES};
 use super::{Convergence, ConvergenceModel, Delivery, Replicated};
 use crate::engine::check::Check;
-use crate::engine::tests::soak;
 use crate::model::Verdict;
 
 fn mix(value: impl Hash) -> u64 {

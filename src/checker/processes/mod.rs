@@ -69,8 +69,6 @@ mod learner;
 mod part;
 mod reads;
 mod rows;
-#[cfg(test)]
-mod tests;
 
 pub use part::{Part, PartValue, Parts};
 

@@ -119,3 +119,52 @@ impl Partition {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use petgraph::algo::tarjan_scc;
+    use petgraph::graph::DiGraph;
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::{Edges, Partition};
+    use crate::search::fairness::PLAIN;
+
+    proptest! {
+        #![proptest_config(ProptestConfig {
+            cases: 3000,
+            failure_persistence: None,
+            rng_seed: RngSeed::Fixed(fuzzer::seed()),
+            ..ProptestConfig::default()
+        })]
+
+        #[test]
+        fn components_are_those_of_petgraph(steps in vec((0_u32..12, 0_u32..12), 0..40)) {
+            let mut edges = Edges::new();
+            for state in 0..12 {
+                let targets = steps.iter().filter(|(from, _)| *from == state).map(|(_, to)| *to);
+                let targets: Vec<u32> = targets.collect();
+                edges.push_row(&targets, &vec![PLAIN; targets.len()]);
+            }
+            let states: Vec<u32> = (0..12).collect();
+            let mut partition = Partition::new(12);
+            partition.gather(&states);
+            let mut found = Vec::new();
+            partition.divide(&states, &edges, || false, |_, component| found.push(component));
+
+            let mut graph = DiGraph::<(), (), u32>::from_edges(&steps);
+            while graph.node_count() < 12 {
+                graph.add_node(());
+            }
+            let expected = tarjan_scc(&graph).into_iter();
+            let expected = expected.map(|nodes| nodes.iter().map(|node| node.index() as u32).collect());
+            let sorted = |mut components: Vec<Vec<u32>>| {
+                components.iter_mut().for_each(|component| component.sort_unstable());
+                components.sort_unstable();
+                components
+            };
+            prop_assert_eq!(sorted(found), sorted(expected.collect()));
+        }
+    }
+}

@@ -1,7 +1,7 @@
 //! Working images: a store that keeps only its working set in memory, and its other records on the disk.
 //!
 //! If the driver supplies the records that [`Store::lookups`] names before each step, the store behaves as with its
-//! whole image (`tests/merkle/working.rs`). This assumes that the heads cover all processed blocks (CTR-S12), so that a
+//! whole image (`tests/systems/merkle/working.rs`). This assumes that the heads cover all processed blocks (CTR-S12), so that a
 //! local write always outranks its key's entry.
 
 use super::block::{Disk, Entry, Ids};

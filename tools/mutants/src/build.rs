@@ -83,7 +83,16 @@ pub(crate) fn build(
     judges: &BTreeSet<&str>,
 ) -> Result<Built> {
     let mut arguments = vec!["test", "--no-run", "--message-format=json"];
-    arguments.extend(["-p", "concord", "-p", "concord-systems", "--lib"]);
+    arguments.extend([
+        "-p",
+        "concord",
+        "-p",
+        "concord-systems",
+        "-p",
+        "concord-systems-tests",
+    ]);
+    // Cargo builds the command for any integration test of its package.
+    arguments.extend(["--lib", "--test", "architecture"]);
     arguments.extend(judges.iter().flat_map(|judge| ["--test", judge]));
     let mut unviable = BTreeSet::new();
     loop {

@@ -3,10 +3,34 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use super::{gossip, run, threads, two_phase};
-use crate::checker::{Checkable, Verdict, peer};
-use crate::cluster::tests::restarting as cluster;
+use super::fixtures::cluster::{bounds, claims};
+use super::fixtures::register::Register;
+use super::fixtures::{gossip, two_phase};
+use crate::checker::{Checkable, Claim, Fairness, Job, Limits, Verdict, check, peer};
+use crate::cluster::{Cluster, Faults};
 use crate::search::defects::{Defect, with};
+
+/// Returns a correct cluster whose liveness property holds only under fairness.
+fn cluster() -> impl Checkable {
+    let faults = Faults {
+        crashes: 1,
+        ..Faults::default()
+    };
+    Cluster::new(Register::CORRECT, bounds(&[1], faults), |model| {
+        let fairness = Fairness {
+            weak: &["start"],
+            strong: &[],
+        };
+        let mut claims = claims(model);
+        claims.push(Claim::leads_to(
+            "restarts",
+            |_, _| true,
+            Cluster::all_running,
+            fairness,
+        ));
+        claims
+    })
+}
 
 /// Returns a model that is searched without memoization.
 fn values() -> impl Checkable {
@@ -15,7 +39,15 @@ fn values() -> impl Checkable {
 
 /// Describes how the search of a correct model differs from stateright's or from the expected verdicts, if it does.
 fn difference<M: Checkable>(model: fn() -> M) -> Option<String> {
-    let run = match catch_unwind(AssertUnwindSafe(|| run(&model(), &threads(1)).run)) {
+    let job = Job {
+        model: "fixture/model",
+        variant: None,
+    };
+    let limits = Limits {
+        threads: 1,
+        ..Limits::default()
+    };
+    let run = match catch_unwind(AssertUnwindSafe(|| check(&model(), job, &limits, &()).run)) {
         Ok(run) => run,
         Err(panic) => {
             let text = panic.downcast_ref::<String>().cloned();

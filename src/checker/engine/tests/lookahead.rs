@@ -4,9 +4,9 @@ use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
+use fuzzer::soak;
 use stateright::Model;
 
-use super::soak;
 use crate::checker::Verdict;
 use crate::search::fingerprint::hash;
 use crate::{Check, Checked};

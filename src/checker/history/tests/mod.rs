@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use fuzzer::soak;
 use serde_json::json;
 
 use self::workload::Workload;
 use super::*;
-use crate::engine::tests::soak;
 
 fn workload(model: Model) -> Workload {
     Workload {

@@ -1,0 +1,145 @@
+//! Budgets, limits, threads, walks and schedules.
+
+use std::time::Duration;
+
+use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
+
+use concord::Disk;
+use concord::Verdict;
+use concord::crdt::{Convergence, Delivery, Replicated as _, Schedule, schedules};
+
+use crate::textbook::{or_set, pn_counter, rga};
+use crate::{Bag, naive_set, violation};
+
+/// Loses its items at the seventh receipt, which no small search reaches.
+fn late_bug() -> Convergence<Bag> {
+    Bag::check(|bag, _| bag.items.retain(|_| bag.receipts != 7))
+}
+
+#[test]
+fn without_bounds_searches_and_walks_are_reported_apart() {
+    let check = Bag::check(|_, _| {}).timeout(Duration::MAX);
+    let report = check.max_states(500).walks(100).seed(7).run();
+    report.assert_holds();
+    assert_eq!(report.exhaustive().unwrap().operations, 3);
+    let sampled = "sampled: 100 random walks of up to 21 operations, seed 7";
+    assert!(report.to_string().contains(sampled), "{report}");
+}
+
+#[test]
+fn a_limit_within_the_bounds_is_no_pass() {
+    let report = or_set(false).max_states(100).run();
+    assert_eq!(report.verdict(), Verdict::Unknown);
+    assert_eq!(report.exhaustive().unwrap().operations, 2);
+    let text = "the state limit ended the search with 3 operations";
+    assert!(report.to_string().contains(text), "{report}");
+    let report = naive_set().timeout(Duration::ZERO).run();
+    assert_eq!(
+        (report.verdict(), report.sampled()),
+        (Verdict::Unknown, None)
+    );
+}
+
+#[test]
+fn walks_find_and_shrink_what_the_search_cannot_reach() {
+    late_bug().operations(3).run().assert_holds();
+    for seed in 0..5 {
+        let run = |threads| {
+            let check = late_bug().timeout(Duration::MAX).max_states(500);
+            violation(check.seed(seed).threads(threads))
+        };
+        let found = run(1);
+        assert_eq!(
+            found.counterexample(),
+            run(2).counterexample(),
+            "seed {seed}"
+        );
+        assert_eq!(found.operations(), 7, "seed {seed}\n{found}");
+        assert_eq!(late_bug().rerun(found.counterexample()).exit_code(), 0);
+    }
+}
+
+#[test]
+fn walks_with_states_shrink() {
+    for seed in 0..5 {
+        let check = Bag::check(|bag, items| bag.items.retain(|_| items.len() != 4));
+        let check = check.delivery(Delivery::Never).merges(1, Bag::value);
+        let found = violation(check.operations(1).walks(1000).seed(seed));
+        assert!(
+            found.counterexample().steps.len() <= 10,
+            "seed {seed}\n{found}"
+        );
+    }
+}
+
+#[test]
+fn threads_and_the_disk_change_nothing() {
+    let states = |threads| {
+        let report = rga(false).threads(threads).run();
+        report.exhaustive().unwrap().states
+    };
+    assert_eq!(states(1), states(3));
+    let on_disk = rga(false).model().check();
+    let on_disk = on_disk.run_on_disk(&Disk::temporary().spill_at(100));
+    assert_eq!(on_disk.unwrap().states(), states(1));
+    let found = |threads| violation(rga(true).threads(threads)).saved();
+    assert_eq!(found(1), found(3));
+}
+
+#[test]
+fn an_ending_beyond_the_lookahead_is_searched() {
+    let sends = |bag: &Bag, item| Some(String::from(item)).filter(|_| bag.index == 0);
+    let check = Convergence::new(move |index| Bag {
+        sends,
+        on_receipt: |bag, _| bag.items.retain(|_| bag.receipts != 14),
+        ..Bag::new(index)
+    });
+    let check = check.replicas(2).operations(2).merges(0, Bag::value);
+    assert_eq!(violation(check.duplicates(12)).operations(), 2);
+}
+
+#[test]
+fn a_saved_counterexample_reruns_until_the_type_is_fixed() {
+    let saved = serde_json::to_vec(&violation(or_set(true)).saved()).unwrap();
+    let saved = concord::checker::Saved::read(&saved).unwrap();
+    assert!(!saved.explanation.unwrap().conclusion.is_empty());
+    let mut recorded = saved.counterexample;
+    assert_eq!(or_set(true).replicas(2).rerun(&recorded).exit_code(), 0);
+    assert_eq!(or_set(false).rerun(&recorded).exit_code(), 1);
+    let reordered = violation(or_set(false).delivery(Delivery::Any));
+    assert_eq!(
+        or_set(false).rerun(reordered.counterexample()).exit_code(),
+        0
+    );
+    recorded.bounds["replicas"] = 99.into();
+    assert_eq!(or_set(true).rerun(&recorded).exit_code(), 2);
+}
+
+#[test]
+fn proptest_finds_and_shrinks_schedules() {
+    let seed = 1;
+    println!("seed {seed}");
+    let run = |has_bug| {
+        let config = Config {
+            rng_seed: RngSeed::Fixed(seed),
+            failure_persistence: None,
+            ..Config::default()
+        };
+        let check = pn_counter(has_bug).operations(10);
+        TestRunner::new(config).run(&schedules(40), |schedule| Ok(check.replay(&schedule)?))
+    };
+    run(false).unwrap();
+    let Err(TestError::Fail(_, schedule)) = run(true) else {
+        panic!("the bug escaped");
+    };
+    let found = pn_counter(true).operations(10).replay(&schedule);
+    assert_eq!(found.unwrap_err().operations(), 2);
+}
+
+#[test]
+fn a_schedule_ends_with_every_delivery() {
+    let one_operation = Schedule::from(vec![(0, 0)]);
+    let found = Bag::check(|bag, _| bag.items.clear()).replay(&one_operation);
+    assert_eq!(found.unwrap_err().counterexample().steps.len(), 2);
+    naive_set().replay(&Schedule::default()).unwrap();
+}

@@ -1,0 +1,61 @@
+//! Tests on three gossiping counters.
+
+use concord_checker::checker::{Fairness, Judgement, Verdict, peer};
+
+use super::{
+    assert_reproduces, assert_same_for_any_threads, counterexample, run, run_variant, threads,
+    verdict,
+};
+use crate::fixtures::gossip::{FAIR, Gossip};
+
+#[test]
+fn counters_are_synced_in_the_end_if_gossip_is_fair() {
+    let outcome = run(&FAIR, &threads(2));
+    assert_eq!(outcome.run.states, 25_000);
+    assert_eq!(verdict(&outcome, "synced"), Verdict::Holds);
+    assert_eq!(outcome.run.judgement(), Judgement::Pass);
+}
+
+#[test]
+fn space_is_that_of_stateright() {
+    let outcome = run(&FAIR, &threads(1));
+    let peer = peer(FAIR);
+    assert_eq!(outcome.run.states, peer.states);
+    assert_eq!(outcome.run.transitions as usize + 1, peer.generated);
+    assert_eq!(outcome.run.depth + 1, peer.depth);
+    assert_eq!(peer.depth, 16);
+    assert_eq!(peer.verdicts["own_is_largest"], Verdict::Holds);
+    assert_eq!(peer.verdicts["apart"], Verdict::Reached);
+    assert_eq!(peer.verdicts.len(), 2);
+}
+
+#[test]
+fn counters_can_stay_apart_if_gossip_is_not_fair() {
+    let unfair = Gossip {
+        fairness: Fairness::default(),
+        ..FAIR
+    };
+    let outcome = run_variant(&unfair, &["synced"], &threads(2));
+    assert_eq!(outcome.run.judgement(), Judgement::Pass);
+    let found = counterexample(&outcome, "synced");
+    // One increment, then gossip that changes nothing, forever.
+    assert_eq!((found.steps.len(), found.cycle_start), (2, Some(1)));
+    assert_reproduces(&unfair, &outcome);
+}
+
+#[test]
+fn fairness_to_gossip_as_a_whole_is_too_little() {
+    let one = Gossip {
+        is_one_instance: true,
+        ..FAIR
+    };
+    let outcome = run_variant(&one, &["synced"], &threads(1));
+    assert_eq!(outcome.run.judgement(), Judgement::Pass);
+    assert_reproduces(&one, &outcome);
+}
+
+#[test]
+fn result_does_not_depend_on_threads() {
+    let limits = [None, Some(1), Some(777), Some(24_999), Some(25_000)];
+    assert_same_for_any_threads(&FAIR, &limits);
+}

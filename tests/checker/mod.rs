@@ -1,0 +1,8 @@
+//! Tests of the checker through its public API.
+
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+mod cluster;
+mod engine;
+mod fixtures;
+mod processes;

@@ -1,0 +1,123 @@
+//! A memoized search whose tables outgrow the memory limit.
+
+use std::borrow::Cow;
+use std::io::Read as _;
+use std::path::Path;
+use std::{env, thread};
+
+use crate::process::again;
+use concord_checker::checker::Process;
+use concord_checker::{Check, Checked, Disk};
+use stateright::Expectation::Always;
+use stateright::actor::{Actor, ActorModel, Id, Out, model_timeout};
+
+const STATES: usize = 160_000;
+const MEMORY: usize = 128 << 20;
+
+/// Descends a binary tree whose root is 1. Each position is a new part, and together they exceed [`MEMORY`].
+struct Walker;
+
+impl Actor for Walker {
+    type Msg = ();
+    type State = (usize, Vec<u8>);
+    type Timer = usize;
+    type Storage = ();
+    type Random = ();
+
+    fn on_start(&self, _: Id, _: &Option<()>, out: &mut Out<Self>) -> Self::State {
+        (0..2).for_each(|side| out.set_timer(side, model_timeout()));
+        (1, vec![1; 700])
+    }
+
+    fn on_timeout(
+        &self,
+        _: Id,
+        state: &mut Cow<'_, Self::State>,
+        side: &usize,
+        out: &mut Out<Self>,
+    ) {
+        out.set_timer(*side, model_timeout());
+        if 2 * state.0 + side <= STATES {
+            state.to_mut().0 = 2 * state.0 + side;
+        }
+    }
+}
+
+type Tree = ActorModel<Walker>;
+
+fn check() -> Check<Tree> {
+    Check::actors(ActorModel::new((), ()).actor(Walker))
+        .actors_property(Always, "early", |_, states| states[0].0 != 200)
+        .actors_property(Always, "late", |_, states| states[0].0 != STATES)
+        .memory(MEMORY)
+}
+
+#[track_caller]
+fn assert_covered(checked: &Checked<Tree>) {
+    assert!(checked.is_complete(), "{checked}");
+    assert_eq!(checked.states(), STATES);
+    assert_eq!(
+        [checked.steps("early"), checked.steps("late")],
+        [Some(7), Some(17)]
+    );
+}
+
+#[track_caller]
+fn assert_gave_up(checked: &Checked<Tree>) {
+    let text = checked.to_string();
+    assert!(text.contains("memoization needs more memory"), "{text}");
+}
+
+/// Runs `body` in a process of its own, since the limit counts the memory of other tests too.
+fn alone(test: &str, body: fn(&Path)) {
+    const FOLDER: &str = "CONCORD_TEST_FOLDER";
+    if let Some(folder) = env::var_os(FOLDER) {
+        return body(folder.as_ref());
+    }
+    let (folder, mut output) = (tempfile::tempdir().unwrap(), String::new());
+    let (mut child, mut stdout) = again(&format!("outgrown::{test}"), FOLDER, folder.path());
+    stdout.read_to_string(&mut output).unwrap();
+    assert!(
+        child.wait().unwrap().success() && output.contains("1 passed"),
+        "{output}"
+    );
+}
+
+#[test]
+fn search_on_disk_starts_again_without_tables() {
+    alone("search_on_disk_starts_again_without_tables", |_| {
+        let checked = check().run_on_disk(&Disk::temporary()).unwrap();
+        assert_gave_up(&checked);
+        assert_covered(&checked);
+    });
+}
+
+/// Stops a search after it gave up memoization, and resumes it.
+fn assert_resumes(run: impl Fn(Check<Tree>) -> Checked<Tree>) {
+    let part = run(check().max_states(STATES - 100));
+    assert_gave_up(&part);
+    assert!(!part.is_complete(), "{part}");
+    let whole = run(check());
+    assert_covered(&whole);
+    assert!(!whole.to_string().contains("memoization"), "{whole}");
+}
+
+#[test]
+fn checkpoint_resumes_without_tables() {
+    alone("checkpoint_resumes_without_tables", |folder| {
+        assert_resumes(|check| check.run_on_disk(&Disk::checkpoint(folder)).unwrap());
+    });
+}
+
+#[test]
+fn workers_start_again_and_resume_together() {
+    alone("workers_start_again_and_resume_together", |folder| {
+        thread::scope(|scope| {
+            for worker in Process::workers(2) {
+                let worker = worker.checkpoint(folder);
+                scope
+                    .spawn(move || assert_resumes(|check| check.run_distributed(&worker).unwrap()));
+            }
+        });
+    });
+}

@@ -1,0 +1,75 @@
+//! Hand-written and random traces that test the result of each operation (spec 15).
+
+mod codes;
+mod defects;
+mod forms;
+mod hazards;
+mod limits;
+mod mutants;
+mod nodes;
+mod oracle;
+mod random;
+mod recorder;
+mod scenario;
+
+use std::io::Cursor;
+
+use common::alterations::{steps, with};
+use common::notation;
+use concord_systems::catalog::trace::replay;
+use concord_systems::replay::Replayed;
+use serde_json::Value;
+
+const SAMPLE: &str = include_str!("../../catalog/traces/catalog-sample.jsonl");
+
+const MAX: u64 = u64::MAX;
+
+fn run(trace: &str) -> Replayed {
+    replay(Cursor::new(trace)).expect("reading from memory does not fail")
+}
+
+fn verdict(trace: &str) -> String {
+    notation::verdict(run(trace))
+}
+
+/// Encodes bytes in hex, as traces do.
+fn hex(bytes: impl AsRef<[u8]>) -> String {
+    data_encoding::HEXLOWER.encode(bytes.as_ref())
+}
+
+common::sample_tests! {
+    sample: SAMPLE,
+    verdict: verdict,
+    steps: 29,
+    alterations: 500,
+    wrong: 1.5,
+    optional: [],
+    equivalents: equivalent_samples(),
+}
+
+/// Returns copies of the sample with members that replay must ignore.
+fn equivalent_samples() -> [String; 2] {
+    let surplus = SAMPLE
+        .replace(r#""op":"start""#, r#""at":[1.5],"op":"start""#)
+        .replace(r#""config":{"#, r#""more":1,"config":{"more":[],"#);
+    let last_counts = SAMPLE
+        .replace(r#""node":"#, r#""node":7,"node":"#)
+        .replace(r#""group_id":"#, r#""group_id":null,"group_id":"#)
+        .replace(r#""level":1"#, r#""level":3,"level":1"#);
+    [surplus, last_counts]
+}
+
+#[test]
+fn the_header_alone_conforms() {
+    let header = SAMPLE.lines().next().expect("a header");
+    assert_eq!(verdict(header), "conforms 0");
+}
+
+#[test]
+fn an_unknown_argument_makes_each_line_unusable() {
+    for (line, mut step) in steps(SAMPLE) {
+        step["args"]["surplus"] = Value::Null;
+        let surplus = with(SAMPLE, line, &step.to_string());
+        assert_eq!(verdict(&surplus), format!("unusable {line} args.surplus"));
+    }
+}

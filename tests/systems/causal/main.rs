@@ -1,0 +1,31 @@
+//! Black-box tests of causal.
+
+mod codec;
+mod crash;
+mod defects;
+mod delivery;
+mod driver;
+mod files;
+mod framed;
+mod fuzz;
+mod history;
+mod identity;
+mod incarnations;
+mod local;
+mod node;
+mod orset;
+mod recovery;
+mod replica;
+mod shell;
+mod take_over;
+mod tls;
+mod together;
+mod traces;
+
+// Shared with the models, and included by path so that these tests do not build `concord-models`.
+#[path = "../../../models/causal/oracle.rs"]
+#[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
+mod oracle;
+#[path = "../../../models/causal/workload.rs"]
+#[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
+mod workload;

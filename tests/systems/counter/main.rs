@@ -1,0 +1,27 @@
+//! Black-box tests of the counter.
+
+mod block_peers;
+mod disk;
+mod durability;
+mod kill;
+mod laws;
+mod live;
+mod node;
+mod node_traces;
+mod pruning;
+mod replica;
+#[cfg(target_os = "linux")]
+mod resuming;
+mod runs;
+mod shared;
+mod small;
+mod steps;
+mod storage;
+mod storage_errors;
+mod traces;
+mod transfer;
+
+// Shared with the models, and included by path so that these tests do not build `concord-models`.
+#[path = "../../../models/counter/workload.rs"]
+#[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
+mod workload;

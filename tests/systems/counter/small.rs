@@ -1,0 +1,97 @@
+//! The small ids and values with which models run the counter.
+
+use std::sync::Arc;
+
+use concord_systems::counter::{Direction, Small, SmallAddress, SmallKey};
+use concord_systems::merkle::{Block, Disk, Entry};
+
+fn block(key: SmallKey, value: u64, height: u64, parents: Vec<SmallAddress>) -> Block<Small> {
+    Block {
+        height,
+        parents,
+        key,
+        value,
+    }
+}
+
+fn key(direction: Direction, key: u8, node: u8, generation: u8) -> SmallKey {
+    SmallKey {
+        direction,
+        key,
+        node,
+        generation,
+    }
+}
+
+#[test]
+fn an_address_says_what_its_block_holds() {
+    let blocks = [
+        (key(Direction::Incr, 1, 0, 0), 2, 3, "a0+k1=2@3"),
+        (key(Direction::Decr, 0, 1, 7), 1, 1, "b7-k0=1@1"),
+        (
+            key(Direction::Decr, 15, 7, 255),
+            255,
+            255,
+            "h255-k15=255@255",
+        ),
+        (key(Direction::Incr, 8, 4, 128), 128, 128, "e128+k8=128@128"),
+    ];
+    for (key, value, height, text) in blocks {
+        let first = SmallAddress::of(&block(key, value, height, Vec::new()));
+        let second = SmallAddress::of(&block(key, value, height, vec![first]));
+        assert_eq!(format!("{first:?}"), text);
+        assert_eq!(format!("{second:?}"), text);
+        assert_ne!(first, second, "parents count, too");
+    }
+}
+
+#[test]
+fn disks_that_differ_in_one_part_have_different_hashes() {
+    let other = block(key(Direction::Incr, 1, 0, 0), 1, 1, Vec::new());
+    let block = block(key(Direction::Incr, 0, 0, 0), 1, 1, Vec::new());
+    let address = SmallAddress::of(&block);
+    let mut disks = vec![Disk::<Small>::default(); 7];
+    disks[1].dirty = true;
+    disks[2].heads.insert(address, 1);
+    disks[3].processed.insert(address, ());
+    disks[4].entries.insert(
+        block.key,
+        Entry {
+            priority: 1,
+            value: 1,
+        },
+    );
+    disks[5].blocks.insert(address, Arc::new(block));
+    disks[6]
+        .blocks
+        .insert(SmallAddress::of(&other), Arc::new(other));
+    common::assert_distinct(&disks);
+}
+
+/// Saved counterexamples and traces contain these names.
+#[test]
+fn events_have_stable_names_and_keys_know_their_node() {
+    use concord_systems::counter::{Generation, Space, Text};
+
+    assert_eq!(
+        [(0, 0), (2, 3)].map(|(life, nth)| Small::event(&life, nth)),
+        [0x80, 0xa3]
+    );
+    let mut expected = [7; 16];
+    expected[14..].copy_from_slice(&[6, 4]);
+    assert_eq!(
+        Text::<u32>::event(&Generation([7; 16]), 0x0103),
+        Generation(expected)
+    );
+    let key = SmallKey {
+        direction: Direction::Incr,
+        key: 0,
+        node: 1,
+        generation: 0,
+    };
+    assert_eq!([0, 1].map(|node| Small::is_of(&key, &node)), [false, true]);
+    assert!(!Text::<u32>::is_of(
+        &"/STATS/incr/k/b/00".into(),
+        &"a".into()
+    ));
+}

@@ -1,0 +1,121 @@
+//! Tests the core one input at a time, in cases that the models do not distinguish.
+
+use std::convert::Infallible;
+
+use common::assert_distinct;
+use concord_systems::counter::{
+    CallId, ClosedReads, Direction, EmptyRead, Failure, Input, Lock, Output, QueryEnd, Small,
+    SmallAddress, Space as _, State, Strategies, TotalSource,
+};
+use concord_systems::merkle::Disk;
+use concord_systems::merkle::driver::drive;
+
+const CORRECT: Strategies = Strategies::CORRECT;
+
+fn open(strategies: Strategies) -> State<Small> {
+    State::open(0, 0, Disk::default(), strategies)
+}
+
+/// Stores the blocks of an input, and returns the outputs that are not for the store.
+fn step(state: &mut State<Small>, input: Input<Small>) -> Vec<Output<Small>> {
+    let mut outputs = Vec::new();
+    let address = |block: &std::sync::Arc<_>| Some(SmallAddress::of(block));
+    let Ok(()) = drive(state, input, address, |output| {
+        outputs.push(output);
+        Ok::<_, Infallible>(None)
+    });
+    outputs.retain(|output| !matches!(output, Output::Store(_)));
+    outputs
+}
+
+fn increment(call: CallId) -> Input<Small> {
+    Input::Bump {
+        call,
+        direction: Direction::Incr,
+        key: 0,
+        unreadable: false,
+    }
+}
+
+#[test]
+fn live_value_is_the_value_if_every_bump_commits() {
+    let mut state = open(CORRECT);
+    step(&mut state, increment(0));
+    assert_eq!((state.live_value(&0), state.value(&0)), (Ok(1), Ok(1)));
+    // A later incarnation that reuses the generation has no total in memory, but still has the entry.
+    let state = State::open(0, 0, state.store().disk().clone(), CORRECT);
+    assert_eq!(state.live_value(&0), Ok(1));
+}
+
+#[test]
+fn renamed_node_equals_one_that_was_opened_with_that_name() {
+    let mut renamed = open(CORRECT);
+    renamed.rename(1);
+    assert_eq!(renamed, State::new(1, 0, Disk::default()));
+    assert_distinct(&[open(CORRECT), renamed]);
+}
+
+#[test]
+fn mutex_that_is_held_across_a_publication_passes_on_when_it_ends() {
+    let lock = Lock::AcrossPublication;
+    let mut state = open(Strategies { lock, ..CORRECT });
+    step(&mut state, increment(0));
+    assert_eq!(step(&mut state, increment(1)), []);
+    let outputs = step(&mut state, Input::Published { call: 0, ok: true });
+    let is_passed_on = matches!(
+        outputs[..],
+        [
+            Output::Returned { call: 0, .. },
+            Output::Publish { call: 1, .. }
+        ]
+    );
+    assert!(is_passed_on, "{outputs:?}");
+}
+
+#[test]
+fn read_fails_only_for_a_key_without_entries_if_that_is_an_error() {
+    let empty_read = EmptyRead::Error;
+    let mut state = open(Strategies {
+        empty_read,
+        ..CORRECT
+    });
+    step(&mut state, increment(0));
+    assert_eq!(
+        [0, 1].map(|key| state.value(&key)),
+        [Ok(1), Err(Failure::NotFound)]
+    );
+}
+
+#[test]
+fn query_that_is_cut_short_is_refused_unless_reads_are_truncated() {
+    for (closed_reads, result) in [
+        (ClosedReads::Refused, Err(Failure::Closed)),
+        (Strategies::UPSTREAM.closed_reads, Ok(Some(0))),
+    ] {
+        let mut state = open(Strategies {
+            closed_reads,
+            ..CORRECT
+        });
+        step(&mut state, increment(0));
+        let (call, end) = (1, QueryEnd::Cut(0));
+        step(&mut state, Input::Read { call, key: 0 });
+        assert_eq!(
+            step(&mut state, Input::Queried { call, end }),
+            [Output::Returned { call, result }]
+        );
+    }
+}
+
+#[test]
+fn events_are_numbered_from_zero() {
+    let total = TotalSource::Events;
+    let mut state = open(Strategies { total, ..CORRECT });
+    for call in [0, 1] {
+        step(&mut state, increment(call));
+    }
+    let keys = state.store().disk().entries.keys();
+    assert_eq!(
+        Vec::from_iter(keys.map(|key| key.generation)),
+        [0, 1].map(|nth| Small::event(&0, nth))
+    );
+}

@@ -1,0 +1,33 @@
+//! Black-box tests of pullsync.
+
+#![allow(clippy::unwrap_used, reason = "a test may fail there")]
+
+mod bits;
+mod chunks;
+mod convergence;
+mod defects;
+mod epochs;
+mod exchange;
+mod fuzz;
+mod intervals;
+mod network;
+mod node;
+mod puller;
+mod renaming;
+mod server;
+mod shell;
+mod small;
+mod storage;
+mod store;
+mod traces;
+mod transport;
+mod wire;
+
+#[path = "../../loom/small_streams.rs"]
+mod small_streams;
+#[path = "../../loom/tasks.rs"]
+#[allow(dead_code, reason = "tests take what they need")]
+mod tasks;
+
+// Modules shared with other test crates import these paths from the crate root.
+use concord_systems::{pullsync, sync};

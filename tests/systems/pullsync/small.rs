@@ -1,0 +1,48 @@
+//! Nodes whose addresses are numbers: the upper half of an address is its bin.
+
+use concord_systems::pullsync::{
+    Chunk, Delivery, Disk, Mode, Small, SmallData, Storage as _, Strategies,
+};
+
+pub(crate) const CORRECT: Strategies = Strategies::CORRECT;
+
+pub(crate) fn chunk(address: u8) -> Chunk<Small> {
+    Chunk {
+        address,
+        data: SmallData::Valid,
+        stamp: true,
+    }
+}
+
+/// Returns a chunk whose data does not match its address.
+pub(crate) fn invalid(address: u8) -> Chunk<Small> {
+    Chunk {
+        data: SmallData::Invalid,
+        ..chunk(address)
+    }
+}
+
+/// A chunk whose stamp is not verifiable.
+pub(crate) fn unstamped(address: u8) -> Chunk<Small> {
+    Chunk {
+        stamp: false,
+        ..chunk(address)
+    }
+}
+
+pub(crate) fn delivery(chunk: Chunk<Small>) -> Delivery<Small> {
+    Delivery {
+        address: Some(chunk.address),
+        data: chunk.data,
+        stamp: chunk.stamp,
+    }
+}
+
+/// A disk to which chunks were uploaded, one after the other.
+pub(crate) fn holding(addresses: &[u8], how: Strategies) -> Disk<Small> {
+    let mut disk = Disk::new(1, how);
+    for address in addresses {
+        disk.put(Mode::Upload, &[chunk(*address)]).unwrap();
+    }
+    disk
+}
