@@ -14,13 +14,24 @@ concurrency:
 
 jobs:
   ci:
+    name: ${{ matrix.job }}
     runs-on: ubuntu-latest
     # .ci/run installs Debian packages as root.
     container: rust:1.95-bookworm
-    timeout-minutes: 60
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        job: [lints, systems, checker, models, starters, tools]
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: rustup component add clippy rustfmt
-      - run: .ci/run
+      - run: |
+          rustup component add clippy rustfmt
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.job }}
+          cache-on-failure: true
+      - run: .ci/run ${{ matrix.job }}

@@ -7,6 +7,7 @@ mod broadcast_cases;
 mod causal_bounds;
 mod raised_bounds;
 mod repeated_calls;
+mod reports;
 mod scale;
 mod workloads;
 
