@@ -39,4 +39,4 @@ pub use crate::engine::check::Check;
 pub use crate::engine::checked::{Checked, Path};
 pub use crate::model::Searchable;
 #[cfg(feature = "registry")]
-pub use crate::registry::named::{Named, model, model_with};
+pub use crate::registry::named::{Named, erased_model_with, model, model_with};

@@ -15,8 +15,8 @@ use crate::conformance::{Log, LogError, LogLine, Specification, Validated};
 use crate::counterexample::format::Counterexample;
 use crate::counterexample::rerun::Rerun;
 use crate::model::{
-    Checkable, Condition, Definition, Description, DynModel, Kind, Mode, Options, Parameter,
-    Property, PropertyInfo, Searchable, Stated, Typed,
+    Checkable, Condition, Definition, Description, DynModel, Frontiers, Kind, Mode, Options,
+    Parameter, Property, PropertyInfo, Searchable, Stated, Typed,
 };
 use crate::search::backend::{Backend, SearchError};
 use crate::search::disk::Disk;
@@ -691,7 +691,15 @@ impl<M: Searchable> Check<M> {
 
     /// Returns the type-erased model and its options, and drops the limits.
     pub(crate) fn erase(self) -> (Arc<dyn DynModel>, Options) {
-        (Typed::owned(self.model, self.definition), self.options)
+        self.erase_with(Frontiers::typed())
+    }
+
+    pub(crate) fn erase_with(
+        self,
+        frontiers: Option<Frontiers<M>>,
+    ) -> (Arc<dyn DynModel>, Options) {
+        let model = Typed::owned_with(self.model, self.definition, frontiers);
+        (model, self.options)
     }
 }
 

@@ -247,11 +247,7 @@ impl Phases<'_> {
         backend: &Backend,
     ) -> Result<(Findings, u64), SearchError> {
         let (answers, mut explored) = restarting(|| self.explore(model, backend))?;
-        let has_symmetry = model.guard.is_none()
-            && model
-                .initial()
-                .iter()
-                .any(|it| model.representative(it).is_some());
+        let has_symmetry = model.guard.is_none() && model.is_symmetric();
         if has_symmetry && explored.complete {
             explored.stop = symmetry::audit(model, &explored, &self.clock).err();
             explored.complete = explored.stop.is_none();

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use stateright::{Checker, Model, Path, Property};
 
+use super::schema::Schema;
 use super::{
     Checkable, Condition, Definition, Kind, Predicate, PropertyInfo, Searchable, Settings, Verdict,
     is_within,
@@ -66,7 +67,8 @@ pub(crate) struct Baseline<M: Model> {
 
 impl<M: Searchable> Baseline<M> {
     pub(crate) fn of(model: Arc<M>, definition: &Definition<M>) -> Self {
-        let (schema, conditions) = definition.resolve(&model, &Settings::default());
+        let mut schema = Schema::default();
+        let conditions = definition.resolve(&model, &Settings::default(), &mut schema);
         let owners = schema.properties.into_iter();
         let owners = owners.flat_map(|p| (0..p.kind.predicates()).map(move |_| p));
         let mut properties: Vec<_> = owners.zip(conditions).collect();

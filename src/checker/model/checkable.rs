@@ -12,6 +12,7 @@ use super::declared::SERIALIZABLE;
 use super::logged::{Candidates, Request};
 use super::mark::mark_of;
 use super::{Bound, Bounds, Claim, Lane, Mark, Restore, Tabling, Wanted};
+use crate::digest::to_json;
 use crate::readable;
 use crate::search::identifier::Identifier;
 
@@ -103,7 +104,7 @@ pub trait Checkable:
     /// Returns the kind and the arguments of an action, which log lines are compared with. By default, the arguments
     /// are the action's JSON form without the variant name.
     fn logged_action(&self, action: &Self::Action) -> (String, Value) {
-        let json = serde_json::to_value(action).expect(SERIALIZABLE);
+        let json = to_json(action).expect(SERIALIZABLE);
         (self.kind_of(action).to_owned(), arguments(json))
     }
 

@@ -9,7 +9,7 @@ use stateright::Model;
 use super::erased::AnyValue;
 use super::logged::{self, Candidates, Request};
 use super::{Action, Bound, Bounds, Checkable, Claim, Condition, Lane, Mark};
-use crate::digest::digest;
+use crate::digest::{digest, to_json};
 use crate::search::fairness::Instance;
 use crate::search::identifier::Identifier;
 use crate::search::memo::{Learner, Machine};
@@ -140,7 +140,7 @@ impl<M: Checkable> Declared for M {
     }
 
     fn encode(&self, action: &dyn AnyValue) -> serde_json::Result<Value> {
-        serde_json::to_value(action.get::<M::Action>())
+        to_json(action.get::<M::Action>())
     }
 
     fn decode(&self, action: &Value) -> serde_json::Result<Rc<dyn AnyValue>> {

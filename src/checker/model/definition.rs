@@ -182,18 +182,24 @@ impl<M: Model + 'static> Definition<M> {
         self.hooks.is_some()
     }
 
-    /// Returns the property metadata and the predicates of `model` under its current bounds.
-    pub(super) fn resolve(&self, model: &M, settings: &Settings) -> (Schema, Vec<Condition<M>>) {
-        let (mut schema, own) = match &self.hooks {
-            Some(hooks) => declared_schema(model, hooks),
-            None => plain_schema(model),
+    /// Sets `schema` to the property metadata of `model` under its current bounds, and returns the predicates.
+    pub(super) fn resolve(
+        &self,
+        model: &M,
+        settings: &Settings,
+        schema: &mut Schema,
+    ) -> Vec<Condition<M>> {
+        let declared = self.hooks.as_ref().map(|hooks| (hooks.declared)(model));
+        schema.reset(&self.name, declared);
+        let own = match &self.hooks {
+            Some(hooks) => add_declared(model, hooks, schema),
+            None => add_plain(model, schema),
         };
         schema.is_strict = self.is_strict;
         schema.has_selectors =
             !(self.weak.is_empty() && self.strong.is_empty() && self.groups.is_empty());
         let is_actor_model = std::any::type_name::<M>().starts_with("stateright::actor::");
         schema.could_memoize = is_actor_model && self.memoizer.is_none();
-        schema.name.clone_from(&self.name);
         let stated = self.documentation.map(|stated| stated(model));
         let docs = stated.map(|stated| stated.iter().filter_map(Stated::doc).collect());
         schema.extend(&self.properties, docs, self.last_own);
@@ -205,7 +211,7 @@ impl<M: Model + 'static> Definition<M> {
         }
         let mut selected = schema.select(&self.only, &settings.only).into_iter();
         conditions.retain(|_| selected.next() == Some(true));
-        (schema, conditions)
+        conditions
     }
 
     /// Returns the description of a violation at the end of a path, if the property provides one.
@@ -252,36 +258,31 @@ impl<M: Model + 'static> Definition<M> {
     }
 }
 
-fn declared_schema<M: Model>(model: &M, hooks: &Hooks<M>) -> (Schema, Vec<Predicate<M>>) {
-    let (mut schema, mut predicates) = (Schema::default(), Vec::new());
+/// Adds the claims of a [`Checkable`] model to `schema`, and returns their predicates.
+fn add_declared<M: Model>(model: &M, hooks: &Hooks<M>, schema: &mut Schema) -> Vec<Predicate<M>> {
+    let mut predicates = Vec::new();
     for (index, claim) in (hooks.claims)(model).into_iter().enumerate() {
-        let mut fair = claim.fairness.weak.iter().chain(claim.fairness.strong);
-        if let Some(kind) = fair.find(|kind| !(hooks.declared)(model).knows(kind)) {
-            let name = claim.name;
-            schema.mistake = Some(format!(
-                "property `{name}` assumes fairness for `{kind}`, which is not an action kind"
-            ));
-        }
-        schema.properties.push(PropertyInfo {
+        let property = PropertyInfo {
             is_stable: (hooks.is_for_good)(model, index),
             fairness: Some(claim.fairness),
             ..PropertyInfo::new(claim.name, claim.goal.kind())
-        });
+        };
+        schema.add_claim(property, (hooks.declared)(model));
         match claim.goal {
             Goal::Always(p) | Goal::Sometimes(p) | Goal::Eventually(p) => predicates.push(p),
             Goal::LeadsTo(p, q) => predicates.extend([p, q]),
         }
     }
-    schema.bounds = (hooks.declared)(model).bounds();
-    (schema, predicates)
+    predicates
 }
 
-fn plain_schema<M: Model + 'static>(model: &M) -> (Schema, Vec<Predicate<M>>) {
-    let (mut schema, mut predicates) = (Schema::default(), Vec::new());
+/// Adds the properties of a plain model to `schema`, and returns their predicates.
+fn add_plain<M: Model + 'static>(model: &M, schema: &mut Schema) -> Vec<Predicate<M>> {
+    let mut predicates = Vec::new();
     for own in model.properties() {
         (schema.properties).push(PropertyInfo::of_stateright(own.name, &own.expectation));
         predicates.push(own.condition);
     }
     schema.omitted = probe(model).1;
-    (schema, predicates)
+    predicates
 }

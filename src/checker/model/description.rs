@@ -13,7 +13,7 @@ use crate::search::fingerprint::Hashing;
 use crate::search::frontier::{Detail, Frontier};
 use crate::search::identifier::Identifier;
 use crate::search::liveness::Liveness;
-use crate::search::lookahead::Speculation;
+use crate::search::lookahead::{Lookahead, Speculation};
 use crate::search::memo::Memoized;
 use crate::search::notes::SharedNotes;
 use crate::search::pool::ThreadPool;
@@ -212,10 +212,26 @@ impl<'a> Description<'a> {
 
     /// Returns the unmemoized search frontier, which stores whole states.
     pub(crate) fn values(&self, pool: ThreadPool, detail: Detail) -> Box<dyn Reloading + '_> {
-        match self.has_pseudo_states() {
-            true => Box::new(Replayed::new(self, pool, detail)),
-            false => self.model.values(self, pool, detail),
+        if self.has_pseudo_states() {
+            return self.erased_values(pool, detail);
         }
+        self.model.values(self, pool, detail)
+    }
+
+    pub(super) fn erased_values(
+        &self,
+        pool: ThreadPool,
+        detail: Detail,
+    ) -> Box<dyn Reloading + '_> {
+        Box::new(Replayed::new(self, pool, detail))
+    }
+
+    pub(super) fn erased_lookahead<'s>(
+        &'s self,
+        pool: ThreadPool,
+        speculation: &'s Speculation,
+    ) -> Box<dyn Frontier + 's> {
+        Box::new(Lookahead::new(self, &self.compiled, pool, speculation))
     }
 
     /// Returns a depth-first frontier for a search in memory, if that is faster than [`Description::values`].

@@ -40,4 +40,4 @@ pub(crate) use presentation::RecordedAction;
 pub(crate) use property::PropertyInfo;
 pub use property::{Claim, FairKinds, Fairness, Goal, Kind, Predicate, Property, Verdict, safety};
 pub use stated::{Stated, claims};
-pub(crate) use typed::Typed;
+pub(crate) use typed::{Frontiers, Typed};

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::iter::repeat_n;
 
+use super::declared::Declared;
 use super::{Bounds, COMPUTABLE, Kind, NO_DEADLOCK, Property, PropertyInfo};
 
 /// The maximum number of predicates in one check, because their values in a state are the bits of one `u64`.
@@ -33,6 +34,32 @@ pub(crate) struct Schema {
 }
 
 impl Schema {
+    /// Starts over with the model's name and declared bounds.
+    pub(super) fn reset(&mut self, name: &str, declared: Option<&dyn Declared>) {
+        *self = Schema {
+            name: name.to_owned(),
+            bounds: declared.map(Declared::bounds).unwrap_or_default(),
+            ..Schema::default()
+        };
+    }
+
+    pub(super) fn add_bound(&mut self, name: &str, value: Option<u64>) {
+        self.bounds.insert(name.to_owned(), value.into());
+    }
+
+    /// Adds a property of a `Checkable` model, and records an error if its fairness names an unknown action kind.
+    pub(super) fn add_claim(&mut self, property: PropertyInfo, model: &dyn Declared) {
+        let fairness = property.fairness.unwrap_or_default();
+        let mut fair = fairness.weak.iter().chain(fairness.strong);
+        if let Some(kind) = fair.find(|kind| !model.knows(kind)) {
+            let name = property.doc.name;
+            self.mistake = Some(format!(
+                "property `{name}` assumes fairness for `{kind}`, which is not an action kind"
+            ));
+        }
+        self.properties.push(property);
+    }
+
     /// Attaches documentation to the model's own properties, and appends `added`.
     pub(super) fn extend(
         &mut self,

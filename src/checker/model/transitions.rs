@@ -80,6 +80,12 @@ impl Description<'_> {
         })
     }
 
+    /// Returns whether symmetry reduction is on.
+    pub(crate) fn is_symmetric(&self) -> bool {
+        let mut initial = self.initial().into_iter();
+        initial.any(|state| self.representative(&state).is_some())
+    }
+
     /// Returns whether the predicate with this bit index holds in a state.
     pub(crate) fn holds(&self, bit: u32, state: &State) -> bool {
         let mask = 1 << bit;
@@ -141,9 +147,12 @@ impl Description<'_> {
         })
     }
 
-    /// Checks determinism: recomputes a state's transitions `repeats` times, and unwinds with the reason if one
-    /// differs.
+    /// Checks determinism in the audited mode: recomputes a state's transitions `repeats` times, and unwinds with the
+    /// reason if one differs.
     pub(super) fn audit_state(&self, state: &dyn AnyValue, repeats: usize) {
+        if self.options.mode != Mode::Audited {
+            return;
+        }
         let audited = self.repeat_actions(state, repeats).and_then(|actions| {
             let mut actions = actions.iter().filter_map(Action::value);
             actions.try_for_each(|action| self.repeat_successor(state, action, repeats).map(drop))
@@ -230,9 +239,14 @@ impl StateSpace for &Description<'_> {
         let mut cut = 0;
         for action in self.listed(state) {
             match self.target(state, &action) {
-                Some(next) if self.is_cut(&next) => cut += 1,
-                Some(next) => each(Some((&action, action.position())), next),
-                None => {}
+                Some(next) if !self.is_cut(&next) => each(Some((&action, action.position())), next),
+                next => {
+                    cut += u64::from(next.is_some());
+                    // This records an inferred kind, so that reports can say that it was never taken.
+                    if self.guard.is_none() && self.model.declared().is_none() {
+                        self.kind(&action);
+                    }
+                }
             }
         }
         cut
@@ -272,6 +286,12 @@ impl StateSpace for &Description<'_> {
                 self.compiled.invariants
             }
             State::Beyond | State::Failed(_) => self.failed_bits(),
+        }
+    }
+
+    fn audit(self, state: &State, repeats: usize) {
+        if let Some(state) = state.value() {
+            self.audit_state(state, repeats);
         }
     }
 }

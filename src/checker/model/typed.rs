@@ -43,6 +43,26 @@ pub(crate) struct Typed<'a, M: Model> {
     restore: Option<Restore<M>>,
     /// Whether `configure` ever called [`Checkable::use_symmetry`], which has no inverse.
     was_reduced: bool,
+    /// `None` if the unmemoized search runs on type-erased states.
+    frontiers: Option<Frontiers<M>>,
+}
+
+/// The unmemoized search, compiled for a model's own state type. It is behind function pointers, so that it is not
+/// compiled for a model that does without it.
+pub(crate) struct Frontiers<M: Model> {
+    values: for<'a> fn(Space<'a, M>, ThreadPool, Detail) -> Box<dyn Reloading + 'a>,
+    lookahead: for<'a> fn(Space<'a, M>, ThreadPool, &'a Speculation) -> Box<dyn Frontier + 'a>,
+}
+
+impl<M: Searchable> Frontiers<M> {
+    pub(crate) fn typed() -> Option<Self> {
+        Some(Frontiers {
+            values: |space, pool, detail| Box::new(Replayed::new(space, pool, detail)),
+            lookahead: |space, pool, speculation| {
+                Box::new(Lookahead::new(space, &space.of.compiled, pool, speculation))
+            },
+        })
+    }
 }
 
 enum ModelRef<'a, M> {
@@ -68,17 +88,33 @@ impl<M> ModelRef<'_, M> {
 
 impl<'a, M: Searchable> Typed<'a, M> {
     pub(crate) fn owned(model: M, definition: Definition<M>) -> Arc<dyn DynModel + 'a> {
-        Self::erase(ModelRef::Owned(Arc::new(model)), definition)
+        Self::owned_with(model, definition, Frontiers::typed())
+    }
+
+    pub(crate) fn owned_with(
+        model: M,
+        definition: Definition<M>,
+        frontiers: Option<Frontiers<M>>,
+    ) -> Arc<dyn DynModel + 'a> {
+        Self::erase(ModelRef::Owned(Arc::new(model)), definition, frontiers)
     }
 
     pub(crate) fn borrowed(model: &'a M) -> Arc<dyn DynModel + 'a>
     where
         M: Checkable,
     {
-        Self::erase(ModelRef::Borrowed(model), Definition::declared())
+        Self::erase(
+            ModelRef::Borrowed(model),
+            Definition::declared(),
+            Frontiers::typed(),
+        )
     }
 
-    fn erase(model: ModelRef<'a, M>, definition: Definition<M>) -> Arc<dyn DynModel + 'a> {
+    fn erase(
+        model: ModelRef<'a, M>,
+        definition: Definition<M>,
+        frontiers: Option<Frontiers<M>>,
+    ) -> Arc<dyn DynModel + 'a> {
         let hooks = definition.hooks.as_ref();
         let mut typed = Typed {
             restore: hooks.and_then(|hooks| (hooks.snapshot_bounds)(model.get())),
@@ -90,6 +126,7 @@ impl<'a, M: Searchable> Typed<'a, M> {
             bad_starts: OnceLock::new(),
             undo: Vec::new(),
             was_reduced: false,
+            frontiers,
         };
         typed.resolve(&Settings::default());
         Arc::new(typed)
@@ -97,7 +134,9 @@ impl<'a, M: Searchable> Typed<'a, M> {
 
     /// Recomputes the model's properties and bounds, which may depend on its parameters.
     fn resolve(&mut self, settings: &Settings) {
-        (self.schema, self.conditions) = self.definition.resolve(self.model.get(), settings);
+        self.conditions = self
+            .definition
+            .resolve(self.model.get(), settings, &mut self.schema);
         self.bad_starts = OnceLock::new();
         self.transitions.clear();
         for (name, allows) in &self.definition.transitions {
@@ -106,9 +145,7 @@ impl<'a, M: Searchable> Typed<'a, M> {
         }
         for parameter in &self.definition.parameters {
             let value = self.model.get_mut().map(&parameter.get);
-            self.schema
-                .bounds
-                .insert(parameter.name.to_owned(), value.into());
+            self.schema.add_bound(parameter.name, value);
         }
     }
 
@@ -359,7 +396,10 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
         pool: ThreadPool,
         detail: Detail,
     ) -> Box<dyn Reloading + 'a> {
-        Box::new(Replayed::new(self.space(of), pool, detail))
+        match &self.frontiers {
+            Some(frontiers) => (frontiers.values)(self.space(of), pool, detail),
+            None => of.erased_values(pool, detail),
+        }
     }
 
     fn memoized<'a>(
@@ -382,13 +422,14 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
         pool: ThreadPool,
         speculation: &'a Speculation,
     ) -> Option<Box<dyn Frontier + 'a>> {
-        let space = self.space(of);
         // A layer of small values is compact already.
         if const { !needs_drop::<M::State>() && size_of::<M::State>() <= SMALL } {
             return None;
         }
-        (!space.is_symmetric())
-            .then(|| Box::new(Lookahead::new(space, &of.compiled, pool, speculation)) as _)
+        (!of.is_symmetric()).then(|| match &self.frontiers {
+            Some(frontiers) => (frontiers.lookahead)(self.space(of), pool, speculation),
+            None => of.erased_lookahead(pool, speculation),
+        })
     }
 
     #[cfg(all(feature = "baseline", not(debug_assertions)))]
@@ -430,7 +471,7 @@ impl<'a, M: Searchable> Space<'a, M> {
         }?;
         let machine = &mut tabling.1;
         machine.stutter = of.options.may_stop.then(|| of.kinds.pseudo());
-        machine.is_symmetric = self.is_symmetric();
+        machine.is_symmetric = of.is_symmetric();
         // These predicates execute the steps out of a state.
         let deadlock = typed
             .schema
@@ -450,13 +491,6 @@ impl<'a, M: Searchable> Space<'a, M> {
     #[inline]
     fn is_within(self, state: &M::State) -> bool {
         is_within(self.typed.definition.boundary.as_ref(), self.model, state)
-    }
-
-    fn is_symmetric(self) -> bool {
-        self.typed
-            .initial_typed()
-            .iter()
-            .any(|it| self.representative(it).is_some())
     }
 
     #[inline]
@@ -626,9 +660,7 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
     }
 
     fn audit(self, state: &M::State, repeats: usize) {
-        if self.of.options.mode == Mode::Audited {
-            self.of.audit_state(state, repeats);
-        }
+        self.of.audit_state(state, repeats);
     }
 }
 

@@ -14,8 +14,8 @@ use crate::engine::findings::Job;
 use crate::engine::reproduce;
 use crate::engine::run::Search;
 use crate::model::{
-    Description, DynModel, NO_DEADLOCK, Options, Property, SYMMETRY_WITH_LIVENESS, Searchable,
-    Settings, Verdict,
+    Description, DynModel, Frontiers, NO_DEADLOCK, Options, Property, SYMMETRY_WITH_LIVENESS,
+    Searchable, Settings, Verdict,
 };
 use crate::readable;
 use crate::search::invalid::in_model;
@@ -52,7 +52,18 @@ pub fn model_with<M: Searchable>(
     check: impl Fn(Budget) -> Check<M> + Send + Sync + 'static,
     variants: Vec<VariantOf<M>>,
 ) -> Named {
-    Named::on_demand(name, Arc::new(check), variants)
+    Named::on_demand(name, Arc::new(check), variants, Frontiers::typed)
+}
+
+/// Names a check as [`model_with`] does, but searches it on type-erased states, which compiles faster and runs slower.
+///
+/// Use it for many small model types, and for memoized models such as clusters, whose speed it does not change.
+pub fn erased_model_with<M: Searchable>(
+    name: &'static str,
+    check: impl Fn(Budget) -> Check<M> + Send + Sync + 'static,
+    variants: Vec<VariantOf<M>>,
+) -> Named {
+    Named::on_demand(name, Arc::new(check), variants, || None)
 }
 
 impl Named {
@@ -75,6 +86,7 @@ impl Named {
         name: &'static str,
         build: Arc<dyn Fn(Budget) -> Check<M> + Send + Sync>,
         variants: Vec<VariantOf<M>>,
+        frontiers: fn() -> Option<Frontiers<M>>,
     ) -> Self {
         let source = |budget, variant: Option<VariantOf<M>>| {
             let build = Arc::clone(&build);
@@ -83,7 +95,7 @@ impl Named {
                 if let Some(variant) = &variant {
                     (variant.make)(&mut check.model);
                 }
-                check.erase()
+                check.erase_with(frontiers())
             }))
         };
         let mut named = Named::new(name, source(Budget::Quick, None));

@@ -87,15 +87,18 @@ impl ThreadPool {
         items: impl ExactSizeIterator<Item = T> + Send,
         work: impl Fn(&mut W, T) -> R + Sync + Send,
     ) -> Vec<R> {
-        let workers = workers.iter_mut().take(items.len()).collect();
+        let count = items.len();
+        let workers = workers.iter_mut().take(count).collect();
         let items = Mutex::new(items.enumerate());
         let next = || items.lock().unwrap_or_else(PoisonError::into_inner).next();
         let results = self.each(workers, |worker| {
             Vec::from_iter(std::iter::from_fn(next).map(|(at, item)| (at, work(worker, item))))
         });
-        let mut results = Vec::from_iter(results.into_iter().flatten());
-        results.sort_by_key(|(at, _)| *at);
-        results.into_iter().map(|(_, result)| result).collect()
+        let mut ordered = Vec::from_iter(std::iter::repeat_with(|| None).take(count));
+        for (at, result) in results.into_iter().flatten() {
+            ordered[at] = Some(result);
+        }
+        ordered.into_iter().flatten().collect()
     }
 
     /// Runs `work` on every item, on the threads that `schedule` chooses.

@@ -6,6 +6,7 @@ mod differential;
 mod disk;
 mod distributed;
 mod drawing;
+mod erased;
 mod fairness;
 mod gossip;
 mod graph;
