@@ -164,14 +164,10 @@ fn every_dependency_has_its_line() {
 #[test]
 fn the_picture_is_that_of_its_counterexample() {
     let session = Session::new();
-    let model = "counter/replicated@latest_arrival_wins";
-    let script = format!(
-        "concord check {model} --out found >log && concord graph found/*-merge_function.json"
-    );
+    let model = "counter/crdt@state_overwrites";
+    let script =
+        format!("concord check {model} --out found >log && concord graph found/*-converges.json");
     let drawn = session.run("README.md", &script);
-    assert_eq!(
-        drawn,
-        Page::read("docs/images/latest_arrival_wins.svg").text
-    );
+    assert_eq!(drawn, Page::read("docs/images/state_overwrites.svg").text);
     session.end();
 }
