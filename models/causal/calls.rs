@@ -2,7 +2,7 @@
 
 use concord_systems::causal::{FramedRequest, Name, Request, TextRequest};
 
-use super::protocol::{Call, Wire};
+use super::{Call, Wire};
 
 /// The user who owns the mailboxes of a workload.
 pub(super) const USER: &str = "u";

@@ -8,11 +8,13 @@ use concord_systems::causal::{
 use serde_json::Value;
 
 use super::calls::USER;
-use super::history::Id;
 use super::oracle::{self, Elements};
 use super::{records, text};
 use crate::readable;
 use crate::violation::braced;
+
+/// A message's sender and sequence number.
+pub(super) type Id = (Node, u64);
 
 /// Formats a message's sender and sequence number as `a1`.
 pub(super) fn id((sender, seq): Id) -> String {

@@ -1,5 +1,5 @@
 //! A model of the incarnation handshake of earlier releases (spec 6.8), within the assumptions that make it safe.
-//! [`super::replicas`] shows that it fails without them.
+//! [`super::node`] shows that it fails without them.
 
 use std::sync::Arc;
 
@@ -12,8 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::calls::framed::create;
-use super::protocol::{Call, Wire};
-use super::{calls, display, group, text};
+use super::{Call, Wire, calls, display, group, text};
 use crate::check::Check;
 use crate::checker::{Claim, Fairness, Stated, claims};
 use crate::cluster::{

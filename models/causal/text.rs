@@ -9,8 +9,7 @@ use concord_systems::causal::{
 use crate::cluster::letter;
 
 use super::calls::USER;
-use super::protocol::{Call, Causal, Packet};
-use super::{display, records};
+use super::{Call, Causal, Packet, display, records};
 
 /// Returns a node's letter.
 pub(super) fn name(node: Node) -> char {

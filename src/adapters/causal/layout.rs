@@ -9,6 +9,9 @@ pub(super) const LIVES_NEW: &str = "incarnations.new";
 pub(super) const CLOCK: &str = "clock";
 pub(super) const CLOCK_NEW: &str = "clock.new";
 
+/// The amount of garbage (journal and removed log records), in bytes, up to which no checkpoint is due.
+pub(super) const SPARE_BYTES: u64 = 1 << 20;
+
 pub(super) fn log(log: LogName, generation: u64) -> String {
     match log {
         LogName::Send => format!("send.{generation}.log"),

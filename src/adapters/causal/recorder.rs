@@ -20,8 +20,37 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::error::StoreError;
-use super::files::{Mark, Since};
 use crate::lines::after_last_line;
+
+/// A position in a directory's files. Within one generation, later writes come after it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
+pub struct Mark {
+    /// The number of the current checkpoint.
+    pub generation: u64,
+    /// Length of the send log.
+    pub send: u64,
+    /// Length of the receive log.
+    pub receive: u64,
+    /// Length of the journal.
+    pub journal: u64,
+}
+
+/// A summary of the writes found after a [`Mark`], made by an operation that a crash may have interrupted.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Since {
+    /// Bytes appended to the send log.
+    pub sent: u64,
+    /// Whether the bytes in `sent` are one or more complete frames.
+    pub sent_whole: bool,
+    /// Bytes appended to the receive log.
+    pub received: u64,
+    /// The number of delivered or submitted messages that were applied to the state record after the mark.
+    pub delivered: u64,
+    /// The number of peer acknowledgements that were saved after the mark.
+    pub cursors: u64,
+    /// Whether log entries were removed after the last change of the state record.
+    pub removed: bool,
+}
 
 /// Writes the trace of a node.
 #[derive(Debug)]

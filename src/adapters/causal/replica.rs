@@ -23,13 +23,12 @@ use concord_systems::replay::Answer;
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
+use super::compat::durable::Durable;
 use super::directory::Directory;
-use super::durable::{Durable, fresh_incarnation};
 use super::error::StoreError;
-use super::files::{Mark, SPARE_BYTES, Since};
-use super::layout::{self, CHECKPOINT, LIVES, LIVES_NEW};
-use super::recorder::{Found, Recorder};
-use super::scan::Scan;
+use super::layout::{self, CHECKPOINT, LIVES, LIVES_NEW, SPARE_BYTES};
+use super::reader::Scan;
+use super::recorder::{Found, Mark, Recorder, Since};
 use super::writer::Writer;
 use super::{checkpoint, journal};
 
@@ -368,6 +367,16 @@ impl<D: Directory> DurableReplica<D> {
         let written = recorder.map_or(Ok(()), |recorder| write(recorder, &self.replica));
         written.inspect_err(|_| self.writer.stop())
     }
+}
+
+/// Returns a random, nonzero incarnation number.
+pub(super) fn fresh_incarnation() -> Result<u64, StoreError> {
+    let random = getrandom::u64().map_err(|error| StoreError::Unchanged {
+        file: String::from("the system's random number generator"),
+        task: "read",
+        source: std::io::Error::other(error),
+    });
+    Ok(random?.max(1))
 }
 
 /// Converts a node state of the earlier directory format to a replica's store.

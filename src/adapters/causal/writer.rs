@@ -7,7 +7,7 @@ use concord_systems::causal::{Clock, Group};
 use super::directory::Directory;
 use super::error::StoreError;
 use super::layout::{CHECKPOINT, CHECKPOINT_NEW, CLOCK, CLOCK_NEW};
-use super::scan::path;
+use super::reader::path;
 
 /// A writer of a directory's files. A failed operation counts as a crash, so all later operations are refused.
 #[derive(Debug)]

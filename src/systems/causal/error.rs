@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use super::log::LogName;
+use super::reference::log::LogName;
 use super::{framed, text};
 
 /// The error of a node that is down, which refuses every operation.

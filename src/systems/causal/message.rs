@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::clock::{Clock, Node};
 use super::error::{AckError, FlushError, ReceiveError, Refusal, SubmitError};
 use super::local::Request;
-use super::log::LogName;
+use super::reference::log::LogName;
 use super::{framed, text};
 
 /// A decoded message with its vector clock, identified by `(sender, seq)`.

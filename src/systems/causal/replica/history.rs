@@ -26,12 +26,12 @@ pub struct MessageId {
 }
 
 /// A member and one of its incarnations.
-pub(super) type Origin = (Node, u64);
+pub(crate) type Origin = (Node, u64);
 
 /// The delivered messages of one incarnation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
-pub(super) struct Span {
-    pub(super) first: u64,
+pub(crate) struct Span {
+    pub(crate) first: u64,
     pub(super) last: u64,
     /// The member's latest messages before `first`. All are delivered, and their sequence numbers are below `first`.
     pub(super) parents: Vec<MessageId>,
@@ -39,7 +39,7 @@ pub(super) struct Span {
 
 /// A causally closed set of messages.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
-pub(super) struct History {
+pub(crate) struct History {
     spans: SortedMap<Origin, Span>,
     /// The last message of each incarnation, unless another incarnation continues from it. Sorted.
     heads: Vec<MessageId>,
@@ -51,7 +51,7 @@ pub(super) struct History {
 }
 
 impl MessageId {
-    pub(super) const fn new((member, incarnation): Origin, seq: u64) -> Self {
+    pub(crate) const fn new((member, incarnation): Origin, seq: u64) -> Self {
         Self {
             member,
             seq,
@@ -59,7 +59,7 @@ impl MessageId {
         }
     }
 
-    pub(super) const fn origin(self) -> Origin {
+    pub(crate) const fn origin(self) -> Origin {
         (self.member, self.incarnation)
     }
 }
@@ -111,7 +111,7 @@ impl History {
         self
     }
 
-    pub(super) const fn spans(&self) -> &SortedMap<Origin, Span> {
+    pub(crate) const fn spans(&self) -> &SortedMap<Origin, Span> {
         &self.spans
     }
 
@@ -124,7 +124,7 @@ impl History {
     }
 
     /// Returns the sequence number of an incarnation's last delivered message, or 0.
-    pub(super) fn last(&self, origin: Origin) -> u64 {
+    pub(crate) fn last(&self, origin: Origin) -> u64 {
         self.spans.get(&origin).map_or(0, |span| span.last)
     }
 

@@ -1,4 +1,4 @@
-//! The replica that nodes run: causal delivery that survives lost, restored and cloned disks (spec 6.9).
+//! The current core, which nodes run: causal delivery that survives lost, restored and cloned disks (spec 6.9).
 //!
 //! Guarantee: a message delivered by one live replica is eventually delivered by all that are connected to it, exactly
 //! once and in causal order, and replicas with equal heads have equal sets. Assumption: every start uses an incarnation
@@ -10,19 +10,17 @@
 //! Models: `causal/backups`, `causal/lost_disks`, `causal/relay`, `causal/restarts`.
 
 mod history;
-mod legacy;
 mod message;
 mod snapshot;
 mod store;
-mod wire;
+pub(super) mod wire;
 
 use std::sync::Arc;
 
 use serde::Serialize;
 
+pub use super::compat::bridge::{Bridge, Incompatible, LegacyRequest};
 pub use history::MessageId;
-pub(super) use legacy::read_annotation;
-pub use legacy::{Bridge, Incompatible, LegacyRequest};
 pub use store::{Progress, Store};
 pub use wire::{Update, UpdateError};
 
@@ -34,11 +32,11 @@ use wire::Kind;
 /// A running node of the framed profile.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Replica {
-    settings: Arc<Settings>,
-    incarnation: u64,
-    store: Store,
+    pub(super) settings: Arc<Settings>,
+    pub(super) incarnation: u64,
+    pub(super) store: Store,
     /// For each peer of an earlier release, the incarnation from which messages are accepted, or 0.
-    speaking: Vec<u64>,
+    pub(super) speaking: Vec<u64>,
 }
 
 /// A change of the [`Store`]. It must be written before any other result of its step is used.

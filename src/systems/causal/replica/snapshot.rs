@@ -13,8 +13,8 @@ use crate::map::SortedMap;
 const EMPTY: &Set<MessageId> = &Set::new();
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
-pub(super) struct Snapshot {
-    pub(super) history: History,
+pub(crate) struct Snapshot {
+    pub(crate) history: History,
     /// The OR-set of each user. Empty sets are not stored.
     pub(super) sets: SortedMap<Name, Set<MessageId>>,
 }
@@ -99,7 +99,7 @@ impl Snapshot {
     }
 
     /// Returns every add in the OR-sets: its user, element, adding message and contents.
-    pub(super) fn dots(&self) -> impl Iterator<Item = (&Name, &Pair, MessageId, Option<&Bytes>)> {
+    pub(crate) fn dots(&self) -> impl Iterator<Item = (&Name, &Pair, MessageId, Option<&Bytes>)> {
         self.sets.iter().flat_map(|(user, set)| {
             set.iter().flat_map(move |(pair, dots)| {
                 (dots.iter()).map(move |(id, contents)| (user, pair, *id, contents.as_ref()))

@@ -17,25 +17,25 @@ use crate::map::SortedMap;
 /// The durable state of a replica: a checkpoint with all later updates applied.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Store {
-    pub(super) snapshot: Snapshot,
+    pub(crate) snapshot: Snapshot,
     /// The latest delivered messages of each incarnation, kept while some peer lacks them.
     log: SortedMap<Origin, VecDeque<Bytes>>,
     log_bytes: usize,
     /// Received messages with an undelivered dependency, by sequence number.
     waiting: SortedMap<Origin, BTreeMap<u64, Message>>,
     /// The messages that each peer last reported having, indexed by member.
-    pub(super) peers: Vec<Peer>,
+    pub(crate) peers: Vec<Peer>,
 }
 
 /// A peer's latest report of the messages that it has. A report from another incarnation always replaces it, because a
 /// peer restored from a backup goes backwards.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
-pub(super) struct Peer {
-    pub(super) heads: Vec<MessageId>,
+pub(crate) struct Peer {
+    pub(crate) heads: Vec<MessageId>,
     /// The latest messages of this replica that the peer has confirmed, and that its `heads` may not reveal.
     confirmed: Vec<MessageId>,
     /// For a peer of an earlier release, its last known incarnation, or 0.
-    pub(super) legacy: Option<u64>,
+    pub(crate) legacy: Option<u64>,
     /// The peer's incarnation that sent the report, or 0 for an earlier release.
     incarnation: u64,
     /// The number of messages that the peer had delivered. It orders the reports of one incarnation.
@@ -249,7 +249,7 @@ impl Store {
     }
 
     /// Returns this node's messages that `peer` lacks, in order, or `None` if the log no longer has them all.
-    pub(super) fn own_records(
+    pub(crate) fn own_records(
         &self,
         settings: &Settings,
         peer: Node,
@@ -395,7 +395,7 @@ impl Store {
         Self::restore(settings, &wire::decode(bytes)?)
     }
 
-    pub(super) fn restore(
+    pub(crate) fn restore(
         settings: &Settings,
         checkpoint: &wire::Checkpoint,
     ) -> Result<Self, UpdateError> {

@@ -9,7 +9,7 @@ use crate::causal::{Group, Node, Profile, ReceiveError, Settings};
 
 /// A request or reply between two replicas. It is also the unit of a replica's journal.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Update(pub(super) Fields);
+pub struct Update(pub(crate) Fields);
 
 /// Why an update or checkpoint was rejected.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
@@ -43,41 +43,41 @@ pub(super) enum Kind {
 }
 
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub(super) struct Fields {
+pub(crate) struct Fields {
     #[prost(enumeration = "Kind", tag = "1")]
     pub(super) kind: i32,
     #[prost(message, optional, tag = "2")]
-    pub(super) sender: Option<Peer>,
+    pub(crate) sender: Option<Peer>,
     #[prost(bytes = "bytes", repeated, tag = "3")]
-    pub(super) messages: Vec<Bytes>,
+    pub(crate) messages: Vec<Bytes>,
     #[prost(message, optional, tag = "4")]
-    pub(super) snapshot: Option<Snapshot>,
+    pub(crate) snapshot: Option<Snapshot>,
 }
 
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub(super) struct Peer {
+pub(crate) struct Peer {
     #[prost(string, tag = "1")]
-    pub(super) name: String,
+    pub(crate) name: String,
     #[prost(message, repeated, tag = "2")]
-    pub(super) heads: Vec<Id>,
+    pub(crate) heads: Vec<Id>,
     #[prost(message, repeated, tag = "3")]
-    pub(super) confirmed: Vec<Id>,
+    pub(crate) confirmed: Vec<Id>,
     #[prost(fixed64, optional, tag = "4")]
-    pub(super) legacy: Option<u64>,
+    pub(crate) legacy: Option<u64>,
     #[prost(fixed64, tag = "5")]
-    pub(super) incarnation: u64,
+    pub(crate) incarnation: u64,
     #[prost(uint64, tag = "6")]
-    pub(super) delivered: u64,
+    pub(crate) delivered: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub(super) struct Id {
+pub(crate) struct Id {
     #[prost(string, tag = "1")]
-    pub(super) member: String,
+    pub(crate) member: String,
     #[prost(fixed64, tag = "2")]
-    pub(super) incarnation: u64,
+    pub(crate) incarnation: u64,
     #[prost(uint64, tag = "3")]
-    pub(super) seq: u64,
+    pub(crate) seq: u64,
 }
 
 /// The protobuf field that a replica appends to `Msg`, with the message's incarnation and dependencies. Earlier
@@ -91,53 +91,53 @@ pub(super) struct Extension {
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub(super) struct Identity {
     #[prost(fixed64, tag = "1")]
-    pub(super) incarnation: u64,
+    pub(crate) incarnation: u64,
     #[prost(message, repeated, tag = "2")]
     pub(super) past: Vec<Id>,
 }
 
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub(super) struct Snapshot {
+pub(crate) struct Snapshot {
     #[prost(message, repeated, tag = "1")]
-    pub(super) spans: Vec<Span>,
+    pub(crate) spans: Vec<Span>,
     #[prost(message, repeated, tag = "2")]
-    pub(super) elements: Vec<Element>,
+    pub(crate) elements: Vec<Element>,
 }
 
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub(super) struct Span {
+pub(crate) struct Span {
     #[prost(message, required, tag = "1")]
-    pub(super) first: Id,
+    pub(crate) first: Id,
     #[prost(uint64, tag = "2")]
-    pub(super) last: u64,
+    pub(crate) last: u64,
     #[prost(message, repeated, tag = "3")]
-    pub(super) parents: Vec<Id>,
+    pub(crate) parents: Vec<Id>,
 }
 
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub(super) struct Element {
+pub(crate) struct Element {
     #[prost(string, tag = "1")]
-    pub(super) user: String,
+    pub(crate) user: String,
     #[prost(string, tag = "2")]
-    pub(super) value: String,
+    pub(crate) value: String,
     #[prost(string, tag = "3")]
-    pub(super) tag: String,
+    pub(crate) tag: String,
     #[prost(message, required, tag = "4")]
-    pub(super) id: Id,
+    pub(crate) id: Id,
     #[prost(bytes = "bytes", optional, tag = "5")]
-    pub(super) contents: Option<Bytes>,
+    pub(crate) contents: Option<Bytes>,
 }
 
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub(super) struct Checkpoint {
+pub(crate) struct Checkpoint {
     #[prost(message, required, tag = "1")]
-    pub(super) snapshot: Snapshot,
+    pub(crate) snapshot: Snapshot,
     #[prost(bytes = "bytes", repeated, tag = "2")]
-    pub(super) log: Vec<Bytes>,
+    pub(crate) log: Vec<Bytes>,
     #[prost(bytes = "bytes", repeated, tag = "3")]
-    pub(super) waiting: Vec<Bytes>,
+    pub(crate) waiting: Vec<Bytes>,
     #[prost(message, repeated, tag = "4")]
-    pub(super) peers: Vec<Peer>,
+    pub(crate) peers: Vec<Peer>,
 }
 
 impl Update {
@@ -182,7 +182,7 @@ impl Update {
         Kind::try_from(self.0.kind).map_err(|error| UpdateError::Protobuf(error.to_string()))
     }
 
-    pub(super) fn of_messages(messages: Vec<Bytes>) -> Self {
+    pub(crate) fn of_messages(messages: Vec<Bytes>) -> Self {
         Self(Fields {
             messages,
             ..Fields::default()
@@ -199,7 +199,7 @@ impl Id {
         }
     }
 
-    pub(super) fn all(group: &Group, ids: &[MessageId]) -> Vec<Self> {
+    pub(crate) fn all(group: &Group, ids: &[MessageId]) -> Vec<Self> {
         ids.iter().map(|id| Self::of(group, *id)).collect()
     }
 
@@ -227,7 +227,7 @@ pub(super) fn member(group: &Group, name: &str) -> Result<Node, UpdateError> {
     member.ok_or_else(|| UpdateError::UnknownMember(name.to_owned()))
 }
 
-pub(super) fn peer(settings: &Settings, name: &str) -> Result<Node, UpdateError> {
+pub(crate) fn peer(settings: &Settings, name: &str) -> Result<Node, UpdateError> {
     let peer = member(&settings.group, name)?;
     (settings.is_peer(peer).then_some(peer)).ok_or(UpdateError::FromSelf)
 }

@@ -5,11 +5,11 @@ use std::num::NonZeroU64;
 use bytes::Bytes;
 
 use crate::causal::Name;
-use crate::causal::crash::CrashPoint;
 use crate::causal::group::Profile;
 use crate::causal::incarnation::Rejoin;
 use crate::causal::local::{FramedRequest, Request, TextRequest};
 use crate::causal::message::Input;
+use crate::causal::reference::crash::CrashPoint;
 use crate::replay::{Args, Flaw};
 
 use super::Words;

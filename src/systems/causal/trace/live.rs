@@ -6,7 +6,7 @@ use crate::causal::group::Group;
 use crate::causal::incarnation::Rejoin;
 use crate::causal::local::{FramedRequest, Request};
 use crate::causal::message::{Input, Output};
-use crate::causal::state::{Recovered, State};
+use crate::causal::reference::state::{Recovered, State};
 use crate::replay::{Answer, Args, Flaw};
 
 use super::Words;

@@ -6,15 +6,16 @@ use std::sync::Arc;
 use serde_json::{Map, Value, json};
 
 use crate::causal::Name;
+use crate::causal::Settings;
 use crate::causal::clock::{Clock, Node};
-use crate::causal::crash::CrashPoint;
 use crate::causal::error::{AckError, FlushError, ReceiveError, SubmitError};
 use crate::causal::group::{Group, Profile};
 use crate::causal::incarnation::Element;
 use crate::causal::message::{Applied, Delivery, Input, Output};
 use crate::causal::orset::{AnyDot, Set, UserSets};
+use crate::causal::reference::crash::CrashPoint;
+use crate::causal::reference::state::{Disk, Recovered, State};
 use crate::causal::replica::{Replica, Store};
-use crate::causal::state::{Disk, Recovered, Settings, State};
 use crate::causal::strategy::Strategies;
 use crate::machine::Machine;
 use crate::replay::Answer;

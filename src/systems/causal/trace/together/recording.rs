@@ -8,9 +8,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::history::{Effect, History, Line, Submission, dot_of};
+use crate::causal::compat::bridge::read_annotation;
 use crate::causal::incarnation::Rejoin;
-use crate::causal::log::framed_record;
-use crate::causal::replica::{Replica, Update, read_annotation};
+use crate::causal::reference::log::framed_record;
+use crate::causal::replica::{Replica, Update};
 use crate::causal::trace::call::Call;
 use crate::causal::trace::node::{Core, Nodes};
 use crate::causal::trace::{Op, Replay, Step, Words, replica};

@@ -1,0 +1,452 @@
+//! Properties of causal on a cluster (spec 8).
+
+use concord_systems::causal::strategy::Stamping;
+use concord_systems::causal::{Disk, Halt, Profile, Record};
+
+use crate::checker::{Fairness, Stated};
+use crate::cluster::{self, letter};
+use crate::predicates::{Crashed, crashed, crashes_reached, machines};
+use crate::violation::{braced, cause, holds};
+
+use super::history::{backlog, is_actionable};
+use super::protocol::{Call, Causal};
+use crate::causal::display::{self, Id};
+
+/// The cluster model of the causal protocol.
+pub(super) type Cluster = cluster::Cluster<Causal>;
+type Claim = crate::checker::Claim<Cluster>;
+pub(super) type GlobalState = cluster::State<Causal>;
+
+/// The fairness of the liveness properties: stopped nodes restart and apply their logs, partitions heal, and a message
+/// that is sent infinitely often arrives.
+const FAIR: Fairness = Fairness {
+    weak: &["start", "heal"],
+    strong: &["flush", "deliver", "apply"],
+};
+
+/// Returns the properties that apply within the cluster's bounds.
+pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
+    let fairness = match cluster.protocol.fair {
+        true => FAIR,
+        false => Fairness::default(),
+    };
+    // With late stamping, a node applies a message before its clock counts it.
+    let stamping = cluster.protocol.settings[0].strategies.stamping;
+    let is_stamped_first = stamping != Stamping::AtSend;
+    let crashes = cluster.bounds.faults.crashes > 0;
+    let mut calls = cluster
+        .bounds
+        .clients
+        .iter()
+        .flat_map(|client| &client.calls);
+    let has_strangers = calls.any(|call| matches!(call, Call::Stranger(_)));
+    let mut properties = vec![
+        Claim::always("causal_order", |_, state| {
+            !state.ghost().broken.causal_order
+        })
+        .stated(
+            "No node delivers a message before its causal predecessors: the messages that its \
+             sender had delivered or submitted earlier. Assumes that no disk is lost or restored.",
+        )
+        .named_in_spec()
+        .witness("waited_for_another")
+        .explains_path(cause!("causal_order")),
+        Claim::always("exactly_once", |_, state| {
+            !state.ghost().broken.exactly_once
+        })
+        .stated(
+            "No node delivers a message twice, and its sets equal the result of applying each \
+             delivered message once. Assumes that no disk is lost or restored.",
+        )
+        .named_in_spec()
+        .witness("duplicate_at_hand")
+        .explains_path(cause!("exactly_once")),
+        Claim::always("no_gap", |_, state| !state.ghost().broken.no_gap)
+            .stated("Each node delivers each sender's messages with consecutive sequence numbers.")
+            .named_in_spec()
+            .witness("waited_for_another")
+            .explains_path(cause!("no_gap")),
+        Claim::always("clock_is_delivered", clock_is_delivered)
+            .stated(
+                "Each entry of a node's vector clock equals its initial value plus the number of \
+                 messages delivered from that member. Assumes that no disk is lost or restored.",
+            )
+            .named_in_spec()
+            .witness("converged_after_every_fault")
+            .explains_path(cause!("clock_is_delivered"))
+            .when(is_stamped_first),
+        Claim::always("clock_monotone", |_, state| {
+            !state.ghost().broken.clock_monotone
+        })
+        .stated(
+            "No entry of a vector clock decreases, even across a crash. Assumes that no disk is \
+             lost or restored.",
+        )
+        .named_in_spec()
+        .witness("converged_after_every_fault")
+        .explains_path(cause!("clock_monotone")),
+        Claim::always("stamp_unique", |_, state| {
+            !state.ghost().broken.stamp_unique
+        })
+        .stated(
+            "A sender never reuses or skips a sequence number. Assumes that no disk is lost or \
+             restored.",
+        )
+        .named_in_spec()
+        .witness("converged_after_every_fault")
+        .explains_path(cause!("stamp_unique")),
+        Claim::always("no_loss", |_, state| !state.ghost().broken.no_loss)
+            .stated(
+                "A message that was acknowledged, or completely written to the send log, stays in \
+                 that log until every peer has stored or delivered it. Assumes that no disk is \
+                 lost or restored.",
+            )
+            .named_in_spec()
+            .witness("converged_after_every_fault")
+            .explains_path(cause!("no_loss")),
+        Claim::always("ack_honest", |_, state| !state.ghost().broken.ack_honest)
+            .stated(
+                "A node records a message as confirmed only if the peer has durably stored it. \
+                 Assumes that no disk is lost or restored.",
+            )
+            .named_in_spec()
+            .witness("converged_after_every_fault")
+            .explains_path(cause!("ack_honest")),
+        Claim::always("log_drains", log_drains)
+            .stated(
+                "After a node applies its receive log, only messages with undelivered \
+                 dependencies remain. When the cluster is quiescent, all send and receive logs \
+                 are empty.",
+            )
+            .named_in_spec()
+            .witness("duplicate_at_hand")
+            .explains_path(cause!("log_drains")),
+        Claim::always("no_poison", no_poison)
+            .stated(match has_strangers {
+                true => {
+                    "A node never halts because of a payload, malformed input, or a clock that \
+                     names a non-member."
+                }
+                false => {
+                    "A member's message never halts a node, even if its payload is not a valid \
+                     operation."
+                }
+            })
+            .named_in_spec()
+            .witness("opaque_delivered")
+            .explains_path(cause!("no_poison")),
+        Claim::always("convergence", convergence)
+            .stated(
+                "Nodes with equal clocks have equal sets. When the cluster is quiescent, all \
+                 clocks and sets are equal. Assumes that no disk is lost or restored.",
+            )
+            .named_in_spec()
+            .witness("concurrent_messages")
+            .explains_path(cause!("convergence"))
+            .when(is_stamped_first),
+        Claim::always("codec_round_trip", |_, state| {
+            !state.ghost().broken.codec_round_trip
+        })
+        .stated("Every sent message decodes to the message that was submitted.")
+        .named_in_spec()
+        .witness("rest_after_work")
+        .explains_path(cause!("codec_round_trip")),
+        Claim::leads_to(
+            "eventual_delivery",
+            undelivered,
+            delivered_everywhere,
+            fairness,
+        )
+        .stated(
+            "Every message that was acknowledged, or completely written to the send log, is \
+             eventually delivered at all nodes. Assumes that every stopped node, including the \
+             sender, restarts with its disk intact.",
+        )
+        .named_in_spec()
+        .witness("converged_after_every_fault")
+        .explains_path(cause!("eventual_delivery")),
+        Claim::leads_to("progress", work_left, no_work_left, fairness)
+            .stated(
+                "Every deliverable message in a receive log is eventually delivered, every \
+                 duplicate is purged, and no node loops forever on one entry.",
+            )
+            .named_in_spec()
+            .witness("converged_after_every_fault")
+            .explains_path(cause!("progress")),
+        Claim::always("flush_offers_all", |_, state| {
+            !state.ghost().broken.flush_offers_all
+        })
+        .stated(
+            "A flush sends a transfer to a peer that has unconfirmed messages, regardless of the \
+             other peers' confirmations (spec 6.3).",
+        )
+        .witness("rest_after_work")
+        .explains_path(cause!("flush_offers_all")),
+        Claim::sometimes("waited_for_another", waited_for_another)
+            .stated("A received message waits for a message from a different sender."),
+        Claim::sometimes("duplicate_at_hand", duplicate_at_hand)
+            .stated("A receive log holds a duplicate of a delivered message."),
+        Claim::sometimes("concurrent_messages", concurrent_messages)
+            .stated("Two messages are concurrent: neither happened before the other."),
+        Claim::sometimes("opaque_delivered", opaque_delivered).stated(
+            "A payload that is not a valid operation is delivered at a node other than its \
+             sender.",
+        ),
+        Claim::sometimes("rest_after_work", rest_after_work)
+            .stated("All clients are done and the cluster is quiescent."),
+        Claim::sometimes("converged_after_every_fault", converged_after_every_fault).stated(
+            "All budgeted faults have occurred, all clients are done, and every node has \
+             delivered every message.",
+        ),
+        Claim::sometimes("crashed_idle", crashed_idle)
+            .stated("A node crashed between two operations while one of its logs was not empty.")
+            .when(crashes),
+        Claim::sometimes("torn_tail_on_disk", torn_tail_on_disk)
+            .stated("A log ends with a torn record.")
+            .when(crashes),
+    ];
+    properties.extend(crashes_reached(
+        cluster,
+        CRASHED,
+        "A node crashed at this crash point (spec 6.5) during an operation.",
+    ));
+    properties
+}
+
+/// Returns the properties of a fault-free cluster whose clients run every operation.
+pub(super) fn of_operations(cluster: &Cluster) -> Vec<Stated<Cluster>> {
+    const CLAIMED: &[&str] = &[
+        "no_poison",
+        "convergence",
+        "concurrent_messages",
+        "opaque_delivered",
+        "rest_after_work",
+    ];
+    // No variant of `causal/framed_operations` violates these properties.
+    const OF_TEXT: &[&str] = &["exactly_once", "codec_round_trip"];
+    let is_text = cluster.protocol.settings[0].profile == Profile::Text;
+    let mut properties = properties(cluster);
+    properties.retain(|property| {
+        let name = &property.claim.name;
+        CLAIMED.contains(name) || is_text && OF_TEXT.contains(name)
+    });
+    for property in &mut properties {
+        // No message arrives twice here, so the interesting case is concurrent messages.
+        if property.claim.name == "exactly_once" {
+            property.witness = Some("concurrent_messages");
+        }
+    }
+    properties
+}
+
+/// One `sometimes` property for each crash point within a step.
+const CRASHED: &[Crashed<Causal>] = crashed!(
+    "",
+    "send_torn",
+    "send_after_log",
+    "send_after_state",
+    "receive_torn",
+    "receive_after_log",
+    "apply_before_state",
+    "apply_after_state",
+    "ack_before_truncate",
+);
+
+/// Returns the state record of each running node.
+fn records(state: &GlobalState) -> impl Iterator<Item = (usize, &Record)> {
+    let machines = state.machines();
+    machines.map(|(node, machine)| (node, machine.record()))
+}
+
+fn disks<'a>(cluster: &'a Cluster, state: &'a GlobalState) -> impl Iterator<Item = &'a Disk> {
+    state
+        .hosts
+        .iter()
+        .map(|host| host.durable(&cluster.protocol))
+}
+
+fn clock_is_delivered(cluster: &Cluster, state: &GlobalState) -> bool {
+    let counts = |(node, record): (usize, &Record)| {
+        let initial = &cluster.protocol.settings[node].initial;
+        let delivered = state.ghost().delivered.get(node);
+        cluster.protocol.settings[node].group.nodes().all(|member| {
+            let ids = delivered.into_iter().flat_map(|set| set.keys());
+            let count = ids.filter(|id| id.0 == member).count() as u64;
+            holds!(
+                record.clock.get(member) == initial.get(member) + count,
+                "{} has clock {}, but started at {} and delivered {}",
+                letter(node as u8),
+                display::clock(&record.clock),
+                display::clock(initial),
+                display::ids(delivered.into_iter().flat_map(|set| set.keys()))
+            )
+        })
+    };
+    records(state).all(counts)
+}
+
+fn log_drains(cluster: &Cluster, state: &GlobalState) -> bool {
+    let settings = &cluster.protocol.settings[0];
+    let empty = |(node, disk): (u8, &Disk)| {
+        holds!(
+            disk.receive_log.is_empty() && disk.send_log.is_empty(),
+            "all nodes are idle, but {} still has send log {} and receive log {}",
+            letter(node),
+            braced(display::log(settings, &disk.send_log)),
+            braced(display::log(settings, &disk.receive_log))
+        )
+    };
+    !state.ghost().broken.log_drains
+        && (!at_rest(cluster, state) || (0..).zip(disks(cluster, state)).all(empty))
+}
+
+fn no_poison(_: &Cluster, state: &GlobalState) -> bool {
+    state.machines().all(|(node, machine)| {
+        holds!(
+            machine.halted() != Some(Halt::Died),
+            "{} halted with a fatal error, with sets {} and receive log {}",
+            letter(node as u8),
+            display::sets(machine.record()),
+            braced(display::log(
+                machine.settings(),
+                &machine.disk().receive_log
+            ))
+        )
+    })
+}
+
+fn convergence(cluster: &Cluster, state: &GlobalState) -> bool {
+    let all: Vec<(usize, &Record)> = records(state).collect();
+    let agree = all.iter().enumerate().all(|(at, one)| {
+        all[at + 1..].iter().all(|other| {
+            holds!(
+                one.1.clock != other.1.clock || one.1.payload == other.1.payload,
+                "{}",
+                display::divergence([*one, *other])
+            )
+        })
+    });
+    let has_same_clock = |two: &[(usize, &Record)]| {
+        holds!(
+            two[0].1.clock == two[1].1.clock,
+            "all nodes are idle and {}",
+            display::divergence([two[0], two[1]])
+        )
+    };
+    agree && (!at_rest(cluster, state) || all.windows(2).all(has_same_clock))
+}
+
+/// Returns whether the cluster is quiescent: all nodes run and are idle, all clients are done, and nothing is in
+/// flight.
+fn at_rest(cluster: &Cluster, state: &GlobalState) -> bool {
+    use crate::cluster::Protocol as _;
+    cluster.all_running(state)
+        && cluster.nothing_in_flight(state)
+        && cluster.clients_done(state)
+        && machines(state).all(|machine| cluster.protocol.ticks(machine).is_empty())
+}
+
+fn undelivered(cluster: &Cluster, state: &GlobalState) -> bool {
+    !delivered_everywhere(cluster, state)
+}
+
+fn delivered_everywhere(_: &Cluster, state: &GlobalState) -> bool {
+    let ghost = state.ghost();
+    let everywhere = |id: &Id| {
+        (0..).zip(&ghost.delivered).all(|(node, delivered)| {
+            holds!(
+                delivered.contains(id),
+                "{} was submitted, but {} has delivered only {}",
+                display::id(*id),
+                letter(node),
+                display::ids(delivered.keys())
+            )
+        })
+    };
+    ghost.promised.keys().all(everywhere)
+}
+
+fn work_left(cluster: &Cluster, state: &GlobalState) -> bool {
+    !no_work_left(cluster, state)
+}
+
+fn no_work_left(_: &Cluster, state: &GlobalState) -> bool {
+    state.machines().all(|(node, machine)| {
+        holds!(
+            machine.halted() != Some(Halt::Spins),
+            "{} at clock {} loops forever over its receive log {}",
+            letter(node as u8),
+            display::clock(&machine.record().clock),
+            braced(display::log(
+                machine.settings(),
+                &machine.disk().receive_log
+            ))
+        ) && holds!(!is_actionable(machine), "{}", backlog(machine))
+    })
+}
+
+fn waited_for_another(_: &Cluster, state: &GlobalState) -> bool {
+    machines(state).any(|machine| {
+        let clock = machine.record().clock.entries();
+        machine.received().any(|entry| {
+            let stamp = entry.message.stamp.entries();
+            let sender = entry.message.sender.index();
+            (0..clock.len()).any(|node| node != sender && stamp[node] > clock[node])
+        })
+    })
+}
+
+fn duplicate_at_hand(_: &Cluster, state: &GlobalState) -> bool {
+    machines(state).any(|machine| {
+        let clock = &machine.record().clock;
+        let mut received = machine.received();
+        received.any(|entry| entry.message.seq() <= clock.get(entry.message.sender))
+    })
+}
+
+fn concurrent_messages(_: &Cluster, state: &GlobalState) -> bool {
+    let stamps: Vec<_> = state
+        .ghost()
+        .messages
+        .values()
+        .map(|message| &message.stamp)
+        .collect();
+    let below = |one: &[u64], other: &[u64]| one.iter().zip(other).all(|(one, other)| one <= other);
+    stamps.iter().any(|one| {
+        let one = one.entries();
+        let mut others = stamps.iter().map(|other| other.entries());
+        others.any(|other| !below(one, other) && !below(other, one))
+    })
+}
+
+fn opaque_delivered(_: &Cluster, state: &GlobalState) -> bool {
+    let opaque = state.ghost().messages.iter();
+    let mut opaque = opaque.filter(|(_, message)| message.operation.is_none());
+    opaque.any(|(id, _)| {
+        let delivered = state.ghost().delivered.iter();
+        delivered.filter(|delivered| delivered.contains(id)).count() > 1
+    })
+}
+
+fn rest_after_work(cluster: &Cluster, state: &GlobalState) -> bool {
+    at_rest(cluster, state) && !state.ghost().messages.is_empty()
+}
+
+fn converged_after_every_fault(cluster: &Cluster, state: &GlobalState) -> bool {
+    cluster.spent(state) == cluster.bounds.faults
+        && rest_after_work(cluster, state)
+        && delivered_everywhere(cluster, state)
+}
+
+fn crashed_idle(cluster: &Cluster, state: &GlobalState) -> bool {
+    let points = cluster.declared_crash_points();
+    let stopped = state.hosts.iter().filter(|host| host.machine.is_none());
+    let mut stopped = stopped.map(|host| host.durable(&cluster.protocol));
+    !points.iter().any(|point| cluster.struck(state, point))
+        && stopped.any(|disk| !disk.send_log.is_empty() || !disk.receive_log.is_empty())
+}
+
+fn torn_tail_on_disk(cluster: &Cluster, state: &GlobalState) -> bool {
+    disks(cluster, state)
+        .any(|disk| !disk.send_log.tail().is_empty() || !disk.receive_log.tail().is_empty())
+}

@@ -1,0 +1,73 @@
+//! Seeded bugs: accepting invalid transfers (D6, D18, D33), and confirming too early.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::super::wire::{Admitted, Decoded, Transfer};
+use crate::causal::Settings;
+use crate::causal::clock::Clock;
+use crate::causal::error::ReceiveError;
+use crate::causal::message::{Message, Output};
+use crate::causal::reference::state::State;
+use crate::causal::strategy::{Confirmation, Overflow};
+
+/// Accepts a transfer even if it cannot be decoded or unframed (D6).
+pub(in super::super) fn transfer(
+    settings: &Settings,
+    wire: &Bytes,
+) -> Result<Transfer, ReceiveError> {
+    let Ok((append, records)) = settings.records(wire) else {
+        let (append, messages) = (wire.clone(), Vec::new());
+        return Ok(Transfer { append, messages });
+    };
+    let messages =
+        records
+            .iter()
+            .enumerate()
+            .map(|(index, record)| match settings.decode(record) {
+                Ok(decoded) => settings.admit(index, decoded),
+                Err(_) => Ok(Admitted::Undecodable),
+            });
+    let messages: Result<_, _> = messages.collect();
+    let messages = messages?;
+    Ok(Transfer { append, messages })
+}
+
+/// Accepts a message without membership checks. If it is from or depends on a non-member, it is never delivered.
+/// Missing and negative entries count as 0 (D33).
+pub(in super::super) fn admit(settings: &Settings, decoded: Decoded) -> Admitted {
+    let group = &settings.group;
+    let Some(sender) = group.node(&decoded.sender) else {
+        return Admitted::Never;
+    };
+    let mut stamp = Clock::zero(group.size());
+    for (name, value) in decoded.clock {
+        let value = u64::try_from(value).unwrap_or(0);
+        match group.node(&name) {
+            Some(node) => stamp.set(node, value),
+            None if value > 0 => return Admitted::Never,
+            None => {}
+        }
+    }
+    Admitted::Message(Arc::new(Message {
+        sender,
+        stamp,
+        operation: decoded.operation,
+    }))
+}
+
+/// Confirms a transfer before it is synced, by swapping the last two outputs.
+pub(in super::super) fn confirm_before_sync(state: &State, outputs: &mut [Output]) {
+    if state.settings.strategies.confirmation == Confirmation::BeforeSync
+        && let [.., sync, answer] = outputs
+    {
+        std::mem::swap(sync, answer);
+    }
+}
+
+/// Returns whether a message may have sequence number 0, because the sender's counter can wrap around (defect D18).
+pub(in super::super) fn has_wrapped(settings: &Settings, decoded: &Decoded) -> bool {
+    let mut names = decoded.clock.iter().map(|(name, _)| name);
+    settings.strategies.overflow == Overflow::Wraps && names.any(|name| *name == decoded.sender)
+}

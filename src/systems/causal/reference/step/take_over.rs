@@ -1,0 +1,144 @@
+//! State transfer: a node that lacks messages adopts the state of other members (spec 6.8).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::send::Payload;
+use super::wire::text_operation;
+use crate::causal::clock::{Clock, Node};
+use crate::causal::group::Profile;
+use crate::causal::incarnation::{Held, TakeOverError};
+use crate::causal::message::{Change, Entry};
+use crate::causal::reference::delivery::Found;
+use crate::causal::reference::log::{Log, framed_record};
+use crate::causal::reference::record::Record;
+use crate::causal::reference::state::{Disk, State};
+use crate::causal::{framed, text};
+use crate::map::SortedSet;
+
+impl State {
+    /// Returns this node's disk after merging another member's state snapshot into it.
+    pub(in crate::causal) fn joined(&self, held: &Held) -> Result<Disk, TakeOverError> {
+        let settings = &self.settings;
+        let known = held.clock.get(settings.me);
+        if known > self.own() {
+            return Err(TakeOverError::Missing { seq: known });
+        }
+        let mut disk = self.disk.clone();
+        disk.record.join(&held.clock, &held.payload);
+        // The disk is saved as new files, whose records are numbered from 0. Later purges refer to those numbers.
+        disk.receive_log = Log::read(settings.profile, disk.receive_log.bytes());
+        for entry in &held.log {
+            if entry.message.sender != settings.me {
+                let framed = framed_record(settings.profile, &entry.record);
+                disk.receive_log.append(&framed);
+            }
+        }
+        Ok(disk)
+    }
+
+    /// Returns this node's disk after replacing its state with the merged snapshots of `peers`. Received messages are
+    /// kept. The node's own messages get new vector clocks, except those up to `common` that a peer has.
+    pub(in crate::causal) fn taken_over(
+        &self,
+        peers: &[(Node, Held)],
+        common: u64,
+    ) -> Result<Disk, TakeOverError> {
+        let settings = &self.settings;
+        let me = settings.me;
+        let mut record = Record::new(settings.initial.clone(), me);
+        for (_, held) in peers {
+            record.join(&held.clock, &held.payload);
+        }
+        let logs = peers.iter().flat_map(|(_, held)| &held.log);
+        let waiting = self.deliver_all(logs.chain(self.received()), &mut record);
+        if let Some(own) = waiting.iter().find(|entry| entry.message.sender == me) {
+            let seq = own.message.seq();
+            return Err(TakeOverError::Missing { seq });
+        }
+        let last = record.clock.get(me);
+        record.cursors = Clock::from_entries(record.cursors.entries().iter().map(|_| last));
+        let mut sent = Vec::new();
+        for entry in &self.sent {
+            let seq = entry.message.seq();
+            if seq > common || seq > last {
+                let entry = self.stamped_anew(entry, &record)?;
+                record.change(
+                    &Change::Delivered(Arc::clone(&entry.message)),
+                    &settings.strategies,
+                );
+                sent.push(entry);
+            }
+        }
+        let log = |entries: &[Entry]| {
+            let records = entries.iter();
+            let framed = records.map(|entry| framed_record(settings.profile, &entry.record));
+            let framed: Vec<Bytes> = framed.collect();
+            Log::read(settings.profile, framed.concat().into())
+        };
+        Ok(Disk {
+            record,
+            send_log: log(&sent),
+            receive_log: log(&waiting),
+            clock_file: None,
+            areas: SortedSet::new(),
+        })
+    }
+
+    /// Delivers all deliverable entries, including this node's own, and returns the rest.
+    fn deliver_all<'a>(
+        &self,
+        entries: impl Iterator<Item = &'a Entry>,
+        record: &mut Record,
+    ) -> Vec<Entry> {
+        let mut pending = self.settings.no_entries();
+        let mut seen = BTreeSet::new();
+        for (id, entry) in entries.enumerate() {
+            if seen.insert((entry.message.sender, entry.message.seq())) {
+                pending.push(id as u64, entry.clone());
+            }
+        }
+        while let Some(found) = pending.next(&record.clock) {
+            if let Found::Apply { item, .. } = found {
+                let message = item.message;
+                let change = Change::Delivered(Arc::clone(&message));
+                record.change(&change, &self.settings.strategies);
+                pending.delivered(message.sender, message.seq(), &record.clock);
+            }
+        }
+        pending.iter().map(|(_, entry)| entry.clone()).collect()
+    }
+
+    /// Gives a message of this node a new vector clock, as if it were submitted now.
+    fn stamped_anew(&self, entry: &Entry, record: &Record) -> Result<Entry, TakeOverError> {
+        const DECODED: &str = "the send log holds messages that were decoded before";
+        let settings = &self.settings;
+        let payload = match settings.profile {
+            Profile::Text => {
+                let payload = text::parse_message(&entry.record).expect(DECODED).payload;
+                let operation = text_operation(&payload);
+                Payload::Text(
+                    payload,
+                    operation.and_then(|operation| match operation {
+                        crate::causal::Operation::Text(operation) => Some(operation),
+                        crate::causal::Operation::Framed(_) => None,
+                    }),
+                )
+            }
+            Profile::Framed => {
+                Payload::Framed(Box::new(framed::Msg::decode(&entry.record).expect(DECODED)))
+            }
+        };
+        let mut stamp = record.clock.clone();
+        let next = settings.after(stamp.get(settings.me));
+        stamp.set(settings.me, next.map_err(|_| TakeOverError::ClockOverflow)?);
+        let draft = settings.stamped(payload, stamp);
+        let draft = draft.map_err(|_| TakeOverError::ClockOverflow)?;
+        Ok(Entry {
+            record: draft.record,
+            message: draft.message,
+        })
+    }
+}
