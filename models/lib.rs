@@ -24,7 +24,7 @@ mod violation;
 
 pub use concord_checker::*;
 
-use registry::System;
+use registry::{Subject, System};
 
 /// Every system, in the order of reports.
 // Each `SYSTEM` names functions. A closure in a constant is compiled again by every crate that uses the constant.
@@ -36,3 +36,12 @@ pub const SYSTEMS: &[System] = &[
     pullsync::SYSTEM,
     catalog::SYSTEM,
 ];
+
+/// Boxes models with a summary that names the core that they check.
+fn checking(
+    summary: &'static str,
+    models: impl IntoIterator<Item = check::Named>,
+) -> impl Iterator<Item = Box<dyn Subject>> {
+    let models = models.into_iter();
+    models.map(move |model| model.with_summary(summary).into())
+}

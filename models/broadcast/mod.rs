@@ -20,8 +20,8 @@ use concord_systems::broadcast::{Strategies, trace};
 use concord_systems::replay::Replayed;
 
 use crate::check::{Check, model_with};
-use crate::lockstep;
 use crate::registry::{Budget, NotExpressible, Source, Subject, System};
+use crate::{checking, lockstep};
 
 use properties::properties;
 use variants::variants;
@@ -54,6 +54,9 @@ pub const SYSTEM: System = System {
     ],
 };
 
+const CORE: &str =
+    "Checks the current core, `broadcast::Channel`, which `Broadcaster` and nodes run.";
+
 fn models() -> Vec<Box<dyn Subject>> {
     let model = |name, build: fn(Budget) -> Threads, variants| {
         let check = move |budget| {
@@ -68,7 +71,7 @@ fn models() -> Vec<Box<dyn Subject>> {
         model("broadcast/capacity_two", capacity_two, variants(TWO)),
         lockstep::model::<steps::Steps>(),
     ];
-    models.map(Into::into).into()
+    checking(CORE, models).collect()
 }
 
 fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {

@@ -11,8 +11,8 @@ pub mod store;
 use concord_systems::catalog::trace;
 use concord_systems::replay::Replayed;
 
-use crate::lockstep;
 use crate::registry::{NotExpressible, Source, Subject, System};
+use crate::{checking, lockstep};
 
 /// The catalog's entry in the registry.
 pub const SYSTEM: System = System {
@@ -23,19 +23,19 @@ pub const SYSTEM: System = System {
     not_expressible: NOT_EXPRESSIBLE,
 };
 
+const CORE: &str =
+    "Checks the current core, `catalog::Task`, `Engine` or `Store`, which users run.";
+
 fn models() -> Vec<Box<dyn Subject>> {
-    [
+    let models = [
         nodes::models(),
         engine::models(),
         commits::models(),
         store::models(),
         records::models(),
         vec![lockstep::model::<large_store::LargeStore>()],
-    ]
-    .into_iter()
-    .flatten()
-    .map(Into::into)
-    .collect()
+    ];
+    checking(CORE, models.into_iter().flatten()).collect()
 }
 
 fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {

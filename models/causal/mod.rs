@@ -19,8 +19,8 @@ use concord_systems::causal::{Clock, Group, Profile, Settings, Strategies, trace
 use concord_systems::replay::Replayed;
 
 use crate::check::model_with;
-use crate::lockstep;
 use crate::registry::{NotExpressible, Source, Subject, System};
+use crate::{checking, lockstep};
 
 pub use reference::protocol::{Applies, Call, Causal, Packet, Tick, Wire};
 
@@ -34,23 +34,28 @@ pub const SYSTEM: System = System {
     not_expressible: NOT_EXPRESSIBLE,
 };
 
+const NODE: &str = "Checks the current core, `causal::replica::Replica`, which nodes run.";
+const CODEC: &str = "Checks the current core's decoder, `causal::framed`, which nodes run.";
+const REFERENCE: &str =
+    "Checks the reference core, `causal::State` or a part of it, which nodes do not run.";
+const COMPAT: &str =
+    "Checks compatibility code, `causal::incarnation`: the handshake of storage format 2.";
+
 fn models() -> Vec<Box<dyn Subject>> {
     let incarnations = model_with(
         "causal/incarnations",
         incarnations::check,
         incarnations::variants(),
     );
-    let models = reference::models()
-        .into_iter()
-        .chain([
-            incarnations,
-            lockstep::model::<reference::delivery::Delivery>(),
-            lockstep::model::<node::wire::Wire>(),
-            reference::crdt::model(),
-        ])
-        .chain(reference::scenarios::models())
-        .chain(node::models());
-    models.map(Into::into).collect()
+    let delivery = lockstep::model::<reference::delivery::Delivery>();
+    checking(REFERENCE, reference::models())
+        .chain(checking(COMPAT, [incarnations]))
+        .chain(checking(REFERENCE, [delivery]))
+        .chain(checking(CODEC, [lockstep::model::<node::wire::Wire>()]))
+        .chain(checking(REFERENCE, [reference::crdt::model()]))
+        .chain(checking(REFERENCE, reference::scenarios::models()))
+        .chain(checking(NODE, node::models()))
+        .collect()
 }
 
 fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {

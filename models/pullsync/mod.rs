@@ -10,8 +10,8 @@ mod wire;
 use concord_systems::pullsync::trace;
 use concord_systems::replay::Replayed;
 
-use crate::lockstep;
 use crate::registry::{NotExpressible, Source, Subject, System};
+use crate::{checking, lockstep};
 
 /// Pullsync's entry in the registry.
 pub const SYSTEM: System = System {
@@ -23,13 +23,15 @@ pub const SYSTEM: System = System {
     not_expressible: NOT_EXPRESSIBLE,
 };
 
+const CORE: &str = "Checks the current core, `pullsync::Node` or a part of it, which nodes run.";
+
 fn models() -> Vec<Box<dyn Subject>> {
     let mut models = chain::models();
     models.push(stream::model());
     models.push(intervals::model());
     models.push(lockstep::model::<large_intervals::LargeSet>());
     models.push(lockstep::model::<wire::Wire>());
-    models.into_iter().map(Into::into).collect()
+    checking(CORE, models).collect()
 }
 
 fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {

@@ -18,9 +18,9 @@ use concord_systems::stats::{Layout, Op, Strategies, trace};
 use crate::check::{Check, model_with};
 use crate::checker::claims;
 use crate::cluster::ClusterBounds;
-use crate::lockstep;
 use crate::merkle::pair;
 use crate::registry::{Budget, NotExpressible, Source, Subject, System};
+use crate::{checking, lockstep};
 
 use properties::Cluster;
 
@@ -51,6 +51,8 @@ pub const SYSTEM: System = System {
     ],
 };
 
+const CORE: &str = "Checks the current core, `stats::State`, which counter nodes run for posts.";
+
 fn models() -> Vec<Box<dyn Subject>> {
     let models = [
         model_with("stats/documented", documented, variants::documented()),
@@ -59,7 +61,7 @@ fn models() -> Vec<Box<dyn Subject>> {
         lockstep::model::<calls::Calls>(),
         model_with("stats/failures", failures, variants::failures()),
     ];
-    models.map(Into::into).into()
+    checking(CORE, models).collect()
 }
 
 fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {

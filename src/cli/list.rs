@@ -1,13 +1,12 @@
 //! `concord list`: lists systems, models, properties and variants.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use anyhow::Result;
 use clap::Args;
 use concord_checker::checker::FairKinds;
-use concord_checker::registry::{
-    ListedModel, ListedProperty, Listing, Origin, Status, System, Variant,
-};
+use concord_checker::registry::{ListedModel, ListedProperty, Listing, Origin, Status, Variant};
 
 use crate::options::Format;
 use crate::registry::{Registry, Which};
@@ -49,7 +48,7 @@ impl List {
         match self.format {
             Format::Json => console.print_document(&listing)?,
             Format::Human => {
-                let text = human(registry.systems, &listing, console.width);
+                let text = human(registry, &listing, console.width);
                 console.print(text.expect(WRITABLE))?;
             }
         }
@@ -90,17 +89,24 @@ impl List {
 }
 
 fn human(
-    systems: &[System],
+    registry: &Registry,
     listing: &Listing,
     terminal: Option<usize>,
 ) -> Result<String, std::fmt::Error> {
     let mut out = String::new();
+    let summaries = registry
+        .subjects()
+        .map(|model| (model.name(), model.summary()));
+    let summaries = BTreeMap::from_iter(summaries);
     for listed in &listing.systems {
-        let summary = systems.iter().find(|system| system.name == listed.name);
+        let summary = registry
+            .systems
+            .iter()
+            .find(|system| system.name == listed.name);
         let summary = summary.map_or("", |system| system.summary);
         writeln!(out, "{BOLD}{}{BOLD:#}  {summary}", listed.name)?;
         for model in &listed.models {
-            write_model(&mut out, model, terminal)?;
+            write_model(&mut out, model, summaries[model.name], terminal)?;
         }
         if !listed.not_expressible.is_empty() {
             writeln!(out, "\n  no model can express")?;
@@ -114,8 +120,20 @@ fn human(
     Ok(out)
 }
 
-fn write_model(out: &mut String, model: &ListedModel, terminal: Option<usize>) -> std::fmt::Result {
+fn write_model(
+    out: &mut String,
+    model: &ListedModel,
+    summary: &str,
+    terminal: Option<usize>,
+) -> std::fmt::Result {
     writeln!(out, "\n  {BOLD}{}{BOLD:#}", model.name)?;
+    if !summary.is_empty() {
+        writeln!(
+            out,
+            "{}",
+            text::wrap(&format!("    {summary}"), 4, terminal)
+        )?;
+    }
     for budget in ["quick", "full"] {
         let bounds = text::bounds(
             &model.bounds[budget],

@@ -204,6 +204,10 @@ impl Variant {
 pub trait Subject: Send + Sync {
     /// Returns the model's name, as in `concord check counter/replicated`.
     fn name(&self) -> &'static str;
+    /// Returns a sentence that describes the model, or an empty string.
+    fn summary(&self) -> &'static str {
+        ""
+    }
     /// Returns the bounds of the correct model.
     fn bounds(&self, budget: Budget) -> Bounds;
     /// Returns the documentation of every property.

@@ -25,6 +25,7 @@ use crate::search::limits::{Limits, Observer};
 #[derive(Clone)]
 pub struct Named {
     pub(super) name: &'static str,
+    pub(super) summary: &'static str,
     pub(super) properties: Vec<Property>,
     pub(super) variants: Vec<Variant>,
     quick: Source,
@@ -70,6 +71,7 @@ impl Named {
     fn new(name: &'static str, quick: Source) -> Self {
         Named {
             name,
+            summary: "",
             properties: quick.documented(),
             variants: Vec::new(),
             quick,
@@ -105,6 +107,12 @@ impl Named {
             named.faulty.push(source(Budget::Quick, Some(variant)));
         }
         named
+    }
+
+    /// Sets the sentence that `list` prints below the model's name.
+    #[must_use]
+    pub fn with_summary(self, summary: &'static str) -> Self {
+        Named { summary, ..self }
     }
 
     /// Sets the larger model that `--budget full` checks.

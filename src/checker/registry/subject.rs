@@ -64,6 +64,10 @@ impl<T: Registered> Subject for T {
         self.documented().0
     }
 
+    fn summary(&self) -> &'static str {
+        self.named().summary
+    }
+
     fn properties(&self) -> &[Property] {
         self.documented().1
     }
