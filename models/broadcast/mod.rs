@@ -3,6 +3,7 @@
 //! The calls have the names of the specification: `Receive` queues a message from the network, `Next` takes a message
 //! from the queue or waits for one, and `Broadcast` publishes a message.
 
+#[doc(hidden)]
 pub mod cases;
 mod causes;
 mod history;
@@ -26,6 +27,7 @@ use crate::{checking, lockstep};
 use properties::properties;
 use variants::variants;
 
+#[doc(hidden)]
 pub use threads::{Action, Call, End, Process, Program, Publications, Returned, Thread, Threads};
 
 /// The registry entry of the broadcaster system.

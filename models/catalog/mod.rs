@@ -4,8 +4,10 @@ mod commits;
 mod display;
 mod engine;
 mod large_store;
+#[doc(hidden)]
 pub mod nodes;
 mod records;
+#[doc(hidden)]
 pub mod store;
 
 use concord_systems::catalog::trace;

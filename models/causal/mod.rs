@@ -7,10 +7,12 @@ mod calls;
 mod display;
 mod incarnations;
 mod node;
+#[doc(hidden)]
 pub mod oracle;
 mod records;
 mod reference;
 mod text;
+#[doc(hidden)]
 pub mod workload;
 
 use std::sync::Arc;
@@ -22,7 +24,9 @@ use crate::check::model_with;
 use crate::registry::{NotExpressible, Source, Subject, System};
 use crate::{checking, lockstep};
 
-pub use reference::protocol::{Applies, Call, Causal, Packet, Tick, Wire};
+#[doc(hidden)]
+pub use reference::protocol::{Applies, Causal, Tick, Wire};
+pub use reference::protocol::{Call, Packet};
 
 /// Causal's entry in the registry.
 pub const SYSTEM: System = System {

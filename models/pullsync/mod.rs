@@ -1,5 +1,6 @@
 //! Models of pullsync: chains of nodes, one exchange at the byte level, and the interval set data structure.
 
+#[doc(hidden)]
 pub mod chain;
 mod display;
 mod intervals;

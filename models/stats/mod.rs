@@ -24,6 +24,7 @@ use crate::{checking, lockstep};
 
 use properties::Cluster;
 
+#[doc(hidden)]
 pub use protocol::{Call, Identities, Stats};
 
 /// The registry entry of the tweet statistics system.

@@ -1,29 +1,28 @@
 //! Switches between correct and defective broadcaster behavior: upstream's current and former defects, and seeded bugs.
 
-use serde::Serialize;
+use crate::choices::{choices, strategies};
 
-use crate::choices::choices;
-
-/// A broadcaster's choice between correct and defective behaviour, for each defect. Use [`Strategies::CORRECT`] in
-/// production; [`Strategies::UPSTREAM`] reproduces upstream.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub struct Strategies {
-    /// How an incoming message is handled if the queue is full (B-3, B-H2, B-H4).
-    pub overflow: Overflow,
-    /// The result of taking a message from a closed, empty queue (B-1).
-    pub drained: Drained,
-    /// How consumers are told that the parent context is cancelled (B-2).
-    pub shutdown: Shutdown,
-    /// Whether consumers learn of dropped messages (B-5).
-    pub losses: Losses,
-    /// How the queue is closed (B-H3, B-H5).
-    pub close: Close,
-    /// Whether a publication holds the mutex (B-H6).
-    pub publication: Publication,
-    /// How a consumer starts to wait for a message, and how it is woken.
-    pub waiting: Waiting,
-    /// An additional seeded bug, if any.
-    pub mutation: Mutation,
+strategies! {
+    /// A broadcaster's choice between correct and defective behaviour, for each defect. Use [`Strategies::CORRECT`] in
+    /// production; [`Strategies::UPSTREAM`] reproduces upstream.
+    pub struct Strategies {
+        /// How an incoming message is handled if the queue is full (B-3, B-H2, B-H4).
+        pub overflow: Overflow,
+        /// The result of taking a message from a closed, empty queue (B-1).
+        pub drained: Drained,
+        /// How consumers are told that the parent context is cancelled (B-2).
+        pub shutdown: Shutdown,
+        /// Whether consumers learn of dropped messages (B-5).
+        pub losses: Losses,
+        /// How the queue is closed (B-H3, B-H5).
+        pub close: Close,
+        /// Whether a publication holds the mutex (B-H6).
+        pub publication: Publication,
+        /// How a consumer starts to wait for a message, and how it is woken.
+        pub waiting: Waiting,
+        /// An additional seeded bug, if any.
+        pub mutation: Mutation,
+    }
 }
 
 choices! {

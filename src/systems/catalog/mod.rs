@@ -22,6 +22,7 @@ pub mod shell;
 mod state;
 mod step;
 pub mod store;
+#[doc(hidden)]
 pub mod strategy;
 pub mod task;
 pub mod trace;

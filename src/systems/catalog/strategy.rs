@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 
-use crate::choices::choices;
+use crate::choices::{choices, strategies};
 
 /// The settings of a catalog, its nodes and its store. Use [`Settings::strict`] in production.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -14,6 +14,24 @@ pub struct Settings {
     pub admission: Admission,
     /// The enabled defects, if any.
     pub strategies: Strategies,
+}
+
+/// The catalog's feature level: the base catalog, or the catalog with deltas and history.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
+pub enum Level {
+    /// The base catalog (spec sections 2 to 12).
+    One,
+    /// The catalog with a delta log, a history of recent tables and ownership checks on commit (spec section 13).
+    Two,
+}
+
+/// How strictly a save validates the route table (spec 6).
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
+pub enum Admission {
+    /// Saves reject overlapping routes and the reuse of old route ids.
+    Strict,
+    /// Saves accept overlapping routes and reused route ids, as upstream does.
+    Permissive,
 }
 
 impl Settings {
@@ -33,96 +51,83 @@ impl Settings {
     }
 }
 
-/// The choice between correct and defective behaviour, for each defect. [`Strategies::CORRECT`] follows the spec.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub struct Strategies {
-    /// The error for a truncated route record (D1).
-    pub truncation: Truncation,
-    /// When a save chooses its commit timestamp (D2).
-    pub timestamp: Timestamp,
-    /// How a bootstrap reacts when another node writes the initial table first (D3).
-    pub late_bootstrap: LateBootstrap,
-    /// Whether a save rejects overlapping routes (D4).
-    pub neighbours: Neighbours,
-    /// Whether a save rejects the reuse of old route ids (D5).
-    pub retired: Retired,
-    /// Whether a batch with an unknown mutation is written in part (D6).
-    pub batch: Batch,
-    /// Whether a forward scan includes its end key (D7).
-    pub scan_end: ScanEnd,
-    /// Whether the halves of a route that is split for its load inherit its state (D8).
-    pub halves: Halves,
-    /// Whether a split fails if the node's engine already has a newer table (D9).
-    pub stale_after_split: StaleAfterSplit,
-    /// The order in which an engine lists routes with equal start keys (D10).
-    pub equal_starts: EqualStarts,
-    /// Whether the number of old deltas that one save deletes is bounded (D11).
-    pub clean_up: CleanUp,
-    /// When a save checks for conflicts (C3).
-    pub conflict_check: ConflictCheck,
-    /// When the last commit timestamp is raised (C4).
-    pub watermark: Watermark,
-    /// Whether an engine rejects older snapshots (seeded bug).
-    pub stale: Stale,
-    /// Whether a save can lower the stored next route id (seeded bug).
-    pub counter: Counter,
-    /// Whether splits write complete deltas (seeded bug).
-    pub split_delta: SplitDelta,
-    /// Whether an engine rejects a delta that does not apply to its version (seeded bug).
-    pub delta_base: DeltaBase,
-    /// Whether the children of a durable split inherit the parent route's state (seeded bug).
-    pub children: Children,
-    /// The timestamp at which a sync reads the routes (seeded bug).
-    pub sync_read: SyncRead,
-    /// Whether a read of the delta log returns all missed deltas, or only the newest (seeded bug).
-    pub log_read: LogRead,
-    /// Whether an engine's history records the new or the replaced table for a version (seeded bug).
-    pub ring: Ring,
-    /// The catalog versions at which `verify_commit` checks key ownership (seeded bug).
-    pub guard: Guard,
-    /// Whether an engine checks a route's load again just before splitting it (seeded bug).
-    pub second_look: SecondLook,
-    /// Whether a route record without an end key decodes as unbounded (seeded bug).
-    pub open_end: OpenEnd,
-    /// Whether bytes after a route record are rejected (seeded bug).
-    pub surplus: Surplus,
-    /// Whether routes and deltas are validated before they are written (seeded bug).
-    pub validation: Validation,
-    /// Whether the halves of a route that is split for its load start with load 0 (seeded bug).
-    pub half_loads: HalfLoads,
-    /// Whether an engine rejects snapshots with overlapping routes (seeded bug).
-    pub overlapping: Overlapping,
-    /// Whether installing a snapshot checks the version again (seeded bug).
-    pub recheck: Recheck,
-    /// The versions of a key that compaction drops (seeded bug).
-    pub compaction: Compaction,
-    /// Whether a newer tombstone counts as a write conflict (seeded bug).
-    pub conflicts: Conflicts,
-    /// Whether reads at compacted timestamps are rejected (seeded bug).
-    pub read_guard: ReadGuard,
-    /// Whether an expired version hides older ones (seeded bug).
-    pub expiry: Expiry,
-    /// Whether a put or deletion can lower the store's last commit timestamp (seeded bug).
-    pub last_commit: LastCommit,
-    /// Whether a rollback also restores the store's global timestamps (seeded bug).
-    pub rollback: Rollback,
+strategies! {
+    /// The choice between correct and defective behaviour, for each defect. [`Strategies::CORRECT`] follows the spec.
+    pub struct Strategies {
+        /// The error for a truncated route record (D1).
+        pub truncation: Truncation,
+        /// When a save chooses its commit timestamp (D2).
+        pub timestamp: Timestamp,
+        /// How a bootstrap reacts when another node writes the initial table first (D3).
+        pub late_bootstrap: LateBootstrap,
+        /// Whether a save rejects overlapping routes (D4).
+        pub neighbours: Neighbours,
+        /// Whether a save rejects the reuse of old route ids (D5).
+        pub retired: Retired,
+        /// Whether a batch with an unknown mutation is written in part (D6).
+        pub batch: Batch,
+        /// Whether a forward scan includes its end key (D7).
+        pub scan_end: ScanEnd,
+        /// Whether the halves of a route that is split for its load inherit its state (D8).
+        pub halves: Halves,
+        /// Whether a split fails if the node's engine already has a newer table (D9).
+        pub stale_after_split: StaleAfterSplit,
+        /// The order in which an engine lists routes with equal start keys (D10).
+        pub equal_starts: EqualStarts,
+        /// Whether the number of old deltas that one save deletes is bounded (D11).
+        pub clean_up: CleanUp,
+        /// When a save checks for conflicts (C3).
+        pub conflict_check: ConflictCheck,
+        /// When the last commit timestamp is raised (C4).
+        pub watermark: Watermark,
+        /// Whether an engine rejects older snapshots (seeded bug).
+        pub stale: Stale,
+        /// Whether a save can lower the stored next route id (seeded bug).
+        pub counter: Counter,
+        /// Whether splits write complete deltas (seeded bug).
+        pub split_delta: SplitDelta,
+        /// Whether an engine rejects a delta that does not apply to its version (seeded bug).
+        pub delta_base: DeltaBase,
+        /// Whether the children of a durable split inherit the parent route's state (seeded bug).
+        pub children: Children,
+        /// The timestamp at which a sync reads the routes (seeded bug).
+        pub sync_read: SyncRead,
+        /// Whether a read of the delta log returns all missed deltas, or only the newest (seeded bug).
+        pub log_read: LogRead,
+        /// Whether an engine's history records the new or the replaced table for a version (seeded bug).
+        pub ring: Ring,
+        /// The catalog versions at which `verify_commit` checks key ownership (seeded bug).
+        pub guard: Guard,
+        /// Whether an engine checks a route's load again just before splitting it (seeded bug).
+        pub second_look: SecondLook,
+        /// Whether a route record without an end key decodes as unbounded (seeded bug).
+        pub open_end: OpenEnd,
+        /// Whether bytes after a route record are rejected (seeded bug).
+        pub surplus: Surplus,
+        /// Whether routes and deltas are validated before they are written (seeded bug).
+        pub validation: Validation,
+        /// Whether the halves of a route that is split for its load start with load 0 (seeded bug).
+        pub half_loads: HalfLoads,
+        /// Whether an engine rejects snapshots with overlapping routes (seeded bug).
+        pub overlapping: Overlapping,
+        /// Whether installing a snapshot checks the version again (seeded bug).
+        pub recheck: Recheck,
+        /// The versions of a key that compaction drops (seeded bug).
+        pub compaction: Compaction,
+        /// Whether a newer tombstone counts as a write conflict (seeded bug).
+        pub conflicts: Conflicts,
+        /// Whether reads at compacted timestamps are rejected (seeded bug).
+        pub read_guard: ReadGuard,
+        /// Whether an expired version hides older ones (seeded bug).
+        pub expiry: Expiry,
+        /// Whether a put or deletion can lower the store's last commit timestamp (seeded bug).
+        pub last_commit: LastCommit,
+        /// Whether a rollback also restores the store's global timestamps (seeded bug).
+        pub rollback: Rollback,
+    }
 }
 
 choices! {
-    /// The catalog's feature level: the base catalog, or the catalog with deltas and history.
-    Level {
-        /// The base catalog (spec sections 2 to 12).
-        One,
-        /// The catalog with a delta log, a history of recent tables and ownership checks on commit (spec section 13).
-        Two,
-    }
-    /// How strictly a save validates the route table (spec 6).
-    Admission {
-        /// Saves reject overlapping routes and the reuse of old route ids.
-        Strict,
-        /// Saves accept overlapping routes and reused route ids, as upstream does.
-        Permissive,
-    }
     /// The error for a route record that ends within a field.
     Truncation {
         /// A truncated route record is reported as invalid (spec 3.2).

@@ -26,6 +26,7 @@ mod reference;
 pub mod replica;
 mod settings;
 pub mod shell;
+#[doc(hidden)]
 pub mod strategy;
 pub mod trace;
 

@@ -1,56 +1,55 @@
 //! Switches between correct and defective behavior: one per known upstream defect (spec 9) or additional seeded bug.
 
-use serde::Serialize;
+use crate::choices::{choices, strategies};
 
-use crate::choices::choices;
-
-/// The correct or defective behaviors that a node uses. Production nodes use [`Strategies::CORRECT`].
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub struct Strategies {
-    /// How already delivered messages are recognized (upstream defect D1).
-    pub duplicates: Duplicates,
-    /// Which messages must be delivered before another (spec 2, rule 4).
-    pub dependencies: Dependencies,
-    /// The order of the disk writes when a message is submitted (upstream defects D2, D31).
-    pub submit_order: SubmitOrder,
-    /// When a message gets its vector clock (upstream defect D3).
-    pub stamping: Stamping,
-    /// When a message counts as stored by a peer (upstream defect D4).
-    pub confirmation: Confirmation,
-    /// The order of the disk writes when a message is delivered (upstream defect D5).
-    pub delivery_order: DeliveryOrder,
-    /// How undecodable input is handled (upstream defect D6).
-    pub malformed: Malformed,
-    /// How recovery handles an incomplete record at the end of a log (upstream defects D7, D8).
-    pub torn_tail: TornTail,
-    /// Whether entries are removed from a log atomically (upstream defect D9).
-    pub removal: Removal,
-    /// Whether the clock is saved atomically (upstream defect D10).
-    pub clock_save: ClockSave,
-    /// Whether a node has one receiver, or one per peer (upstream defect D11).
-    pub receivers: Receivers,
-    /// Whether one unresponsive peer blocks transfers to the others (upstream defect D12).
-    pub sending: Sending,
-    /// How the scan of the receive log handles an entry that is not yet deliverable (upstream defect D16).
-    pub waiting_entry: WaitingEntry,
-    /// Whether delivered entries are removed from the receive log (upstream defect D17).
-    pub delivered_entries: DeliveredEntries,
-    /// How clock overflow is handled (upstream defect D18).
-    pub overflow: Overflow,
-    /// How the mail contents in a rename operation are parsed (upstream defect D19).
-    pub rename: RenameContents,
-    /// Whether fields are checked for separators before they are written (upstream defect D20).
-    pub representable: Representable,
-    /// The effect of creating a mailbox on the mails already in it (upstream defect D25).
-    pub create: CreateEffect,
-    /// Which mails are removed when a mailbox is deleted (upstream defect D26).
-    pub delete: DeleteEffect,
-    /// How an OR-set add is identified (upstream defects D27, D28).
-    pub identity: Identity,
-    /// The effect of removing an OR-set element that is absent (upstream defect D29).
-    pub absent: Absent,
-    /// Whether received messages are checked for group membership (upstream defect D33).
-    pub membership: Membership,
+strategies! {
+    /// The correct or defective behaviors that a node uses. Production nodes use [`Strategies::CORRECT`].
+    pub struct Strategies {
+        /// How already delivered messages are recognized (upstream defect D1).
+        pub duplicates: Duplicates,
+        /// Which messages must be delivered before another (spec 2, rule 4).
+        pub dependencies: Dependencies,
+        /// The order of the disk writes when a message is submitted (upstream defects D2, D31).
+        pub submit_order: SubmitOrder,
+        /// When a message gets its vector clock (upstream defect D3).
+        pub stamping: Stamping,
+        /// When a message counts as stored by a peer (upstream defect D4).
+        pub confirmation: Confirmation,
+        /// The order of the disk writes when a message is delivered (upstream defect D5).
+        pub delivery_order: DeliveryOrder,
+        /// How undecodable input is handled (upstream defect D6).
+        pub malformed: Malformed,
+        /// How recovery handles an incomplete record at the end of a log (upstream defects D7, D8).
+        pub torn_tail: TornTail,
+        /// Whether entries are removed from a log atomically (upstream defect D9).
+        pub removal: Removal,
+        /// Whether the clock is saved atomically (upstream defect D10).
+        pub clock_save: ClockSave,
+        /// Whether a node has one receiver, or one per peer (upstream defect D11).
+        pub receivers: Receivers,
+        /// Whether one unresponsive peer blocks transfers to the others (upstream defect D12).
+        pub sending: Sending,
+        /// How the scan of the receive log handles an entry that is not yet deliverable (upstream defect D16).
+        pub waiting_entry: WaitingEntry,
+        /// Whether delivered entries are removed from the receive log (upstream defect D17).
+        pub delivered_entries: DeliveredEntries,
+        /// How clock overflow is handled (upstream defect D18).
+        pub overflow: Overflow,
+        /// How the mail contents in a rename operation are parsed (upstream defect D19).
+        pub rename: RenameContents,
+        /// Whether fields are checked for separators before they are written (upstream defect D20).
+        pub representable: Representable,
+        /// The effect of creating a mailbox on the mails already in it (upstream defect D25).
+        pub create: CreateEffect,
+        /// Which mails are removed when a mailbox is deleted (upstream defect D26).
+        pub delete: DeleteEffect,
+        /// How an OR-set add is identified (upstream defects D27, D28).
+        pub identity: Identity,
+        /// The effect of removing an OR-set element that is absent (upstream defect D29).
+        pub absent: Absent,
+        /// Whether received messages are checked for group membership (upstream defect D33).
+        pub membership: Membership,
+    }
 }
 
 choices! {

@@ -1,27 +1,26 @@
 //! The choices in which the correct store differs from upstream and from seeded bugs.
 
-use serde::Serialize;
+use crate::choices::{choices, strategies};
 
-use crate::choices::choices;
-
-/// A store's choice between correct and defective behavior, for each defect. Use [`Strategies::CORRECT`] in production;
-/// [`Strategies::UPSTREAM`] reproduces upstream.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub struct Strategies {
-    /// Whether a local write reaches the disk atomically (upstream defect C-2).
-    pub local_write: LocalWrite,
-    /// When an announced block becomes a head, relative to the traversal of its ancestors (upstream defect C-4).
-    pub walk_root: WalkRoot,
-    /// Whether a crash while merging announced blocks leaves the dirty flag set (upstream defect C-5).
-    pub interruption: Interruption,
-    /// Whether the first fetch of an empty replica can time out (upstream defect C-14).
-    pub first_fetch: FirstFetch,
-    /// The handling of a fetched parent block that cannot be decoded (upstream defect C-15).
-    pub unreadable: Unreadable,
-    /// Which of two writes to one key wins.
-    pub merge: Merge,
-    /// How the DAG height of a local write's block is chosen.
-    pub height: Height,
+strategies! {
+    /// A store's choice between correct and defective behavior, for each defect. Use [`Strategies::CORRECT`] in production;
+    /// [`Strategies::UPSTREAM`] reproduces upstream.
+    pub struct Strategies {
+        /// Whether a local write reaches the disk atomically (upstream defect C-2).
+        pub local_write: LocalWrite,
+        /// When an announced block becomes a head, relative to the traversal of its ancestors (upstream defect C-4).
+        pub walk_root: WalkRoot,
+        /// Whether a crash while merging announced blocks leaves the dirty flag set (upstream defect C-5).
+        pub interruption: Interruption,
+        /// Whether the first fetch of an empty replica can time out (upstream defect C-14).
+        pub first_fetch: FirstFetch,
+        /// The handling of a fetched parent block that cannot be decoded (upstream defect C-15).
+        pub unreadable: Unreadable,
+        /// Which of two writes to one key wins.
+        pub merge: Merge,
+        /// How the DAG height of a local write's block is chosen.
+        pub height: Height,
+    }
 }
 
 choices! {

@@ -28,6 +28,7 @@ pub mod shell;
 mod space;
 mod state;
 pub mod store;
+#[doc(hidden)]
 pub mod strategy;
 pub mod trace;
 pub mod wire;

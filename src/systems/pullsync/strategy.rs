@@ -1,109 +1,110 @@
 //! Switches between correct and defective behavior: one per known upstream defect (spec 11) or additional seeded bug.
 
-use serde::Serialize;
+use crate::choices::{choices, strategies};
 
-use crate::choices::choices;
-
-/// The correct or defective behaviors that a node uses. Production nodes use [`Strategies::CORRECT`].
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub struct Strategies {
-    /// The behavior of interval sets (D1 to D5, D7).
-    pub intervals: Intervals,
-    /// How an invalid bin in a request is handled (D22).
-    pub bin: BinCheck,
-    /// How an invalid range in a request is handled (D23).
-    pub range: RangeCheck,
-    /// How a bin's cursor is computed (D30).
-    pub cursor: Cursor,
-    /// How a failed index scan is handled (D31).
-    pub failed_scan: FailedScan,
-    /// Whether cached chunks count as present (D20).
-    pub presence: Presence,
-    /// How chunks deleted after the offer are handled (D29).
-    pub collected: Collected,
-    /// How a repeated hash in an offer is handled (D13).
-    pub repeats: Repeats,
-    /// How a zero hash in an offer is handled (D14).
-    pub zero: ZeroAddress,
-    /// How the highest bin ID that an offer claims to cover is validated (D15, D16).
-    pub topmost: Topmost,
-    /// How an unverifiable stamp is handled (D17).
-    pub stamps: Stamps,
-    /// Whether a storage error is reported when the stream also broke (D18).
-    pub put_error: PutError,
-    /// When received chunks are reported (D19).
-    pub hook: Hook,
-    /// Whether a partly delivered page is recorded as synced (D43).
-    pub partial: Partial,
-    /// Whether request IDs are scoped by peer (D24).
-    pub keys: Keys,
-    /// Which registration an ending handler removes (D25).
-    pub unregister: Unregister,
-    /// How a cancel that arrives before its request is handled (D26).
-    pub early_cancel: EarlyCancel,
-    /// How a `Want` message that arrives before the offer is sent is handled (D12).
-    pub early_want: EarlyWant,
-    /// The effect of closing the node twice (D33).
-    pub second_close: SecondClose,
-    /// The deadline for sending a cancel (D27).
-    pub cancel_deadline: CancelDeadline,
-    /// Whether a cancel is sent for a stream that never opened (D28).
-    pub unopened: Unopened,
-    /// Whether adding a pulled range to an interval set is atomic (D35).
-    pub sealing: Sealing,
-    /// Whether a failed worker is restarted (D36).
-    pub failed_worker: FailedWorker,
-    /// Whether a dropped peer's cursors are kept (D37).
-    pub returning: Returning,
-    /// How a cursor list of the wrong length is handled (D38).
-    pub wrong_length: WrongLength,
-    /// Whether cursor fetches are concurrent (D39).
-    pub fetching: Fetching,
-    /// How an interval set beyond the peer's cursor is handled (D40).
-    pub lost_database: LostDatabase,
-    /// Whether eviction resets the interval sets (D41).
-    pub eviction: Eviction,
-    /// How workers choose their ranges (D42).
-    pub ranges: Ranges,
-    /// Where a live worker resumes after a failure (D44).
-    pub live_retry: LiveRetry,
-    /// How storage keys are matched to bins (D45).
-    pub keys_of_bins: KeysOfBins,
-    /// When writes that peers can observe are synced.
-    pub syncing: Syncing,
-    /// Whether delivered chunks are validated.
-    pub content: Content,
-    /// Whether unsolicited deliveries are accepted.
-    pub solicited: Solicited,
-    /// Whether offers respect the page limit.
-    pub pages: Pages,
-    /// How storing an already indexed chunk is handled.
-    pub again: Again,
-    /// How the next bin ID is chosen.
-    pub numbers: Numbers,
-    /// Whether a disconnected peer's handlers are cancelled.
-    pub gone: Gone,
-    /// How a peer's lost or restored store is detected.
-    pub epochs: Epochs,
-    /// How a repeated upload with another stamp is handled.
-    pub restamped: Restamped,
+strategies! {
+    /// The correct or defective behaviors that a node uses. Production nodes use [`Strategies::CORRECT`].
+    pub struct Strategies {
+        /// The behavior of interval sets (D1 to D5, D7).
+        pub intervals: Intervals,
+        /// How an invalid bin in a request is handled (D22).
+        pub bin: BinCheck,
+        /// How an invalid range in a request is handled (D23).
+        pub range: RangeCheck,
+        /// How a bin's cursor is computed (D30).
+        pub cursor: Cursor,
+        /// How a failed index scan is handled (D31).
+        pub failed_scan: FailedScan,
+        /// Whether cached chunks count as present (D20).
+        pub presence: Presence,
+        /// How chunks deleted after the offer are handled (D29).
+        pub collected: Collected,
+        /// How a repeated hash in an offer is handled (D13).
+        pub repeats: Repeats,
+        /// How a zero hash in an offer is handled (D14).
+        pub zero: ZeroAddress,
+        /// How the highest bin ID that an offer claims to cover is validated (D15, D16).
+        pub topmost: Topmost,
+        /// How an unverifiable stamp is handled (D17).
+        pub stamps: Stamps,
+        /// Whether a storage error is reported when the stream also broke (D18).
+        pub put_error: PutError,
+        /// When received chunks are reported (D19).
+        pub hook: Hook,
+        /// Whether a partly delivered page is recorded as synced (D43).
+        pub partial: Partial,
+        /// Whether request IDs are scoped by peer (D24).
+        pub keys: Keys,
+        /// Which registration an ending handler removes (D25).
+        pub unregister: Unregister,
+        /// How a cancel that arrives before its request is handled (D26).
+        pub early_cancel: EarlyCancel,
+        /// How a `Want` message that arrives before the offer is sent is handled (D12).
+        pub early_want: EarlyWant,
+        /// The effect of closing the node twice (D33).
+        pub second_close: SecondClose,
+        /// The deadline for sending a cancel (D27).
+        pub cancel_deadline: CancelDeadline,
+        /// Whether a cancel is sent for a stream that never opened (D28).
+        pub unopened: Unopened,
+        /// Whether adding a pulled range to an interval set is atomic (D35).
+        pub sealing: Sealing,
+        /// Whether a failed worker is restarted (D36).
+        pub failed_worker: FailedWorker,
+        /// Whether a dropped peer's cursors are kept (D37).
+        pub returning: Returning,
+        /// How a cursor list of the wrong length is handled (D38).
+        pub wrong_length: WrongLength,
+        /// Whether cursor fetches are concurrent (D39).
+        pub fetching: Fetching,
+        /// How an interval set beyond the peer's cursor is handled (D40).
+        pub lost_database: LostDatabase,
+        /// Whether eviction resets the interval sets (D41).
+        pub eviction: Eviction,
+        /// How workers choose their ranges (D42).
+        pub ranges: Ranges,
+        /// Where a live worker resumes after a failure (D44).
+        pub live_retry: LiveRetry,
+        /// How storage keys are matched to bins (D45).
+        pub keys_of_bins: KeysOfBins,
+        /// When writes that peers can observe are synced.
+        pub syncing: Syncing,
+        /// Whether delivered chunks are validated.
+        pub content: Content,
+        /// Whether unsolicited deliveries are accepted.
+        pub solicited: Solicited,
+        /// Whether offers respect the page limit.
+        pub pages: Pages,
+        /// How storing an already indexed chunk is handled.
+        pub again: Again,
+        /// How the next bin ID is chosen.
+        pub numbers: Numbers,
+        /// Whether a disconnected peer's handlers are cancelled.
+        pub gone: Gone,
+        /// How a peer's lost or restored store is detected.
+        pub epochs: Epochs,
+        /// How a repeated upload with another stamp is handled.
+        pub restamped: Restamped,
+    }
 }
 
-/// The correct or defective behaviors of interval set insertion, search and parsing.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub struct Intervals {
-    /// How a range inside an existing one is added (D1).
-    pub inside: Inside,
-    /// How arithmetic at `u64::MAX` behaves (D2).
-    pub edge: Edge,
-    /// How an inverted range is handled (D3).
-    pub inverted: Inverted,
-    /// The gap reported for a full set (D4).
-    pub full: Full,
-    /// How a gap that ends at 0 is reported (D5).
-    pub zero_end: ZeroEnd,
-    /// Whether parsing replaces a set atomically (D7).
-    pub parse: Parse,
+strategies! {
+    /// The correct or defective behaviors of interval set insertion, search and parsing.
+    #[doc(hidden)]
+    pub struct Intervals {
+        /// How a range inside an existing one is added (D1).
+        pub inside: Inside,
+        /// How arithmetic at `u64::MAX` behaves (D2).
+        pub edge: Edge,
+        /// How an inverted range is handled (D3).
+        pub inverted: Inverted,
+        /// The gap reported for a full set (D4).
+        pub full: Full,
+        /// How a gap that ends at 0 is reported (D5).
+        pub zero_end: ZeroEnd,
+        /// Whether parsing replaces a set atomically (D7).
+        pub parse: Parse,
+    }
 }
 
 choices! {

@@ -3,49 +3,48 @@
 //! The key layout (T-1) is a format, not a strategy: see [`super::Layout`]. The loss of a disk (T-3) has no fix in this
 //! design.
 
-use serde::Serialize;
-
-use crate::choices::choices;
+use crate::choices::{choices, strategies};
 use crate::merkle;
 
-/// A node's choice between correct and defective behaviour, for each defect. [`Strategies::CORRECT`] is the best that
-/// this design allows; [`Strategies::UPSTREAM`] reproduces upstream, with retweets corrected.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub struct Strategies {
-    /// The result of a failed store query (T-2).
-    pub query_failure: QueryFailure,
-    /// Whether a node's calls overlap (T-4).
-    pub calls: Calls,
-    /// The value that a call writes to the replicated store (T-4, T-15; spec section 6, items 2 and 3).
-    pub put_value: PutValue,
-    /// Whether counts made without a store are visible (T-5).
-    pub history: History,
-    /// How a retweet raises the local counter (T-6).
-    pub retweets: RetweetCounter,
-    /// Whether repeated retweets and replies count again (T-7).
-    pub repeats: Repeats,
-    /// The result of a like or an unlike (T-8).
-    pub like_result: LikeResult,
-    /// The counter that a deleted reply lowers (T-9).
-    pub reply_parent: ReplyParent,
-    /// The id under which a retweet of the user's own tweet is stored (T-10).
-    pub own_retweet: OwnRetweet,
-    /// Whether deleting a tweet removes its author's like (T-12).
-    pub deletion: Deletion,
-    /// The handling of a store write that fails after the local commit (T-13).
-    pub put_failure: PutFailure,
-    /// The effect of a repeated like on the store (T-14).
-    pub repeated_like: RepeatedLike,
-    /// The id under which replies are counted in the store (T-17).
-    pub replies_under: RepliesUnder,
-    /// Whether a counter's sum includes the entries of other ids that are nested under its key (T-18).
-    pub isolation: Isolation,
-    /// How the list of users who like a tweet matches the tweet id (T-19).
-    pub listing: Listing,
-    /// Whether a local counter stops at 0 (STA-8).
-    pub subtraction: Subtraction,
-    /// The strategies of the replicated store.
-    pub store: merkle::Strategies,
+strategies! {
+    /// A node's choice between correct and defective behaviour, for each defect. [`Strategies::CORRECT`] is the best that
+    /// this design allows; [`Strategies::UPSTREAM`] reproduces upstream, with retweets corrected.
+    pub struct Strategies {
+        /// The result of a failed store query (T-2).
+        pub query_failure: QueryFailure,
+        /// Whether a node's calls overlap (T-4).
+        pub calls: Calls,
+        /// The value that a call writes to the replicated store (T-4, T-15; spec section 6, items 2 and 3).
+        pub put_value: PutValue,
+        /// Whether counts made without a store are visible (T-5).
+        pub history: History,
+        /// How a retweet raises the local counter (T-6).
+        pub retweets: RetweetCounter,
+        /// Whether repeated retweets and replies count again (T-7).
+        pub repeats: Repeats,
+        /// The result of a like or an unlike (T-8).
+        pub like_result: LikeResult,
+        /// The counter that a deleted reply lowers (T-9).
+        pub reply_parent: ReplyParent,
+        /// The id under which a retweet of the user's own tweet is stored (T-10).
+        pub own_retweet: OwnRetweet,
+        /// Whether deleting a tweet removes its author's like (T-12).
+        pub deletion: Deletion,
+        /// The handling of a store write that fails after the local commit (T-13).
+        pub put_failure: PutFailure,
+        /// The effect of a repeated like on the store (T-14).
+        pub repeated_like: RepeatedLike,
+        /// The id under which replies are counted in the store (T-17).
+        pub replies_under: RepliesUnder,
+        /// Whether a counter's sum includes the entries of other ids that are nested under its key (T-18).
+        pub isolation: Isolation,
+        /// How the list of users who like a tweet matches the tweet id (T-19).
+        pub listing: Listing,
+        /// Whether a local counter stops at 0 (STA-8).
+        pub subtraction: Subtraction,
+        /// The strategies of the replicated store.
+        pub store: merkle::Strategies,
+    }
 }
 
 choices! {

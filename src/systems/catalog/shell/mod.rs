@@ -55,4 +55,5 @@ pub use access::Accessor;
 pub use engine::SharedEngine;
 pub use found::{Found, Seen};
 pub use reader::Reader;
+#[doc(hidden)]
 pub use stripes::{Collect, Counting, Strategies};

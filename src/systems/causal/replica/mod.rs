@@ -9,17 +9,20 @@
 //!
 //! Models: `causal/backups`, `causal/lost_disks`, `causal/relay`, `causal/restarts`.
 
+mod defect;
 mod history;
 mod message;
 mod snapshot;
 mod store;
 pub(super) mod wire;
 
+use std::fmt;
 use std::sync::Arc;
 
 use serde::Serialize;
 
 pub use super::compat::bridge::{Bridge, Incompatible, LegacyRequest};
+pub use defect::Defect;
 pub use history::MessageId;
 pub use store::{Progress, Store};
 pub use wire::{Update, UpdateError};
@@ -30,13 +33,27 @@ use store::UpdateResult;
 use wire::Kind;
 
 /// A running node of the framed profile.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub struct Replica {
     pub(super) settings: Arc<Settings>,
     pub(super) incarnation: u64,
     pub(super) store: Store,
     /// For each peer of an earlier release, the incarnation from which messages are accepted, or 0.
     pub(super) speaking: Vec<u64>,
+    #[serde(skip)]
+    defect: Option<Defect>,
+}
+
+// Omits `defect`, because saved counterexamples identify a state by its JSON or its `Debug` text.
+impl fmt::Debug for Replica {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Replica")
+            .field("settings", &self.settings)
+            .field("incarnation", &self.incarnation)
+            .field("store", &self.store)
+            .field("speaking", &self.speaking)
+            .finish()
+    }
 }
 
 /// A change of the [`Store`]. It must be written before any other result of its step is used.
@@ -61,7 +78,15 @@ impl Replica {
             settings,
             incarnation,
             store,
+            defect: None,
         }
+    }
+
+    /// Enables a seeded bug.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_defect(self, defect: Option<Defect>) -> Self {
+        Self { defect, ..self }
     }
 
     /// Returns the group and this replica's identity in it.
@@ -158,8 +183,10 @@ impl Replica {
         let mut answer = self
             .store
             .update_for(&self.settings, self.incarnation, peer, kind);
-        // An unknown incarnation hides which older messages the peer has. Its next request makes that known.
-        if kind == Kind::Request || self.store.knows_incarnations_of(peer) {
+        if self.defect == Some(Defect::NoRelay) {
+            answer.0.messages = self.offer(peer).0.messages;
+        } else if kind == Kind::Request || self.store.knows_incarnations_of(peer) {
+            // An unknown incarnation hides which older messages the peer has. Its next request makes that known.
             self.store.add_missing(&self.settings, peer, &mut answer);
         }
         Ok((commit, Some(answer)))

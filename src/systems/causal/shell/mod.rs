@@ -28,6 +28,7 @@ mod wake;
 
 pub use answer::{Abandoned, Answer, Ticket, answer};
 pub use requests::Refused;
+#[doc(hidden)]
 pub use strategy::{Closing, Handover, Strategies, Waking};
 pub use wake::Wake;
 

@@ -27,6 +27,7 @@ mod routines;
 mod strategy;
 
 pub use routines::{Driver, Member, Reader, Routines, Writer};
+#[doc(hidden)]
 pub use strategy::{Enrolling, Joining, Registering, Sealing, Stopping, Strategies, Waiting};
 
 use std::collections::BTreeMap;

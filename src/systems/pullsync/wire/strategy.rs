@@ -1,20 +1,20 @@
 //! Switches between correct framing and upstream's (spec 11).
 
-use serde::Serialize;
+use crate::choices::{choices, strategies};
 
-use crate::choices::choices;
-
-/// The correct or defective framing behaviors that one side uses.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub struct Strategies {
-    /// How a stream cut after a length prefix is reported (D9).
-    pub frame_end: FrameEnd,
-    /// Whether oversized messages are written (D10).
-    pub oversized: Oversized,
-    /// Whether bytes buffered after a range request are kept (D12).
-    pub leftover: Leftover,
-    /// How a short read of a body is handled.
-    pub body: Body,
+strategies! {
+    /// The correct or defective framing behaviors that one side uses.
+    #[doc(hidden)]
+    pub struct Strategies {
+        /// How a stream cut after a length prefix is reported (D9).
+        pub frame_end: FrameEnd,
+        /// Whether oversized messages are written (D10).
+        pub oversized: Oversized,
+        /// Whether bytes buffered after a range request are kept (D12).
+        pub leftover: Leftover,
+        /// How a short read of a body is handled.
+        pub body: Body,
+    }
 }
 
 choices! {

@@ -1,0 +1,10 @@
+//! The seeded bugs of the replica.
+
+crate::choices::choices! {
+    /// A seeded bug, which [`Replica::with_defect`](super::Replica::with_defect) enables.
+    #[non_exhaustive]
+    Defect {
+        /// A replica sends only its own messages, so those of a dead member never spread.
+        NoRelay,
+    }
+}
