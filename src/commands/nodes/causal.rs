@@ -1,9 +1,7 @@
 //! `concord causal`: runs a `causal` node as a process, and generates certificates for a group.
 
 use std::collections::BTreeMap;
-use std::net::TcpListener;
 use std::path::PathBuf;
-use std::process;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow};
@@ -11,8 +9,9 @@ use clap::{Args, Subcommand};
 use concord_cli::{Console, exit};
 use serde_json::{Map, Value, json};
 
+use super::listen;
 use super::metrics::{Metric, Metrics};
-use super::serving::{self, Failure, Running, response};
+use super::serving::{self, Failure, response};
 use crate::adapters::causal::{
     Config, Event, Identity, Limits, Node, Peer, PeerStatus, RequestError, Requests,
     write_certificates,
@@ -133,10 +132,9 @@ impl NodeArguments {
         let requests = node.requests();
         let mut ready = json!({"name": name, "listen": node.address().to_string()});
         let gathering = requests.clone();
-        if let Some(address) = metrics.serve(move || gather(&gathering))? {
-            ready["metrics"] = address.to_string().into();
-        }
-        serving::serve(node, &ready, console, |op: &str, args: &_| {
+        metrics.serve(&mut ready, move || gather(&gathering))?;
+        let shutdown = Box::new(|| Ok(node.shutdown()?));
+        serving::serve(shutdown, &ready, console, |op: &str, args: &_| {
             perform(&words, &requests, op, args)
         })
     }
@@ -153,8 +151,7 @@ impl NodeArguments {
         let me = group
             .node(&name)
             .context("the node is not a member of its group")?;
-        let listener = TcpListener::bind(&self.listen)
-            .with_context(|| format!("{}: cannot listen; nothing was changed", self.listen))?;
+        let listener = listen(&self.listen)?;
         let settings = Settings {
             profile: Profile::Framed,
             me,
@@ -172,12 +169,6 @@ impl NodeArguments {
             limits: Limits::default(),
         };
         Ok((config, self.metrics))
-    }
-}
-
-impl Running for Node {
-    fn shutdown(self) -> Result<()> {
-        Ok(Self::shutdown(self)?)
     }
 }
 
@@ -204,12 +195,7 @@ fn tell(event: &Event<'_>, owns_process: bool) {
         Event::Incompatible { peer, reason } => {
             eprintln!("warning: peer {peer} gets no messages until it is upgraded: {reason}");
         }
-        Event::Failed(error) => {
-            eprintln!("error: {error}");
-            if owns_process {
-                process::exit(exit::INTERNAL.into());
-            }
-        }
+        Event::Failed(error) => serving::fail(error, owns_process),
         other => eprintln!("note: {other:?}"),
     }
 }
@@ -233,7 +219,7 @@ fn perform(
     if op == "status" {
         return status(requests);
     }
-    match Asked::read(words, op, args).map_err(|flaw| Failure::form(&flaw))? {
+    match Asked::read(words, op, args)? {
         Asked::Look(look) => Ok(response(requests.look(look)?)),
         Asked::Submit(Request::Framed(request)) => {
             let result = requests.submit(request)?;
@@ -250,7 +236,7 @@ fn perform(
                 "op",
                 "of the text profile, expected one of the framed profile",
             );
-            Err(Failure::form(&flaw))
+            Err(flaw.into())
         }
     }
 }

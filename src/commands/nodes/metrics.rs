@@ -1,6 +1,5 @@
 //! The Prometheus endpoint of running nodes.
 
-use std::net::SocketAddr;
 use std::thread;
 
 use anyhow::{Context, Result, anyhow};
@@ -11,6 +10,7 @@ use prometheus::{
     Histogram, HistogramOpts, IntCounterVec, IntGaugeVec, Opts, Registry, TextEncoder,
     exponential_buckets,
 };
+use serde_json::Value;
 use tiny_http::{Method, Server};
 
 /// The content type of Prometheus's text format.
@@ -115,24 +115,26 @@ fn text(metrics: &[Metric]) -> prometheus::Result<String> {
 }
 
 impl Metrics {
-    /// If an address is configured, serves the metrics from `gather` until the process ends. Returns the bound address.
+    /// If an address is configured, serves the metrics from `gather` until the process ends, and adds the bound
+    /// address to `ready`.
     pub(super) fn serve(
         &self,
+        ready: &mut Value,
         gather: impl Fn() -> Vec<Metric> + Send + 'static,
-    ) -> Result<Option<SocketAddr>> {
+    ) -> Result<()> {
         let Some(address) = &self.address else {
-            return Ok(None);
+            return Ok(());
         };
         let server = Server::http(address)
             .map_err(|error| anyhow!("{error}"))
             .with_context(|| format!("{address}: cannot serve metrics"))?;
-        let bound = server.server_addr().to_ip();
+        ready["metrics"] = server.server_addr().to_string().into();
         thread::spawn(move || {
             for request in server.incoming_requests() {
                 respond(request, |method, path, _| route(method, path, &gather));
             }
         });
-        Ok(bound)
+        Ok(())
     }
 }
 

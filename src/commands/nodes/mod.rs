@@ -6,8 +6,10 @@ mod metrics;
 mod pullsync;
 mod serving;
 
+use std::net::TcpListener;
 use std::path::PathBuf;
 
+use anyhow::Context;
 use clap::{Args, Subcommand};
 use concord_cli::Console;
 
@@ -31,6 +33,12 @@ impl Command {
             Command::Pullsync(pullsync) => pullsync.run(console),
         }
     }
+}
+
+/// Binds the socket on which peers connect.
+fn listen(address: &str) -> anyhow::Result<TcpListener> {
+    TcpListener::bind(address)
+        .with_context(|| format!("{address}: cannot listen; nothing was changed"))
 }
 
 /// Optional TLS certificates of a node.

@@ -12,11 +12,8 @@ use serde_json::{Map, Value, json};
 
 use crate::systems::replay::{Answer, Flaw, LONGEST_LINE};
 
-/// A node that runs in the background while requests are served.
-pub(super) trait Running: Send + 'static {
-    /// Shuts the node down gracefully.
-    fn shutdown(self) -> Result<()>;
-}
+/// Shuts down a node that runs in the background, gracefully.
+type Shutdown = Box<dyn FnOnce() -> Result<()> + Send>;
 
 /// Performs the requests to a node.
 pub(super) trait Handler {
@@ -70,22 +67,31 @@ impl Failure {
     fn response(&self) -> Value {
         json!({"fails": self.code, "message": self.message})
     }
+}
 
-    /// Creates the failure for a malformed request.
-    pub(super) fn form(flaw: &Flaw) -> Self {
+impl From<Flaw> for Failure {
+    fn from(flaw: Flaw) -> Self {
         Self::new("invalid_request", format!("{flaw}; nothing was changed"))
+    }
+}
+
+/// Reports that a node cannot use its storage, and exits if the node owns the process.
+pub(super) fn fail(error: &dyn std::fmt::Display, owns_process: bool) {
+    eprintln!("error: {error}");
+    if owns_process {
+        process::exit(exit::INTERNAL.into());
     }
 }
 
 /// Reports that the node is `ready`, answers requests, and shuts the node down gracefully, however serving ends: at the
 /// end of the input, on a signal, on a fatal failure, or when a standard stream fails.
 pub(super) fn serve(
-    node: impl Running,
+    shutdown: Shutdown,
     ready: &Value,
     console: &mut Console<'_>,
     handler: impl Handler,
 ) -> Result<u8> {
-    let running = Arc::new(Mutex::new(Some(node)));
+    let running = Arc::new(Mutex::new(Some(shutdown)));
     if console.owns_process {
         stop_on_signal(Arc::clone(&running))?;
     }
@@ -95,10 +101,10 @@ pub(super) fn serve(
             await_exit();
         }
     });
-    let Some(node) = take(&running) else {
+    let Some(shutdown) = lock(&running).take() else {
         await_exit()
     };
-    let stopped = node.shutdown();
+    let stopped = shutdown();
     match served {
         // The cause of a failed shutdown is already reported.
         Ok(exit::INTERNAL) => served,
@@ -187,19 +193,16 @@ pub(super) fn response(answer: Answer) -> Value {
 fn read(line: &[u8]) -> Result<(String, Map<String, Value>), Failure> {
     let mut request = match serde_json::from_slice(line) {
         Ok(Value::Object(request)) => request,
-        Ok(_) => return Err(Failure::form(&Flaw::of_line("expected a JSON object"))),
-        Err(error) => {
-            let flaw = Flaw::of_line(format!("not JSON: {error}"));
-            return Err(Failure::form(&flaw));
-        }
+        Ok(_) => return Err(Flaw::of_line("expected a JSON object").into()),
+        Err(error) => return Err(Flaw::of_line(format!("not JSON: {error}")).into()),
     };
     let Some(Value::String(op)) = request.remove("op") else {
-        return Err(Failure::form(&Flaw::of("op", "missing or not a string")));
+        return Err(Flaw::of("op", "missing or not a string").into());
     };
     match request.remove("args") {
         Some(Value::Object(args)) => Ok((op, args)),
         None | Some(Value::Null) => Ok((op, Map::new())),
-        Some(_) => Err(Failure::form(&Flaw::of("args", "expected an object"))),
+        Some(_) => Err(Flaw::of("args", "expected an object").into()),
     }
 }
 
@@ -207,22 +210,15 @@ fn lock<N>(running: &Mutex<Option<N>>) -> MutexGuard<'_, Option<N>> {
     running.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn take<N>(running: &Mutex<Option<N>>) -> Option<N> {
-    lock(running).take()
-}
-
 /// Shuts the node down on a signal. The handler exits the process, since the main thread may be blocked on input.
-fn stop_on_signal(running: Arc<Mutex<Option<impl Running>>>) -> Result<()> {
+fn stop_on_signal(running: Arc<Mutex<Option<Shutdown>>>) -> Result<()> {
     let stop = move || {
-        let Some(node) = take(&running) else {
+        let Some(shutdown) = lock(&running).take() else {
             return;
         };
-        match node.shutdown() {
+        match shutdown() {
             Ok(()) => process::exit(exit::HOLDS.into()),
-            Err(error) => {
-                eprintln!("error: {error}");
-                process::exit(exit::INTERNAL.into());
-            }
+            Err(error) => fail(&error, true),
         }
     };
     on_signal(stop)

@@ -4,20 +4,17 @@ mod metrics;
 mod requests;
 
 use std::collections::BTreeMap;
-use std::net::TcpListener;
 use std::path::PathBuf;
-use std::process;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Result, anyhow};
 use clap::{Args as Arguments, Subcommand};
-use concord_cli::{Console, exit};
+use concord_cli::Console;
 use serde_json::json;
 
-use super::Certificates;
 use super::causal::parse_peer;
 use super::metrics::Metrics;
-use super::serving::{self, Running};
+use super::{Certificates, listen, serving};
 use crate::adapters::Durability;
 use crate::adapters::counter::{Config, Event, Limits, Node, Options};
 use crate::adapters::peers::{self, Peer};
@@ -136,11 +133,10 @@ impl NodeArguments {
         let answered = RequestMetrics::new();
         let gather = gather(&node, &answered);
         let mut ready = json!({"name": name, "listen": node.address().to_string()});
-        if let Some(address) = metrics.serve(gather)? {
-            ready["metrics"] = address.to_string().into();
-        }
+        metrics.serve(&mut ready, gather)?;
         let handler = CounterHandler::new(name, &node, answered)?;
-        serving::serve(node, &ready, console, handler)
+        let shutdown = Box::new(|| Ok(node.shutdown()?));
+        serving::serve(shutdown, &ready, console, handler)
     }
 
     fn config(self) -> Result<(Config, Metrics)> {
@@ -153,8 +149,7 @@ impl NodeArguments {
             }
         }
         let identity = self.certificates.identity()?;
-        let listener = TcpListener::bind(&self.listen)
-            .with_context(|| format!("{}: cannot listen; nothing was changed", self.listen))?;
+        let listener = listen(&self.listen)?;
         let config = Config {
             name: self.name,
             store: self.store,
@@ -165,12 +160,6 @@ impl NodeArguments {
             limits: Limits::default(),
         };
         Ok((config, self.metrics))
-    }
-}
-
-impl Running for Node {
-    fn shutdown(self) -> Result<()> {
-        Ok(Self::shutdown(self)?)
     }
 }
 
@@ -188,12 +177,7 @@ fn tell(event: &Event<'_>, owns_process: bool) {
             "note: starting a new generation: the store is a copy, or was not closed gracefully with --resume since this \
              machine started"
         ),
-        Event::Failed(error) => {
-            eprintln!("error: {error}");
-            if owns_process {
-                process::exit(exit::INTERNAL.into());
-            }
-        }
+        Event::Failed(error) => serving::fail(error, owns_process),
         other => eprintln!("note: {other:?}"),
     }
 }

@@ -1,0 +1,209 @@
+//! `concord pullsync`: runs a pullsync node as a process.
+
+mod metrics;
+mod requests;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use clap::{Args as Arguments, Subcommand};
+use concord_cli::Console;
+use concord_cli::internal::{parse_seconds, parse_size};
+use data_encoding::HEXLOWER;
+use serde_json::json;
+
+use super::metrics::Metrics;
+use super::{Certificates, listen, serving};
+use crate::adapters::pullsync::{Config, Event, Limits, Node};
+use crate::systems::pullsync::limits::BINS;
+use crate::systems::pullsync::{Address, Batches};
+use crate::systems::replay::Args;
+use metrics::gather;
+use requests::perform;
+
+const EXAMPLES: &str = "\
+Examples:
+  concord pullsync node --overlay $(printf 'a%.0s' $(seq 64)) --store a.redb --listen 127.0.0.1:7001
+  concord pullsync node --overlay $(printf 'b%.0s' $(seq 64)) --store b.redb --peer 127.0.0.1:7001";
+
+const REQUESTS: &str = "\
+Standard input has one request per line: {\"op\":\"upload\",\"args\":{\"file\":\"picture.png\"}}
+  put       mode (upload, sync, cache), chunks: a list of {address, data, stamp}
+  upload    payload or file, batch: cut into chunks of 4096 bytes, stamped with the batch
+  generate  count, seed, order, batch: `count` new chunks with proximity of at least `order`
+  get, delete  address
+  evict     addresses: deletes synced chunks, so that they can be synced again
+  depth     depth: bins below it are not pulled
+  interval  peer, bin
+  cursors, status
+Byte strings are in hex. An upload without `batch` uses the first --batch. Peers never pull bin 0,
+which holds about half of all chunks: `status` counts them as not_pulled, and `generate` with order
+1 avoids them.
+
+Each request is answered by one line: {\"returns\":...} or {\"fails\":\"code\",\"message\":...}. The first
+line is {\"ready\":{\"overlay\":...,\"listen\":...}}. The node shuts down gracefully at the end of the
+input and when it is interrupted or terminated. It exits with code 70 if its disk is full.
+
+Without --ca, --cert and --key peers are not authenticated: every client is trusted. With them,
+peers must present a certificate under the same root. `concord causal certificates`
+generates these files.";
+
+/// The default postage batch, so that nodes without `--batch` accept each other's uploads.
+const USUAL_BATCH: [u8; 32] = [0; 32];
+
+/// Run pullsync nodes over TCP.
+#[derive(Subcommand)]
+#[command(after_help = EXAMPLES)]
+pub(crate) enum Pullsync {
+    Node(NodeArguments),
+}
+
+/// Run one node.
+#[derive(Arguments)]
+#[command(after_help = REQUESTS)]
+pub(crate) struct NodeArguments {
+    /// Overlay address of the node: 64 hex digits.
+    #[arg(long, value_name = "HEX", value_parser = parse_hash)]
+    overlay: [u8; 32],
+
+    /// Chunk store file; created if it does not exist.
+    #[arg(long, value_name = "FILE")]
+    store: PathBuf,
+
+    /// Host and port to listen on for peers; port 0 picks a free port.
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:0")]
+    listen: String,
+
+    /// A peer to stay connected to. SERVER_NAME is the name in its certificate, if that differs from HOST.
+    #[arg(long = "peer", value_name = "HOST:PORT[,SERVER_NAME]")]
+    peers: Vec<String>,
+
+    /// Do not pull chunks in bins below this depth. Bin 0 is never pulled.
+    #[arg(long, value_name = "DEPTH", default_value_t = 0)]
+    #[arg(value_parser = clap::value_parser!(u8).range(..i64::from(BINS)))]
+    depth: u8,
+
+    /// Accept stamps of this batch: 64 hex digits. Nodes without this option share a default batch.
+    #[arg(long = "batch", value_name = "HEX", value_parser = parse_hash)]
+    batches: Vec<[u8; 32]>,
+
+    /// Size of the store's page cache.
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    cache: Option<usize>,
+
+    /// Timeout for reading or writing one message, after which the exchange is aborted.
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    deadline: Option<Duration>,
+
+    /// Timeout for the offer of a live exchange (default: none).
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    live_deadline: Option<Duration>,
+
+    #[command(flatten)]
+    certificates: Certificates,
+
+    #[command(flatten)]
+    metrics: Metrics,
+}
+
+impl Pullsync {
+    pub(crate) fn run(self, console: &mut Console<'_>) -> Result<u8> {
+        match self {
+            Self::Node(arguments) => arguments.run(console),
+        }
+    }
+}
+
+fn parse_hash(text: &str) -> Result<[u8; 32], String> {
+    let bytes = HEXLOWER.decode(text.to_ascii_lowercase().as_bytes()).ok();
+    let hash = bytes.and_then(|bytes| bytes.try_into().ok());
+    hash.ok_or_else(|| String::from("expected 64 hex digits"))
+}
+
+impl NodeArguments {
+    fn run(mut self, console: &mut Console<'_>) -> Result<u8> {
+        let owns_process = console.owns_process;
+        if self.batches.is_empty() {
+            self.batches.push(USUAL_BATCH);
+        }
+        let batch = self.batches[0];
+        let identity = self.certificates.identity()?;
+        let (config, metrics) = self.config()?;
+        let overlay = config.overlay;
+        let node = Node::start_as(identity, config, move |event| tell(&event, owns_process))?;
+        let requests = node.requests();
+        let mut ready = json!({"overlay": overlay, "listen": node.address().to_string()});
+        let gathering = node.requests();
+        metrics.serve(&mut ready, move || gather(&gathering))?;
+        let shutdown = Box::new(|| Ok(node.shutdown()?));
+        serving::serve(shutdown, &ready, console, |op: &str, args: &_| {
+            let args = &Args::new("args", args);
+            match perform(&requests, overlay, batch, op, args) {
+                Ok(answer) => Ok(json!({ "returns": answer })),
+                Err(failure) => {
+                    let has_failed = requests.inspect(|store| store.failure().is_some());
+                    Err(failure.ending(has_failed))
+                }
+            }
+        })
+    }
+
+    fn config(self) -> Result<(Config, Metrics)> {
+        let listener = listen(&self.listen)?;
+        let usual = Limits::default();
+        let config = Config {
+            overlay: Address(self.overlay),
+            batches: Batches(Arc::new(self.batches.into_iter().collect())),
+            depth: self.depth,
+            store: self.store,
+            listener,
+            peers: self.peers,
+            limits: Limits {
+                message: self.deadline.unwrap_or(usual.message),
+                live: self.live_deadline,
+                cache: self.cache.unwrap_or(usual.cache),
+                ..usual
+            },
+        };
+        Ok((config, self.metrics))
+    }
+}
+
+/// Logs an event to standard error. Exits the process if the node cannot use its store.
+fn tell(event: &Event<'_>, owns_process: bool) {
+    match event {
+        Event::Incoming { from, error } => eprintln!("note: connection from {from}: {error}"),
+        Event::Accept(error) => eprintln!("note: cannot accept connections: {error}"),
+        Event::Lost { peer, error } => eprintln!("note: peer {peer}: {error}"),
+        Event::Connected { peer } => eprintln!("note: connected to {peer:?}"),
+        Event::Exposed { address } => eprintln!(
+            "warning: {address} is not a loopback address, and every client is trusted; give the node certificates"
+        ),
+        Event::Rejected { peer } => eprintln!(
+            "note: skipping chunks of {peer:?}, because this node does not accept their stamps; start it with \
+             their --batch, too"
+        ),
+        Event::Cloned { peer, alias } => eprintln!(
+            "warning: two running nodes have the overlay {peer:?}; pulling from both, and listing one as {alias:?}. \
+             Give each node its own overlay"
+        ),
+        Event::Failed(error) => serving::fail(error, owns_process),
+        other => eprintln!("note: {other:?}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fuzz_hashes() {
+        fuzzer::Fuzzer::new(["0aF9".repeat(16)]).run_text(|text| {
+            parse_hash(text)
+                .map(|hash| assert!(HEXLOWER.encode(&hash).eq_ignore_ascii_case(text)))
+                .is_ok()
+        });
+    }
+}

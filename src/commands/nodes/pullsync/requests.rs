@@ -1,0 +1,241 @@
+//! Parses and performs the client requests to a pullsync node.
+
+use std::fs::File;
+use std::io::Read;
+
+use bytes::Bytes;
+use data_encoding::HEXLOWER;
+use rand::{Rng, RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use serde_json::{Value, json};
+
+use crate::adapters::pullsync::Requests;
+use crate::commands::nodes::serving::Failure;
+use crate::systems::pullsync::limits::{BINS, CHUNK_SIZE, SIGNATURE_SIZE};
+use crate::systems::pullsync::shell::Undone;
+use crate::systems::pullsync::store::interval_key;
+use crate::systems::pullsync::{Address, Chunk, Mode, Real, Storage, StoreError, chunk};
+use crate::systems::replay::{Args, Flaw};
+
+/// The number of chunks that an upload writes to the store at once.
+const BATCH: usize = 256;
+
+impl From<Undone> for Failure {
+    fn from(error: Undone) -> Self {
+        match error {
+            Undone::Refused(_) => Self::new("node_down", error),
+            Undone::Store(error) => error.into(),
+        }
+    }
+}
+
+impl From<StoreError> for Failure {
+    fn from(error: StoreError) -> Self {
+        Self::new("store_failed", error)
+    }
+}
+
+/// Performs a request, and returns its result.
+pub(super) fn perform(
+    requests: &Requests,
+    overlay: Address,
+    batch: [u8; 32],
+    op: &str,
+    args: &Args<'_>,
+) -> Result<Value, Failure> {
+    match op {
+        "put" => put(requests, args),
+        "upload" => upload(requests, stamp(args, batch)?, args),
+        "generate" => generate(requests, overlay, stamp(args, batch)?, args),
+        "get" => get(requests, args.array("address").map(Address)?),
+        "delete" => {
+            let address = args.array("address").map(Address)?;
+            Ok(json!({"existed": requests.delete(address)?}))
+        }
+        "evict" => {
+            let addresses = args.arrays("addresses")?.into_iter().map(Address);
+            requests.evict(addresses.collect())?;
+            Ok(Value::Null)
+        }
+        "depth" => {
+            requests.set_depth(args.integer("depth", 0..=BINS - 1)?);
+            Ok(Value::Null)
+        }
+        "interval" => {
+            let peer = args.array("peer").map(Address)?;
+            let bin = args.integer("bin", 0..=BINS - 1)?;
+            let set = requests.inspect(|store| store.intervals(&peer, bin))?;
+            let set = set.map(|set| set.encode());
+            Ok(json!({"key": interval_key(&peer, bin.into()), "set": set}))
+        }
+        "cursors" => Ok(json!(requests.inspect(Storage::cursors)?)),
+        "status" => status(requests),
+        _ => {
+            let flaw = Flaw::of(
+                "op",
+                format!("{op:?}, expected an operation listed in --help"),
+            );
+            Err(flaw.into())
+        }
+    }
+}
+
+/// Returns the node's status. Its `not_pulled` counts explain why two nodes differ: this node's chunks that no peer
+/// pulls, and each peer's chunks that this node does not pull.
+fn status(requests: &Requests) -> Result<Value, Failure> {
+    let status = requests.status()?;
+    let mut told = json!(status);
+    told["not_pulled"] = requests.inspect(|store| store.entries()[0]).into();
+    let bins = usize::from(status.depth.max(1));
+    for (peer, at) in status.peers.iter().zip(0..) {
+        let cursors = peer.cursors.iter().flatten();
+        let beyond: u64 = cursors.take(bins).sum();
+        told["peers"][at]["not_pulled"] = beyond.into();
+    }
+    Ok(told)
+}
+
+fn put(requests: &Requests, args: &Args<'_>) -> Result<Value, Failure> {
+    const MODES: &[(&str, Mode)] = &[
+        ("upload", Mode::Upload),
+        ("sync", Mode::Sync),
+        ("cache", Mode::Cache),
+    ];
+    let mode = args.choice("mode", MODES)?;
+    let mut chunks = Vec::new();
+    for args in args.objects("chunks")? {
+        let chunk = Chunk::<Real> {
+            address: args.array("address").map(Address)?,
+            data: args.hex("data")?.into(),
+            stamp: args.hex("stamp")?.into(),
+        };
+        if chunk::kind(&chunk.address.0, &chunk.data) == chunk::Kind::Invalid {
+            let why = format!("the data does not match the address {:?}", chunk.address);
+            let message = format!("{why}; nothing was changed");
+            return Err(Failure::new("invalid_chunk", message));
+        }
+        chunks.push(chunk);
+    }
+    Ok(json!(requests.put(mode, chunks)?))
+}
+
+fn get(requests: &Requests, address: Address) -> Result<Value, Failure> {
+    let found = requests.inspect(|store| store.chunk(&address))?;
+    let chunk = found.ok_or_else(|| Failure::new("not_found", "no such chunk is held"))?;
+    let [data, stamp] = [chunk.data, chunk.stamp].map(|bytes| HEXLOWER.encode(&bytes));
+    Ok(json!({"address": address, "data": data, "stamp": stamp}))
+}
+
+/// Returns the stamp for new chunks. Its signature is blank, since the verifier ignores it (spec 2.4).
+fn stamp(args: &Args<'_>, batch: [u8; 32]) -> Result<Bytes, Failure> {
+    let batch = match args.optional_string("batch")? {
+        Some(_) => args.array("batch")?,
+        None => batch,
+    };
+    Ok([batch.as_slice(), &[0; SIGNATURE_SIZE]].concat().into())
+}
+
+/// Splits a payload or a file into chunks of up to 4096 bytes, stores them, and returns their addresses. There is no
+/// root chunk that references them.
+fn upload(requests: &Requests, stamp: Bytes, args: &Args<'_>) -> Result<Value, Failure> {
+    let mut payload: Box<dyn Read> = match args.optional_string("file")? {
+        Some(file) => Box::new(File::open(file).map_err(|error| unread(file, &error))?),
+        None => Box::new(std::io::Cursor::new(args.hex("payload")?)),
+    };
+    let mut addresses = Vec::new();
+    let mut uploading = UploadBuffer::new(requests, stamp);
+    loop {
+        let mut part = Vec::with_capacity(CHUNK_SIZE);
+        let read = (&mut payload)
+            .take(CHUNK_SIZE as u64)
+            .read_to_end(&mut part);
+        read.map_err(|error| unread("the payload", &error))?;
+        if part.is_empty() {
+            break;
+        }
+        addresses.push(uploading.put(&part)?);
+    }
+    uploading.flush()?;
+    Ok(json!({ "addresses": addresses }))
+}
+
+fn unread(what: &str, error: &std::io::Error) -> Failure {
+    Failure::new("unreadable", format!("{what}: {error}"))
+}
+
+/// Stores pseudo-random chunks that the seed determines: mostly small ones, and occasionally a full one.
+fn generate(
+    requests: &Requests,
+    overlay: Address,
+    stamp: Bytes,
+    args: &Args<'_>,
+) -> Result<Value, Failure> {
+    let count = args.u64("count")?;
+    let mut rng = ChaCha8Rng::seed_from_u64(args.u64("seed")?);
+    let order = args.optional_u64("order", 0..=u64::from(BINS) - 1)?;
+    let mut uploading = UploadBuffer::new(requests, stamp);
+    let mut made = 0;
+    while made < count {
+        let length = match rng.random_ratio(1, 16) {
+            true => CHUNK_SIZE,
+            false => rng.random_range(16..=128),
+        };
+        let mut payload = vec![0; length];
+        rng.fill_bytes(&mut payload);
+        let (address, data) = new_chunk(&payload);
+        if order.is_none_or(|order| u64::from(chunk::proximity(&overlay, &address)) >= order) {
+            uploading.push(address, data)?;
+            made += 1;
+        }
+    }
+    uploading.flush()?;
+    Ok(json!({ "chunks": count }))
+}
+
+fn new_chunk(payload: &[u8]) -> (Address, Bytes) {
+    chunk::new(payload).expect("payloads are cut at 4096 bytes, and none is empty")
+}
+
+/// A buffer that puts chunks into the store in batches.
+struct UploadBuffer<'a> {
+    requests: &'a Requests,
+    stamp: Bytes,
+    chunks: Vec<Chunk<Real>>,
+}
+
+impl<'a> UploadBuffer<'a> {
+    const fn new(requests: &'a Requests, stamp: Bytes) -> Self {
+        Self {
+            requests,
+            stamp,
+            chunks: Vec::new(),
+        }
+    }
+
+    fn put(&mut self, payload: &[u8]) -> Result<Address, Failure> {
+        let (address, data) = new_chunk(payload);
+        self.push(address, data)?;
+        Ok(address)
+    }
+
+    fn push(&mut self, address: Address, data: Bytes) -> Result<(), Failure> {
+        let stamp = self.stamp.clone();
+        self.chunks.push(Chunk {
+            address,
+            data,
+            stamp,
+        });
+        match self.chunks.len() {
+            BATCH => self.flush(),
+            _ => Ok(()),
+        }
+    }
+
+    fn flush(&mut self) -> Result<(), Failure> {
+        let chunks = std::mem::take(&mut self.chunks);
+        if !chunks.is_empty() {
+            self.requests.put(Mode::Upload, chunks)?;
+        }
+        Ok(())
+    }
+}
