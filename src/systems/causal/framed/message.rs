@@ -167,22 +167,30 @@ impl Msg {
     }
 }
 
-impl Fields for Create {
-    fn merge(&mut self, field: &Field<'_>) -> Result<(), Error> {
-        match field.number {
-            1 => self.user = field.string()?,
-            2 => self.mailbox = field.string()?,
-            3 => self.add_tag = field.string()?,
-            _ => {}
-        }
-        Ok(())
-    }
+/// Implements [`Fields`] for a sub-message with numbered strings, optionally followed by contents.
+macro_rules! fields {
+    ($type:ty: $($number:literal $name:ident),+ $(; $last:literal $content:ident)?) => {
+        impl Fields for $type {
+            fn merge(&mut self, field: &Field<'_>) -> Result<(), Error> {
+                match field.number {
+                    $($number => self.$name = field.string()?,)+
+                    $($last => self.$content = field.bytes()?,)?
+                    _ => {}
+                }
+                Ok(())
+            }
 
-    fn each<'a>(&'a self, give: &mut dyn FnMut(u32, &'a [u8])) {
-        let fields = [&self.user, &self.mailbox, &self.add_tag];
-        given((1..).zip(fields.map(|name| name.as_bytes())), give);
-    }
+            fn each<'a>(&'a self, give: &mut dyn FnMut(u32, &'a [u8])) {
+                given([$(($number, self.$name.as_bytes()),)+ $(($last, &self.$content[..]))?], give);
+            }
+        }
+    };
 }
+
+fields!(Create: 1 user, 2 mailbox, 3 add_tag);
+fields!(Append: 1 user, 2 mailbox, 3 add_tag; 4 add_content);
+fields!(Expunge: 1 user, 2 mailbox, 3 rmv_tag, 4 add_tag);
+fields!(Store: 1 user, 2 mailbox, 3 rmv_tag, 4 add_tag; 5 add_content);
 
 impl Fields for Delete {
     fn merge(&mut self, field: &Field<'_>) -> Result<(), Error> {
@@ -203,63 +211,6 @@ impl Fields for Delete {
         for mail in &self.rmv_mails {
             give(4, mail.as_bytes());
         }
-    }
-}
-
-impl Fields for Append {
-    fn merge(&mut self, field: &Field<'_>) -> Result<(), Error> {
-        match field.number {
-            1 => self.user = field.string()?,
-            2 => self.mailbox = field.string()?,
-            3 => self.add_tag = field.string()?,
-            4 => self.add_content = field.bytes()?,
-            _ => {}
-        }
-        Ok(())
-    }
-
-    fn each<'a>(&'a self, give: &mut dyn FnMut(u32, &'a [u8])) {
-        let fields = [&self.user, &self.mailbox, &self.add_tag];
-        given((1..).zip(fields.map(|name| name.as_bytes())), give);
-        given([(4, &self.add_content[..])], give);
-    }
-}
-
-impl Fields for Expunge {
-    fn merge(&mut self, field: &Field<'_>) -> Result<(), Error> {
-        match field.number {
-            1 => self.user = field.string()?,
-            2 => self.mailbox = field.string()?,
-            3 => self.rmv_tag = field.string()?,
-            4 => self.add_tag = field.string()?,
-            _ => {}
-        }
-        Ok(())
-    }
-
-    fn each<'a>(&'a self, give: &mut dyn FnMut(u32, &'a [u8])) {
-        let fields = [&self.user, &self.mailbox, &self.rmv_tag, &self.add_tag];
-        given((1..).zip(fields.map(|name| name.as_bytes())), give);
-    }
-}
-
-impl Fields for Store {
-    fn merge(&mut self, field: &Field<'_>) -> Result<(), Error> {
-        match field.number {
-            1 => self.user = field.string()?,
-            2 => self.mailbox = field.string()?,
-            3 => self.rmv_tag = field.string()?,
-            4 => self.add_tag = field.string()?,
-            5 => self.add_content = field.bytes()?,
-            _ => {}
-        }
-        Ok(())
-    }
-
-    fn each<'a>(&'a self, give: &mut dyn FnMut(u32, &'a [u8])) {
-        let fields = [&self.user, &self.mailbox, &self.rmv_tag, &self.add_tag];
-        given((1..).zip(fields.map(|name| name.as_bytes())), give);
-        given([(5, &self.add_content[..])], give);
     }
 }
 

@@ -165,14 +165,9 @@ impl Replica {
         let Self { server, disk, .. } = self;
         let state = server.handler(&stream).map(|handler| word(&handler.state));
         let told = match step {
-            Step::Range(Range {
-                bin,
-                from,
-                to,
-                idle,
-            }) => server
-                .range(disk, stream, (bin, from, to), idle)
-                .map(ranged),
+            Step::Range(Range { bounds, idle }) => {
+                server.range(disk, stream, bounds, idle).map(ranged)
+            }
             Step::Poll { idle } => server.poll(disk, stream, idle).map(ranged),
             Step::Want { bit_vector } => {
                 let ending = server.want(disk, stream, &bit_vector);

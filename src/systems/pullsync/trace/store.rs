@@ -29,9 +29,8 @@ pub(super) enum Call {
 /// The bin and ID range for which to collect a page, and whether the idle timer fires.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Range {
-    pub(super) bin: i32,
-    pub(super) from: u64,
-    pub(super) to: u64,
+    /// The bin, and the first and last bin ID.
+    pub(super) bounds: (i32, u64, u64),
     pub(super) idle: bool,
 }
 
@@ -44,9 +43,7 @@ const MODES: &[(&str, Mode)] = &[
 impl Range {
     pub(super) fn read(args: &Args<'_>) -> Result<Self, Flaw> {
         Ok(Self {
-            bin: json::any_bin(args)?,
-            from: args.u64("from")?,
-            to: args.u64("to")?,
+            bounds: (json::any_bin(args)?, args.u64("from")?, args.u64("to")?),
             idle: args.bool("idle")?,
         })
     }
@@ -140,13 +137,7 @@ impl Replica {
         limit: usize,
         told: impl FnOnce(u64, &[Address]) -> Value,
     ) -> Result<Answer, Flaw> {
-        let Range {
-            bin,
-            from,
-            to,
-            idle,
-        } = range;
-        match store::collect(&self.disk, (bin, from, to), limit, idle, HOW) {
+        match store::collect(&self.disk, range.bounds, limit, range.idle, HOW) {
             Ok(Page::Complete { topmost, addresses }) => {
                 Ok(Answer::Returns(told(topmost, &addresses)))
             }

@@ -127,7 +127,7 @@ impl ExchangeCall {
     }
 
     pub(super) fn perform(self, nodes: &mut [Replica]) -> Result<Answer, Flaw> {
-        let Range { bin, from, to, .. } = self.range;
+        let (bin, from, to) = self.range.bounds;
         let exchange = match Exchange::open(bin, from, to, self.ruid) {
             Ok((exchange, _)) => exchange,
             Err(error) => return Ok(code::argument(error)),
@@ -245,13 +245,9 @@ impl Replica {
                 Err(_) => ReceivedOffer::Inconsistent,
             });
         }
-        let Range {
-            bin,
-            from,
-            to,
-            idle,
-        } = range;
-        let ranged = self.server.range(&self.disk, stream, (bin, from, to), idle);
+        let ranged = self
+            .server
+            .range(&self.disk, stream, range.bounds, range.idle);
         Ok(match ranged.map_err(unexpected)? {
             Ranged::Offered { topmost, hashes } => ReceivedOffer::Offer { topmost, hashes },
             Ranged::Empty { topmost } => ReceivedOffer::Offer {
