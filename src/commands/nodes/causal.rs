@@ -188,10 +188,9 @@ fn tell(event: &Event<'_>, owns_process: bool) {
              can impersonate this node"
         ),
         Event::Behind => eprintln!(
-            "note: a peer has messages of this member that its directory lacks (lost, restored or \
-             cloned directory); fetching them"
+            "note: the directory was lost, restored or cloned; fetching the missing messages"
         ),
-        Event::CaughtUp { .. } => eprintln!("note: recovered this member's messages from a peer"),
+        Event::CaughtUp { .. } => eprintln!("note: recovered the missing messages from a peer"),
         Event::Incompatible { peer, reason } => {
             eprintln!("warning: peer {peer} gets no messages until it is upgraded: {reason}");
         }

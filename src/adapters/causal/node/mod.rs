@@ -118,8 +118,8 @@ pub enum Event<'a> {
     /// This node's certificate names no group member, so any holder of a certificate from the same root can impersonate
     /// it.
     Unnamed,
-    /// A peer has messages from this node that the node's directory lacks, so the directory was lost, restored or
-    /// cloned. The node keeps serving requests while it fetches the messages.
+    /// The node's directory was lost, restored or cloned: it lacks messages that this node sent, or it is empty and
+    /// needs a snapshot. The node keeps serving requests while it fetches the messages.
     Behind,
     /// The node has fetched the messages that it lacked at [`Event::Behind`].
     CaughtUp {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use concord_systems::causal::replica::{MessageId, Replica, Update, UpdateError};
+use concord_systems::causal::replica::{Commit, MessageId, Replica, Update, UpdateError};
 use concord_systems::causal::shell::{self, Unanswered};
 use concord_systems::causal::{FramedRequest, Name, Node as Member, SubmitError, Submitted};
 
@@ -19,6 +19,8 @@ pub(super) struct OwnerState {
     /// The result of the latest exchange with each member, indexed by member.
     pub(super) contacts: Vec<Contact>,
     recovery: Recovery,
+    /// Whether the directory held no message at the start.
+    was_empty: bool,
 }
 
 /// The result of the latest exchange with a peer since this node started.
@@ -29,7 +31,7 @@ pub(super) enum Contact {
     Incompatible,
 }
 
-/// The node's progress in refetching its own messages from peers after a data loss. Each stage is reported once.
+/// The node's progress in refetching its state from peers after a data loss. Each stage is reported once.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Recovery {
     NotNeeded,
@@ -87,6 +89,7 @@ pub(super) fn own(
     shared: &Shared,
 ) -> Result<(), StoreError> {
     let mut owned = OwnerState {
+        was_empty: durable.replica().store().heads().is_empty(),
         durable,
         contacts: vec![Contact::None; shared.settings.group.size()],
         recovery: Recovery::NotNeeded,
@@ -126,26 +129,45 @@ impl OwnerState {
         peer: Member,
         update: Update,
     ) -> Result<Result<Option<Update>, UpdateError>, StoreError> {
+        // Peers keep messages until this node confirms them, so an empty directory that needs a snapshot was lost.
+        let is_lost = self.was_empty && update.has_snapshot();
+        let answer = self.merge(shared, is_lost, |replica| replica.receive(update))?;
+        if answer.is_ok() {
+            self.contacts[peer.index()] = Contact::Heard;
+        }
+        Ok(answer)
+    }
+
+    /// Runs a step that merges a peer's state, and reports a data loss that it reveals or repairs.
+    pub(super) fn merge<T, E>(
+        &mut self,
+        shared: &Shared,
+        is_lost: bool,
+        step: impl FnOnce(&mut Replica) -> Result<(Option<Commit>, T), E>,
+    ) -> Result<Result<T, E>, StoreError> {
         let me = shared.settings.me;
         let before = self.replica().store().clock().get(me);
-        let answer = self.durable.step(|replica| replica.receive(update))?;
-        if answer.is_err() {
-            return Ok(answer);
+        let result = self.durable.step(step)?;
+        if result.is_err() {
+            return Ok(result);
         }
-        self.contacts[peer.index()] = Contact::Heard;
         let store = self.durable.replica().store();
-        let mut heads = store.heads_of(peer).iter();
+        let mut heads = shared
+            .settings
+            .group
+            .peers(me)
+            .flat_map(|peer| store.heads_of(peer));
         let is_behind = heads.any(|head| head.member == me && !store.contains(*head));
         let has_gained = store.clock().get(me) > before;
-        if self.recovery == Recovery::NotNeeded && (is_behind || has_gained) {
+        if self.recovery == Recovery::NotNeeded && (is_lost || is_behind || has_gained) {
             self.recovery = Recovery::Behind;
             (shared.tell)(Event::Behind);
         }
-        if self.recovery == Recovery::Behind && has_gained && !is_behind {
+        if self.recovery == Recovery::Behind && !is_behind {
             self.recovery = Recovery::CaughtUp;
             (shared.tell)(Event::CaughtUp { submitted: 0 });
         }
-        Ok(answer)
+        Ok(result)
     }
 
     pub(super) fn status(&self) -> Status {

@@ -99,7 +99,9 @@ impl Session<'_> {
             incarnations: greeting.incarnations.clone(),
             ..Greeting::default()
         });
-        match (self.shared).ask(move |owned, _| owned.durable.step(|it| it.greeted(&greeting)))? {
+        match (self.shared)
+            .ask(move |owned, shared| owned.merge(shared, false, |it| it.greeted(&greeting)))?
+        {
             Ok(welcome) => Ok(self.incoming.welcome(&welcome)?),
             Err(error) => self.refuse(&error),
         }

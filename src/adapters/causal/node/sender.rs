@@ -188,8 +188,10 @@ impl Link<'_> {
         let is_stalled =
             (welcome.as_ref()).is_some_and(|it| it.empty_handed || (it.behind && !greeting.asks));
         let mut copy = bridge.clone();
-        let welcomed = self.shared.ask(move |owned, _| {
-            (owned.durable).step(|it| Ok((copy.welcomed(it, &greeting, welcome.as_ref())?, copy)))
+        let welcomed = self.shared.ask(move |owned, shared| {
+            owned.merge(shared, false, |it| {
+                Ok((copy.welcomed(it, &greeting, welcome.as_ref())?, copy))
+            })
         })?;
         *bridge = welcomed.map_err(|error: UpdateError| malformed(&error))?;
         Ok(!is_stalled)
