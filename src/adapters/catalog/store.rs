@@ -330,8 +330,7 @@ impl Store for MvccStore {
 
 impl fmt::Debug for MvccStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut fields = f.debug_struct("MvccStore");
-        fields
+        f.debug_struct("MvccStore")
             .field("file", &self.0.file)
             .field("failure", &self.failure())
             .finish_non_exhaustive()

@@ -503,8 +503,7 @@ fn begin_epoch(redb: &redb::Database, id: u64) -> Result<Bins, redb::Error> {
 
 impl fmt::Debug for ChunkStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut fields = f.debug_struct("ChunkStore");
-        fields
+        f.debug_struct("ChunkStore")
             .field("file", &self.file)
             .field("overlay", &self.overlay)
             .field("failure", &self.failure)

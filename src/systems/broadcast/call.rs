@@ -321,7 +321,7 @@ pub struct Next {
 pub enum NextStep {
     /// Select a ready case: a pending message, the caller's signal or cancellation (N1).
     Choose,
-    /// Park after finding no ready case (N1; [`Waiting::Unchecked`] only).
+    /// Park after finding no ready case (N1; `Waiting::Unchecked` only).
     Park,
     /// Wait until woken (N1).
     Parked,

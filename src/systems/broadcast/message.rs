@@ -101,7 +101,7 @@ pub enum Receipt {
     DroppedOldest,
     /// The message was discarded, because the broadcaster is cancelled or closed.
     Rejected,
-    /// The message was discarded, because the queue is full ([`super::Overflow::Newest`] only).
+    /// The message was discarded, because the queue is full (`Overflow::Newest` only).
     DroppedNewest,
 }
 
@@ -115,10 +115,10 @@ impl Receipt {
 /// A message taken from the queue, with the number of messages dropped before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 pub struct Taken<M> {
-    /// The message. Absent only with [`super::Drained::NoMessage`], on a closed queue without
+    /// The message. Absent only with `Drained::NoMessage`, on a closed queue without
     /// messages.
     pub message: Option<M>,
-    /// The number of messages dropped since the previous one was taken; 0 with [`super::Losses::Silent`].
+    /// The number of messages dropped since the previous one was taken; 0 with `Losses::Silent`.
     pub missed: u64,
 }
 
@@ -128,7 +128,7 @@ pub enum Stop {
     /// The caller gave up, because it was cancelled or its deadline passed.
     #[error("the caller gave up: {0}; no message was taken")]
     Caller(Reason),
-    /// The broadcaster's parent context is cancelled ([`super::Shutdown::Cancelled`] only).
+    /// The broadcaster's parent context is cancelled (`Shutdown::Cancelled` only).
     #[error("the broadcaster was cancelled; no message was taken")]
     Cancelled,
     /// The broadcaster's parent context is cancelled, and no more messages will come.

@@ -34,7 +34,7 @@ pub enum Call<M> {
 /// The progress of a call that publishes a message.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Broadcast<M> {
-    /// The call waits for the mutex before it publishes ([`super::Publication::Locked`] only).
+    /// The call waits for the mutex before it publishes (`Publication::Locked` only).
     Locking(M),
     /// The call is about to publish.
     Ready(M),

@@ -254,8 +254,8 @@ impl Strategies {
     /// The behavior of the newest upstream version, which uses the framed profile.
     pub const UPSTREAM: Self = Self::UPSTREAM_FRAMED;
 
-    /// The defects of upstream's text versions v0.1.0 to v0.4.1 (spec 9), except [`Receivers::PerPeer`] and
-    /// [`Sending::InTurn`]. These two prevent most deliveries and would mask the rest, so they have separate variants.
+    /// The defects of upstream's text versions v0.1.0 to v0.4.1 (spec 9), except `Receivers::PerPeer` and
+    /// `Sending::InTurn`. These two prevent most deliveries and would mask the rest, so they have separate variants.
     /// The submit order, including D2, results from stamping at send time and writing the effect first.
     pub const UPSTREAM_TEXT: Self = Self {
         duplicates: Duplicates::EqualOnly,
@@ -277,7 +277,7 @@ impl Strategies {
         ..Self::CORRECT
     };
 
-    /// The defects of upstream's framed version `master` (spec 9), except [`Sending::InTurn`], which has a separate
+    /// The defects of upstream's framed version `master` (spec 9), except `Sending::InTurn`, which has a separate
     /// variant.
     pub const UPSTREAM_FRAMED: Self = Self {
         duplicates: Duplicates::EqualOnly,

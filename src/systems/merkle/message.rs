@@ -75,7 +75,7 @@ pub enum Output<I: Ids> {
 pub enum Patience {
     /// The fetch eventually times out as [`Fetched::Unavailable`].
     Limited,
-    /// The fetch waits forever. Only the defect [`super::FirstFetch::Endless`] causes this.
+    /// The fetch waits forever. Only the defect `FirstFetch::Endless` causes this.
     Endless,
 }
 

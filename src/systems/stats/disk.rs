@@ -28,7 +28,7 @@ pub struct Local<S: Space> {
     pub likes: SortedSet<Pair<S>>,
     /// The stored retweets, as pairs of the user and the id under which the retweet is stored.
     pub retweets: SortedSet<Pair<S>>,
-    /// The replies, by root tweet and reply id. The value is the parent, with [`super::ReplyParent::Stored`] only.
+    /// The replies, by root tweet and reply id. The value is the parent, with `ReplyParent::Stored` only.
     pub replies: SortedMap<Pair<S>, Option<S::Id>>,
     /// The local counters, by statistic and tweet. A counter that was only ever decremented has the value 0 (STA-8).
     pub counters: SortedMap<(Stat, S::Id), u64>,

@@ -295,7 +295,7 @@ pub enum Failure {
     /// The block with the counter's new value was stored, but could not be announced to peers (CTR-17 step 6).
     #[error("applied here but not announced; peers learn of it by re-announcement")]
     PublishFailed,
-    /// The store could not be queried ([`super::QueryFailure::FallsBack`] only).
+    /// The store could not be queried (`QueryFailure::FallsBack` only).
     #[error("the store could not be queried; nothing was changed")]
     QueryFailed,
 }

@@ -39,10 +39,10 @@ pub trait Space: Ids {
     /// Returns whether `id` is the empty id.
     fn is_empty(id: &Self::Id) -> bool;
 
-    /// Returns the id under which a retweet of the user's own tweet is stored ([`super::OwnRetweet::Prefixed`]).
+    /// Returns the id under which a retweet of the user's own tweet is stored (`OwnRetweet::Prefixed`).
     fn own_retweet(tweet: &Self::Id) -> Self::Id;
 
-    /// Returns whether the text of `id` begins with that of `start` ([`super::Listing::StringPrefix`]).
+    /// Returns whether the text of `id` begins with that of `start` (`Listing::StringPrefix`).
     fn begins_with(id: &Self::Id, start: &Self::Id) -> bool;
 
     /// Returns the key under which `node` writes a statistic.

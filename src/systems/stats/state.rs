@@ -31,7 +31,7 @@ pub struct State<S: Space> {
     pub(super) puts: VecDeque<(CallId, Put<S>)>,
     /// Queries that wait for the write lock, oldest first; empty while it is free (STA-5).
     pub(super) queries: VecDeque<(CallId, Question<S::Id>)>,
-    /// Calls that have not begun, oldest first ([`super::Calls::OneAtATime`] only).
+    /// Calls that have not begun, oldest first (`Calls::OneAtATime` only).
     pub(super) calls: VecDeque<(CallId, Op<S::Id>, bool)>,
 }
 
@@ -173,7 +173,7 @@ impl<S: Space> State<S> {
     ///
     /// # Errors
     /// [`Failure::NoCrdt`] without a store; [`Failure::QueryFailed`] if `fails`, with
-    /// [`QueryFailure::FallsBack`] only.
+    /// `QueryFailure::FallsBack` only.
     pub fn aggregate(&self, stat: Stat, id: &S::Id, fails: bool) -> Result<u64, Failure> {
         let store = self.store.as_ref().ok_or(Failure::NoCrdt)?;
         if fails {

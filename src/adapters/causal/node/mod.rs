@@ -427,8 +427,7 @@ fn weight(request: &FramedRequest) -> usize {
 
 impl fmt::Debug for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut fields = f.debug_struct("Node");
-        fields
+        f.debug_struct("Node")
             .field("address", &self.listener.address)
             .finish_non_exhaustive()
     }

@@ -390,8 +390,7 @@ impl Shared {
 
 impl fmt::Debug for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut fields = f.debug_struct("Node");
-        fields
+        f.debug_struct("Node")
             .field("address", &self.address)
             .finish_non_exhaustive()
     }

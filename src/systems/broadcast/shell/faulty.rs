@@ -29,7 +29,7 @@ fn unlock_mutex<M>(inbox: &Inbox<M>) {
     inbox.finish(inner, false);
 }
 
-/// With [`Waiting::SpunUnchecked`], puts a thread to sleep after spinning, without checking for a message again.
+/// With `Waiting::SpunUnchecked`, puts a thread to sleep after spinning, without checking for a message again.
 pub(super) fn sleep_unchecked<'a, M>(
     inbox: &'a Inbox<M>,
     inner: MutexGuard<'a, Inner<M>>,

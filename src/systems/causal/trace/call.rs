@@ -13,7 +13,7 @@ use crate::causal::reference::crash::CrashPoint;
 use crate::replay::{Args, Flaw};
 
 use super::Words;
-use super::json::{self, bytes, name, names};
+use super::json::{self, bytes, fields, name};
 
 /// A trace operation on one node.
 #[derive(Clone, Debug)]
@@ -143,108 +143,46 @@ pub(super) fn reader(op: &str, profile: Profile) -> Option<Read> {
 
 fn submit_reader(op: &str, profile: Profile) -> Option<Read> {
     Some(match (profile, op) {
-        (Profile::Text, "send") => |_, args| {
-            let payload = bytes(args, "payload")?;
-            text(TextRequest::Send { payload })
-        },
-        (Profile::Text, "create") => |_, args| {
-            text(TextRequest::Create {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                tag: name(args, "tag")?,
-            })
-        },
-        (Profile::Text, "delete") => |_, args| {
-            text(TextRequest::Delete {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-            })
-        },
-        (Profile::Text, "append") => |_, args| {
-            text(TextRequest::Append {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                value: name(args, "value")?,
-                tag: name(args, "tag")?,
-                contents: bytes(args, "contents")?,
-            })
-        },
-        (Profile::Text, "expunge") => |_, args| {
-            text(TextRequest::Expunge {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                value: name(args, "value")?,
-            })
-        },
+        (Profile::Text, "send") => |_, args| text(fields!(args, TextRequest::Send: payload)),
+        (Profile::Text, "create") => {
+            |_, args| text(fields!(args, TextRequest::Create: user, mailbox, tag))
+        }
+        (Profile::Text, "delete") => {
+            |_, args| text(fields!(args, TextRequest::Delete: user, mailbox))
+        }
+        (Profile::Text, "append") => {
+            |_, args| text(fields!(args, TextRequest::Append: user, mailbox, value, tag, contents))
+        }
+        (Profile::Text, "expunge") => {
+            |_, args| text(fields!(args, TextRequest::Expunge: user, mailbox, value))
+        }
         (Profile::Text, "store") => |_, args| {
-            text(TextRequest::Store {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                value: name(args, "value")?,
-                new_value: name(args, "new_value")?,
-                tag: name(args, "tag")?,
-                contents: bytes(args, "contents")?,
-            })
+            text(fields!(args, TextRequest::Store: user, mailbox, value, new_value, tag, contents))
         },
         (Profile::Text, "rename") => |_, args| {
-            text(TextRequest::Rename {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                new_mailbox: name(args, "new_mailbox")?,
-                tag: name(args, "tag")?,
-                mail_tags: names(args, "mail_tags")?,
-            })
+            text(fields!(args, TextRequest::Rename: user, mailbox, new_mailbox, tag, mail_tags))
         },
-        (Profile::Text, "copy") => |_, args| {
-            text(TextRequest::Copy {
-                user: name(args, "user")?,
-                from: name(args, "from")?,
-                to: name(args, "to")?,
-                values: names(args, "values")?,
-                tags: names(args, "tags")?,
-            })
-        },
+        (Profile::Text, "copy") => {
+            |_, args| text(fields!(args, TextRequest::Copy: user, from, to, values, tags))
+        }
         (Profile::Framed, "send") => |_, args| {
             let msg = Box::new(json::read_payload(args)?);
             framed(FramedRequest::Send(msg))
         },
-        (Profile::Framed, "create") => |_, args| {
-            framed(FramedRequest::Create {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                tag: name(args, "tag")?,
-            })
-        },
-        (Profile::Framed, "delete") => |_, args| {
-            framed(FramedRequest::Delete {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-            })
-        },
-        (Profile::Framed, "append") => |_, args| {
-            framed(FramedRequest::Append {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                tag: name(args, "tag")?,
-                content: bytes(args, "content")?,
-            })
-        },
-        (Profile::Framed, "expunge") => |_, args| {
-            framed(FramedRequest::Expunge {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                rmv_tag: name(args, "rmv_tag")?,
-                add_tag: name(args, "add_tag")?,
-            })
-        },
+        (Profile::Framed, "create") => {
+            |_, args| framed(fields!(args, FramedRequest::Create: user, mailbox, tag))
+        }
+        (Profile::Framed, "delete") => {
+            |_, args| framed(fields!(args, FramedRequest::Delete: user, mailbox))
+        }
+        (Profile::Framed, "append") => {
+            |_, args| framed(fields!(args, FramedRequest::Append: user, mailbox, tag, content))
+        }
+        (Profile::Framed, "expunge") => {
+            |_, args| framed(fields!(args, FramedRequest::Expunge: user, mailbox, rmv_tag, add_tag))
+        }
         (Profile::Framed, "store") => |_, args| {
-            framed(FramedRequest::Store {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                rmv_tag: name(args, "rmv_tag")?,
-                add_tag: name(args, "add_tag")?,
-                content: bytes(args, "content")?,
-            })
+            framed(fields!(args, FramedRequest::Store: user, mailbox, rmv_tag, add_tag, content))
         },
         _ => return None,
     })

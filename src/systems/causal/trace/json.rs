@@ -37,6 +37,34 @@ pub(super) fn bytes(args: &Args<'_>, field: &str) -> Result<Bytes, Flaw> {
     args.hex(field).map(Bytes::from)
 }
 
+/// The type of a field that [`fields`] can parse.
+pub(super) trait Field: Sized {
+    const READ: fn(&Args<'_>, &str) -> Result<Self, Flaw>;
+}
+
+impl Field for Name {
+    const READ: fn(&Args<'_>, &str) -> Result<Self, Flaw> = name;
+}
+
+impl Field for Vec<Name> {
+    const READ: fn(&Args<'_>, &str) -> Result<Self, Flaw> = names;
+}
+
+impl Field for Bytes {
+    const READ: fn(&Args<'_>, &str) -> Result<Self, Flaw> = bytes;
+}
+
+/// Builds a struct or variant from the arguments that have the names of its fields, which it parses in the given order.
+macro_rules! fields {
+    ($args:ident, $($path:ident)::+: $($field:ident),+) => {
+        $($path)::+ {
+            $($field: <_ as $crate::causal::trace::json::Field>::READ($args, stringify!($field))?),+
+        }
+    };
+}
+
+pub(super) use fields;
+
 pub(super) fn hex(bytes: &[u8]) -> Value {
     HEXLOWER.encode(bytes).into()
 }
@@ -61,20 +89,11 @@ pub(super) fn clock(group: &Group, clock: &Clock) -> Value {
 }
 
 fn pair(args: &Args<'_>) -> Result<Pair, Flaw> {
-    Ok(Pair {
-        value: name(args, "value")?,
-        tag: name(args, "tag")?,
-    })
+    Ok(fields!(args, Pair: value, tag))
 }
 
 fn triple(args: &Args<'_>) -> Result<Triple, Flaw> {
-    let Pair { value, tag } = pair(args)?;
-    let contents = bytes(args, "contents")?;
-    Ok(Triple {
-        value,
-        tag,
-        contents,
-    })
+    Ok(fields!(args, Triple: value, tag, contents))
 }
 
 fn list<T>(
@@ -168,44 +187,19 @@ pub(super) fn read_payload(args: &Args<'_>) -> Result<Msg, Flaw> {
         vclock: BTreeMap::new(),
         operation: name(args, "operation")?,
         create: sub(args, "create", |args| {
-            Ok(framed::Create {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                add_tag: name(args, "add_tag")?,
-            })
+            Ok(fields!(args, framed::Create: user, mailbox, add_tag))
         })?,
         delete: sub(args, "delete", |args| {
-            Ok(framed::Delete {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                rmv_tags: names(args, "rmv_tags")?,
-                rmv_mails: names(args, "rmv_mails")?,
-            })
+            Ok(fields!(args, framed::Delete: user, mailbox, rmv_tags, rmv_mails))
         })?,
         append: sub(args, "append", |args| {
-            Ok(framed::Append {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                add_tag: name(args, "add_tag")?,
-                add_content: bytes(args, "add_content")?,
-            })
+            Ok(fields!(args, framed::Append: user, mailbox, add_tag, add_content))
         })?,
         expunge: sub(args, "expunge", |args| {
-            Ok(framed::Expunge {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                rmv_tag: name(args, "rmv_tag")?,
-                add_tag: name(args, "add_tag")?,
-            })
+            Ok(fields!(args, framed::Expunge: user, mailbox, rmv_tag, add_tag))
         })?,
         store: sub(args, "store", |args| {
-            Ok(framed::Store {
-                user: name(args, "user")?,
-                mailbox: name(args, "mailbox")?,
-                rmv_tag: name(args, "rmv_tag")?,
-                add_tag: name(args, "add_tag")?,
-                add_content: bytes(args, "add_content")?,
-            })
+            Ok(fields!(args, framed::Store: user, mailbox, rmv_tag, add_tag, add_content))
         })?,
     })
 }
@@ -242,29 +236,15 @@ pub(super) fn msg(msg: &Msg) -> Value {
         "replica": msg.replica,
         "vclock": msg.vclock,
         "operation": msg.operation,
-        "create": msg.create.as_ref().map(|sub| json!({
-            "user": sub.user,
-            "mailbox": sub.mailbox,
-            "add_tag": sub.add_tag,
-        })),
-        "delete": msg.delete.as_ref().map(|sub| json!({
-            "user": sub.user,
-            "mailbox": sub.mailbox,
-            "rmv_tags": sub.rmv_tags,
-            "rmv_mails": sub.rmv_mails,
-        })),
+        "create": msg.create,
+        "delete": msg.delete,
         "append": msg.append.as_ref().map(|sub| json!({
             "user": sub.user,
             "mailbox": sub.mailbox,
             "add_tag": sub.add_tag,
             "add_content": hex(&sub.add_content),
         })),
-        "expunge": msg.expunge.as_ref().map(|sub| json!({
-            "user": sub.user,
-            "mailbox": sub.mailbox,
-            "rmv_tag": sub.rmv_tag,
-            "add_tag": sub.add_tag,
-        })),
+        "expunge": msg.expunge,
         "store": msg.store.as_ref().map(|sub| json!({
             "user": sub.user,
             "mailbox": sub.mailbox,
