@@ -42,9 +42,17 @@ fn user_of(request: &mut Request) -> Option<&mut Name> {
     }
 }
 
+/// Builds a request of [`USER`]. Each field is converted from its value, or else from the variable of its name.
+macro_rules! request {
+    ($type:ident::$variant:ident: $($field:ident $(= $value:expr)?),+) => {{
+        $($(let $field = $value;)?)+
+        $type::$variant { user: USER.into(), $($field: $field.into()),+ }
+    }};
+}
+
 /// Constructors of calls in the text profile.
 pub(super) mod text {
-    use concord_systems::causal::{Request, TextRequest};
+    use concord_systems::causal::{Name, Request, TextRequest};
 
     use super::{Call, USER, Wire};
 
@@ -54,62 +62,36 @@ pub(super) mod text {
 
     /// Returns a call that creates a mailbox.
     pub(in crate::causal) fn create(mailbox: &str, tag: &str) -> Call {
-        submit(TextRequest::Create {
-            user: USER.into(),
-            mailbox: mailbox.into(),
-            tag: tag.into(),
-        })
+        submit(request!(TextRequest::Create: mailbox, tag))
     }
 
     /// Returns a call that deletes a mailbox.
     pub(in crate::causal) fn delete(mailbox: &str) -> Call {
-        submit(TextRequest::Delete {
-            user: USER.into(),
-            mailbox: mailbox.into(),
-        })
+        submit(request!(TextRequest::Delete: mailbox))
     }
 
     /// Returns a call that appends a mail to a mailbox.
     pub(in crate::causal) fn append(mailbox: &str, value: &str, tag: &str) -> Call {
-        submit(TextRequest::Append {
-            user: USER.into(),
-            mailbox: mailbox.into(),
-            value: value.into(),
-            tag: tag.into(),
-            contents: value.to_owned().into(),
-        })
+        submit(request!(TextRequest::Append: mailbox, value, tag, contents = value.to_owned()))
     }
 
     /// Returns a call that expunges a mail from a mailbox.
     pub(in crate::causal) fn expunge(mailbox: &str, value: &str) -> Call {
-        submit(TextRequest::Expunge {
-            user: USER.into(),
-            mailbox: mailbox.into(),
-            value: value.into(),
-        })
+        submit(request!(TextRequest::Expunge: mailbox, value))
     }
 
     /// Returns a call that replaces the mail `value` by the mail `new`.
     pub(in crate::causal) fn store(mailbox: &str, value: &str, new: &str, tag: &str) -> Call {
-        submit(TextRequest::Store {
-            user: USER.into(),
-            mailbox: mailbox.into(),
-            value: value.into(),
-            new_value: new.into(),
-            tag: tag.into(),
-            contents: new.to_owned().into(),
-        })
+        submit(
+            request!(TextRequest::Store: mailbox, value, new_value = new, tag, contents = new.to_owned()),
+        )
     }
 
     /// Returns a call that renames a mailbox with one mail.
     pub(in crate::causal) fn rename(mailbox: &str, new: &str, tag: &str, mail_tag: &str) -> Call {
-        submit(TextRequest::Rename {
-            user: USER.into(),
-            mailbox: mailbox.into(),
-            new_mailbox: new.into(),
-            tag: tag.into(),
-            mail_tags: vec![mail_tag.into()],
-        })
+        submit(
+            request!(TextRequest::Rename: mailbox, new_mailbox = new, tag, mail_tags = [Name::new(mail_tag)]),
+        )
     }
 
     /// Returns a call that broadcasts a raw payload.
@@ -142,50 +124,29 @@ pub(super) mod framed {
 
     /// Returns a call that creates a mailbox.
     pub(in crate::causal) fn create(mailbox: &str, tag: &str) -> Call {
-        submit(FramedRequest::Create {
-            user: USER.into(),
-            mailbox: mailbox.into(),
-            tag: tag.into(),
-        })
+        submit(request!(FramedRequest::Create: mailbox, tag))
     }
 
     /// Returns a call that deletes a mailbox.
     pub(in crate::causal) fn delete(mailbox: &str) -> Call {
-        submit(FramedRequest::Delete {
-            user: USER.into(),
-            mailbox: mailbox.into(),
-        })
+        submit(request!(FramedRequest::Delete: mailbox))
     }
 
     /// Returns a call that appends a mail, whose file name is its tag.
     pub(in crate::causal) fn append(mailbox: &str, tag: &str) -> Call {
-        submit(FramedRequest::Append {
-            user: USER.into(),
-            mailbox: mailbox.into(),
-            tag: tag.into(),
-            content: tag.to_owned().into(),
-        })
+        submit(request!(FramedRequest::Append: mailbox, tag, content = tag.to_owned()))
     }
 
     /// Returns a call that expunges a mail from a mailbox.
     pub(in crate::causal) fn expunge(mailbox: &str, tag: &str, add_tag: &str) -> Call {
-        submit(FramedRequest::Expunge {
-            user: USER.into(),
-            mailbox: mailbox.into(),
-            rmv_tag: tag.into(),
-            add_tag: add_tag.into(),
-        })
+        submit(request!(FramedRequest::Expunge: mailbox, rmv_tag = tag, add_tag))
     }
 
     /// Returns a call that replaces the mail `tag` by the mail `add_tag`.
     pub(in crate::causal) fn store(mailbox: &str, tag: &str, add_tag: &str) -> Call {
-        submit(FramedRequest::Store {
-            user: USER.into(),
-            mailbox: mailbox.into(),
-            rmv_tag: tag.into(),
-            add_tag: add_tag.into(),
-            content: add_tag.to_owned().into(),
-        })
+        submit(
+            request!(FramedRequest::Store: mailbox, rmv_tag = tag, add_tag, content = add_tag.to_owned()),
+        )
     }
 
     /// Returns a call that broadcasts a message that names an operation but lacks its arguments.

@@ -125,26 +125,15 @@ fn text_operation(operation: &Text) -> String {
 
 fn framed_operation(operation: &framed::Operation) -> String {
     use framed::Operation::{Append, Create, Delete, Expunge, Store};
-    use std::slice::from_ref;
-    let (word, user, name, removed, added): (_, _, _, &[Name], _) = match operation {
-        Create(it) => ("create", &it.user, &it.mailbox, &[], Some(&it.add_tag)),
-        Append(it) => ("append", &it.user, &it.mailbox, &[], Some(&it.add_tag)),
-        Delete(it) => ("delete", &it.user, &it.mailbox, &it.rmv_tags, None),
-        Expunge(it) => (
-            "expunge",
-            &it.user,
-            &it.mailbox,
-            from_ref(&it.rmv_tag),
-            Some(&it.add_tag),
-        ),
-        Store(it) => (
-            "store",
-            &it.user,
-            &it.mailbox,
-            from_ref(&it.rmv_tag),
-            Some(&it.add_tag),
-        ),
+    use std::slice::from_ref as one;
+    let (user, name, removed, added): (_, _, &[Name], _) = match operation {
+        Create(it) => (&it.user, &it.mailbox, &[], Some(&it.add_tag)),
+        Append(it) => (&it.user, &it.mailbox, &[], Some(&it.add_tag)),
+        Delete(it) => (&it.user, &it.mailbox, &it.rmv_tags, None),
+        Expunge(it) => (&it.user, &it.mailbox, one(&it.rmv_tag), Some(&it.add_tag)),
+        Store(it) => (&it.user, &it.mailbox, one(&it.rmv_tag), Some(&it.add_tag)),
     };
+    let word = text::framed_word(operation);
     let removed = removed.iter().map(|tag| format!(" -#{tag}"));
     let changes: String = removed
         .chain(added.map(|tag| format!(" +#{tag}")))

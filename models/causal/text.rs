@@ -89,13 +89,17 @@ fn operation(operation: Option<&Operation>) -> &'static str {
     match operation {
         None => "opaque",
         Some(Operation::Text(operation)) => operation.word(),
-        Some(Operation::Framed(operation)) => match operation {
-            framed::Operation::Create(_) => "create",
-            framed::Operation::Delete(_) => "delete",
-            framed::Operation::Append(_) => "append",
-            framed::Operation::Expunge(_) => "expunge",
-            framed::Operation::Store(_) => "store",
-        },
+        Some(Operation::Framed(operation)) => framed_word(operation),
+    }
+}
+
+pub(super) fn framed_word(operation: &framed::Operation) -> &'static str {
+    match operation {
+        framed::Operation::Create(_) => "create",
+        framed::Operation::Delete(_) => "delete",
+        framed::Operation::Append(_) => "append",
+        framed::Operation::Expunge(_) => "expunge",
+        framed::Operation::Store(_) => "store",
     }
 }
 
