@@ -1,8 +1,28 @@
 //! Alters traces so that their results are wrong or their lines are malformed.
 
+use rand::RngExt as _;
+use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
 
 use crate::members::backwards;
+
+/// One line of a trace.
+#[derive(Clone, Debug)]
+pub struct Line {
+    pub op: &'static str,
+    pub args: Value,
+    pub result: Result<Value, &'static str>,
+}
+
+impl Line {
+    /// Returns the line as a step of a trace.
+    pub fn json(&self) -> Value {
+        match &self.result {
+            Ok(value) => json!({"op": self.op, "args": self.args, "returns": value}),
+            Err(code) => json!({"op": self.op, "args": self.args, "fails": code}),
+        }
+    }
+}
 
 /// Defines the tests that a sample trace conforms and that each of its lines matters.
 ///
@@ -98,16 +118,57 @@ pub fn assert_each_altered_result_diverges(trace: &str, verdict: impl Fn(&str) -
         let expected = format!("diverges {line} {}", step["op"].as_str().expect("an op"));
         for result in altered_results(&step) {
             let mut wrong = step.clone();
-            let members = wrong.as_object_mut().expect("a step is an object");
-            members.remove("returns");
-            members.remove("fails");
-            members.extend(result);
+            replace_result(&mut wrong, result);
             let text = wrong.to_string();
             assert_eq!(verdict(&with(trace, line, &text)), expected, "{text}");
             alterations += 1;
         }
     }
     alterations
+}
+
+fn replace_result(step: &mut Value, result: Map<String, Value>) {
+    let members = step.as_object_mut().expect("a step is an object");
+    members.remove("returns");
+    members.remove("fails");
+    members.extend(result);
+}
+
+/// Asserts that the verdict names a random line once its result is altered, and once an argument is malformed.
+pub fn assert_a_spoilt_line_is_named(
+    lines: &[Line],
+    rng: &mut ChaCha8Rng,
+    verdict: impl Fn(Vec<Value>) -> String,
+) {
+    let right: Vec<Value> = lines.iter().map(Line::json).collect();
+    let at = rng.random_range(0..lines.len());
+    let step = &right[at];
+    let number = at + 2;
+
+    let wrong = altered_results(step);
+    let mut altered = right.clone();
+    replace_result(
+        &mut altered[at],
+        wrong[rng.random_range(0..wrong.len())].clone(),
+    );
+    assert_eq!(
+        verdict(altered),
+        format!("diverges {number} {}", lines[at].op),
+        "{step}"
+    );
+
+    let args = Vec::from_iter(step["args"].as_object().expect("an object").keys());
+    let name = match args.len() {
+        0 => "unknown",
+        count => args[rng.random_range(0..count)],
+    };
+    let mut malformed = right.clone();
+    malformed[at]["args"][name] = json!(1.5);
+    assert_eq!(
+        verdict(malformed),
+        format!("unusable {number} args.{name}"),
+        "{step}"
+    );
 }
 
 /// Asserts that each step is reported as unusable, with the field's name, if a field is missing or unknown or if an

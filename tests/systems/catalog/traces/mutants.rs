@@ -2,6 +2,7 @@
 
 use std::io::Cursor;
 
+use common::alterations::Line;
 use concord_systems::catalog::strategy::{
     Batch, Children, Compaction, Conflicts, Counter, DeltaBase, EqualStarts, Expiry, Guard,
     HalfLoads, Halves, LastCommit, LateBootstrap, LogRead, Neighbours, OpenEnd, Overlapping,
@@ -12,7 +13,6 @@ use concord_systems::catalog::trace::faulty;
 use concord_systems::replay::Outcome;
 
 use super::random::{CONFIGS, file, record};
-use super::recorder::Line;
 
 macro_rules! variants {
     ($($field:ident: $choice:expr),+ $(,)?) => {

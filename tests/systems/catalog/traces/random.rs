@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{BufReader, BufWriter, Seek, Write};
 
-use common::alterations::altered_results;
+use common::alterations::{Line, assert_a_spoilt_line_is_named};
 use common::{seed, soak};
 use concord_systems::catalog::trace::replay;
 use concord_systems::replay::Outcome;
-use rand::{RngExt, SeedableRng};
+use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::recorder::{Line, Recorder};
+use super::recorder::Recorder;
 use super::{run, verdict};
 
 /// Levels, and whether admission is strict.
@@ -100,36 +100,8 @@ fn a_spoilt_line_is_named() {
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     for config in CONFIGS {
         let (header, lines) = record(seed() + 1000, config, 400);
-        let right: Vec<Value> = lines.iter().map(Line::json).collect();
         for _ in 0..soak(30, 2_000) {
-            let at = rng.random_range(0..lines.len());
-            let op = lines[at].op;
-
-            let wrong = altered_results(&right[at]);
-            let mut altered = right.clone();
-            let step = altered[at].as_object_mut().expect("a step is an object");
-            step.remove("returns");
-            step.remove("fails");
-            step.extend(wrong[rng.random_range(0..wrong.len())].clone());
-            let told = verdict(&file(&header, altered));
-            assert_eq!(told, format!("diverges {} {op}", at + 2), "{}", right[at]);
-
-            let args = right[at]["args"].as_object().expect("an object").keys();
-            let args: Vec<&String> = args.collect();
-            let unknown = String::from("unknown");
-            let name = match args.is_empty() {
-                true => &unknown,
-                false => args[rng.random_range(0..args.len())],
-            };
-            let mut malformed = right.clone();
-            malformed[at]["args"][name] = json!(1.5);
-            let told = verdict(&file(&header, malformed));
-            assert_eq!(
-                told,
-                format!("unusable {} args.{name}", at + 2),
-                "{}",
-                right[at]
-            );
+            assert_a_spoilt_line_is_named(&lines, &mut rng, |steps| verdict(&file(&header, steps)));
         }
     }
 }

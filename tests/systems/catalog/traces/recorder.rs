@@ -2,33 +2,17 @@
 
 use std::collections::VecDeque;
 
+use common::alterations::Line;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use super::oracle::{
-    Change, Code, DELTAS, Delta, FLOOR_KEY, NEXT_ID_KEY, Oracle, Plan, ROUTES, Route, Snapshot,
+    Change, DELTAS, Delta, FLOOR_KEY, NEXT_ID_KEY, Oracle, Plan, ROUTES, Route, Snapshot,
     VERSION_KEY, delta_key, encode_delta_unchecked, encode_number, encode_route, route_key,
     told_delta, told_route, told_routes,
 };
 use super::{MAX, hex};
-
-/// One line of a trace.
-#[derive(Clone, Debug)]
-pub(super) struct Line {
-    pub(super) op: &'static str,
-    pub(super) args: Value,
-    pub(super) result: Result<Value, Code>,
-}
-
-impl Line {
-    pub(super) fn json(&self) -> Value {
-        match &self.result {
-            Ok(value) => json!({"op": self.op, "args": self.args, "returns": value}),
-            Err(code) => json!({"op": self.op, "args": self.args, "fails": code}),
-        }
-    }
-}
 
 /// An oracle with a generator of random steps.
 #[derive(Debug)]

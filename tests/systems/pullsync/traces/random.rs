@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use common::alterations::altered_results;
+use common::alterations::{Line, assert_a_spoilt_line_is_named};
 use common::{seed, soak};
 use concord_systems::replay::Outcome;
-use rand::{RngExt, SeedableRng};
+use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
-use super::recorder::{Line, Recorder};
+use super::recorder::Recorder;
 use super::{run, verdict};
 
 fn record(seed: u64, steps: usize) -> Vec<Line> {
@@ -108,30 +108,6 @@ fn a_spoilt_line_is_named() {
     let lines = record(seed() + 1000, 600);
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     for _ in 0..soak(150, 5_000) {
-        let at = rng.random_range(0..lines.len());
-        let op = lines[at].op;
-        let right: Vec<Value> = lines.iter().map(Line::json).collect();
-
-        let wrong = altered_results(&right[at]);
-        let mut altered = right.clone();
-        let step = altered[at].as_object_mut().expect("a step is an object");
-        step.remove("returns");
-        step.remove("fails");
-        step.extend(wrong[rng.random_range(0..wrong.len())].clone());
-        let told = verdict(&file(altered));
-        assert_eq!(told, format!("diverges {} {op}", at + 2), "{}", right[at]);
-
-        let args = right[at]["args"].as_object().expect("an object").keys();
-        let args: Vec<&String> = args.collect();
-        let name = args[rng.random_range(0..args.len())];
-        let mut malformed = right.clone();
-        malformed[at]["args"][name] = json!(1.5);
-        let told = verdict(&file(malformed));
-        assert_eq!(
-            told,
-            format!("unusable {} args.{name}", at + 2),
-            "{}",
-            right[at]
-        );
+        assert_a_spoilt_line_is_named(&lines, &mut rng, |steps| verdict(&file(steps)));
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use common::alterations::Line;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -11,23 +12,6 @@ use super::oracle::{
     bytes_field, content_address, framed, number_field,
 };
 use super::{MAX, hex};
-
-/// One line of a trace.
-#[derive(Clone, Debug)]
-pub(super) struct Line {
-    pub(super) op: &'static str,
-    pub(super) args: Value,
-    pub(super) result: Result<Value, Code>,
-}
-
-impl Line {
-    pub(super) fn json(&self) -> Value {
-        match &self.result {
-            Ok(value) => json!({"op": self.op, "args": self.args, "returns": value}),
-            Err(code) => json!({"op": self.op, "args": self.args, "fails": code}),
-        }
-    }
-}
 
 /// The oracle's nodes, sets and sessions, with a generator of random steps.
 #[derive(Debug)]
