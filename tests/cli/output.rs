@@ -71,6 +71,17 @@ fn the_list_for_people() {
 }
 
 #[test]
+fn list_prints_the_core_below_the_model_name() {
+    let output = crate::support::concord(&["list", "causal/relay", "causal/text"], b"").output;
+    for text in [
+        "  causal/relay\n    Checks the current core",
+        "  causal/text\n    Checks the reference core",
+    ] {
+        assert!(output.contains(text), "no `{text}` in {output}");
+    }
+}
+
+#[test]
 fn the_list_as_a_document() {
     let document = toys("list --format json").document();
     assert_eq!(document["schema"], "concord.list/1");

@@ -92,6 +92,24 @@ fn fixed(run: &Run) -> Run {
 }
 
 #[test]
+fn every_model_names_the_core_that_it_checks() {
+    let kinds = [
+        "the current core",
+        "the reference core",
+        "compatibility code",
+    ];
+    let models = SYSTEMS.iter().flat_map(|system| (system.models)());
+    for model in models.filter(|model| !model.name().starts_with("counter/")) {
+        let checked = model.summary().strip_prefix("Checks ").unwrap_or_default();
+        assert!(
+            kinds.iter().any(|kind| checked.starts_with(kind)),
+            "{}",
+            model.name()
+        );
+    }
+}
+
+#[test]
 fn correct_models_hold_and_are_covered() {
     for Checked { outcome, .. } in correct() {
         let run = &outcome.run;

@@ -11,9 +11,10 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use concord_adapters::causal::{
-    Authority, Config, ConnectionError, Event, Identity, Limits, Node, Outgoing, Peer, Requests,
-    Timeouts, write_certificates,
+    Authority, Config, ConnectionError, Event, Identity, Limits, Node, Outgoing, Peer, PeerStatus,
+    Requests, Timeouts, write_certificates,
 };
+use concord_systems::causal::incarnation::{Greeting, Holdings};
 use concord_systems::causal::trace::live::Look;
 use concord_systems::causal::{
     Disk, FramedRequest, Input, Name, Output, Request, State, framed, trace,
@@ -36,11 +37,12 @@ struct Bench {
     limits: Limits,
 }
 
-/// A running node with its reports of lost connections.
+/// A running node with its reports of lost connections and lost data.
 struct Running {
     node: Node,
     requests: Requests,
     lost: mpsc::Receiver<String>,
+    recovery: mpsc::Receiver<String>,
 }
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -137,7 +139,11 @@ fn dial(identity: &Identity, address: SocketAddr, name: &str) -> Result<Outgoing
 fn start(config: Config) -> Running {
     let (tell, lost) = mpsc::channel();
     let tell = Mutex::new(tell);
+    let (report, recovery) = mpsc::channel();
     let node = Node::start(config, move |event| {
+        if matches!(event, Event::Behind | Event::CaughtUp { .. }) {
+            let _ = report.send(format!("{event:?}"));
+        }
         if let Event::Lost { peer, error } = event {
             // The test may have dropped the receiver.
             let _ = tell
@@ -152,6 +158,7 @@ fn start(config: Config) -> Running {
         node,
         requests,
         lost,
+        recovery,
     }
 }
 
@@ -386,6 +393,63 @@ fn a_node_that_comes_back_gets_what_it_missed() {
     ["a", "b"]
         .iter()
         .for_each(|name| bench.assert_conforms(name));
+}
+
+const RECOVERY: [&str; 2] = ["Behind", "CaughtUp { submitted: 0 }"];
+
+#[test]
+fn only_a_lost_directory_is_reported_as_behind_and_caught_up() {
+    for written in [0, 1] {
+        let mut bench = Bench::new();
+        let [a, mut b, c] = NAMES.map(|name| bench.start(name));
+        a.submit(create("K"));
+        if written == 1 {
+            b.submit(create("L"));
+        }
+        let clock = json!({"a": 1, "b": written, "c": 0});
+        a.wait_for_clock(&clock);
+        b.wait_for_clock(&clock);
+        wait_until("acks", || a.acked("b") == 1 && a.acked("c") == 1);
+        // Only `a` is known to have dropped the confirmed message.
+        c.shutdown();
+        for is_lost in [false, true] {
+            assert_eq!(b.recovery.try_recv().ok(), None);
+            b.shutdown();
+            let mut config = bench.config("b");
+            config.trace = None;
+            if is_lost {
+                config.directory = bench.path("empty");
+            }
+            b = start(config);
+            wait_until("contact with a", || {
+                let status = b.requests.status().expect("the node is up");
+                status.peers["a"] == PeerStatus::Current
+            });
+            b.wait_for_clock(&clock);
+        }
+        assert_eq!(Vec::from_iter(b.recovery.try_iter()), RECOVERY, "{written}");
+        a.shutdown();
+        b.shutdown();
+    }
+}
+
+#[test]
+fn recovery_from_a_peer_of_storage_format_2_is_reported() {
+    let mut bench = Bench::new();
+    let b = bench.start("b");
+    let greeting = Greeting {
+        node: "a".into(),
+        incarnations: vec![1],
+        holdings: Some(Holdings {
+            clock: [("b".into(), 1)].into(),
+            ..Holdings::default()
+        }),
+        ..Greeting::default()
+    };
+    let mut outgoing = bench.dial("a", "b").expect("a connection");
+    outgoing.greet(&greeting).expect("a welcome");
+    assert_eq!(Vec::from_iter(b.recovery.try_iter()), RECOVERY);
+    b.shutdown();
 }
 
 #[test]

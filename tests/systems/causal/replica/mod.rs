@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use common::{seed, soak};
-use concord_systems::causal::replica::{MessageId, Replica, Store, Update};
+use concord_checker::checker::digest;
+use concord_systems::causal::replica::{Defect, MessageId, Replica, Store, Update};
 use concord_systems::causal::{
     BACKLOG, Clock, Disk, FramedRequest, Name, Node, Profile, Settings, State, SubmitError,
 };
@@ -250,6 +251,21 @@ fn restarts_and_relays_need_no_snapshot() {
     }
     assert!(!updates.iter().any(Update::has_snapshot));
     assert_eq!(c.store().clock().entries(), [6, 0, 6]);
+}
+
+#[test]
+fn a_defect_changes_behavior_but_not_the_digest_of_a_state() {
+    for (defect, relayed) in [(None, 1), (Some(Defect::NoRelay), 0)] {
+        let [mut a, correct, mut c] = NAMES.map(|name| start(name, None, 1));
+        let mut b = correct.clone().with_defect(defect);
+        assert_eq!(digest(&b), digest(&correct));
+        assert_eq!(format!("{b:?}"), format!("{correct:?}"));
+        a.submit(&create("M")).unwrap();
+        exchange(&mut a, &mut b);
+        c.receive(b.receive(c.offer(Node(1))).unwrap().1.unwrap())
+            .unwrap();
+        assert_eq!(c.store().clock().entries(), [relayed, 0, 0]);
+    }
 }
 
 #[test]
