@@ -1,65 +1,69 @@
 //! Generates the messages that a group sends, and their arrival order.
 
-use concord::systems::causal::{Clock, Message, Node};
+use std::sync::Arc;
+
+use concord::systems::causal::replica::{Replica, Store, Update};
+use concord::systems::causal::{Clock, FramedRequest, Group, Node, Profile, Settings, Strategies};
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-/// Messages of a group, and the order in which they arrive at a node that sends nothing.
-pub(crate) struct Arrivals {
-    pub(crate) members: usize,
-    /// The messages in send order.
-    pub(crate) sent: Vec<Message>,
-    /// The arrival order, as indices into `sent`.
-    pub(crate) order: Vec<usize>,
-}
-
+/// The maximum number of other members' messages that a sender has not delivered yet.
 const IN_FLIGHT: usize = 10;
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Order {
-    /// Messages are shuffled within windows of this size.
-    Window(usize),
-    Reversed,
+/// The messages of a group, as they arrive at a member that sends nothing.
+pub(crate) struct Arrivals {
+    /// The receiver, before the first message.
+    pub(crate) receiver: Replica,
+    /// One update for each message.
+    pub(crate) updates: Vec<Update>,
 }
 
 impl Arrivals {
-    /// Generates a history with random senders. Each sender has delivered all messages of the others, except at most
-    /// the last [`IN_FLIGHT`].
-    pub(crate) fn new(members: usize, messages: usize, order: Order) -> Self {
+    /// Generates a history with random senders, which arrives in send order.
+    pub(crate) fn new(members: usize, messages: usize) -> Self {
+        let group = Group::new((0..members).map(|member| format!("node-{member:03}").into()));
+        let group = group.expect("the names are valid");
+        // Each sender, with the number of messages that it has received.
+        let senders = group.peers(Node(0)).map(|node| (replica(&group, node), 0));
+        let mut senders: Vec<_> = senders.collect();
         let mut random = ChaCha8Rng::seed_from_u64(1);
-        let mut sent: Vec<Message> = Vec::with_capacity(messages);
-        // For each sender: the number of messages that it has delivered, and its clock.
-        let mut known = vec![(0, Clock::zero(members)); members];
+        let mut updates: Vec<Update> = Vec::with_capacity(messages);
         for number in 0..messages {
-            let place = random.random_range(0..members);
-            let (delivered, clock) = &mut known[place];
+            let (sender, received) = &mut senders[random.random_range(0..members - 1)];
             let in_flight = random.random_range(0..=IN_FLIGHT);
-            let until = number.saturating_sub(in_flight).max(*delivered);
-            for message in &sent[*delivered..until] {
-                clock.merge(&message.stamp);
+            while *received + in_flight < number {
+                let applied = sender.apply(updates[*received].clone());
+                applied.expect("a member sent it");
+                *received += 1;
             }
-            *delivered = until;
-            let sender = Node(u16::try_from(place).expect("groups are small here"));
-            clock.set(sender, clock.get(sender) + 1);
-            sent.push(Message {
-                sender,
-                stamp: clock.clone(),
-                operation: None,
-            });
-        }
-        let mut places: Vec<usize> = (0..messages).collect();
-        match order {
-            Order::Window(window) => {
-                let windows = places.chunks_mut(window);
-                windows.for_each(|window| window.shuffle(&mut random));
-            }
-            Order::Reversed => places.reverse(),
+            let submitted = sender.submit(&FramedRequest::Send(Box::default()));
+            updates.push(submitted.expect("it has no precondition").1.update);
         }
         Self {
-            members,
-            sent,
-            order: places,
+            receiver: replica(&group, Node(0)),
+            updates,
         }
     }
+
+    /// Shuffles the messages within windows of this size.
+    pub(crate) fn shuffled(mut self, window: usize) -> Self {
+        let mut random = ChaCha8Rng::seed_from_u64(1);
+        for window in self.updates.chunks_mut(window) {
+            window.shuffle(&mut random);
+        }
+        self
+    }
+}
+
+fn replica(group: &Group, me: Node) -> Replica {
+    let settings = Settings {
+        profile: Profile::Framed,
+        group: group.clone(),
+        me,
+        initial: Clock::zero(group.size()),
+        strategies: Strategies::CORRECT,
+    };
+    let store = Store::new(&settings);
+    Replica::new(Arc::new(settings), store, 1)
 }

@@ -68,6 +68,16 @@ pub(crate) fn repeat(bench: &str, measure: impl Fn(&mut Goals)) -> Goals {
         println!("\ngoals of {bench}, run {run} of {RUNS}");
         measure(&mut goals);
     }
+    println!("\nmedians of {bench}");
+    for goal in &goals.0 {
+        let Goal { id, what, peer, .. } = goal;
+        let median = goal.median().unwrap_or(f64::NAN);
+        let verdict = goal.verdict();
+        println!(
+            "{id:4} {what} / {peer}: {median:.3}; {}: {verdict}",
+            goal.bound
+        );
+    }
     goals
 }
 

@@ -5,27 +5,58 @@
 //! generations or can be shared by threads.
 
 use std::cell::Cell;
+use std::collections::HashMap;
 use std::hint::black_box;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
 use concord::goals::Bound::{AtLeast, AtMost};
-use concord::systems::counter::Direction;
 use concord::systems::counter::shell::Live;
+use concord::systems::counter::{DataKey, Direction};
 use crdt_kit::Crdt as _;
 use crdts::CmRDT as _;
 
 use super::common::Goals;
 use super::common::pairs::{Pairs, TOGETHER, Threads};
 use super::common::rounds::{Rounds, timed};
-use super::{CRDT_KIT, CRDTS, Formatted, data_keys};
 
+const CRDTS: &str = "crdts 7.3.2 PNCounter";
+const CRDT_KIT: &str = "crdt-kit 0.5.1 PNCounter";
 const HANDLE: &str = "concord, handle";
 const LOCAL: &str = "concord, handle of one thread";
 const BY_KEY: &str = "concord, data key";
 const FORMATTED: &str = "mutex, formatted key, encoded total";
 const ATOMIC: &str = "limit: AtomicU64";
+const PLAIN: &str = "limit: u64";
+
+fn data_keys() -> Vec<DataKey> {
+    let keys = (0..100).map(|key| DataKey::new(&format!("/LIKES/INCR/t{key}")));
+    keys.collect()
+}
+
+/// Upstream's work under its mutex: formatting the key, raising the total, and encoding it.
+#[derive(Default)]
+struct Formatted {
+    totals: Mutex<HashMap<String, u64>>,
+}
+
+impl Formatted {
+    fn increment(&mut self, key: &str) -> (String, [u8; 8]) {
+        let full = format!("/STATS/incr{key}/n/00000000000000000000000000000000");
+        let mut totals = self.totals.lock().expect("no one panicked");
+        let total = totals.entry(full.clone()).or_insert(0);
+        *total += 1;
+        let value = total.to_be_bytes();
+        (full, value)
+    }
+
+    fn total(&self, key: &str) -> u64 {
+        let full = format!("/STATS/incr{key}/n/00000000000000000000000000000000");
+        self.totals.lock().expect("no one panicked")[&full]
+    }
+}
 
 pub(crate) fn measure(goals: &mut Goals) {
     increments(goals);
@@ -42,6 +73,7 @@ fn increments(goals: &mut Goals) {
     let handle = live.handle(key, Direction::Incr);
     let mut local = live.local_handle(key, Direction::Incr);
     let atomic = AtomicU64::new(0);
+    let mut plain = 0_u64;
     let mut kit = crdt_kit::PNCounter::new(5);
     for actor in 0..10 {
         let mut other = crdt_kit::PNCounter::new(actor);
@@ -68,15 +100,17 @@ fn increments(goals: &mut Goals) {
     rounds.add(ATOMIC, || {
         black_box(&atomic).fetch_add(1, Ordering::Relaxed)
     });
+    rounds.add(PLAIN, || *black_box(&mut plain) += 1);
     rounds.add(CRDT_KIT, || black_box(&mut kit).increment());
     rounds.add(CRDTS, || crdts_10.apply(crdts_10.inc(black_box(5))));
     rounds.add(CRDTS_100, || crdts_100.apply(crdts_100.inc(black_box(5))));
     let group = rounds.measure();
-    for (what, ours) in [
-        ("increment, `Handle::add_one`, in memory", HANDLE),
-        ("increment, `LocalHandle::add_one`, in memory", LOCAL),
+    // Threads can share a `Handle` and an atomic, but neither a `LocalHandle` nor a plain integer.
+    for (what, ours, limit) in [
+        ("increment, `Handle::add_one`, in memory", HANDLE, ATOMIC),
+        ("increment, `LocalHandle::add_one`, in memory", LOCAL, PLAIN),
     ] {
-        goals.record("C1", what, AtMost(1.15), [ours, ATOMIC], &group);
+        goals.record("C1", what, AtMost(1.15), [ours, limit], &group);
         goals.record("C2", what, AtLeast(2.5), [ours, CRDT_KIT], &group);
         goals.record("C3", what, AtLeast(4.0), [ours, CRDTS], &group);
         goals.record("C3", what, AtLeast(10.0), [ours, CRDTS_100], &group);

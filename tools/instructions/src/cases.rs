@@ -3,19 +3,18 @@
 
 use std::hint::black_box;
 use std::num::NonZeroU64;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::broadcast::{Inbox, Receipt};
 use concord_systems::catalog::shell::SharedEngine;
 use concord_systems::catalog::{Level, Route, Settings};
-use concord_systems::causal::{
-    Clock, Dependencies, Duplicates, Found, Message, Node, Pending, Scan,
-};
+use concord_systems::causal::replica::{Replica, Store, Update};
+use concord_systems::causal::{self, Clock, FramedRequest, Group, Name, Node, Profile};
 use concord_systems::counter::shell::Live;
-use concord_systems::counter::transfer::{Entries, Version};
-use concord_systems::counter::{self, DataKey, Direction, Generation};
-use concord_systems::machine::Machine as _;
-use concord_systems::merkle::{self, Disk};
+use concord_systems::counter::transfer::{self, Entries, Version};
+use concord_systems::counter::{DataKey, Direction, Generation};
+use concord_systems::merkle::{Disk, SortedMap};
 use concord_systems::pullsync::IntervalSet;
 use concord_systems::pullsync::chunk::{self, Kind};
 
@@ -47,10 +46,10 @@ pub(crate) const CASES: &[Case] = &[
     case("counter/read", 20_000, 1, read),
     // Runs for each message that a node receives.
     case("counter/merge", 20, SUB_COUNTERS as u64, merge),
-    // Runs for each write of `Counter`, and each step of the block models.
-    case("counter/step", 1_000, 1, write),
+    // Runs for each commit of a node.
+    case("counter/commit", 1_000, 1, commit),
     // Runs for each received message.
-    case("causal/delivery", 100, MESSAGES as u64, deliver),
+    case("causal/delivery", 5, MESSAGES as u64, deliver),
     // Run for each received chunk: recording its position, and checking its hashes.
     case("pullsync/addition", 50, RANGES, add_ranges),
     case("pullsync/validation", 100, 1, validate),
@@ -130,85 +129,58 @@ fn merge(calls: u64) {
     }
 }
 
-/// Performs a durable increment of one key, including its block and its publication.
-fn write(calls: u64) {
-    let (key, generation) = (data_key(), Generation([0; 16]));
-    let mut counter =
-        counter::State::<counter::Text<u32>>::new("n".into(), generation, Disk::default());
-    let mut outputs = Vec::new();
-    for call in 0..calls as u32 {
-        let bump = counter::Input::Bump {
-            call,
-            direction: Direction::Incr,
-            key: key.clone(),
-            unreadable: false,
-        };
-        let stored = counter::Input::Store(merkle::Input::Stored(Some(call)));
-        for input in [bump, stored, counter::Input::Published { call, ok: true }] {
-            counter.step(input, &mut outputs);
-        }
-        outputs.clear();
+/// Commits an increment of one key in the replica that nodes run, without the disk.
+fn commit(calls: u64) {
+    let key = data_key();
+    let table = SortedMap::<Arc<str>, Version>::new();
+    let config = transfer::Config::new("n", Generation([0; 16]));
+    let Ok(mut replica) = transfer::Replica::<u32>::open(config, Disk::default(), &table);
+    replica.pruned();
+    for _ in 0..calls {
+        let increases = vec![((Direction::Incr, key.clone()), 1)];
+        let Ok(update) = replica.commit(increases, &table, |_| 0);
+        assert_eq!(update.writes.len(), 1);
     }
-    assert_eq!(counter.value(&key), Ok(calls));
 }
 
-const MEMBERS: usize = 10;
-const MESSAGES: usize = 1_000;
+const MESSAGES: usize = 100;
 
-/// Delivers messages of ten members, shuffled within windows of ten, at a node that sends nothing.
+/// Delivers messages of four members, shuffled within windows of ten, at a fifth that sends nothing.
 fn deliver(calls: u64) {
-    const ARRIVE: [usize; 10] = [3, 7, 0, 9, 4, 1, 8, 2, 6, 5];
+    const ARRIVAL_ORDER: [usize; 10] = [3, 7, 0, 9, 4, 1, 8, 2, 6, 5];
     /// The maximum number of other members' messages that a sender has not delivered yet.
     const IN_FLIGHT: usize = 5;
-    let mut sent: Vec<Message> = Vec::new();
-    let mut clocks = vec![Clock::zero(MEMBERS); MEMBERS];
+    let group = Group::new(["a", "b", "c", "d", "e"].map(Name::new)).expect("the names are valid");
+    let start = |me| {
+        let settings = causal::Settings {
+            profile: Profile::Framed,
+            group: group.clone(),
+            me,
+            initial: Clock::zero(group.size()),
+            strategies: causal::Strategies::CORRECT,
+        };
+        let store = Store::new(&settings);
+        Replica::new(Arc::new(settings), store, 1)
+    };
+    let mut senders: Vec<Replica> = group.peers(Node(0)).map(start).collect();
+    let mut sent: Vec<Update> = Vec::new();
     for number in 0..MESSAGES {
-        let place = scattered(number as u64) as usize % MEMBERS;
-        let clock = &mut clocks[place];
-        for message in &sent[..number.saturating_sub(IN_FLIGHT)] {
-            clock.merge(&message.stamp);
+        let sender = &mut senders[scattered(number as u64) as usize % (group.size() - 1)];
+        for update in &sent[..number.saturating_sub(IN_FLIGHT)] {
+            sender.apply(update.clone()).expect("a member sent it");
         }
-        let sender = Node(place as u16);
-        clock.set(sender, clock.get(sender) + 1);
-        sent.push(Message {
-            sender,
-            stamp: clock.clone(),
-            operation: None,
-        });
+        let submitted = sender.submit(&FramedRequest::Send(Box::default()));
+        sent.push(submitted.expect("it has no precondition").1.update);
     }
-    let windows = (0..MESSAGES).step_by(ARRIVE.len());
-    let order: Vec<usize> = windows
-        .flat_map(|from| ARRIVE.map(|place| from + place))
-        .collect();
     for _ in 0..calls {
-        let mut pending = Pending::new(Scan::Restart, Duplicates::AtOrBelow, Dependencies::All);
-        let mut clock = Clock::zero(MEMBERS);
-        let mut delivered = 0;
-        for (id, place) in (0..).zip(&order) {
-            pending.push(id, Borrowed(&sent[*place]));
-            pending.rewind();
-            while let Some(found) = pending.next(&clock) {
-                if let Found::Apply {
-                    item: Borrowed(message),
-                    ..
-                } = found
-                {
-                    let seq = message.seq();
-                    clock.set(message.sender, seq);
-                    pending.delivered(message.sender, seq, &clock);
-                    delivered += 1;
-                }
+        let mut receiver = start(Node(0));
+        for window in sent.chunks(ARRIVAL_ORDER.len()) {
+            for index in ARRIVAL_ORDER {
+                let applied = receiver.apply(window[index].clone());
+                applied.expect("a member sent it");
             }
         }
-        assert_eq!(delivered, MESSAGES);
-    }
-}
-
-struct Borrowed<'a>(&'a Message);
-
-impl AsRef<Message> for Borrowed<'_> {
-    fn as_ref(&self) -> &Message {
-        self.0
+        assert_eq!(receiver.store().waiting().count(), 0);
     }
 }
 
