@@ -1,216 +1,103 @@
-//! Simulates one `causal` group in the framed profile: a writer resends to each member until the member confirms (spec
-//! 6.3).
+//! Simulates one group of the `causal` replicas that nodes run (spec 6.9).
+//!
+//! As on a node, a writer offers each message to all peers at once, and heartbeats repair losses. A node's heartbeat
+//! goes to every peer. Here it goes to one peer at a time, because each new report of a peer costs the core time
+//! linear in the group, so the simulation would be cubic.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use concord_systems::causal::{
-    Clock, Disk, FramedRequest, Group, Input, Name, Node, Output, Profile, Request, Set, Settings,
-    State, Strategies, framed,
-};
-use concord_systems::machine::Machine as _;
+use concord_systems::causal::replica::{Replica, Store, Update};
+use concord_systems::causal::{Settings, Strategies};
+use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 
 use super::engine::Driver;
+use super::mailboxes::{Mailboxes, USER, members, node};
 use super::network::Network;
 
-const RETRY_MS: u64 = 5_000;
-const USER: Name = Name::new_inline("user");
+const HEARTBEAT_MS: u64 = 5_000;
 
-pub(super) enum Packet {
-    Bulk { wire: Bytes, upto: u64 },
-    Confirmation { upto: u64 },
-}
-
-/// The timer for resending the operations that this peer has not confirmed.
-pub(super) struct Retry(usize);
+/// The timer for an exchange with a random peer.
+pub(super) struct Heartbeat;
 
 pub(super) struct Causal {
-    replicas: Vec<State>,
-    /// The (sender, peer) pairs for which a [`Retry`] timer is pending.
-    retries: BTreeSet<(usize, usize)>,
-    /// Interned bulk messages. Thousands are in flight, each with a clock of the whole group.
-    bulks: BTreeSet<Bytes>,
-    operations: u64,
-    /// The oracle: the number of operations that each member acknowledged, and the resulting mailboxes.
-    clock: Clock,
-    mailboxes: BTreeSet<Name>,
-}
-
-fn node(at: usize) -> Node {
-    Node(u16::try_from(at).expect("a valid scenario fits into a group"))
-}
-
-fn recover(settings: Settings, disk: Disk) -> State {
-    let recovered = State::recover(Arc::new(settings), disk, &mut Vec::new());
-    recovered.expect("the disk is new or the replica's own").0
-}
-
-impl Causal {
-    /// Steps a replica and returns its answer. The core's disk image already contains the writes.
-    fn step(&mut self, at: usize, input: Input) -> Option<Output> {
-        let mut outputs = Vec::new();
-        self.replicas[at].step(input, &mut outputs);
-        outputs
-            .into_iter()
-            .find(|output| !matches!(output, Output::Write(_) | Output::Sync))
-    }
-
-    fn set(&self, at: usize) -> &Set {
-        let sets = self.replicas[at].record().payload.user(&USER);
-        sets.map_or(Set::EMPTY, |sets| &sets.structure)
-    }
-
-    fn flush_all(&mut self, at: usize, net: &mut Network<Self>) {
-        self.bulks.clear();
-        if !self.replicas[at].disk().send_log.is_empty() {
-            for peer in self.replicas[at].settings().group.peers(node(at)) {
-                self.flush(at, peer.index(), net);
-            }
-        }
-    }
-
-    fn flush(&mut self, at: usize, peer: usize, net: &mut Network<Self>) {
-        let Some(Output::Flushed(Ok(flushed))) = self.step(at, Input::Flush { peer: node(peer) })
-        else {
-            return;
-        };
-        if !flushed.wire.is_empty() && self.retries.insert((at, peer)) {
-            net.set_jittered_timer(at, RETRY_MS, Retry(peer));
-        }
-        for wire in flushed.wire {
-            let (wire, upto) = (self.shared(wire), flushed.upto);
-            net.send(at, peer, Packet::Bulk { wire, upto });
-        }
-    }
-
-    fn shared(&mut self, wire: Bytes) -> Bytes {
-        self.bulks.get(&wire).cloned().unwrap_or_else(|| {
-            self.bulks.insert(wire.clone());
-            wire
-        })
-    }
+    replicas: Vec<Replica>,
+    oracle: Mailboxes,
 }
 
 impl Driver for Causal {
-    type Strategies = Strategies;
-    type Packet = Packet;
-    type Timer = Retry;
+    type Strategies = ();
+    type Packet = Update;
+    type Timer = Heartbeat;
 
-    /// False: recovering from a lost disk needs a new incarnation, which a protocol outside this core provides.
-    const SURVIVES_DISK_LOSS: bool = false;
+    const SURVIVES_DISK_LOSS: bool = true;
 
-    fn new(strategies: Strategies, replicas: usize, _: &mut ChaCha8Rng) -> Self {
-        let group = Group::new((0..replicas).map(|at| format!("{at:04}").into()));
-        let group = group.expect("a valid scenario fits into a group");
-        let open = |me| {
-            let settings = Settings {
-                profile: Profile::Framed,
-                group: group.clone(),
-                me,
-                initial: Clock::zero(replicas),
-                strategies,
-            };
-            let disk = Disk::new(&settings);
-            recover(settings, disk)
+    fn new((): (), replicas: usize, _: &mut ChaCha8Rng) -> Self {
+        let open = |settings: Settings| {
+            let store = Store::new(&settings);
+            Replica::new(Arc::new(settings), store, 1)
         };
         Self {
-            replicas: group.nodes().map(open).collect(),
-            retries: BTreeSet::new(),
-            bulks: BTreeSet::new(),
-            operations: 0,
-            clock: Clock::zero(replicas),
-            mailboxes: BTreeSet::new(),
+            replicas: members(replicas, Strategies::CORRECT).map(open).collect(),
+            oracle: Mailboxes::new(replicas),
         }
     }
 
     fn start(&mut self, at: usize, net: &mut Network<Self>) {
-        self.step(at, Input::Apply { limit: None });
-        self.flush_all(at, net);
+        net.set_jittered_timer(at, HEARTBEAT_MS, Heartbeat);
     }
 
-    fn crash(&mut self, at: usize, _: bool, _: &mut Network<Self>) {
+    fn crash(&mut self, at: usize, loses_disk: bool, _: &mut Network<Self>) {
         let replica = &mut self.replicas[at];
-        *replica = recover(replica.settings().clone(), replica.disk().clone());
-        self.retries.retain(|&(sender, _)| sender != at);
+        let settings = replica.settings().clone();
+        let store = if loses_disk {
+            Store::new(&settings)
+        } else {
+            let checkpoint = replica.store().to_bytes(&settings).into();
+            Store::from_bytes(&settings, &checkpoint).expect("the checkpoint is the replica's own")
+        };
+        *replica = Replica::new(Arc::new(settings), store, replica.incarnation() + 1);
     }
 
-    /// Creates a mailbox, but every third operation deletes the newest one that its replica sees, which requires causal
-    /// order. No name is created twice, so the oracle need not track concurrency.
     fn operate(&mut self, at: usize, net: &mut Network<Self>) -> bool {
-        self.operations += 1;
-        let newest = self.set(at).values().last().cloned();
-        let deleted = newest.filter(|_| self.operations.is_multiple_of(3));
-        let fresh = Name::from(format!("{:05}", self.operations));
-        let request = match deleted.clone() {
-            Some(mailbox) => FramedRequest::Delete {
-                user: USER,
-                mailbox,
-            },
-            None => FramedRequest::Create {
-                user: USER,
-                mailbox: fresh.clone(),
-                tag: fresh.clone(),
-            },
-        };
-        let answer = self.step(at, Input::Submit(Request::Framed(request)));
-        if !matches!(answer, Some(Output::Submitted(Ok(_)))) {
+        let replica = &mut self.replicas[at];
+        let newest = replica.store().set(&USER).values().last();
+        let request = self.oracle.request(newest);
+        if replica.submit(&request).is_err() {
             return false;
         }
-        self.clock.set(node(at), self.clock.get(node(at)) + 1);
-        match deleted {
-            Some(mailbox) => self.mailboxes.remove(&mailbox),
-            None => self.mailboxes.insert(fresh),
-        };
-        self.flush_all(at, net);
+        self.oracle.acknowledge(at, request);
+        for peer in replica.settings().group.peers(node(at)) {
+            net.send(at, peer.index(), replica.offer(peer));
+        }
         true
     }
 
-    fn receive(&mut self, from: usize, at: usize, packet: Packet, net: &mut Network<Self>) {
-        match packet {
-            Packet::Bulk { wire, upto } => {
-                if let Some(Output::Received(Ok(_))) = self.step(at, Input::Receive { wire }) {
-                    net.send(at, from, Packet::Confirmation { upto });
-                    self.step(at, Input::Apply { limit: None });
-                }
-            }
-            Packet::Confirmation { upto: seq } => {
-                let peer = node(from);
-                self.step(at, Input::Ack { peer, seq });
-            }
+    fn receive(&mut self, from: usize, at: usize, update: Update, net: &mut Network<Self>) {
+        let received = self.replicas[at].receive(update);
+        if let (_, Some(answer)) = received.expect("a member sent the update") {
+            net.send(at, from, answer);
         }
     }
 
-    fn fire(&mut self, at: usize, Retry(peer): Retry, net: &mut Network<Self>) {
-        // A retry needs a new connection, so no bulk is wasted on a peer that is still away.
-        if net.reaches(at, peer) {
-            self.retries.remove(&(at, peer));
-            self.flush(at, peer, net);
-        } else {
-            net.set_jittered_timer(at, RETRY_MS, Retry(peer));
-        }
+    fn fire(&mut self, at: usize, _: Heartbeat, net: &mut Network<Self>) {
+        let members = self.replicas.len();
+        let peer = (at + net.rng.random_range(1..members)) % members;
+        net.send(at, peer, self.replicas[at].offer(node(peer)));
+        net.set_jittered_timer(at, HEARTBEAT_MS, Heartbeat);
     }
 
     fn agrees(&self, at: usize) -> bool {
-        self.replicas[at].record().clock == self.clock && self.set(at).values().eq(&self.mailboxes)
+        let store = self.replicas[at].store();
+        self.oracle.agrees(store.clock(), store.set(&USER).values())
     }
 
-    fn packet_bytes(packet: &Packet) -> usize {
-        match packet {
-            Packet::Bulk { wire, .. } => framed::encode_bulk(wire).len(),
-            Packet::Confirmation { .. } => framed::encode_confirmation(0).len(),
-        }
+    fn packet_bytes(update: &Update) -> usize {
+        update.to_bytes().len()
     }
 
     fn storage_bytes(&self, at: usize) -> usize {
-        let disk = self.replicas[at].disk();
-        let pairs = self.set(at).iter();
-        let pairs = pairs.map(|(pair, _)| pair.value.len() + pair.tag.len());
-        pairs.sum::<usize>()
-            + size_of_val(disk.record.clock.entries())
-            + size_of_val(disk.record.cursors.entries())
-            + disk.send_log.bytes().len()
-            + disk.receive_log.bytes().len()
+        let replica = &self.replicas[at];
+        replica.store().to_bytes(replica.settings()).len()
     }
 }

@@ -1,15 +1,15 @@
-//! Simulates `counter` replicas that announce blocks to their neighbours and fetch from them (spec section 6).
+//! Simulates the `counter` replicas that nodes run, which transfer their entries to their neighbours (spec section 12).
+//!
+//! Two neighbours have one connection in each direction. A lost packet or a crash ends a connection at both ends, and
+//! its sender dials again.
 
-use std::collections::BTreeSet;
-use std::convert::Infallible;
-use std::mem;
 use std::sync::Arc;
 
-use concord_systems::counter::{
-    CallId, DataKey, Direction, Generation, Input, Output, State, Strategies, Text,
+use concord_systems::counter::transfer::{
+    self, BlockHash, Config, Incarnation, Message, Reply, Update, Version,
 };
-use concord_systems::merkle::driver::{Interner, drive};
-use concord_systems::merkle::{self, Block, Disk, Fetched};
+use concord_systems::counter::{DataKey, Direction, Generation};
+use concord_systems::merkle::{Disk, SortedMap};
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 
@@ -17,279 +17,214 @@ use super::engine::Driver;
 use super::network::Network;
 use super::topology::neighbours;
 
-/// The store's identifier types. Block addresses are numbers, but traffic and storage count each as a SHA-256 hash.
-type Ids = Text<u32>;
-const ADDRESS_BYTES: usize = 32;
-const HEIGHT_BYTES: usize = size_of::<u64>();
+type Replica = transfer::Replica<u32>;
+type Table = SortedMap<Arc<str>, Version>;
 
-const REANNOUNCE_MS: u64 = 60_000;
-const REPAIR_MS: u64 = 5_000;
-const FETCH_TIMEOUT_MS: u64 = 1_000;
+const NO_BLOCKS: BlockHash<u32> = |_| unreachable!("no peer replicates by blocks");
+const REDIAL_MS: u64 = 5_000;
 
+/// A message or a reply, with the number of its connection.
 pub(super) enum Packet {
-    /// The sender subscribes to announcements, and the receiver answers with its heads.
-    Subscribe,
-    Announce(Vec<u32>),
-    Request(Fetch),
-    Response(Fetch, Option<Arc<Block<Ids>>>),
+    Message(u64, Message),
+    Reply(u64, Reply),
 }
 
-pub(super) enum Timer {
-    Reannounce,
-    Repair,
-    Timeout(Fetch),
-}
+/// The timer for connecting to this neighbour.
+pub(super) struct Dial(usize);
 
-/// A fetch of one block, which asks the neighbours in turn.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) struct Fetch {
-    address: u32,
-    /// The index of the neighbour that is asked first.
-    first: usize,
-    attempt: usize,
-}
-
-struct Replica {
-    core: State<Ids>,
-    fetch: Option<Fetch>,
-    /// The neighbour that last announced a new block, and is therefore asked first.
-    source: usize,
-    /// The neighbours whose announcements this replica may have missed.
-    unsubscribed: BTreeSet<usize>,
+struct Host {
+    replica: Replica,
+    table: Table,
+    /// The number of the open connection to each neighbour that this host sends to.
+    outgoing: SortedMap<usize, u64>,
 }
 
 pub(super) struct Counter {
-    strategies: Strategies,
-    replicas: Vec<Replica>,
+    hosts: Vec<Host>,
     neighbours: Vec<Vec<usize>>,
-    addresses: Interner<Ids>,
+    /// The number of connections opened so far.
+    connections: u64,
     key: DataKey,
-    calls: CallId,
     /// The oracle: the number of acknowledged increments.
     increments: u64,
 }
 
-impl Replica {
-    fn open(at: usize, disk: Disk<Ids>, strategies: Strategies, rng: &mut ChaCha8Rng) -> Self {
-        let generation = Generation(rng.random());
+impl Host {
+    /// Opens a replica under a new generation, as a node does after a crash.
+    fn open(at: usize, table: Table, neighbours: &[usize], rng: &mut ChaCha8Rng) -> Self {
+        let config = Config::new(&at.to_string(), Generation(rng.random()));
+        let Ok(mut replica) = Replica::open(config, Disk::default(), &table);
+        // No peer replicates by blocks.
+        replica.pruned();
+        for peer in neighbours {
+            replica.require(&peer.to_string());
+        }
         Self {
-            core: State::open(at.to_string().into(), generation, disk, strategies),
-            fetch: None,
-            source: at,
-            unsubscribed: BTreeSet::new(),
+            replica,
+            table,
+            outgoing: SortedMap::new(),
+        }
+    }
+
+    fn store(&mut self, update: &Update<u32>) {
+        for (key, version) in update.changes.entries.iter() {
+            self.table.insert(key.into(), version);
         }
     }
 }
 
 impl Counter {
-    fn disk(&self, at: usize) -> &Disk<Ids> {
-        self.replicas[at].core.store().disk()
+    fn name(&self, at: usize) -> Arc<str> {
+        Arc::clone(&self.hosts[at].replica.config().node)
     }
 
-    /// Steps a replica and sends its packets. Returns whether a call succeeded.
-    fn step(&mut self, at: usize, input: Input<Ids>, net: &mut Network<Self>) -> bool {
-        let mut outputs = Vec::new();
-        let address = |block: &_| Some(self.addresses.address(block).0);
-        let Ok(()) = drive(&mut self.replicas[at].core, input, address, |output| {
-            outputs.push(output.clone());
-            Ok::<_, Infallible>(output.answer(true))
-        });
-        let mut has_returned = false;
-        for output in outputs {
-            match output {
-                Output::Publish { block, .. } => self.announce(at, &[block], net),
-                Output::Returned { result, .. } => has_returned = result.is_ok(),
-                Output::Store(merkle::Output::Announce(heads)) => self.announce(at, &heads, net),
-                Output::Store(merkle::Output::Exchanged(exchanged)) => {
-                    let mut new = exchanged.merged;
-                    new.retain(|block| self.disk(at).heads.contains(block));
-                    self.announce(at, &new, net);
-                }
-                Output::Store(merkle::Output::Fetch { address, .. }) => {
-                    let source = self.replicas[at].source;
-                    let first = self.neighbours[at].iter().position(|&peer| peer == source);
-                    self.request(
-                        at,
-                        Fetch {
-                            address,
-                            first: first.unwrap_or(0),
-                            attempt: 0,
-                        },
-                        net,
-                    );
-                }
-                Output::Store(_) | Output::Query { .. } => {}
-            }
-        }
-        has_returned
+    fn is_open(&self, sender: usize, receiver: usize, connection: u64) -> bool {
+        self.hosts[sender].outgoing.get(&receiver) == Some(&connection)
     }
 
-    fn step_store(&mut self, at: usize, input: merkle::Input<Ids>, net: &mut Network<Self>) {
-        self.step(at, Input::Store(input), net);
-    }
-
-    fn announce(&self, at: usize, blocks: &[u32], net: &mut Network<Self>) {
-        if !blocks.is_empty() {
-            for &peer in &self.neighbours[at] {
-                net.send(at, peer, Packet::Announce(blocks.to_vec()));
+    /// Sends the next message on every connection that has one. A crash ends all connections of a host, so its index
+    /// can stand for its incarnation.
+    fn flush(&mut self, at: usize, net: &mut Network<Self>) {
+        let host = &mut self.hosts[at];
+        for (&peer, &connection) in host.outgoing.iter() {
+            if let Ok(Some(message)) = host.replica.next_message(peer as Incarnation, &host.table) {
+                net.send(at, peer, Packet::Message(connection, message));
             }
         }
     }
 
-    fn request(&mut self, at: usize, fetch: Fetch, net: &mut Network<Self>) {
-        let peers = &self.neighbours[at];
-        let peer = peers[(fetch.first + fetch.attempt) % peers.len()];
-        self.replicas[at].fetch = Some(fetch);
-        net.send(at, peer, Packet::Request(fetch));
-        net.set_timer(at, FETCH_TIMEOUT_MS, Timer::Timeout(fetch));
-    }
-
-    fn end_attempt(
-        &mut self,
-        at: usize,
-        fetch: Fetch,
-        block: Option<Arc<Block<Ids>>>,
-        net: &mut Network<Self>,
-    ) {
-        if self.replicas[at].fetch != Some(fetch) {
-            return;
+    /// Ends the connection from `sender` to `receiver`, if it is open.
+    fn close(&mut self, sender: usize, receiver: usize, net: &mut Network<Self>) {
+        let name = self.name(sender);
+        let host = &mut self.hosts[sender];
+        if let Some(connection) = host.outgoing.remove(&receiver) {
+            host.replica.stop_sending(receiver as Incarnation);
+            net.set_jittered_timer(sender, REDIAL_MS, Dial(receiver));
+            let replica = &mut self.hosts[receiver].replica;
+            replica.stop_receiving(&name, connection);
+            self.flush(receiver, net);
         }
-        let (address, attempt) = (fetch.address, fetch.attempt + 1);
-        if block.is_none() && attempt < self.neighbours[at].len() {
-            return self.request(at, Fetch { attempt, ..fetch }, net);
-        }
-        self.replicas[at].fetch = None;
-        let outcome = block.map_or(Fetched::Unavailable, Fetched::Block);
-        self.step_store(at, merkle::Input::Fetched { address, outcome }, net);
-    }
-
-    fn repair(&mut self, at: usize, net: &mut Network<Self>) {
-        for peer in mem::take(&mut self.replicas[at].unsubscribed) {
-            net.send(at, peer, Packet::Subscribe);
-        }
-        let store = self.replicas[at].core.store();
-        if store.needs_repair() && !store.is_exchanging() {
-            self.step_store(at, merkle::Input::Repair, net);
-        }
-        net.set_jittered_timer(at, REPAIR_MS, Timer::Repair);
     }
 }
 
 impl Driver for Counter {
-    type Strategies = Strategies;
+    type Strategies = ();
     type Packet = Packet;
-    type Timer = Timer;
+    type Timer = Dial;
 
     const SURVIVES_DISK_LOSS: bool = true;
 
-    fn new(strategies: Strategies, replicas: usize, rng: &mut ChaCha8Rng) -> Self {
-        let open = |at| Replica::open(at, Disk::default(), strategies, rng);
+    fn new((): (), replicas: usize, rng: &mut ChaCha8Rng) -> Self {
+        let neighbours = neighbours(replicas, rng);
+        let open = |at: usize| Host::open(at, Table::new(), &neighbours[at], rng);
         Self {
-            strategies,
-            replicas: (0..replicas).map(open).collect(),
-            neighbours: neighbours(replicas, rng),
-            addresses: Interner::new(),
+            hosts: (0..replicas).map(open).collect(),
+            neighbours,
+            connections: 0,
             key: DataKey::new("/LIKES/t1"),
-            calls: 0,
             increments: 0,
         }
     }
 
     fn start(&mut self, at: usize, net: &mut Network<Self>) {
-        self.replicas[at].unsubscribed.extend(&self.neighbours[at]);
-        self.repair(at, net);
-        net.set_jittered_timer(at, REANNOUNCE_MS, Timer::Reannounce);
+        for &peer in &self.neighbours[at] {
+            net.set_timer(at, 0, Dial(peer));
+        }
     }
 
     fn crash(&mut self, at: usize, loses_disk: bool, net: &mut Network<Self>) {
-        let disk = match loses_disk {
-            true => Disk::default(),
-            false => self.disk(at).clone(),
+        let peers = self.neighbours[at].clone();
+        // Outgoing connections end first, so that the host sends nothing more.
+        peers.iter().for_each(|&peer| self.close(at, peer, net));
+        peers.iter().for_each(|&peer| self.close(peer, at, net));
+        let table = if loses_disk {
+            Table::new()
+        } else {
+            self.hosts[at].table.clone()
         };
-        self.replicas[at] = Replica::open(at, disk, self.strategies, &mut net.rng);
-        for &peer in &self.neighbours[at] {
-            self.replicas[peer].unsubscribed.insert(at);
-        }
+        self.hosts[at] = Host::open(at, table, &peers, &mut net.rng);
     }
 
     fn operate(&mut self, at: usize, net: &mut Network<Self>) -> bool {
-        self.calls += 1;
-        let bump = Input::Bump {
-            call: self.calls,
-            direction: Direction::Incr,
-            key: self.key.clone(),
-            unreadable: false,
-        };
-        let is_acknowledged = self.step(at, bump, net);
-        self.increments += u64::from(is_acknowledged);
-        is_acknowledged
+        let host = &mut self.hosts[at];
+        let increases = vec![((Direction::Incr, self.key.clone()), 1)];
+        let Ok(update) = host.replica.commit(increases, &host.table, NO_BLOCKS);
+        host.store(&update);
+        self.increments += 1;
+        self.flush(at, net);
+        true
     }
 
     fn receive(&mut self, from: usize, at: usize, packet: Packet, net: &mut Network<Self>) {
-        let disk = self.disk(at);
         match packet {
-            Packet::Subscribe => {
-                let heads = disk.heads.keys().copied().collect();
-                net.send(at, from, Packet::Announce(heads));
+            Packet::Message(connection, message) if self.is_open(from, at, connection) => {
+                let name = self.name(from);
+                let origin = (&*name, connection, from as Incarnation);
+                let Host { replica, table, .. } = &mut self.hosts[at];
+                let Ok((update, reply)) = replica.receive(origin, message, table, NO_BLOCKS);
+                self.hosts[at].store(&update);
+                net.send(at, from, Packet::Reply(connection, reply));
             }
-            Packet::Announce(blocks) => {
-                if blocks.iter().any(|block| !disk.processed.contains(block)) {
-                    self.replicas[at].source = from;
-                }
-                self.step_store(at, merkle::Input::Announced(blocks), net);
+            Packet::Reply(connection, reply) if self.is_open(at, from, connection) => {
+                self.hosts[at].replica.replied(from as Incarnation, &reply);
             }
-            Packet::Request(fetch) => {
-                let block = disk.blocks.get(&fetch.address).cloned();
-                net.send(at, from, Packet::Response(fetch, block));
-            }
-            Packet::Response(fetch, block) => self.end_attempt(at, fetch, block, net),
+            _ => return,
+        }
+        self.flush(at, net);
+    }
+
+    fn lose(&mut self, from: usize, to: usize, packet: Packet, net: &mut Network<Self>) {
+        let (sender, receiver, connection) = match packet {
+            Packet::Message(connection, _) => (from, to, connection),
+            Packet::Reply(connection, _) => (to, from, connection),
+        };
+        if self.is_open(sender, receiver, connection) {
+            self.close(sender, receiver, net);
         }
     }
 
-    fn lose(&mut self, from: usize, to: usize, packet: Packet, _: &mut Network<Self>) {
-        let (subscriber, publisher) = match packet {
-            Packet::Subscribe | Packet::Request(_) => (from, to),
-            Packet::Announce(_) | Packet::Response(..) => (to, from),
-        };
-        self.replicas[subscriber].unsubscribed.insert(publisher);
-    }
-
-    fn fire(&mut self, at: usize, timer: Timer, net: &mut Network<Self>) {
-        match timer {
-            Timer::Reannounce => {
-                self.step_store(at, merkle::Input::Reannounce, net);
-                net.set_jittered_timer(at, REANNOUNCE_MS, Timer::Reannounce);
-            }
-            Timer::Repair => self.repair(at, net),
-            Timer::Timeout(fetch) => self.end_attempt(at, fetch, None, net),
+    fn fire(&mut self, at: usize, Dial(peer): Dial, net: &mut Network<Self>) {
+        if !net.hosts[at].is_up || !net.reaches(at, peer) {
+            return net.set_jittered_timer(at, REDIAL_MS, Dial(peer));
+        }
+        if self.hosts[at].replica.start_sending(peer as Incarnation) {
+            self.connections += 1;
+            self.hosts[at].outgoing.insert(peer, self.connections);
+            self.flush(at, net);
         }
     }
 
     fn agrees(&self, at: usize) -> bool {
-        self.replicas[at].core.value(&self.key) == Ok(self.increments)
+        Replica::sum(&self.hosts[at].table, Direction::Incr, &self.key) == Ok(self.increments)
     }
 
+    /// Counts the fields of a packet, because its encoding belongs to the adapter.
     fn packet_bytes(packet: &Packet) -> usize {
         match packet {
-            Packet::Subscribe => 0,
-            Packet::Announce(blocks) => ADDRESS_BYTES * blocks.len(),
-            Packet::Request(_) | Packet::Response(_, None) => ADDRESS_BYTES,
-            Packet::Response(_, Some(block)) => block_bytes(block),
+            Packet::Message(_, Message::Compare(ranges)) => ranges
+                .iter()
+                .map(|range| {
+                    let bounds = range.first.len() + range.last.len();
+                    bounds + size_of_val(&range.len) + range.digest.len()
+                })
+                .sum(),
+            Packet::Message(_, Message::Merge { entries, depth }) => {
+                let entries = entries.iter().map(|(key, _)| entry_bytes(key));
+                entries.sum::<usize>() + usize::from(depth.is_some())
+            }
+            Packet::Reply(_, differs) => differs.len(),
         }
     }
 
     fn storage_bytes(&self, at: usize) -> usize {
-        let disk = self.disk(at);
-        let blocks = disk.blocks.values().map(|block| block_bytes(block));
-        let entries = disk.entries.iter();
-        let entries = entries.map(|(key, entry)| key.len() + HEIGHT_BYTES + entry.value.len());
-        blocks.chain(entries).sum::<usize>()
-            + disk.processed.len() * ADDRESS_BYTES
-            + disk.heads.len() * (ADDRESS_BYTES + HEIGHT_BYTES)
+        self.hosts[at]
+            .table
+            .keys()
+            .map(|key| entry_bytes(key))
+            .sum()
     }
 }
 
-/// Estimates a block's size from its address and fields, because the core has no encoding.
-fn block_bytes(block: &Block<Ids>) -> usize {
-    ADDRESS_BYTES * (1 + block.parents.len()) + HEIGHT_BYTES + block.key.len() + block.value.len()
+fn entry_bytes(key: &str) -> usize {
+    key.len() + size_of::<Version>()
 }

@@ -135,3 +135,28 @@ fn what_replicas_cannot_do_is_refused_before_any_run() {
         assert!(ran.errors.contains(why), "{ran:?}");
     }
 }
+
+#[test]
+fn counter_storage_grows_with_operations_only_in_the_reference_core() {
+    let stored = |core: &str, operations: u64| {
+        let calm = "--churn 0 --partitions 0 --loss 0 --format json";
+        let arguments = format!("counter --replicas 4 --operations {operations} {calm} {core}");
+        let document = simulate(&arguments).document();
+        document["runs"][0]["storage_bytes"].as_u64().unwrap()
+    };
+    assert_eq!(stored("", 500), stored("", 50));
+    assert!(stored("--reference", 500) > 5 * stored("--reference", 50));
+}
+
+#[test]
+fn causal_survives_lost_disks_only_in_the_node_core() {
+    let disks_lost = |core: &str| {
+        let ran = simulate(&format!(
+            "causal --replicas 20 --churn 100 --format json {core}"
+        ));
+        assert_eq!(ran.code, 0, "{ran:?}");
+        ran.document()["runs"][0]["faults"]["disks_lost"].clone()
+    };
+    assert_ne!(disks_lost(""), 0);
+    assert_eq!(disks_lost("--reference"), 0);
+}

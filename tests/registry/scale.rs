@@ -2,7 +2,7 @@
 
 use concord::systems::{causal, counter, merkle, pullsync};
 
-use concord::models::scale::{Core, Faults, Outcome, Scenario, Verdict, simulate};
+use concord::models::scale::{Core, Faults, Outcome, Scenario, Verdict, simulate, simulate_nodes};
 
 const ROUGH: Scenario = Scenario {
     replicas: 20,
@@ -138,4 +138,79 @@ fn one_increment_costs_what_can_be_counted() {
     // Announced, requested, sent and announced back.
     assert_eq!(outcome.traffic.bytes, 3 * address + block);
     assert_eq!(outcome.storage_bytes, 2 * (block + entry + address + head));
+}
+
+fn run_nodes(core: Core, scenario: Scenario) -> Outcome {
+    simulate_nodes(core, &scenario, &mut |_| false).expect("the scenario is valid")
+}
+
+const COUNTER: Core = Core::Counter(counter::Strategies::CORRECT);
+const CAUSAL: Core = Core::Causal(causal::Strategies::CORRECT);
+/// The size of a sub-counter: its key with the generation, its priority and its total.
+const ENTRY_BYTES: u64 = "/STATS/incr/LIKES/t1/0/".len() as u64 + 32 + 8 + 8;
+
+#[test]
+fn node_cores_converge_despite_lost_disks() {
+    for core in [COUNTER, CAUSAL] {
+        let mut disks_lost = 0;
+        for (seed, replicas) in (1..).zip([20, 2, 3, 7, 30]) {
+            let scenario = Scenario {
+                replicas,
+                seed,
+                ..ROUGH
+            };
+            let outcome = run_nodes(core, scenario);
+            let has_converged = matches!(outcome.verdict, Verdict::Converged { .. });
+            assert!(has_converged, "{} {scenario:?}", core.name());
+            assert_eq!(outcome.acknowledged, ROUGH.operations);
+            disks_lost += outcome.faults.disks_lost;
+        }
+        assert!(disks_lost > 0, "{}", core.name());
+    }
+}
+
+#[test]
+fn node_core_outcomes_depend_only_on_the_seed() {
+    for core in [COUNTER, CAUSAL] {
+        let first = run_nodes(core, ROUGH);
+        assert_eq!(first, run_nodes(core, ROUGH));
+        assert_ne!(first, run_nodes(core, Scenario { seed: 2, ..ROUGH }));
+    }
+}
+
+#[test]
+fn node_cores_diverge_under_total_loss() {
+    let scenario = Scenario {
+        replicas: 5,
+        operations: 1,
+        loss: 100.0,
+        ..CALM
+    };
+    for core in [COUNTER, CAUSAL] {
+        let verdict = run_nodes(core, scenario).verdict;
+        assert_eq!(verdict, Verdict::NotConverged { differing: 4 });
+    }
+}
+
+#[test]
+fn counter_nodes_store_one_entry_per_writer() {
+    for operations in [100, 1_000] {
+        let scenario = Scenario {
+            replicas: 4,
+            operations,
+            ..CALM
+        };
+        assert_eq!(
+            run_nodes(COUNTER, scenario).storage_bytes,
+            4 * 4 * ENTRY_BYTES
+        );
+    }
+}
+
+#[test]
+fn simulate_nodes_does_not_ignore_seeded_bugs() {
+    let mut how = counter::Strategies::CORRECT;
+    how.store.merge = merkle::Merge::LatestWins;
+    let verdict = run_nodes(Core::Counter(how), ROUGH).verdict;
+    assert!(matches!(verdict, Verdict::NotConverged { .. }));
 }

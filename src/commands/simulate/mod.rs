@@ -95,6 +95,10 @@ struct Replicas {
     #[arg(long, value_name = "N", default_value_t = 2)]
     partitions: u64,
 
+    /// Run the reference core of `counter` or `causal` instead of the core that nodes run.
+    #[arg(long)]
+    reference: bool,
+
     /// Also plot the results to this SVG file.
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
@@ -117,7 +121,7 @@ impl Replicas {
             .timeout
             .and_then(|timeout| Instant::now().checked_add(timeout));
         for scenario in scenarios {
-            let run = measure(core, scenario, deadline, console)?;
+            let run = measure(core, self.reference, scenario, deadline, console)?;
             figures.runs.push(run);
             if run.outcome.verdict == Verdict::Stopped {
                 break;
@@ -180,6 +184,7 @@ fn core(registry: &Registry, name: &str) -> Result<Core> {
 
 fn measure(
     core: Core,
+    is_reference: bool,
     scenario: Scenario,
     deadline: Option<Instant>,
     console: &Console<'_>,
@@ -188,14 +193,19 @@ fn measure(
     bar.set_prefix(counted(scenario.replicas, "replica"));
     let started = Instant::now();
     let mut shown = None;
-    let outcome = scale::simulate(core, &scenario, |now| {
+    let mut should_stop = |now: u64| {
         let second = now / 1_000;
         if shown.replace(second) != Some(second) {
             bar.set_message(format!("{second} s simulated"));
         }
         console.interrupt.load(Ordering::Relaxed)
             || deadline.is_some_and(|deadline| Instant::now() >= deadline)
-    })?;
+    };
+    let outcome = if is_reference {
+        scale::simulate(core, &scenario, should_stop)?
+    } else {
+        scale::simulate_nodes(core, &scenario, &mut should_stop)?
+    };
     Ok(Run {
         scenario,
         outcome,
