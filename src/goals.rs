@@ -1,5 +1,5 @@
-//! Performance goals, each a ratio against a baseline. Benches record them, and `concord report` shows whether they are
-//! met.
+//! Performance goals, each a ratio against a baseline. Benches record them, and `concord report` writes their median
+//! ratios into `benchmarks.md`.
 
 use std::fmt;
 use std::fs;

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use clap::Args;
-use concord_cli::internal::{GREEN, Page, RED, Registry, Which, check_quick, counted, verdict};
+use concord_cli::internal::{GREEN, Page, RED, Registry, Which, check_quick, verdict};
 use concord_cli::{Console, exit};
 
 use crate::criterion_home;
@@ -27,8 +27,8 @@ Examples:
   concord report --html page.html                     all results on one HTML page
   concord report --html page.html counter/replicated
 
-Both reports come from checking all models within quick bounds. benchmarks.md comes from the results
-of `cargo bench`, and is left unchanged if they do not cover all of its rows. --check ignores it.";
+Both reports come from checking all models within quick bounds. In benchmarks.md, the rows that have
+results of `cargo bench` get new ratios; if the file is missing, all results are listed. --check ignores it.";
 
 /// Write the reports that are stored with the code, or check that they are up to date.
 #[derive(Args)]
@@ -99,24 +99,23 @@ impl Report {
         Ok(report_failures(&registry.program, &checked, console))
     }
 
-    /// Writes `benchmarks.md`, unless that would drop rows because not every benchmark was run.
+    /// Updates the ratios in `benchmarks.md`, or writes all results if the file is missing.
     fn write_benchmarks(&self, found: &Benchmarks, console: &mut Console<'_>) -> Result<()> {
         const NAME: &str = "benchmarks.md";
-        let text = &found.render();
-        let kept = fs::read_to_string(self.out.join(NAME)).unwrap_or_default();
-        let lacking = benchmarks::lacking(&kept, text);
-        let Some(first) = lacking.first() else {
-            if let Some(plot) = found.plot() {
-                self.write(benchmarks::PLOT, &plot, console)?;
+        let page = read(&self.out.join(NAME))?;
+        let page = match page.map_or_else(|| Ok(found.render()), |page| found.update(&page)) {
+            Ok(page) => page,
+            Err(reason) => {
+                console.note(format_args!(
+                    "{NAME} stays as it is: {reason}. Delete the file to list all results"
+                ));
+                return Ok(());
             }
-            return self.write(NAME, text, console);
         };
-        console.note(format_args!(
-            "`cargo bench` left no results for {} of {NAME}, the first is `{first}`: it stays as it is. Run all \
-             benches, or delete the file to start over",
-            counted(lacking.len(), "row")
-        ));
-        Ok(())
+        if let Some(plot) = found.plot().filter(|_| page.contains(benchmarks::PLOT)) {
+            self.write(benchmarks::PLOT, &plot, console)?;
+        }
+        self.write(NAME, &page, console)
     }
 
     fn write(&self, name: &str, text: &str, console: &mut Console<'_>) -> Result<()> {

@@ -110,7 +110,7 @@ impl Group {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{lacking, plot};
+    use super::super::plot;
     use super::*;
 
     fn measured(name: &str, parameter: &str, median: f64) -> (Group, BTreeMap<String, Timing>) {
@@ -141,13 +141,6 @@ mod tests {
         growth.write("growth.svg", &mut page).expect("a string");
         let row = "| counter | add, by keys | 100 | 100 ns | 200 ns | 400 ns |  | 4.00 |";
         assert!(page.contains(row), "{page}");
-        assert_eq!(
-            lacking(&page, ""),
-            [
-                "system | operation | smallest",
-                "counter | add, by keys | 100"
-            ]
-        );
     }
 
     #[test]

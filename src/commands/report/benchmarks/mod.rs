@@ -1,26 +1,26 @@
-//! Renders `benchmarks.md` from the results of `cargo bench`: performance goals, cost by data size, and comparisons
-//! with baselines.
+//! Writes the results of `cargo bench` into `benchmarks.md`.
+//!
+//! A table row begins with the work, the baseline and their ratio. An existing page keeps its text and its choice of
+//! rows, and only gets new ratios. A new page lists all results.
 
 mod growth;
 mod plot;
 
 use std::collections::BTreeMap;
 use std::env;
-use std::fmt::{self, Write as _};
+use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use concord_cli::internal::{WRITABLE, cores};
 use serde::Deserialize;
 
-use crate::goals::{self, Comparison, Goal, Run, median};
+use crate::goals::{self, Bound, Comparison, Goal, Verdict, median};
 use growth::Growth;
 
 /// The name prefix of concord's own benchmark function, with which the other functions in its group are compared.
-const BASELINE: &str = "concord";
-
-const SUMMARY_HEADER: &str = "| operation | timed through | time | baseline | its time | ratio |";
+const CONCORD: &str = "concord";
 
 /// The file name of the growth chart.
 pub(super) const PLOT: &str = "growth.svg";
@@ -75,32 +75,6 @@ struct Estimate {
     point_estimate: f64,
 }
 
-/// Returns the goal rows and groups of `page` that are missing from `other`.
-pub(super) fn lacking<'a>(page: &'a str, other: &str) -> Vec<&'a str> {
-    let others = subjects(other);
-    let mut lacking = subjects(page);
-    lacking.retain(|subject| !others.contains(subject));
-    lacking
-}
-
-fn subjects(page: &str) -> Vec<&str> {
-    let (goals, groups) = page.split_once("\n## Groups").unwrap_or((page, ""));
-    // A row begins with the goal's id, its description and the baseline. The counter's summary has a time there.
-    let tables = goals
-        .split("\n\n")
-        .filter(|table| !table.starts_with(SUMMARY_HEADER));
-    let goals = tables
-        .flat_map(str::lines)
-        .filter(|line| line.starts_with("| "));
-    let goals = goals.filter_map(|line| {
-        let (end, _) = line.match_indices(" | ").nth(2)?;
-        Some(&line[2..end])
-    });
-    let groups = groups.lines();
-    let groups = groups.filter_map(|line| line.strip_prefix("### "));
-    goals.chain(groups).collect()
-}
-
 impl Benchmarks {
     /// Reads criterion's latest results, and the goals from the sibling directory. Returns `None` if both are empty.
     pub(super) fn read(directory: &Path) -> Result<Option<Self>> {
@@ -147,11 +121,47 @@ impl Benchmarks {
         Ok(())
     }
 
-    /// Renders the report as Markdown.
+    /// Renders a new page with all results.
     pub(super) fn render(&self) -> String {
-        let mut text = String::new();
-        self.write(&mut text).expect(WRITABLE);
-        text
+        let mut page = format!(
+            "# Benchmarks\n\n\
+             {} A ratio is the baseline's cost divided by concord's: above 1, concord is better.\n\n\
+             | work | baseline | ratio |\n|---|---|---:|\n",
+            provenance()
+        );
+        for (subject, ratio) in self.rows() {
+            writeln!(page, "{subject}{ratio} |").expect(WRITABLE);
+        }
+        self.growth.write(PLOT, &mut page).expect(WRITABLE);
+        page
+    }
+
+    /// Returns `page` with the new ratio in each row that has results.
+    ///
+    /// # Errors
+    /// If the page is from another machine, or if no row has results.
+    pub(super) fn update(&self, page: &str) -> Result<String> {
+        ensure!(
+            page.contains(&provenance()),
+            "its figures are not from {}",
+            machine()
+        );
+        let rows = self.rows();
+        let mut updated = String::new();
+        let mut has_results = false;
+        for line in page.split_inclusive('\n') {
+            let new_line = rows.iter().find_map(|(subject, ratio)| {
+                let (_, rest) = line.strip_prefix(subject)?.split_once('|')?;
+                Some(format!("{subject}{ratio} |{rest}"))
+            });
+            has_results |= new_line.is_some();
+            updated.push_str(new_line.as_deref().unwrap_or(line));
+        }
+        ensure!(
+            has_results,
+            "`cargo bench` left no results for any of its rows"
+        );
+        Ok(updated)
     }
 
     /// Returns the growth chart as SVG, if growth was measured.
@@ -159,137 +169,52 @@ impl Benchmarks {
         (!self.growth.areas.is_empty()).then(|| plot::svg(&self.growth))
     }
 
-    fn write(&self, out: &mut String) -> fmt::Result {
-        writeln!(out, "# Benchmarks\n")?;
-        writeln!(
-            out,
-            "Measured on {}. `cargo bench && concord report` writes this file.\n\n\
-             Times are thread CPU time, or wall-clock time where two threads run at once.\n\
-             A `limit` is not a competitor: it does less than the task requires, and bounds the possible gain.\n\
-             Other differences are documented in `benches/`. Only ratios within a table row are\n\
-             comparable: other load on the machine affects all times.",
-            machine()
-        )?;
-        let (counter, others): (Vec<&Goal>, _) =
-            self.goals.iter().partition(|goal| goal.id.starts_with('C'));
-        if !self.goals.is_empty() {
-            write_legend(out)?;
-        }
-        write_goals(&others, out)?;
-        self.write_counter(&counter, out)?;
-        self.growth.write(PLOT, out)?;
-        self.write_groups(out)
-    }
-
-    /// Writes the median of each comparison, then the goals of the counter.
-    fn write_counter(&self, goals: &[&Goal], out: &mut String) -> fmt::Result {
-        if goals.is_empty() && self.comparisons.is_empty() {
-            return Ok(());
-        }
-        writeln!(out, "\n## Counter\n")?;
-        let mut written = Vec::new();
-        for Comparison {
-            operation,
-            function,
-            baseline,
-            ..
-        } in &self.comparisons
-        {
-            if written.contains(&operation) {
+    /// Returns the cell of each ratio, by the two cells before it.
+    fn rows(&self) -> BTreeMap<String, String> {
+        let subject = |work: &str, baseline: &str| format!("| {work} | {baseline} | ");
+        let mut rows = BTreeMap::new();
+        for goal in &self.goals {
+            let is_valid = goal.verdict() != Verdict::NotValid;
+            let Some(median) = goal.median().filter(|_| is_valid) else {
                 continue;
+            };
+            let cell = match goal.bound {
+                Bound::AtLeast(_) => ratio(median),
+                Bound::AtMost(_) => ratio(median.recip()),
+            };
+            rows.insert(subject(&goal.what, &goal.peer), cell);
+        }
+        let mut runs: BTreeMap<String, Vec<[f64; 2]>> = BTreeMap::new();
+        for run in &self.comparisons {
+            let work = format!("{}, {}", run.operation, run.function);
+            runs.entry(subject(&work, &run.baseline))
+                .or_default()
+                .push(run.nanoseconds);
+        }
+        // A comparison replaces the goal of the same work, so that one measurement has one figure.
+        for (subject, runs) in runs {
+            let side = |side: usize| median(runs.iter().map(|run| run[side]).collect());
+            if let (Some(concord), Some(baseline)) = (side(0), side(1)) {
+                rows.insert(subject, ratio_of_times(baseline, concord));
             }
-            if written.is_empty() {
-                writeln!(out, "{SUMMARY_HEADER}\n|---|---|---:|---|---:|---:|")?;
-            }
-            written.push(operation);
-            let runs = self
-                .comparisons
-                .iter()
-                .filter(|run| run.operation == *operation);
-            let times = [0, 1].map(|side| {
-                median(runs.clone().map(|run| run.nanoseconds[side]).collect()).unwrap_or(f64::NAN)
-            });
-            let ([ours, theirs], ratio) = (times.map(nanoseconds), ratio(times[1] / times[0]));
-            writeln!(
-                out,
-                "| {operation} | {function} | {ours} | {baseline} | {theirs} | {ratio} |"
-            )?;
         }
-        if !written.is_empty() {
-            writeln!(
-                out,
-                "\nAbove 1, concord is faster. Times are medians for one operation, from `cargo bench --bench node`. Durable\n\
-                 times are wall-clock times of one client. The durable increments need `valkey-server` or `redis-server` in PATH.\n"
-            )?;
-        }
-        write_goals(goals, out)
-    }
-
-    fn write_groups(&self, out: &mut String) -> fmt::Result {
-        if !self.groups.is_empty() {
-            writeln!(
-                out,
-                "\n## Groups\n\n\
-                 Median time per iteration and per element. The ratio is the median divided by concord's:\n\
-                 above 1, concord is faster."
-            )?;
-        }
-        let mut last_name = None;
         for (group, functions) in &self.groups {
-            if last_name != Some(&group.name) {
-                writeln!(out, "\n### {}\n", group.name)?;
-                writeln!(out, "| parameter | function | median | each | ratio |")?;
-                writeln!(out, "|---|---|---:|---:|---:|")?;
-            }
-            last_name = Some(&group.name);
-            let is_baseline = |(name, _): &(&String, &Timing)| name.starts_with(BASELINE);
-            let baseline = functions.iter().find(is_baseline);
+            let work = match &group.parameter {
+                Some(parameter) => format!("{}, {parameter}", group.name),
+                None => group.name.clone(),
+            };
+            let concord = functions.iter().find(|(name, _)| name.starts_with(CONCORD));
             for (name, timing) in functions {
-                let parameter = group.parameter.as_deref().unwrap_or("");
-                let ratio = baseline.map(|(_, baseline)| ratio(timing.median / baseline.median));
-                let each = timing.elements.map(|_| nanoseconds(timing.each()));
-                let [each, ratio] = [each, ratio].map(Option::unwrap_or_default);
-                let median = nanoseconds(timing.median);
-                writeln!(
-                    out,
-                    "| {parameter} | {name} | {median} | {each} | {ratio} |"
-                )?;
+                let cell = match concord {
+                    Some((own, _)) if own == name && functions.len() > 1 => continue,
+                    Some((_, concord)) => ratio_of_times(timing.median, concord.median),
+                    None => format!("({})", nanoseconds(timing.median)),
+                };
+                rows.insert(subject(&work, name), cell);
             }
         }
-        Ok(())
+        rows
     }
-}
-
-fn write_legend(out: &mut String) -> fmt::Result {
-    writeln!(
-        out,
-        "\n## Goals\n\n\
-             The column `peer` names the baseline.\n\
-             `≥`: the baseline's time divided by concord's; `≤`: concord's time (or memory, where the row\n\
-             says so) divided by the baseline's. The median of the runs decides.\n\
-             Where two threads have to run at once, (kept/tries) counts the samples in which they did; a run with\n\
-             too few is not valid. `docs/internals/speed.md` says where the time goes if a goal is missed.\n"
-    )
-}
-
-fn write_goals(goals: &[&Goal], out: &mut String) -> fmt::Result {
-    let Some(runs) = goals.iter().map(|goal| goal.runs.len()).max() else {
-        return Ok(());
-    };
-    let headings: String = (1..=runs).map(|run| format!(" run {run} |")).collect();
-    writeln!(out, "| goal | what | peer |{headings} median | bound | |")?;
-    writeln!(out, "|---|---|---|{}---:|---:|---|", "---:|".repeat(runs))?;
-    for goal in goals {
-        let Goal { id, what, peer, .. } = goal;
-        write!(out, "| {id} | {what} | {peer} |")?;
-        for run in 0..runs {
-            let run = goal.runs.get(run).map(Run::to_string).unwrap_or_default();
-            write!(out, " {run} |")?;
-        }
-        let median = goal.median().map(ratio).unwrap_or_default();
-        writeln!(out, " {median} | {} | {} |", goal.bound, goal.verdict())?;
-    }
-    Ok(())
 }
 
 impl Timing {
@@ -310,6 +235,11 @@ fn ratio(ratio: f64) -> String {
     format!("{ratio:.decimals$}")
 }
 
+fn ratio_of_times(baseline: f64, concord: f64) -> String {
+    let times = [baseline, concord].map(nanoseconds).join(" / ");
+    format!("{} ({times})", ratio(baseline / concord))
+}
+
 /// Formats a duration with three significant digits.
 fn nanoseconds(nanoseconds: f64) -> String {
     let units = [("s", 1e9), ("ms", 1e6), ("µs", 1e3), ("ns", 1.0)];
@@ -322,6 +252,11 @@ fn nanoseconds(nanoseconds: f64) -> String {
         _ => 2,
     };
     format!("{number:.decimals$} {unit}")
+}
+
+/// Returns the sentence with which a page names its machine.
+fn provenance() -> String {
+    format!("Measured on {}.", machine())
 }
 
 fn machine() -> String {
@@ -344,7 +279,7 @@ fn machine() -> String {
 #[allow(clippy::unwrap_used, reason = "a test may panic")]
 mod tests {
     use super::*;
-    use crate::goals::{Bound, Samples};
+    use crate::goals::Run;
 
     fn result(directory: &Path, group: &str, function: &str, median: f64) {
         let latest = directory.join(group).join(function).join("7").join("new");
@@ -357,21 +292,45 @@ mod tests {
         fs::write(latest.join("estimates.json"), estimates).unwrap();
     }
 
+    fn read_results(directory: &Path) -> Benchmarks {
+        Benchmarks::read(&directory.join("criterion"))
+            .unwrap()
+            .unwrap()
+    }
+
+    fn save_goals(directory: &Path, goals: &[(&str, Bound, [Option<f64>; 3])]) {
+        let run = |ratio| Run {
+            ratio,
+            samples: None,
+        };
+        let goals = goals.iter().map(|&(what, bound, ratios)| Goal {
+            id: "C1".into(),
+            what: what.into(),
+            peer: "other".into(),
+            bound,
+            runs: ratios.map(run).into(),
+        });
+        goals::save(&directory.join("goals"), "counter", &Vec::from_iter(goals)).unwrap();
+    }
+
     #[test]
-    fn a_page_lacks_what_only_another_has() {
-        let page = "| goal | what | peer | run |\n|---|\n| B1 | a call | std | 1 |\n| B1 | a call | other | 1 |\n\
-                    \n## Groups\n\n### calls\n\n| 1 | concord | 2 ns | | |\n\n### reads\n";
-        let less = page
-            .replace("| B1 | a call | other | 1 |\n", "")
-            .replace("### calls", "");
-        assert_eq!(lacking(page, &less), ["B1 | a call | other", "calls"]);
-        assert_eq!(lacking(&less, page), Vec::<&str>::new());
-        assert_eq!(lacking("", page), Vec::<&str>::new());
-        // Times and verdicts may differ.
+    fn update_changes_only_the_ratios_that_have_results() {
+        let directory = tempfile::tempdir().unwrap();
+        let goal = |what| (what, Bound::AtLeast(1.0), [Some(3.0); 3]);
+        save_goals(directory.path(), &[goal("read"), goal("unlisted")]);
+        let results = read_results(directory.path());
+        let rows = "| read | other | 1.00 | a note |\n| read | other crate | 2.00 | |\n";
+        let page = format!("{}\n\n{rows}\nText.\n", provenance());
         assert_eq!(
-            lacking(page, &page.replace("2 ns", "3 ns")),
-            Vec::<&str>::new()
+            results.update(&page).unwrap(),
+            page.replace("| 1.00 |", "| 3.00 |")
         );
+        let fresh = results.render();
+        assert_eq!(results.update(&fresh).unwrap(), fresh);
+
+        let error = |page: &str| results.update(page).unwrap_err().to_string();
+        assert!(error(&page.replace("read", "write")).contains("no results"));
+        assert!(error(&page.replace(&machine(), "a PDP-11")).contains("not from"));
     }
 
     #[test]
@@ -379,59 +338,44 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         result(directory.path(), "merge", "concord", 1500.0);
         result(directory.path(), "merge", "another", 3000.0);
-        let benchmarks = Benchmarks::read(directory.path()).unwrap().unwrap();
-        let text = benchmarks.render();
-        assert!(
-            text.contains("| 7 | another | 3.00 µs | 300 ns | 2.00 |"),
-            "{text}"
-        );
-        assert!(
-            text.contains("| 7 | concord | 1.50 µs | 150 ns | 1.00 |"),
-            "{text}"
-        );
-    }
-
-    #[test]
-    fn goals_stand_beside_their_runs() {
-        let directory = tempfile::tempdir().unwrap();
-        let run = |ratio, kept| Run {
-            ratio,
-            samples: Some(Samples { kept, tries: 40 }),
-        };
-        let goal = Goal {
-            id: "C6".into(),
-            what: "two threads".into(),
-            peer: "one".into(),
-            bound: Bound::AtLeast(1.7),
-            runs: vec![run(Some(1.9), 31), run(None, 2), run(Some(1.6), 31)],
-        };
-        goals::save(&directory.path().join("goals"), "counter", &[goal]).unwrap();
-        let benchmarks = Benchmarks::read(&directory.path().join("criterion"));
-        let text = benchmarks.unwrap().unwrap().render();
-        let row = "| C6 | two threads | one | 1.90 (31/40) | not valid (2/40) | 1.60 (31/40) | 1.75 \
-                   | ≥ 1.70 | met |";
-        assert!(text.contains(row), "{text}");
-        assert!(!text.contains("## Groups"), "{text}");
-    }
-
-    #[test]
-    fn counter_section_opens_with_median_times() {
-        let directory = tempfile::tempdir().unwrap();
-        result(directory.path(), "merge", "concord", 1500.0);
-        let runs = [[10.0, 4000.0], [30.0, 2000.0], [20.0, 3000.0]];
-        let runs = runs.map(|times| Comparison::new("read", "`read`, in memory", "other", times));
-        goals::save_comparisons(&directory.path().join("goals"), &runs).unwrap();
-        let text = Benchmarks::read(&directory.path().join("merge"))
+        result(directory.path(), "codec", "encode", 20.0);
+        let text = Benchmarks::read(directory.path())
             .unwrap()
             .unwrap()
             .render();
-        let table = "## Counter\n\n| operation | timed through | time | baseline | its time | ratio |\n\
-                     |---|---|---:|---|---:|---:|\n| read | `read`, in memory | 20.0 ns | other | 3.00 µs | 150.00 |\n\n";
-        assert!(text.contains(table), "{text}");
-        assert_eq!(
-            lacking(&text, &text.replace("20.0 ns", "21.0 ns")),
-            Vec::<&str>::new()
+        let rows = "---:|\n| codec, 7 | encode | (20.0 ns) |\n| merge, 7 | another | 2.00 (3.00 µs / 1.50 µs) |\n";
+        assert!(text.ends_with(rows), "{text}");
+    }
+
+    #[test]
+    fn goal_ratios_are_valid_medians_in_one_direction() {
+        let directory = tempfile::tempdir().unwrap();
+        let runs = [Some(1.5), None, Some(2.5)];
+        let goals = [
+            ("faster", Bound::AtLeast(1.0), runs),
+            ("slower", Bound::AtMost(1.0), runs),
+            ("invalid", Bound::AtMost(1.0), [Some(1.5), None, None]),
+        ];
+        save_goals(directory.path(), &goals);
+        let text = read_results(directory.path()).render();
+        let rows = "---:|\n| faster | other | 2.00 |\n| slower | other | 0.50 |\n";
+        assert!(text.ends_with(rows), "{text}");
+    }
+
+    #[test]
+    fn comparison_with_a_goal_has_one_row_of_median_times() {
+        let directory = tempfile::tempdir().unwrap();
+        let ratios = [400.0, 66.7, 150.0].map(Some);
+        save_goals(
+            directory.path(),
+            &[("read, in memory", Bound::AtLeast(1.0), ratios)],
         );
+        let runs = [[10.0, 4000.0], [30.0, 2000.0], [20.0, 3000.0]];
+        let runs = runs.map(|times| Comparison::new("read", "in memory", "other", times));
+        goals::save_comparisons(&directory.path().join("goals"), &runs).unwrap();
+        let text = read_results(directory.path()).render();
+        let rows = "---:|\n| read, in memory | other | 150.00 (3.00 µs / 20.0 ns) |\n";
+        assert!(text.ends_with(rows), "{text}");
     }
 
     #[test]
