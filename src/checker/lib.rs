@@ -15,6 +15,12 @@
 extern crate self as concord_checker;
 
 mod actors;
+#[cfg(any(feature = "graphs", feature = "logs"))]
+#[cfg_attr(
+    not(feature = "registry"),
+    allow(dead_code, reason = "graphs and logs each use a part")
+)]
+mod breadth_first;
 pub mod check;
 pub mod checker;
 pub mod cluster;

@@ -130,7 +130,7 @@ impl Specification {
         let (labels, kinds_of) = (0..kinds.len() as u32, |pair: &[u32; 2]| pair.map(kind));
         let beyond = states
             .iter()
-            .filter(|state| !graph.states.contains_key(*state))
+            .filter(|state| !graph.states.contains(*state))
             .count();
         Coverage {
             complete: graph.is_complete,

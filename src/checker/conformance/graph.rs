@@ -1,6 +1,5 @@
 //! A model's state graph, with the action of each transition.
 
-use std::collections::VecDeque;
 use std::ops::Range;
 
 use foldhash::fast::FixedState;
@@ -8,13 +7,19 @@ use indexmap::{IndexMap, IndexSet};
 
 use super::Specification;
 use super::model::{IndexPath, Labels};
+use crate::breadth_first::BreadthFirst;
 use crate::search::fingerprint::Fingerprint;
 use crate::search::identifier::restarting;
 use crate::search::limits::Clock;
 
+#[derive(Default)]
 pub(super) struct StateGraph {
     /// The states by fingerprint, in breadth-first order.
-    pub(super) states: IndexMap<Fingerprint, Arrival, FixedState>,
+    pub(super) states: IndexSet<Fingerprint, FixedState>,
+    /// The position in `init_states` of each initial state. These states come first.
+    initial: Vec<u32>,
+    /// For each other state, the transition that first reached it.
+    arrivals: Vec<usize>,
     /// The transitions, ordered by source state.
     pub(super) steps: Vec<Step>,
     /// For each expanded state, the index in `steps` of its first transition. The last element is the total.
@@ -22,13 +27,6 @@ pub(super) struct StateGraph {
     pub(super) labels: Labels,
     /// Whether the graph was built without reaching a limit.
     pub(super) is_complete: bool,
-}
-
-/// The origin of a state: its index among the initial states, or the transition that first reached it.
-#[derive(Clone, Copy)]
-pub(super) enum Arrival {
-    Initial(u32),
-    Step(usize),
 }
 
 pub(super) struct Step {
@@ -46,51 +44,34 @@ impl StateGraph {
     }
 
     fn search(specification: &Specification, clock: &Clock<'_>) -> Self {
-        let (model, limits) = (&specification.model, &specification.limits);
-        let most = limits.max_states.unwrap_or(Specification::DEFAULT_STATES);
-        let mut graph = StateGraph {
-            states: IndexMap::default(),
-            steps: Vec::new(),
-            starts: vec![0],
-            labels: Labels::default(),
-            is_complete: false,
-        };
-        let mut queue = VecDeque::new();
-        for (number, state) in (0..).zip(model.initial()) {
-            graph
-                .states
-                .entry(model.states.identify(&state))
-                .or_insert_with(|| {
-                    queue.push_back(state);
-                    Arrival::Initial(number)
-                });
-        }
-        while let Some(state) = queue.pop_front() {
-            if graph.states.len() > most || clock.stop_growing().is_some() {
-                return graph;
-            }
-            let source = graph.starts.len() as u32 - 1;
-            for (number, action) in (0..).zip(model.listed(&state)) {
-                let Some(next) = model.successor(&state, &action) else {
-                    continue;
-                };
-                let entry = graph.states.entry(model.states.identify(&next));
-                let target = entry.index() as u32;
-                entry.or_insert_with(|| {
-                    queue.push_back(next);
-                    Arrival::Step(graph.steps.len())
-                });
+        let model = &specification.model;
+        let max_states = specification.limits.max_states;
+        let max_states = max_states.unwrap_or(Specification::DEFAULT_STATES);
+        let key = |state: &_| Some(model.states.identify(state));
+        let mut search = BreadthFirst::new(model, &key, usize::MAX);
+        let mut graph = StateGraph::default();
+        graph.starts.push(0);
+        while search.found.len() <= max_states
+            && clock.stop_growing().is_none()
+            && let Some((_, transitions)) = search.next()
+        {
+            for step in transitions {
+                if step.target as usize == search.initial.len() + graph.arrivals.len() {
+                    graph.arrivals.push(graph.steps.len());
+                }
                 graph.steps.push(Step {
-                    source,
-                    number,
-                    label: graph.labels.number(model, &action),
-                    target,
+                    source: graph.starts.len() as u32 - 1,
+                    number: step.position,
+                    label: graph.labels.number(model, &step.action),
+                    target: step.target,
                 });
             }
             graph.starts.push(graph.steps.len());
         }
         StateGraph {
-            is_complete: true,
+            is_complete: search.is_done(),
+            states: search.found,
+            initial: search.initial,
             ..graph
         }
     }
@@ -129,9 +110,9 @@ impl StateGraph {
 
     /// Returns a shortest path that ends with this transition.
     pub(super) fn path_through(&self, step: usize) -> Vec<usize> {
-        let before = |step: &usize| match self.states[self.steps[*step].source as usize] {
-            Arrival::Step(before) => Some(before),
-            Arrival::Initial(_) => None,
+        let before = |step: &usize| {
+            let source = self.steps[*step].source as usize;
+            Some(self.arrivals[source.checked_sub(self.initial.len())?])
         };
         let mut path: Vec<_> = std::iter::successors(Some(step), before).collect();
         path.reverse();
@@ -140,10 +121,7 @@ impl StateGraph {
 
     /// Converts a path from an initial state to the action indices that replay it.
     pub(super) fn numbers(&self, path: &[usize]) -> IndexPath {
-        let Arrival::Initial(initial) = self.states[self.steps[path[0]].source as usize] else {
-            unreachable!("paths begin in initial states");
-        };
-        [initial]
+        [self.initial[self.steps[path[0]].source as usize]]
             .into_iter()
             .chain(path.iter().map(|step| self.steps[*step].number))
             .collect()

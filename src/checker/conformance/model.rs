@@ -7,6 +7,7 @@ use indexmap::IndexMap;
 use serde_json::Value;
 
 use super::pattern::View;
+use crate::counterexample::path::Path;
 use crate::model::declared::Declared;
 use crate::model::{Action, Description, State};
 use crate::readable;
@@ -33,6 +34,23 @@ pub(super) struct Label {
     action: Action,
 }
 
+impl Label {
+    pub(super) fn new(model: &Description<'_>, action: &Action) -> Self {
+        let (kind, args) = match model.vocabulary().zip(action.value()) {
+            Some((declared, value)) => declared.logged_action(value),
+            None => split_variant(readable::data(&action.value().unwrap_or(&()))),
+        };
+        let source = action.clone();
+        let debug = move || format!("{:?}", source.value().unwrap_or(&()));
+        Label {
+            kind,
+            args: View::new(args, &[], debug),
+            text: model.describe(action),
+            action: action.clone(),
+        }
+    }
+}
+
 /// An interner that assigns an id to each distinct action.
 #[derive(Default)]
 pub(super) struct Labels {
@@ -56,21 +74,9 @@ impl Labels {
             }
             identity.push(0);
         }
-        let (kind, args) = match vocabulary {
-            Some(declared) => declared.logged_action(value),
-            None => split_variant(readable::data(&value)),
-        };
-        let text = model.describe(action);
-        let source = action.clone();
-        let label = Label {
-            kind,
-            args: View::new(args, &[], move || {
-                format!("{:?}", source.value().unwrap_or(&()))
-            }),
-            text,
-            action: action.clone(),
-        };
-        self.all.insert_full(identity.clone(), label).0 as u32
+        self.all
+            .insert_full(identity.clone(), Label::new(model, action))
+            .0 as u32
     }
 }
 
@@ -105,15 +111,9 @@ impl Description<'_> {
 
     /// Converts a path of action indices to a path of actions.
     pub(super) fn trail(&self, numbers: &IndexPath) -> ActionPath {
-        let mut state = self.initial().swap_remove(numbers[0] as usize);
-        let actions = numbers[1..].iter().map(|number| {
-            let action = self.listed(&state).swap_remove(*number as usize);
-            state = self.successor(&state, &action).expect(DETERMINISTIC);
-            action
-        });
         ActionPath {
             initial: numbers[0],
-            actions: actions.collect(),
+            actions: Path::of_listed(self, numbers).expect(DETERMINISTIC).actions,
         }
     }
 

@@ -1,21 +1,21 @@
 //! Detects field paths that a log's patterns use but the model does not have. A misspelled field would otherwise match
 //! as absent.
 
-use std::collections::VecDeque;
 use std::hash::BuildHasher as _;
 
+use foldhash::HashSet;
 use foldhash::fast::FixedState;
-use foldhash::{HashSet, HashSetExt as _};
 use indexmap::IndexMap;
 use rand::SeedableRng as _;
 use rand::seq::IndexedRandom as _;
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
-use super::model::Labels;
+use super::model::Label;
 use super::pattern::{Path, View, child, elements};
 use super::{LogError, Place, Specification};
-use crate::model::{Description, State};
+use crate::breadth_first::BreadthFirst;
+use crate::model::{Action, Description, State};
 use crate::search::limits::{Clock, Stop};
 
 /// The maximum number of known field paths that are remembered, and also of missing ones.
@@ -109,11 +109,11 @@ impl Paths {
         }
         let (model, limits) = (&specification.model, &specification.limits);
         let (clock, mut random) = (Clock::start(limits), ChaCha8Rng::seed_from_u64(1));
-        let (initial, mut visited) = (model.initial(), HashSet::new());
-        let mut queue = VecDeque::from(initial.clone());
+        let initial = model.initial();
+        let mut search = BreadthFirst::new(model, &|state| Some(state.clone()), usize::MAX);
         let (mut walks, mut walk) = (0, Vec::new());
         let max_states = limits.max_states.unwrap_or(0).max(MAX_STATES);
-        while !self.missing.is_empty() && visited.len() < max_states {
+        while !self.missing.is_empty() && search.found.len() - search.initial.len() < max_states {
             if let Some(stop) = clock.stop_growing() {
                 return Ok(Some(stop));
             }
@@ -123,13 +123,17 @@ impl Paths {
                 } else {
                     &walk
                 };
-                walk = choices
-                    .choose(&mut random)
-                    .map_or_else(Vec::new, |state| self.visit(model, state));
+                let state = choices.choose(&mut random);
+                let enabled = state.into_iter().flat_map(|state| model.enabled(state));
+                let (actions, successors): (Vec<_>, _) = enabled.unzip();
+                if let Some(state) = state {
+                    self.visit(model, state, &actions);
+                }
+                walk = successors;
                 walks += 1;
-            } else if let Some(state) = queue.pop_front() {
-                let next = self.visit(model, &state).into_iter();
-                queue.extend(next.filter(|next| visited.insert(next.clone())));
+            } else if let Some((state, transitions)) = search.next() {
+                let actions = Vec::from_iter(transitions.into_iter().map(|step| step.action));
+                self.visit(model, &state, &actions);
             } else {
                 break;
             }
@@ -140,15 +144,12 @@ impl Paths {
         else {
             return Ok(None);
         };
-        let (subject, path) = (
-            if root == Root::State {
-                "state"
-            } else {
-                "action"
-            },
-            names.join("."),
-        );
-        let extent = match queue.is_empty() {
+        let subject = match root {
+            Root::State => "state",
+            Root::Args => "action",
+        };
+        let path = names.join(".");
+        let extent = match search.is_done() {
             true => String::new(),
             false => format!(" (searched {max_states} states; `--max-states` searches more)"),
         };
@@ -158,21 +159,17 @@ impl Paths {
         ))
     }
 
-    /// Removes the field paths of a state and its actions from the missing ones, and returns the state's successors.
-    fn visit(&mut self, model: &Description<'_>, state: &State) -> Vec<State> {
+    /// Removes the field paths of a state and its actions from the missing ones.
+    fn visit(&mut self, model: &Description<'_>, state: &State, actions: &[Action]) {
         let wants = |paths: &Self, root| paths.missing.values().any(|missing| missing.root == root);
         if wants(self, Root::State) {
             self.drop_paths_of(Root::State, &model.view(state));
         }
-        let (mut labels, mut successors) = (Labels::default(), Vec::new());
-        for (action, next) in model.enabled(state) {
+        for action in actions {
             if wants(self, Root::Args) {
-                let label = labels.number(model, &action);
-                self.drop_paths_of(Root::Args, &labels.all[label as usize].args);
+                self.drop_paths_of(Root::Args, &Label::new(model, action).args);
             }
-            successors.push(next);
         }
-        successors
     }
 
     fn drop_paths_of(&mut self, root: Root, view: &View) {

@@ -578,7 +578,11 @@ impl<M: Model + 'static> Check<M> {
     {
         let max_states = self.limits.max_states.unwrap_or(usize::MAX);
         let boundary = self.definition.boundary.as_ref();
-        crate::graph::reachable::reached(&self.model, boundary, max_states, |_, _| true).graph
+        let key = |state: &M::State| {
+            crate::model::is_within(boundary, &self.model, state)
+                .then(|| crate::search::fingerprint::hash(state))
+        };
+        crate::graph::reachable::reached(&self.model, &key, max_states).graph
     }
 }
 

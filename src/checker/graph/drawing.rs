@@ -7,7 +7,7 @@ use petgraph::algo::condensation;
 use petgraph::graph::DiGraph;
 use petgraph::visit::EdgeRef as _;
 
-use super::reachable::reached;
+use super::reachable::Reached;
 use crate::model::Description;
 
 /// A state graph with the texts of its states and transitions.
@@ -45,7 +45,7 @@ pub struct Edge {
 
 /// Draws the first `max_states` states of `model`, breadth first, and all steps between them.
 pub(crate) fn draw(model: &Description<'_>, max_states: usize) -> Drawing {
-    let reached = reached(model, None, max_states, PartialEq::eq);
+    let reached = Reached::of(model, max_states);
     let states = reached.graph.node_weights().enumerate();
     let nodes = states.map(|(number, state)| Node {
         digest: model.digest(state),

@@ -5,7 +5,7 @@ use petgraph::graph::NodeIndex;
 use petgraph::visit::EdgeRef as _;
 
 use super::drawing::{Drawing, Edge, Node, quoted};
-use super::reachable::{Reached, reached};
+use super::reachable::Reached;
 use crate::model::Description;
 use crate::readable;
 
@@ -39,23 +39,23 @@ const MAX_LENGTH: usize = 48;
 
 /// Returns a labelled graph of at most `max_states` nodes; see [`crate::checker::picture`].
 pub(crate) fn picture(model: &Description<'_>, max_states: usize, components: bool) -> Picture {
-    let mut reached_states = reached(model, None, max_states.max(MAX_SEARCHED), PartialEq::eq);
-    let is_large = reached_states.graph.node_count() > max_states;
-    if components || is_large && !reached_states.is_cut {
-        let groups = kosaraju_scc(&reached_states.graph);
+    let mut reached = Reached::of(model, max_states.max(MAX_SEARCHED));
+    let is_large = reached.graph.node_count() > max_states;
+    if components || is_large && !reached.is_cut {
+        let groups = kosaraju_scc(&reached.graph);
         if groups.len() <= max_states {
-            return condensed(model, &reached_states, &groups);
+            return condensed(model, &reached, &groups);
         }
     }
     if is_large {
-        reached_states = reached(model, None, max_states, PartialEq::eq);
+        reached = Reached::of(model, max_states);
     }
     if components {
-        let groups = kosaraju_scc(&reached_states.graph);
-        return condensed(model, &reached_states, &groups);
+        let groups = kosaraju_scc(&reached.graph);
+        return condensed(model, &reached, &groups);
     }
-    let alone = reached_states.graph.node_indices().map(|state| vec![state]);
-    described(model, &reached_states, &alone.collect::<Vec<_>>())
+    let alone = reached.graph.node_indices().map(|state| vec![state]);
+    described(model, &reached, &alone.collect::<Vec<_>>())
 }
 
 fn condensed(model: &Description<'_>, reached: &Reached, groups: &[Vec<NodeIndex>]) -> Picture {

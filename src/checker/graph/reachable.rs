@@ -1,13 +1,12 @@
 //! Builds the graph of reachable states.
 
-use std::collections::HashMap;
 use std::hash::Hash;
 
-use petgraph::graph::{DiGraph, NodeIndex};
+use petgraph::graph::DiGraph;
 use stateright::Model;
 
-use crate::model::{Action, Condition, Description, State, is_within};
-use crate::search::fingerprint::hash;
+use crate::breadth_first::BreadthFirst;
+use crate::model::{Action, Description, State};
 
 /// The reachable states of a model, or those nearest to the initial states.
 pub(crate) struct Reached<S = State, A = Action> {
@@ -19,73 +18,33 @@ pub(crate) struct Reached<S = State, A = Action> {
     pub(crate) is_cut: bool,
 }
 
-/// Searches `model` breadth first up to a maximum number of states, and keeps all transitions between them.
-/// `is_equal` compares states whose hashes are equal.
-pub(crate) fn reached<M>(
-    model: &M,
-    boundary: Option<&Condition<M>>,
-    max_states: usize,
-    is_equal: fn(&M::State, &M::State) -> bool,
-) -> Reached<M::State, M::Action>
-where
-    M: Model<State: Clone + Hash, Action: Clone>,
-{
-    let mut numbers: HashMap<u64, Vec<NodeIndex>> = HashMap::new();
-    let mut reached = Reached {
-        graph: DiGraph::new(),
-        initial: 0,
-        is_cut: false,
-    };
-    let mut number = |reached: &mut Reached<_, _>, state: M::State| {
-        let alike = numbers.entry(hash(&state)).or_default();
-        if let Some(known) = alike
-            .iter()
-            .find(|node| is_equal(&reached.graph[**node], &state))
-        {
-            return Some(*known);
-        }
-        if reached.graph.node_count() >= max_states {
-            reached.is_cut = true;
-            return None;
-        }
-        alike.push(reached.graph.add_node(state));
-        alike.last().copied()
-    };
-    let is_within = |state: &M::State| is_within(boundary, model, state);
-    for state in model.init_states().into_iter().filter(is_within) {
-        number(&mut reached, state);
+impl Reached {
+    pub(super) fn of(model: &Description<'_>, max_states: usize) -> Self {
+        reached(model, &|state| Some(state.clone()), max_states)
     }
-    reached.initial = reached.graph.node_count();
-    let mut actions = Vec::new();
-    for from in 0.. {
-        let from = NodeIndex::new(from);
-        let Some(state) = reached.graph.node_weight(from).cloned() else {
-            break;
-        };
-        model.actions(&state, &mut actions);
-        for action in actions.drain(..) {
-            let next = model.next_state(&state, action.clone()).filter(is_within);
-            if let Some(to) = next.and_then(|next| number(&mut reached, next)) {
-                reached.graph.add_edge(from, to, action);
-            }
-        }
-    }
-    reached
 }
 
-impl Model for Description<'_> {
-    type State = State;
-    type Action = Action;
-
-    fn init_states(&self) -> Vec<State> {
-        self.initial()
+/// Searches `model` up to a maximum number of states, and keeps all transitions between them. `key` identifies a state,
+/// or returns `None` to skip it.
+pub(crate) fn reached<M: Model<Action: Clone>, K: Hash + Eq>(
+    model: &M,
+    key: &dyn Fn(&M::State) -> Option<K>,
+    max_states: usize,
+) -> Reached<M::State, M::Action> {
+    let mut search = BreadthFirst::new(model, key, max_states);
+    let mut graph = DiGraph::new();
+    // An edge can be added only after its target.
+    let mut edges = Vec::new();
+    for (state, transitions) in &mut search {
+        let source = graph.add_node(state);
+        edges.extend(transitions.into_iter().map(|step| (source, step)));
     }
-
-    fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        actions.extend(self.listed(state));
+    for (source, step) in edges {
+        graph.add_edge(source, step.target.into(), step.action);
     }
-
-    fn next_state(&self, state: &State, action: Action) -> Option<State> {
-        self.successor(state, &action)
+    Reached {
+        graph,
+        initial: search.initial.len(),
+        is_cut: search.is_cut,
     }
 }
