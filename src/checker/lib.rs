@@ -42,6 +42,7 @@ pub mod laws;
 mod model;
 pub mod processes;
 pub mod readable;
+mod reads;
 #[cfg(feature = "registry")]
 pub mod registry;
 mod search;

@@ -1,10 +1,11 @@
 //! Records which parts of a state a computation reads.
 //!
-//! A memoized result is valid for all states that agree on the parts that were read, so a state's accessors record
-//! every read. Hosts and networks do so only while they are *watched*, because they must know their node numbers.
+//! A state's accessors record every read. Hosts and networks do so only while they are *watched*, because they must
+//! know their node numbers.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 
+use crate::reads::Reads;
 use crate::search::defects::{Defect, has};
 
 /// A unit of read tracking: one part of a cluster state, or a coarser value derived from that part.
@@ -84,33 +85,29 @@ impl View {
             | View::ISOLATED
             | View::CLIENTS
             | View::STRUCK => Some(View::COUNTS),
-            View(number) if number >= View::senders(0).0 && number < View::takes(0).0 => {
-                Some(View(number - 3 * N))
+            View(number) => {
+                let node = usize::from(number.checked_sub(View::host(0).0)? % N);
+                if self == View::senders(node) {
+                    return Some(View::inbox(node));
+                }
+                (self == View::disk(node) || self == View::runs(node)).then_some(View::host(node))
             }
-            View(number) if number >= View::disk(0).0 && number < View::runs(0).0 => {
-                Some(View(number - 2 * N))
-            }
-            View(number) if number >= View::runs(0).0 && number < View::senders(0).0 => {
-                Some(View(number - 3 * N))
-            }
-            _ => None,
         }
-    }
-}
-
-impl View {
-    /// Returns whether the views in the bit mask `read` determine this view.
-    fn follows_from(self, read: u64) -> bool {
-        let is_read = |view: View| read >> view.0 & 1 == 1;
-        is_read(self) || self.source().is_some_and(is_read)
     }
 }
 
 const _: () = assert!(View::COUNT <= 64, "the views must fit into a u64 mask");
 
 thread_local! {
-    static NOTED: Cell<u64> = const { Cell::new(0) };
-    static ORDER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+    static READS: RefCell<Reads> = const { RefCell::new(Reads::NONE) };
+}
+
+/// Adds a view to `reads`, unless an earlier read determines it.
+pub(super) fn add_view(reads: &mut Reads, view: u8) {
+    let is_read = |view: View| reads.set >> view.0 & 1 == 1;
+    if !is_read(View(view)) && !View(view).source().is_some_and(is_read) {
+        reads.add(view);
+    }
 }
 
 /// Records that the current computation has read this view of the state.
@@ -118,38 +115,15 @@ pub(super) fn note(view: View) {
     if view == View::host(1) && has(Defect::ForgottenRead) {
         return;
     }
-    let noted = NOTED.get();
-    if view.follows_from(noted) {
-        return;
-    }
-    NOTED.set(noted | 1 << view.0);
-    ORDER.with_borrow_mut(|order| order.push(view.0));
+    READS.with_borrow_mut(|reads| add_view(reads, view.0));
 }
 
 /// Runs `work`, and returns its result and the views that it read, in order of first read.
 pub(super) fn reads_of<R>(work: impl FnOnce() -> R) -> (R, Vec<u8>) {
-    NOTED.set(0);
-    ORDER.with_borrow_mut(Vec::clear);
-    let result = work();
-    (result, ORDER.with_borrow(Vec::clone))
-}
-
-/// Runs `work`, nested in a call of [`reads_of`], and returns its result and the bit mask of the state parts that it
-/// read. `of` maps a view to its parts.
-pub(super) fn parts_read_by<R>(of: impl Fn(u8) -> u64, work: impl FnOnce() -> R) -> (R, u64) {
-    let before = NOTED.replace(0);
-    let result = work();
-    let noted = NOTED.replace(before | NOTED.get());
-    let views = (0..64).filter(|view| noted >> view & 1 == 1);
-    let parts = views.fold(0, |parts, view| parts | of(view));
-    // Views that were read before `work` may now be recorded twice.
-    ORDER.with_borrow_mut(|order| {
-        let mut seen = 0_u64;
-        order.retain(|view| {
-            let is_new = !View(*view).follows_from(seen);
-            seen |= 1 << view;
-            is_new
-        });
-    });
-    (result, parts)
+    // Not generic, so that the accesses to the thread-local are compiled once.
+    fn take() -> Reads {
+        READS.replace(Reads::NONE)
+    }
+    take();
+    (work(), take().order().to_vec())
 }

@@ -3,9 +3,9 @@
 use foldhash::HashMap;
 
 use super::Processes;
-use super::reads::Reads;
 use super::rows::Rows;
 use crate::model::{Tabling, Wanted};
+use crate::reads::{Reads, evaluate};
 use crate::search::memo::{
     Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, NewValue, Question, Sample, View,
 };
@@ -111,21 +111,17 @@ impl<M: Processes> ProcessLearner<'_, M> {
     /// the parts that they read, and returns `None`.
     fn predicates(&mut self, bits: u64, machine: &mut Machine) -> Option<(u32, Reads)> {
         let recording = self.rows.record();
-        let (mut values, mut all, mut has_grown) = (0, Reads::NONE, false);
-        for (bit, condition) in self.wanted.conditions.iter().enumerate() {
-            if bits >> bit & 1 == 1 {
-                values |= u64::from(condition.holds(self.model, self.rows.state())) << bit;
-                let reads = recording.take_reads();
-                has_grown |= reads.set & !self.footprints[bit] != 0;
-                self.footprints[bit] |= reads.set;
-                reads.order().iter().for_each(|part| all.add(*part));
-            }
-        }
-        if has_grown {
+        let mut all = Reads::NONE;
+        let values = evaluate(bits, &mut self.footprints, &mut |bit| {
+            let value = self.wanted.conditions[bit].holds(self.model, self.rows.state());
+            let reads = recording.take_reads();
+            reads.order().iter().for_each(|part| all.add(*part));
+            (value, reads.set)
+        });
+        if values.is_none() {
             self.group(machine);
-            return None;
         }
-        Some((machine.add_values(values), all))
+        Some((machine.add_values(values?), all))
     }
 }
 

@@ -3,20 +3,13 @@
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use crate::reads::Reads;
 use crate::search::memo::MAX_PARTS;
 
 /// A marker on a `Part` that says which part it is an unmodified copy of, in which recording. Equal tags imply equal
 /// values.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Tag(u64);
-
-/// The parts of a state that a computation read, in the order of their first reads.
-#[derive(Clone, Copy)]
-pub(super) struct Reads {
-    /// The bit mask of the parts that were read.
-    pub(super) set: u64,
-    order: [u8; MAX_PARTS],
-}
 
 /// A handle to this thread's active recording of which parts of a state are read.
 pub(super) struct Recording(u64);
@@ -39,25 +32,6 @@ impl Log {
             epoch,
             reads: Reads::NONE,
             copied: 0,
-        }
-    }
-}
-
-impl Reads {
-    pub(super) const NONE: Reads = Reads {
-        set: 0,
-        order: [0; MAX_PARTS],
-    };
-
-    /// Returns the parts in the order of their first reads.
-    pub(super) fn order(&self) -> &[u8] {
-        &self.order[..self.set.count_ones() as usize]
-    }
-
-    pub(super) fn add(&mut self, part: u8) {
-        if self.set >> part & 1 == 0 {
-            self.order[self.set.count_ones() as usize] = part;
-            self.set |= 1 << part;
         }
     }
 }

@@ -17,10 +17,11 @@ use super::actions::{Action, ActionOf};
 use super::bounds::{ClientProgram, Links};
 use super::change::{Change, CountsChange, NetworkChange};
 use super::protocol::Protocol;
-use super::reads::{View, note, parts_read_by, reads_of};
+use super::reads::{View, add_view, note, reads_of};
 use super::state::Host;
 use super::transition::{Observation, Step, first_pair};
 use crate::model::{Condition, Wanted};
+use crate::reads::{Reads, evaluate};
 use crate::search::memo::{
     Decoder, Entry, Learner, Machine, Missing, Move, NewValue, Question, RowLookup, Sample,
     View as Seen,
@@ -34,7 +35,7 @@ pub(super) struct Memoized<'a, P: Protocol> {
     /// The bit mask of the property predicates to evaluate.
     open: u64,
     /// For each property predicate, the bit mask of the state parts that it has read so far.
-    read: Vec<u64>,
+    footprints: Vec<u64>,
     parts: Parts<P>,
     loaded: LoadedState<P>,
     asks: HashMap<Question, Rc<Computation<P>>>,
@@ -116,7 +117,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let mut memo = Memoized {
             cluster,
             open: 0,
-            read: vec![0; wanted.conditions.len()],
+            footprints: vec![0; wanted.conditions.len()],
             wanted,
             parts: Parts::new(&cluster.bounds, state.clone(), machine),
             loaded: LoadedState::new(state),
@@ -183,7 +184,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
 
     /// Groups the property predicates by the state parts that they read, with one memoization table per group.
     fn group(&mut self, machine: &mut Machine) {
-        for (bits, question) in machine.group(&self.read, self.open) {
+        for (bits, question) in machine.group(&self.footprints, self.open) {
             self.asks
                 .insert(question, Rc::new(Computation::Holds(bits)));
         }
@@ -400,31 +401,29 @@ impl<'a, P: Protocol> Memoized<'a, P> {
     /// predicate reads a state part for the first time, regroups the predicates and returns `None`.
     fn holds(&mut self, bits: u64, machine: &mut Machine) -> Option<(u64, Vec<u8>)> {
         let (cluster, state) = (self.cluster, &self.loaded.state);
-        let mut values = 0;
-        let mut is_new = false;
-        let of = |read| self.parts.of(machine, read);
         let notes_reads = cluster.protocol.claims_note_reads();
-        let open = (0..).zip(self.wanted.conditions).zip(&mut self.read);
-        let ((), reads) = reads_of(|| {
-            for ((bit, predicate), known) in open.filter(|((bit, _), _)| bits >> bit & 1 == 1) {
-                let (value, parts) = parts_read_by(of, || {
-                    // `claims_note_reads` covers only the protocol's own predicates.
-                    if !notes_reads || matches!(predicate, Condition::Added(_)) {
-                        note(View::GHOST);
-                        note(View::COUNTS);
-                    }
-                    predicate.holds(cluster, state)
-                });
-                values |= u64::from(value) << bit;
-                is_new |= *known & parts != parts;
-                *known |= parts;
+        let mut all = Reads::NONE;
+        let values = evaluate(bits, &mut self.footprints, &mut |bit| {
+            let predicate = &self.wanted.conditions[bit];
+            let (value, views) = reads_of(|| {
+                // `claims_note_reads` covers only the protocol's own predicates.
+                if !notes_reads || matches!(predicate, Condition::Added(_)) {
+                    note(View::GHOST);
+                    note(View::COUNTS);
+                }
+                predicate.holds(cluster, state)
+            });
+            let mut parts = 0;
+            for view in views {
+                add_view(&mut all, view);
+                parts |= self.parts.of(machine, view);
             }
+            (value, parts)
         });
-        if is_new {
+        if values.is_none() {
             self.group(machine);
-            return None;
         }
-        Some((values, reads))
+        Some((values?, all.order().to_vec()))
     }
 }
 
