@@ -1,13 +1,12 @@
 //! The actions of a cluster, and which of them are enabled in a state.
 
 use std::borrow::Cow;
-use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
 use super::bounds::{Faults, Timers};
-use super::outage::{BACK_UP, CUT_LINK, DIE, Outage};
+use super::outage::{BACK_UP, CUT_LINK, DIE, Outage, encode};
 use super::protocol::Protocol;
 use super::state::{Host, State};
 use super::transition::{Interruption, Step, Workload};
@@ -136,20 +135,16 @@ impl<P: Protocol> Cluster<P> {
     /// Appends the enabled actions, except crashes and backups during a step.
     pub(super) fn atomic_actions(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {
         for node in 0..state.hosts.len() as u8 {
-            self.node_actions(state, node, actions);
+            for (query, gives_up) in self.outstanding(state, node) {
+                self.query_actions(state, node, query, gives_up, actions);
+            }
+            self.own_actions(state, node, actions);
         }
         self.call_actions(state, actions);
         let pair = self.next_pair(state);
         for to in 0..state.hosts.len() as u8 {
             self.arrivals(state, pair, to, actions);
         }
-    }
-
-    fn node_actions(&self, state: &State<P>, node: u8, actions: &mut Vec<Action<P>>) {
-        for (query, gives_up) in self.outstanding(state, node) {
-            self.query_actions(state, node, query, gives_up, actions);
-        }
-        self.own_actions(state, node, actions);
     }
 
     /// Returns a node's outstanding queries, each with whether it may time out.
@@ -286,8 +281,7 @@ impl<P: Protocol> Cluster<P> {
         to: u8,
         actions: &mut Vec<Action<P>>,
     ) {
-        let stream = |message: &P::Message| self.protocol.stream(message);
-        for packet in state.network.next(to, self.bounds.order, stream) {
+        for packet in state.network.next(to, self.bounds.order, self.stream()) {
             let (from, message) = (packet.from, &packet.message);
             let open = state.message_faults();
             if self.deliverable(state, pair, (to, from), message) {
@@ -418,27 +412,27 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::LoseData { node }
             | ActionOf::Close { node }
             | ActionOf::Partition { node }
-            | ActionOf::Heal { node } => format!("{kind} {}", letter(*node)),
+            | ActionOf::Heal { node } => at_rest_text(kind, *node, 0),
             ActionOf::Call { client, call } => {
                 let node = self.node_of(*client) as u8;
                 format!("{} at {}", protocol.call_text(call), letter(node))
             }
             ActionOf::Deliver { to, from, message }
             | ActionOf::Duplicate { to, from, message }
-            | ActionOf::Lose { to, from, message } => {
-                let message = protocol.displayed_message(message);
-                format!("{kind} {message} {} -> {}", letter(*from), letter(*to))
-            }
-            ActionOf::Damage {
-                to, from, damaged, ..
+            | ActionOf::Lose { to, from, message }
+            | ActionOf::Damage {
+                to,
+                from,
+                damaged: message,
+                ..
             } => {
-                let damaged = protocol.displayed_message(damaged);
-                format!("{kind} {damaged} {} -> {}", letter(*from), letter(*to))
+                let message = protocol.displayed_message(message);
+                format!("{kind} {}", link_text(&message, *from, *to))
             }
             ActionOf::Answer { node, query, from }
             | ActionOf::CorruptAnswer { node, query, from } => {
                 let query = protocol.query_text(query);
-                format!("{kind} {query} {} -> {}", letter(*from), letter(*node))
+                format!("{kind} {}", link_text(&query, *from, *node))
             }
             ActionOf::GiveUp { node, query } | ActionOf::FailQuery { node, query } => {
                 format!("{kind} {} at {}", protocol.query_text(query), letter(*node))
@@ -450,28 +444,15 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::Tick { node, tick } => {
                 format!("{} at {}", protocol.tick_text(tick), letter(*node))
             }
-            ActionOf::Crash { node, kept } => {
-                let mut text = format!("{kind} {}", letter(*node));
-                if *kept > 0 {
-                    // Writing to a string cannot fail.
-                    let _ = write!(text, ", {kept} unsynced kept");
-                }
-                text
-            }
+            ActionOf::Crash { node, kept } => at_rest_text(kind, *node, *kept),
             ActionOf::CrashDuring { action: step, .. } => match self.outage(action) {
                 None => format!("{}, cut short: {kind}", self.text(step)),
                 Some(Outage::BackUpDuring(_)) => {
                     format!("{}, between two writes: {kind}", self.text(step))
                 }
-                Some(Outage::BackUp { node, kept: 0 } | Outage::Die { node }) => {
-                    format!("{kind} {}", letter(node))
-                }
-                Some(Outage::BackUp { node, kept }) => {
-                    format!("{kind} {}, {kept} unsynced kept", letter(node))
-                }
-                Some(Outage::CutLink { from, to }) => {
-                    format!("{kind} {} -> {}", letter(from), letter(to))
-                }
+                Some(Outage::Die { node }) => at_rest_text(kind, node, 0),
+                Some(Outage::BackUp { node, kept }) => at_rest_text(kind, node, kept),
+                Some(Outage::CutLink { from, to }) => link_text(kind, from, to),
             },
         }
     }
@@ -505,34 +486,39 @@ impl<P: Protocol> Cluster<P> {
     }
 }
 
-impl Interruption {
-    /// Returns the action that interrupts the step of `action` at this point.
-    pub(super) fn of<C, M, Q, T>(&self, action: ActionOf<C, M, Q, T>) -> ActionOf<C, M, Q, T> {
-        ActionOf::CrashDuring {
-            action: Box::new(action),
-            effects: self.effects as u8,
-            kept: self.kept as u8,
-            point: Cow::Borrowed(self.point),
-        }
+/// Describes an action of a node between steps, which keeps `kept` unsynced writes.
+fn at_rest_text(kind: &str, node: u8, kept: u8) -> String {
+    match kept {
+        0 => format!("{kind} {}", letter(node)),
+        _ => format!("{kind} {}, {kept} unsynced kept", letter(node)),
     }
 }
 
-/// Returns the budget that an action spends, if it is a fault.
-pub(super) fn budget<'a, C, M, Q, T>(
-    action: &ActionOf<C, M, Q, T>,
-    left: &'a mut Faults,
-) -> Option<&'a mut u8> {
+pub(super) fn link_text(subject: &str, from: u8, to: u8) -> String {
+    format!("{subject} {} -> {}", letter(from), letter(to))
+}
+
+impl Interruption {
+    /// Returns the action that interrupts the step of `action` at this point.
+    pub(super) fn of<C, M, Q, T>(&self, action: ActionOf<C, M, Q, T>) -> ActionOf<C, M, Q, T> {
+        encode(self.point, action, self.effects as u8, self.kept as u8)
+    }
+}
+
+/// Returns the amount that an action spends from each fault budget.
+pub(super) fn cost<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> Faults {
+    let mut cost = Faults::default();
     match action {
-        ActionOf::Duplicate { .. } => Some(&mut left.duplicates),
-        ActionOf::Lose { .. } => Some(&mut left.losses),
-        ActionOf::Damage { .. } => Some(&mut left.damages),
-        ActionOf::CorruptAnswer { .. } => Some(&mut left.corrupt_answers),
-        ActionOf::FailQuery { .. } => Some(&mut left.failed_queries),
-        ActionOf::FailPublish { .. } => Some(&mut left.failed_publications),
-        ActionOf::Crash { .. } | ActionOf::CrashDuring { .. } => Some(&mut left.crashes),
-        ActionOf::LoseData { .. } => Some(&mut left.data_losses),
-        ActionOf::Close { .. } => Some(&mut left.closes),
-        ActionOf::Partition { .. } => Some(&mut left.partitions),
+        ActionOf::Duplicate { .. } => cost.duplicates = 1,
+        ActionOf::Lose { .. } => cost.losses = 1,
+        ActionOf::Damage { .. } => cost.damages = 1,
+        ActionOf::CorruptAnswer { .. } => cost.corrupt_answers = 1,
+        ActionOf::FailQuery { .. } => cost.failed_queries = 1,
+        ActionOf::FailPublish { .. } => cost.failed_publications = 1,
+        ActionOf::Crash { .. } | ActionOf::CrashDuring { .. } => cost.crashes = 1,
+        ActionOf::LoseData { .. } => cost.data_losses = 1,
+        ActionOf::Close { .. } => cost.closes = 1,
+        ActionOf::Partition { .. } => cost.partitions = 1,
         ActionOf::Start { .. }
         | ActionOf::Call { .. }
         | ActionOf::Deliver { .. }
@@ -540,6 +526,7 @@ pub(super) fn budget<'a, C, M, Q, T>(
         | ActionOf::GiveUp { .. }
         | ActionOf::Publish { .. }
         | ActionOf::Tick { .. }
-        | ActionOf::Heal { .. } => None,
+        | ActionOf::Heal { .. } => {}
     }
+    cost
 }

@@ -1,13 +1,13 @@
 //! The bounds of a cluster: its size, its clients and its fault budgets.
 
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::Cluster;
 use super::outage::{BACK_UP, CUT_LINK, DIE};
 use super::protocol::Protocol;
 use super::structural::structural;
-use crate::model::{Bound, Bounds};
+use crate::model::{self, Bound, Bounds};
 
 /// The size of a cluster, its workload and its fault budgets.
 pub struct ClusterBounds<P: Protocol> {
@@ -43,7 +43,8 @@ pub struct ClientProgram<P: Protocol> {
 }
 
 /// The order in which messages arrive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Order {
     /// Messages arrive in any order, and identical messages in flight are merged into one.
     #[default]
@@ -54,7 +55,8 @@ pub enum Order {
 }
 
 /// Whether the deliveries of different pairs of nodes interleave.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Links {
     /// Any pair of nodes may deliver at any time.
     #[default]
@@ -65,7 +67,8 @@ pub enum Links {
 }
 
 /// The condition under which timers may fire.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Timers {
     /// A timer may fire at any time.
     #[default]
@@ -78,7 +81,8 @@ pub enum Timers {
 }
 
 /// Whether a publication (a broadcast whose outcome the node awaits) completes in a separate action.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Publications {
     /// A publication completes or fails in a separate action.
     #[default]
@@ -88,29 +92,60 @@ pub enum Publications {
     AtOnce,
 }
 
-/// The fault budgets: the maximum number of faults of each kind. In a state, the number that remain.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default, Serialize)]
-pub struct Faults {
+/// Defines [`Faults`] together with the methods that must cover every budget.
+macro_rules! faults {
+    ($($(#[$doc:meta])* $name:ident,)+) => {
+        /// The fault budgets: the maximum number of faults of each kind. In a state, the number that remain.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default, Serialize)]
+        pub struct Faults {
+            $($(#[$doc])* pub $name: u8,)+
+        }
+
+        impl Faults {
+            /// Returns each budget with its name in reports.
+            #[must_use]
+            pub const fn named(&self) -> [(&'static str, u8); 10] {
+                [$((stringify!($name), self.$name)),+]
+            }
+
+            /// Returns the amounts spent from these budgets, given the remaining budgets `left`.
+            #[must_use]
+            pub const fn spent(&self, left: &Self) -> Self {
+                Self { $($name: self.$name - left.$name),+ }
+            }
+
+            fn setters(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+                vec![$((stringify!($name), Bound::number(&mut self.$name))),+]
+            }
+
+            fn with(&self, other: &Self, each: impl Fn(u8, u8) -> Option<u8>) -> Option<Self> {
+                Some(Self { $($name: each(self.$name, other.$name)?),+ })
+            }
+        }
+    };
+}
+
+faults! {
     /// The maximum number of node crashes.
-    pub crashes: u8,
+    crashes,
     /// The maximum number of times that a stopped node loses its disk.
-    pub data_losses: u8,
+    data_losses,
     /// The maximum number of graceful shutdowns.
-    pub closes: u8,
+    closes,
     /// The maximum number of lost messages.
-    pub losses: u8,
+    losses,
     /// The maximum number of messages that arrive damaged.
-    pub damages: u8,
+    damages,
     /// The maximum number of duplicated messages: deliveries that leave a copy in flight.
-    pub duplicates: u8,
+    duplicates,
     /// The maximum number of times that a node is isolated from all others.
-    pub partitions: u8,
+    partitions,
     /// The maximum number of queries that fail although a peer could answer.
-    pub failed_queries: u8,
+    failed_queries,
     /// The maximum number of queries whose answer is damaged.
-    pub corrupt_answers: u8,
+    corrupt_answers,
     /// The maximum number of failed publications.
-    pub failed_publications: u8,
+    failed_publications,
 }
 
 impl<P: Protocol> ClusterBounds<P> {
@@ -133,25 +168,7 @@ impl<P: Protocol> ClusterBounds<P> {
             "calls",
             Bound::by(move |calls| set_calls(clients, calls, repeat)),
         )];
-        let faults = &mut self.faults;
-        changeable.extend([
-            ("crashes", Bound::number(&mut faults.crashes)),
-            ("data_losses", Bound::number(&mut faults.data_losses)),
-            ("closes", Bound::number(&mut faults.closes)),
-            ("losses", Bound::number(&mut faults.losses)),
-            ("damages", Bound::number(&mut faults.damages)),
-            ("duplicates", Bound::number(&mut faults.duplicates)),
-            ("partitions", Bound::number(&mut faults.partitions)),
-            ("failed_queries", Bound::number(&mut faults.failed_queries)),
-            (
-                "corrupt_answers",
-                Bound::number(&mut faults.corrupt_answers),
-            ),
-            (
-                "failed_publications",
-                Bound::number(&mut faults.failed_publications),
-            ),
-        ]);
+        changeable.extend(self.faults.setters());
         let replicas = &mut self.replicas;
         let set_replicas = move |count| {
             if !(least..=8).contains(&count) {
@@ -253,23 +270,6 @@ impl<P: Protocol> Default for ClusterBounds<P> {
 }
 
 impl Faults {
-    /// Returns each budget with its name in reports.
-    #[must_use]
-    pub const fn named(&self) -> [(&'static str, u8); 10] {
-        [
-            ("crashes", self.crashes),
-            ("data_losses", self.data_losses),
-            ("closes", self.closes),
-            ("losses", self.losses),
-            ("damages", self.damages),
-            ("duplicates", self.duplicates),
-            ("partitions", self.partitions),
-            ("failed_queries", self.failed_queries),
-            ("corrupt_answers", self.corrupt_answers),
-            ("failed_publications", self.failed_publications),
-        ]
-    }
-
     /// Returns these budgets, each capped at 1.
     pub(super) fn open(&self) -> Self {
         self.with(self, |left, _| Some(left.min(1)))
@@ -312,38 +312,6 @@ impl Faults {
     pub(super) fn less(&self, cost: &Self) -> Option<Self> {
         self.with(cost, u8::checked_sub)
     }
-
-    fn with(&self, other: &Self, each: impl Fn(u8, u8) -> Option<u8>) -> Option<Self> {
-        Some(Self {
-            crashes: each(self.crashes, other.crashes)?,
-            data_losses: each(self.data_losses, other.data_losses)?,
-            closes: each(self.closes, other.closes)?,
-            losses: each(self.losses, other.losses)?,
-            damages: each(self.damages, other.damages)?,
-            duplicates: each(self.duplicates, other.duplicates)?,
-            partitions: each(self.partitions, other.partitions)?,
-            failed_queries: each(self.failed_queries, other.failed_queries)?,
-            corrupt_answers: each(self.corrupt_answers, other.corrupt_answers)?,
-            failed_publications: each(self.failed_publications, other.failed_publications)?,
-        })
-    }
-
-    /// Returns the amounts spent from these budgets, given the remaining budgets `left`.
-    #[must_use]
-    pub const fn spent(&self, left: &Self) -> Self {
-        Self {
-            crashes: self.crashes - left.crashes,
-            data_losses: self.data_losses - left.data_losses,
-            closes: self.closes - left.closes,
-            losses: self.losses - left.losses,
-            damages: self.damages - left.damages,
-            duplicates: self.duplicates - left.duplicates,
-            partitions: self.partitions - left.partitions,
-            failed_queries: self.failed_queries - left.failed_queries,
-            corrupt_answers: self.corrupt_answers - left.corrupt_answers,
-            failed_publications: self.failed_publications - left.failed_publications,
-        }
-    }
 }
 
 impl<P: Protocol> Cluster<P> {
@@ -351,43 +319,22 @@ impl<P: Protocol> Cluster<P> {
     pub(super) fn printed_bounds(&self) -> Bounds {
         let bounds = &self.bounds;
         let calls: usize = bounds.clients.iter().map(|c| c.calls.len()).sum();
-        let order = match bounds.order {
-            Order::Unordered => "unordered",
-            Order::Fifo => "fifo",
-        };
-        let links = match bounds.links {
-            Links::Concurrent => "concurrent",
-            Links::InTurn => "in_turn",
-        };
-        let timers = match bounds.timers {
-            Timers::Anytime => "anytime",
-            Timers::AfterOwnDelivery => "after_own_delivery",
-            Timers::AfterDelivery => "after_delivery",
-        };
-        let publications = match bounds.publications {
-            Publications::Awaited => "awaited",
-            Publications::AtOnce => "at_once",
-        };
-        let mut printed = Bounds::new();
-        printed.insert("replicas".to_owned(), Value::from(bounds.replicas));
-        printed.insert("clients".to_owned(), Value::from(bounds.clients.len()));
-        printed.insert("calls".to_owned(), Value::from(calls));
-        printed.insert("started".to_owned(), Value::from(bounds.started));
-        printed.insert("order".to_owned(), Value::from(order));
-        printed.insert("links".to_owned(), Value::from(links));
-        printed.insert("timers".to_owned(), Value::from(timers));
-        printed.insert("publications".to_owned(), Value::from(publications));
-        printed.insert("exchange".to_owned(), Value::from(bounds.exchange));
-        for (name, budget) in bounds.faults.named() {
-            printed.insert(name.to_owned(), Value::from(budget));
-        }
+        let mut printed = model::bounds([
+            ("replicas", Value::from(bounds.replicas)),
+            ("clients", bounds.clients.len().into()),
+            ("calls", calls.into()),
+            ("started", bounds.started.into()),
+            ("order", json!(bounds.order)),
+            ("links", json!(bounds.links)),
+            ("timers", json!(bounds.timers)),
+            ("publications", json!(bounds.publications)),
+            ("exchange", bounds.exchange.into()),
+        ]);
         let mut outages = self.outages;
-        for (name, budget) in outages.named() {
-            printed.insert(name.to_owned(), Value::from(*budget));
-        }
-        for (name, value) in self.protocol.bounds() {
-            printed.insert(name.to_owned(), value);
-        }
+        let outages = outages.named().map(|(name, budget)| (name, *budget));
+        printed.extend(model::bounds(bounds.faults.named()));
+        printed.extend(model::bounds(outages));
+        printed.extend(model::bounds(self.protocol.bounds()));
         printed
     }
 

@@ -5,11 +5,11 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::Cluster;
-use super::actions::{Action, ActionOf};
+use super::actions::{Action, ActionOf, cost};
 use super::bounds::{Faults, Links, Timers, node_of};
 use super::protocol::Protocol;
 use super::state::{Client, State};
-use super::transition::{Workload, cost, pair};
+use super::transition::{Workload, pair};
 use crate::model::logged::{ANY_KIND, Candidates, Request};
 
 /// The kinds of action that no bound restricts.

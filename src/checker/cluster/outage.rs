@@ -76,7 +76,12 @@ impl HostOutages {
     }
 }
 
-fn encode<P: Protocol>(point: &'static str, action: Action<P>, effects: u8, kept: u8) -> Action<P> {
+pub(super) fn encode<C, M, Q, T>(
+    point: &'static str,
+    action: ActionOf<C, M, Q, T>,
+    effects: u8,
+    kept: u8,
+) -> ActionOf<C, M, Q, T> {
     ActionOf::CrashDuring {
         action: Box::new(action),
         effects,
@@ -182,16 +187,16 @@ impl<P: Protocol> Cluster<P> {
             let current = host.backup_or_blank(&self.protocol, usize::from(node));
             let is_new = |kept: &usize| host.image(&self.protocol, &[], *kept) != current;
             let kept = (0..=host.unsynced().len()).filter(is_new);
-            actions.extend(kept.map(|kept| encode::<P>(BACK_UP, at_rest.clone(), 0, kept as u8)));
+            actions.extend(kept.map(|kept| encode(BACK_UP, at_rest.clone(), 0, kept as u8)));
         }
         if !host.runs() && Self::has_budget(state, self.outages.deaths, |it| it.is_dead.into()) {
-            actions.push(encode::<P>(DIE, ActionOf::LoseData { node }, 0, 0));
+            actions.push(encode(DIE, ActionOf::LoseData { node }, 0, 0));
         }
         let cuts = |it: HostOutages| it.cut_from.count_ones() as u8;
         if Self::has_budget(state, self.outages.one_way_links, cuts) {
             let is_open = |from: &u8| *from != node && !self.drops(state, *from, node);
             let senders = (0..state.hosts.len() as u8).filter(is_open);
-            actions.extend(senders.map(|from| encode::<P>(CUT_LINK, at_rest.clone(), from, 0)));
+            actions.extend(senders.map(|from| encode(CUT_LINK, at_rest.clone(), from, 0)));
         }
     }
 

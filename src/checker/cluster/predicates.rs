@@ -31,10 +31,9 @@ impl<P: Protocol> Cluster<P> {
     /// Returns whether no message is in flight, and no running node is waiting for an answer or a publication.
     pub fn quiet(&self, state: &State<P>) -> bool {
         self.nothing_in_flight(state)
-            && state.machines().all(|(_, machine)| {
-                self.protocol.queries(machine).is_empty()
-                    && self.protocol.publications(machine).is_empty()
-            })
+            && state
+                .machines()
+                .all(|(_, machine)| !self.is_waiting(machine))
     }
 
     /// Returns whether all writes are synced, so that a crash loses none.

@@ -93,6 +93,13 @@ struct Stored<P: Protocol> {
     unsynced: Vec<P::Write>,
 }
 
+impl<P: Protocol> Stored<P> {
+    fn at_rest(synced: P::Disk) -> Box<Self> {
+        let unsynced = Vec::new();
+        Box::new(Self { synced, unsynced })
+    }
+}
+
 structural!(State {
     hosts,
     network,
@@ -283,19 +290,25 @@ pub(super) enum StepEnd {
 impl<P: Protocol> Host<P> {
     /// Creates a node that was never started.
     pub(super) fn blank(protocol: &P, node: usize) -> Self {
-        let stored = Stored {
-            synced: protocol.blank(node),
-            unsynced: Vec::new(),
-        };
-        Self::of(None, 0, Some(stored))
-    }
-
-    fn of(machine: Option<P::Machine>, lives: u8, stored: Option<Stored<P>>) -> Self {
         Self {
-            running: Running { machine, lives },
-            stored: stored.map(Box::new),
+            running: Running {
+                machine: None,
+                lives: 0,
+            },
+            stored: Some(Stored::at_rest(protocol.blank(node))),
             backup: None,
             outages: HostOutages::default(),
+            watched: 0,
+        }
+    }
+
+    /// Returns a host with this one's backup and outages.
+    fn with(&self, machine: Option<P::Machine>, lives: u8, stored: Option<Box<Stored<P>>>) -> Self {
+        Self {
+            running: Running { machine, lives },
+            stored,
+            backup: self.backup.clone(),
+            outages: self.outages,
             watched: 0,
         }
     }
@@ -375,12 +388,7 @@ impl<P: Protocol> Host<P> {
 
     /// Returns the disk contents after `effects`, keeping only the oldest `kept` of the writes that are still unsynced.
     pub(super) fn image(&self, protocol: &P, effects: &[Effect<P>], kept: usize) -> P::Disk {
-        let writes = Writes::of(self, effects);
-        let mut disk = self.durable(protocol).clone();
-        for write in &writes.all[..writes.synced + kept] {
-            protocol.apply(&mut disk, write);
-        }
-        disk
+        Writes::of(self, effects).applied(protocol, self, kept)
     }
 
     /// Returns the index, from 0, of the current or last incarnation.
@@ -390,15 +398,8 @@ impl<P: Protocol> Host<P> {
 
     /// Returns a copy of the host whose disk is empty or restored from its backup.
     pub(super) fn wiped(&self, protocol: &P, node: usize) -> Self {
-        let stored = Stored {
-            synced: self.backup_or_blank(protocol, node),
-            unsynced: Vec::new(),
-        };
-        Self {
-            backup: self.backup.clone(),
-            outages: self.outages,
-            ..Self::of(None, self.lives, Some(stored))
-        }
+        let disk = self.backup_or_blank(protocol, node);
+        self.with(None, self.lives, Some(Stored::at_rest(disk)))
     }
 
     /// Returns the disk contents after a data loss: the backup, or else an empty disk.
@@ -419,36 +420,28 @@ impl<P: Protocol> Host<P> {
         effects: &[Effect<P>],
         end: StepEnd,
     ) -> Self {
-        let (backup, outages) = (self.backup.clone(), self.outages);
         let writes = Writes::of(self, effects);
-        if end == StepEnd::Runs && writes.unsynced() == 0 {
-            return Self {
-                backup,
-                outages,
-                ..Self::of(Some(machine), lives, None)
-            };
-        }
-        let survive = match end {
-            StepEnd::Runs => writes.synced,
-            StepEnd::Closed => writes.all.len(),
-            StepEnd::Crashed(kept) => writes.synced + kept,
+        let kept = match end {
+            StepEnd::Runs if writes.unsynced() == 0 => {
+                return self.with(Some(machine), lives, None);
+            }
+            StepEnd::Runs => 0,
+            StepEnd::Closed => writes.unsynced(),
+            StepEnd::Crashed(kept) => kept,
         };
-        let mut synced = self.durable(protocol).clone();
-        for write in &writes.all[..survive] {
-            protocol.apply(&mut synced, write);
+        let mut stored = Stored::at_rest(writes.applied(protocol, self, kept));
+        if end == StepEnd::Runs {
+            stored.unsynced = writes.all[writes.synced..]
+                .iter()
+                .copied()
+                .cloned()
+                .collect();
         }
-        let (machine, unsynced) = match end {
-            StepEnd::Runs => (
-                Some(machine),
-                writes.all[survive..].iter().map(|&w| w.clone()).collect(),
-            ),
-            StepEnd::Closed | StepEnd::Crashed(_) => (None, Vec::new()),
-        };
-        Self {
-            backup,
-            outages,
-            ..Self::of(machine, lives, Some(Stored { synced, unsynced }))
-        }
+        self.with(
+            (end == StepEnd::Runs).then_some(machine),
+            lives,
+            Some(stored),
+        )
     }
 }
 
@@ -480,6 +473,15 @@ impl<'a, P: Protocol> Writes<'a, P> {
             earlier,
             synced,
         }
+    }
+
+    /// Returns the host's disk with the synced writes and the oldest `kept` of the others.
+    fn applied(&self, protocol: &P, host: &Host<P>, kept: usize) -> P::Disk {
+        let mut disk = host.durable(protocol).clone();
+        for write in &self.all[..self.synced + kept] {
+            protocol.apply(&mut disk, write);
+        }
+        disk
     }
 
     /// Returns the number of writes that a crash may lose.

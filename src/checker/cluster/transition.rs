@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::Cluster;
-use super::actions::{Action, ActionOf, budget};
-use super::bounds::{Faults, Links, Publications};
+use super::actions::{Action, ActionOf, cost};
+use super::bounds::{Links, Publications};
 use super::change::{Change, CountsChange, CrashUpdate, NetworkChange};
 use super::network::{Network, Packet};
 use super::outage::{BACK_UP, Outage};
@@ -68,7 +68,7 @@ impl<P: Protocol> Cluster<P> {
         if self.bounds.started {
             for node in 0..self.bounds.replicas {
                 let action = ActionOf::Start { node: node as u8 };
-                let mut step = self.step_of(&state, &action).expect("the node is stopped");
+                let mut step = self.step(&state, &action).expect("the node is stopped");
                 step.effects.push(Effect::Sync);
                 let change = self.whole(&state.hosts[node], &action, &step);
                 let next = self.apply(&state, change, Some(&step.cause), &step.effects);
@@ -247,11 +247,13 @@ impl<P: Protocol> Cluster<P> {
 
     /// Returns whether a node has an unsynced write, a query or a publication pending. Client calls do not count.
     fn has_begun(&self, host: &Host<P>) -> bool {
-        !host.unsynced().is_empty()
-            || host.machine.as_ref().is_some_and(|machine| {
-                !self.protocol.queries(machine).is_empty()
-                    || !self.protocol.publications(machine).is_empty()
-            })
+        !host.unsynced().is_empty() || host.machine.as_ref().is_some_and(|it| self.is_waiting(it))
+    }
+
+    /// Returns whether a machine has an outstanding query or publication.
+    pub(super) fn is_waiting(&self, machine: &P::Machine) -> bool {
+        !self.protocol.queries(machine).is_empty()
+            || !self.protocol.publications(machine).is_empty()
     }
 
     /// Returns the state change of a step that runs to completion.
@@ -450,10 +452,15 @@ impl<P: Protocol> Cluster<P> {
         traffic: &NetworkChange<P::Message>,
         network: &mut Arc<Network<P::Message>>,
     ) {
-        let stream = |message: &P::Message| self.protocol.stream(message);
         let is_dropped = |it: &Packet<P::Message>| self.drops(last, it.from, it.to);
         let coalesces = |message: &P::Message| self.protocol.coalesces(message);
-        traffic.apply(network, self.bounds.order, stream, is_dropped, coalesces);
+        traffic.apply(
+            network,
+            self.bounds.order,
+            self.stream(),
+            is_dropped,
+            coalesces,
+        );
     }
 
     /// Returns the history variables after `node` changed from `before` to its state in `hosts`.
@@ -485,10 +492,6 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Returns the node's step for `action`, or `None` if the action is not enabled or is not a node's step.
-    pub(super) fn step_of(&self, state: &State<P>, action: &Action<P>) -> Option<Step<P>> {
-        self.step_in(state, action, Workload::Programs)
-    }
-
     pub(super) fn step_in(
         &self,
         state: &State<P>,
@@ -719,7 +722,7 @@ impl<P: Protocol> Cluster<P> {
         Some((usize::from(node), Cause::Event(event)))
     }
 
-    fn stream(&self) -> impl Fn(&P::Message) -> u64 {
+    pub(super) fn stream(&self) -> impl Fn(&P::Message) -> u64 + Copy {
         |message| self.protocol.stream(message)
     }
 
@@ -773,23 +776,13 @@ impl<P: Protocol> Cluster<P> {
         machine: &P::Machine,
         effects: &[Effect<P>],
     ) -> bool {
-        let mut disk = host.written(&self.protocol);
-        for effect in effects {
-            if let Effect::Write(write) = effect {
-                self.protocol.apply(&mut disk, write);
-            }
-        }
+        let disk = host.image(
+            &self.protocol,
+            effects,
+            Writes::of(host, effects).unsynced(),
+        );
         *self.protocol.disk(machine) == disk
     }
-}
-
-/// Returns the amount that an action spends from each fault budget.
-pub(super) fn cost<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> Faults {
-    let mut cost = Faults::default();
-    if let Some(budget) = budget(action, &mut cost) {
-        *budget = 1;
-    }
-    cost
 }
 
 fn packet<M: Clone>(to: u8, from: u8, message: &M) -> Packet<M> {

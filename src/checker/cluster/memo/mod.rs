@@ -14,7 +14,7 @@ use foldhash::fast::FixedState;
 
 use super::Cluster;
 use super::actions::{Action, ActionOf};
-use super::bounds::{ClientProgram, Links};
+use super::bounds::Links;
 use super::change::{Change, CountsChange, NetworkChange};
 use super::protocol::Protocol;
 use super::reads::{View, add_view, note, reads_of};
@@ -38,8 +38,8 @@ pub(super) struct Memoized<'a, P: Protocol> {
     footprints: Vec<u64>,
     parts: Parts<P>,
     loaded: LoadedState<P>,
-    asks: HashMap<Question, Rc<Computation<P>>>,
-    questions: HashMap<KeyOf<P>, Question, FixedState>,
+    asks: HashMap<Question, Rc<ComputationOf<P>>>,
+    questions: HashMap<Rc<ComputationOf<P>>, Question, FixedState>,
     /// The ids of the memoized transitions (moves), keyed by action, node state and number of calls made. A node's step
     /// depends on nothing else, unless it receives a query's answer.
     moves: HashMap<(Action<P>, u32, u8), u32, FixedState>,
@@ -48,13 +48,14 @@ pub(super) struct Memoized<'a, P: Protocol> {
 }
 
 /// The function of the state that a memoization table (a [`Question`]) caches.
-enum Computation<P: Protocol> {
+#[derive(PartialEq, Eq, Hash)]
+enum Computation<A, Q, M> {
     /// Lists a node's enabled local actions and faults.
     Node(u8),
     /// Lists the actions that end a node's outstanding query. The flag says whether the query may time out.
-    Query(u8, P::Query, bool),
+    Query(u8, Q, bool),
     /// Computes the transition in which a node receives a query's answer.
-    Act(Action<P>),
+    Act(A),
     /// Lists the enabled client calls.
     Calls,
     /// Lists the deliveries and faults of the messages to a node.
@@ -64,7 +65,7 @@ enum Computation<P: Protocol> {
     /// Lists the crashes that can interrupt the memoized transition with this id.
     Crashes(u32),
     /// Computes a node's inbox after this network change.
-    Inbox(u8, NetworkChange<P::Message>),
+    Inbox(u8, NetworkChange<M>),
     /// Computes the client progress and fault counts after this change.
     Counts(CountsChange),
     /// Computes the history variables after the memoized transition with this id.
@@ -81,16 +82,7 @@ enum Computation<P: Protocol> {
     Holds(u64),
 }
 
-/// Identifies a parameterized computation, so that all its uses share one memoization table.
-#[derive(PartialEq, Eq, Hash)]
-enum Key<A, Q, M> {
-    Query(u8, Q, bool),
-    Act(A),
-    Inbox(u8, NetworkChange<M>),
-    Counts(CountsChange),
-}
-
-type KeyOf<P> = Key<Action<P>, <P as Protocol>::Query, <P as Protocol>::Message>;
+type ComputationOf<P> = Computation<Action<P>, <P as Protocol>::Query, <P as Protocol>::Message>;
 
 /// A transition of one node, kept to compute the history variables and the crashes during the step.
 struct Event<P: Protocol> {
@@ -152,29 +144,15 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         self.cluster.bounds.faults.crashes > 0 || self.cluster.outages.backups > 0
     }
 
-    fn ask(&mut self, asks: Computation<P>, machine: &mut Machine) -> Question {
-        let question = machine.tables.question();
-        self.asks.insert(question, Rc::new(asks));
-        question
-    }
-
-    /// Returns the memoization table for this key, creating it if necessary.
-    fn ask_again(&mut self, key: KeyOf<P>, machine: &mut Machine) -> Question {
-        if let Some(question) = self.questions.get(&key) {
+    /// Returns the memoization table of a computation, creating it if necessary.
+    fn ask(&mut self, asks: ComputationOf<P>, machine: &mut Machine) -> Question {
+        if let Some(question) = self.questions.get(&asks) {
             return *question;
         }
-        let question = self.ask(
-            match &key {
-                Key::Query(node, query, gives_up) => {
-                    Computation::Query(*node, query.clone(), *gives_up)
-                }
-                Key::Act(action) => Computation::Act(action.clone()),
-                Key::Inbox(node, traffic) => Computation::Inbox(*node, traffic.clone()),
-                Key::Counts(tally) => Computation::Counts(tally.clone()),
-            },
-            machine,
-        );
-        self.questions.insert(key, question);
+        let asks = Rc::new(asks);
+        let question = machine.tables.question();
+        self.asks.insert(question, Rc::clone(&asks));
+        self.questions.insert(asks, question);
         question
     }
 
@@ -214,12 +192,21 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         Some(((pair >> 8) as u8, pair as u8))
     }
 
-    /// Converts actions that are enabled in the loaded state to memoized transitions.
-    fn entries(&mut self, actions: Vec<Action<P>>, machine: &mut Machine) -> Vec<Entry> {
-        actions
-            .into_iter()
-            .map(|action| Entry::Move(self.move_of(action, machine)))
-            .collect()
+    /// Returns the id of the list of the `nested` lists, followed by actions that are enabled in the loaded state.
+    fn list(
+        &mut self,
+        nested: Vec<ComputationOf<P>>,
+        actions: Vec<Action<P>>,
+        machine: &mut Machine,
+    ) -> u32 {
+        let mut entries = Vec::new();
+        for asks in nested {
+            entries.push(Entry::List(self.ask(asks, machine)));
+        }
+        for action in actions {
+            entries.push(Entry::Move(self.move_of(action, machine)));
+        }
+        machine.add_list(&entries)
     }
 
     fn move_of(&mut self, action: Action<P>, machine: &mut Machine) -> u32 {
@@ -271,12 +258,12 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let mut changes = Vec::new();
         for node in 0..self.cluster.bounds.replicas {
             if let Some(traffic) = change.traffic.to(node as u8) {
-                let question = self.ask_again(Key::Inbox(node as u8, traffic), machine);
+                let question = self.ask(Computation::Inbox(node as u8, traffic), machine);
                 changes.push((self.parts.inbox(node), NewValue::Answer(question)));
             }
         }
         if !change.tally.is_none() {
-            let question = self.ask_again(Key::Counts(change.tally.clone()), machine);
+            let question = self.ask(Computation::Counts(change.tally.clone()), machine);
             changes.push((self.parts.count(), NewValue::Answer(question)));
         }
         let number = self.events.len() as u32;
@@ -367,8 +354,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
                 Some(_) => {
                     note(View::CLIENTS);
                     let mut counts = state.counts();
-                    let programs: &[ClientProgram<P>] = &cluster.bounds.clients;
-                    let abandoned = event.tally.apply(programs, &mut counts);
+                    let abandoned = event.tally.apply(&cluster.bounds.clients, &mut counts);
                     abandoned.expect("an enabled action is within the budgets")
                 }
                 None => Vec::new(),
@@ -394,7 +380,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         if ghost == *self.parts.ghosts[number] {
             return number;
         }
-        self.parts.number_ghost(Arc::new(ghost))
+        self.parts.ghosts.intern(Arc::new(ghost))
     }
 
     /// Evaluates the property predicates in `bits`, and returns their values and the views that they read. If a
@@ -465,26 +451,18 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                     cluster.own_actions(state, *node, &mut actions);
                     cluster.outstanding(state, *node)
                 });
-                let queries: Vec<Entry> = queries
-                    .into_iter()
-                    .map(|(query, gives_up)| {
-                        let key = Key::Query(*node, query, gives_up);
-                        Entry::List(self.ask_again(key, machine))
-                    })
-                    .collect();
-                let own = self.entries(actions, machine);
-                (machine.add_list(&[queries, own].concat()), reads)
+                let queries = queries.into_iter();
+                let queries =
+                    queries.map(|(query, gives_up)| Computation::Query(*node, query, gives_up));
+                (self.list(queries.collect(), actions, machine), reads)
             }
             Computation::Query(node, query, gives_up) => {
                 let query = query.clone();
                 let ((), reads) = reads_of(|| {
                     cluster.query_actions(state, *node, query, *gives_up, &mut actions);
                 });
-                let acts = actions.into_iter();
-                let list =
-                    acts.map(|action| Entry::List(self.ask_again(Key::Act(action), machine)));
-                let list = Vec::from_iter(list);
-                (machine.add_list(&list), reads)
+                let acts = actions.into_iter().map(Computation::Act);
+                (self.list(acts.collect(), Vec::new(), machine), reads)
             }
             Computation::Act(action) => {
                 let (step, reads) = reads_of(|| cluster.step(state, action));
@@ -497,8 +475,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
             }
             Computation::Calls => {
                 let ((), reads) = reads_of(|| cluster.call_actions(state, &mut actions));
-                let list = self.entries(actions, machine);
-                (machine.add_list(&list), reads)
+                (self.list(Vec::new(), actions, machine), reads)
             }
             Computation::Arrivals(to) => {
                 let pair = match cluster.bounds.links {
@@ -511,8 +488,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 if cluster.bounds.links == Links::InTurn && reads.len() > 1 {
                     reads.insert(1, View::NEXT_PAIR.number());
                 }
-                let list = self.entries(actions, machine);
-                (machine.add_list(&list), reads)
+                (self.list(Vec::new(), actions, machine), reads)
             }
             Computation::MayCrash => {
                 let (is_open, reads) = reads_of(|| cluster.may_interrupt(state));

@@ -148,10 +148,6 @@ impl<P: Protocol> Parts<P> {
         number
     }
 
-    pub(super) fn number_ghost(&mut self, ghost: Arc<P::Ghost>) -> u32 {
-        self.ghosts.intern(ghost)
-    }
-
     pub(super) fn number_counts(&mut self, counts: Counts, machine: &mut Machine) -> u32 {
         let (number, is_new) = self.counts.insert(counts);
         if is_new {
@@ -183,7 +179,7 @@ impl<P: Protocol> Parts<P> {
             let inbox = Arc::new(state.network.inbox(node as u8));
             row.push(self.number_inbox(protocol, node, inbox, machine));
         }
-        row.push(self.number_ghost(Arc::clone(&state.ghost)));
+        row.push(self.ghosts.intern(Arc::clone(&state.ghost)));
         row.push(self.number_counts(state.counts(), machine));
         row
     }
@@ -198,11 +194,10 @@ pub(super) struct LoadedState<P: Protocol> {
 
 impl<P: Protocol> LoadedState<P> {
     pub(super) fn new(state: State<P>) -> Self {
-        let (row, in_flight) = Default::default();
         LoadedState {
             state,
-            row,
-            in_flight,
+            row: Vec::new(),
+            in_flight: Vec::new(),
         }
     }
 
