@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum, value_parser};
 use concord_checker::conformance::{self, Cover, Specification};
 
@@ -12,7 +12,7 @@ use crate::check::saved;
 use crate::registry::Registry;
 use crate::specification::{ModelArgs, table};
 use crate::text::counted;
-use crate::{Console, exit};
+use crate::{Console, exit, files};
 
 /// Generate test schedules as JSON Lines: each action with the state that it should lead to.
 ///
@@ -95,13 +95,10 @@ impl Cases {
             }
             (schedules, steps) = (schedules + 1, steps + case.len() - 1);
             let lines: String = case.iter().map(|line| line.to_string() + "\n").collect();
-            match self
-                .out
-                .as_ref()
-                .map(|directory| directory.join(format!("{schedules:06}.jsonl")))
-            {
-                Some(file) => fs::write(&file, lines)
-                    .with_context(|| format!("cannot write {}", file.display()))?,
+            match &self.out {
+                Some(directory) => {
+                    files::write(&directory.join(format!("{schedules:06}.jsonl")), &lines)?
+                }
                 None => console.print(lines)?,
             }
         }

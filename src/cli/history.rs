@@ -1,6 +1,6 @@
 //! `concord history`: checks recorded client operations against a built-in data type.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
@@ -14,10 +14,10 @@ use serde_json::json;
 
 use crate::check::junit;
 use crate::inputs::{InputArgs, Inputs};
-use crate::options::{Format, parse_seconds, parse_size};
+use crate::options::{Format, default_memory, parse_seconds, parse_size};
 use crate::page::{self, HistoryView};
 use crate::validate::{exit_code, overall_code};
-use crate::{Console, exit};
+use crate::{Console, exit, files};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -100,13 +100,10 @@ impl HistoryCommand {
         let eventual = self.eventual()?;
         let mut inputs = Inputs::new(&self.inputs, &[&self.html, &self.junit]);
         let files = inputs.resolve(&self.files, console)?;
-        self.junit.as_deref().map(junit::create).transpose()?;
+        self.junit.as_deref().map(files::create).transpose()?;
         console.catch_signals()?;
         let reading = Limits {
-            memory: Some(
-                self.memory
-                    .unwrap_or_else(|| Limits::default_memory(4 << 30)),
-            ),
+            memory: self.memory.or_else(default_memory),
             interrupt: Some(console.interrupt.clone()),
             ..Limits::default()
         };
@@ -149,8 +146,7 @@ impl HistoryCommand {
             console.print_document(&document)?;
         }
         if let Some(file) = &self.html {
-            let page = page::histories(program, model, &views);
-            fs::write(file, page).with_context(|| format!("cannot write {}", file.display()))?;
+            files::write(file, &page::histories(program, model, &views))?;
         }
         if let Some(file) = &self.junit {
             junit::write_files(file, &format!("{program} history"), model, &cases)?;

@@ -9,9 +9,9 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 use tempfile::NamedTempFile;
 
-use crate::Console;
 use crate::options::parse_size;
 use crate::text::grouped;
+use crate::{Console, files};
 
 #[derive(Args)]
 pub(crate) struct InputArgs {
@@ -52,9 +52,8 @@ impl Inputs {
         arguments: &[PathBuf],
         console: &mut Console<'_>,
     ) -> Result<Vec<Input>> {
-        let files: Result<Vec<_>> = arguments.iter().map(|path| files(path)).collect();
         let mut inputs = Vec::new();
-        for file in files?.concat() {
+        for file in files::expand(arguments, "logs", is_visible_file)? {
             let name = file.to_string_lossy().into_owned();
             ensure!(self.given.insert(canonical(&file)), "{name} is given twice");
             let path = if name == "-" {
@@ -89,25 +88,7 @@ fn canonical(file: &Path) -> PathBuf {
     fs::canonicalize(file).unwrap_or_else(|_| file.to_owned())
 }
 
-/// Returns the file itself, or the files in a directory that are not hidden.
-fn files(path: &Path) -> Result<Vec<PathBuf>> {
-    if !path.is_dir() {
-        return Ok(vec![path.to_owned()]);
-    }
-    let entries = fs::read_dir(path).and_then(Iterator::collect::<io::Result<Vec<_>>>);
-    let entries = entries.with_context(|| format!("cannot read the folder {}", path.display()))?;
-    let shown = entries
-        .iter()
-        .filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
-    let mut files: Vec<_> = shown
-        .map(fs::DirEntry::path)
-        .filter(|file| file.is_file())
-        .collect();
-    ensure!(
-        !files.is_empty(),
-        "the folder {} has no logs",
-        path.display()
-    );
-    files.sort();
-    Ok(files)
+fn is_visible_file(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default();
+    !name.as_encoded_bytes().starts_with(b".") && path.is_file()
 }

@@ -7,6 +7,7 @@ mod check;
 mod command;
 mod console;
 mod explore;
+mod files;
 mod graph;
 mod history;
 mod http;

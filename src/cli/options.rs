@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use concord_checker::checker::{Explanation, States};
+use concord_checker::checker::{Explanation, Limits, States};
 use concord_checker::readable::{Selection, visible};
 use concord_checker::registry::{Budget, Subject};
 use serde::{Deserialize, Serialize};
@@ -196,6 +196,11 @@ impl Partition {
 /// Returns the number of available cores.
 pub fn cores() -> usize {
     thread::available_parallelism().map_or(1, NonZeroUsize::get)
+}
+
+/// Returns the default of `--memory` for logs, test cases and histories.
+pub(crate) fn default_memory() -> Option<usize> {
+    Some(Limits::default_memory(4 << 30))
 }
 
 /// The maximum duration, about 136 years. Longer ones are clamped, because adding them to the current time could

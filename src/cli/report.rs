@@ -1,6 +1,6 @@
 //! `concord report --html`: writes the results as a self-contained HTML page.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
@@ -12,7 +12,7 @@ use crate::check::{Backend, Next, OnOutcome, Runner, verdict};
 use crate::options::cores;
 use crate::page::{self, ModelView};
 use crate::registry::{Registry, Selected, Which};
-use crate::{Console, exit};
+use crate::{Console, exit, files};
 
 /// The options of `report --html`.
 #[derive(Args)]
@@ -33,9 +33,7 @@ impl Page {
             return Ok(None);
         };
         let selected = registry.select(&self.names, Which::All)?;
-        let context = || format!("cannot write {}", file.display());
-        // Report an unwritable path before the search starts.
-        File::create(file).map(drop).with_context(context)?;
+        files::create(file)?;
         let mut shown: Vec<ModelView<'_>> = Vec::new();
         let mut worst = exit::HOLDS;
         let mut add = |console: &mut Console<'_>, selected, variant, outcome: Outcome| {
@@ -52,11 +50,11 @@ impl Page {
             }
         };
         if !check_quick(&selected, console, &mut add)? {
-            fs::remove_file(file).with_context(context)?;
+            fs::remove_file(file).with_context(|| format!("cannot remove {}", file.display()))?;
             console.error("interrupted; no page was written");
             return Ok(Some(exit::INTERRUPTED));
         }
-        fs::write(file, page::report(&registry.program, &shown)).with_context(context)?;
+        files::write(file, &page::report(&registry.program, &shown))?;
         console.print(format_args!("{}\n", file.display()))?;
         Ok(Some(worst))
     }

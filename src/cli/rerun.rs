@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::Result;
 use clap::{Args, ValueEnum};
 use concord_checker::checker::{Explanation, Limits, Reproduction, RerunVerdict, Saved, Verdict};
 use concord_checker::registry::Subject;
@@ -11,7 +11,7 @@ use concord_checker::registry::Subject;
 use crate::options::{Format, StateFilter, StatesShown};
 use crate::registry::Registry;
 use crate::text::{BOLD, GREEN, Layout, RED, YELLOW, counted, explained};
-use crate::{Console, exit};
+use crate::{Console, exit, files};
 
 /// The maximum number of states in the search that confirms that a bug is fixed.
 const MAX_STATES: usize = 5_000_000;
@@ -63,7 +63,8 @@ enum Expected {
 
 impl Rerun {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-        let files = self.all_files()?;
+        let is_json = |file: &Path| file.extension() == Some("json".as_ref());
+        let files = files::expand(&self.files, "counterexamples", is_json)?;
         let is_shown = files.len() == 1 || self.states.is_some() || !self.filter.is_empty();
         let (mut worst, mut is_inconclusive) = (exit::HOLDS, false);
         let (mut all, mut explanations) = (Vec::new(), Vec::new());
@@ -121,34 +122,6 @@ impl Rerun {
             exit::HOLDS if is_inconclusive => exit::INCONCLUSIVE,
             worst => worst,
         })
-    }
-
-    /// Returns the files to replay. Those of a directory are sorted by name.
-    fn all_files(&self) -> Result<Vec<PathBuf>> {
-        let mut all = Vec::new();
-        for path in &self.files {
-            if !path.is_dir() {
-                all.push(path.clone());
-                continue;
-            }
-            let context = || format!("cannot read the folder {}", path.display());
-            let mut files = Vec::new();
-            for entry in fs::read_dir(path).with_context(context)? {
-                let file = entry.with_context(context)?.path();
-                if file
-                    .extension()
-                    .is_some_and(|extension| extension == "json")
-                {
-                    files.push(file);
-                }
-            }
-            if files.is_empty() {
-                bail!("the folder {} has no counterexamples", path.display());
-            }
-            files.sort();
-            all.extend(files);
-        }
-        Ok(all)
     }
 
     fn exit_code(&self, verdict: RerunVerdict) -> u8 {

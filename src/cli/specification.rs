@@ -12,7 +12,7 @@ use concord_checker::conformance::{Coverage, Share, Specification};
 use concord_checker::readable::{cut, visible};
 use concord_checker::registry::Reduction;
 
-use crate::options::{BoundChange, BudgetName, parse_seconds, parse_size};
+use crate::options::{BoundChange, BudgetName, default_memory, parse_seconds, parse_size};
 use crate::registry::Registry;
 use crate::text::{BOLD, WRITABLE, grouped};
 use crate::{Console, exit};
@@ -77,9 +77,7 @@ impl ModelArgs {
             .limits(Limits {
                 max_states: self.max_states.map(|states| states as usize),
                 timeout: self.timeout,
-                memory: self
-                    .memory
-                    .or_else(|| Some(Limits::default_memory(4 << 30))),
+                memory: self.memory.or_else(default_memory),
                 interrupt: Some(console.interrupt.clone()),
                 ..Limits::default()
             });

@@ -1,10 +1,9 @@
 //! `concord validate`: checks that logs are behaviours of a model.
 
-use std::fs;
 use std::path::PathBuf;
 use std::time::Instant;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use clap::Args;
 use concord_checker::conformance::{Conformance, Log, Mapping, Validated};
 use serde_json::json;
@@ -14,7 +13,7 @@ use crate::inputs::{InputArgs, Inputs};
 use crate::options::Format;
 use crate::registry::Registry;
 use crate::specification::{ModelArgs, table};
-use crate::{Console, exit, page};
+use crate::{Console, exit, files, page};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -97,7 +96,7 @@ impl Validate {
         let (program, name) = (&registry.program, model(&[], console)?.name());
         let mut inputs = Inputs::new(&self.inputs, &[&self.mapping, &self.html, &self.junit]);
         let logs = self.runs(console, &mut inputs)?;
-        self.junit.as_deref().map(junit::create).transpose()?;
+        self.junit.as_deref().map(files::create).transpose()?;
         if let Some(directory) = &self.out {
             saved::create(directory)?;
         }
@@ -130,8 +129,7 @@ impl Validate {
             }))?,
         }
         if let Some(file) = &self.html {
-            let page = page::logs(program, &name, &runs, coverage.as_ref());
-            fs::write(file, page).with_context(|| format!("cannot write {}", file.display()))?;
+            files::write(file, &page::logs(program, &name, &runs, coverage.as_ref()))?;
         }
         if let Some(file) = &self.junit {
             let command = format!("{program} validate");

@@ -98,9 +98,6 @@ fn summarize(before: &Value, after: &Value) -> Option<String> {
     let mut changes = readable::changes(before, after);
     // The step's own text names the message that it delivered.
     changes.sort_by_key(|change| change.starts_with(readable::IN_FLIGHT));
-    let more = changes.len().saturating_sub(MAX_CHANGES);
-    let first = changes.into_iter().take(MAX_CHANGES);
-    let mut parts = Vec::from_iter(first.map(|change| readable::cut(change, MAX_CHANGE)));
-    parts.extend((more > 0).then(|| format!("and {more} more")));
+    let parts = readable::first_changes(changes, MAX_CHANGES, MAX_CHANGE);
     (!parts.is_empty()).then(|| parts.join("; "))
 }

@@ -66,8 +66,7 @@ impl Matcher<'_> {
             })
         };
         let reading = search(Evidence::Identity)?;
-        let is_stuck =
-            matches!(&reading, Reading::Harmless(path) if path.actions.len() < self.actions.len());
+        let is_stuck = matches!(&reading, Reading::Harmless(path) if !self.is_whole(path));
         let guessed = is_stuck.then(|| search(Evidence::Guess)).flatten();
         guessed
             .filter(|it| matches!(it, Reading::Violating(_)))
@@ -159,6 +158,19 @@ impl Matcher<'_> {
         }
         candidates.sort_by_key(|(evidence, (action, _))| (*evidence, !saved.matches(action)));
         candidates.into_iter().map(|(_, step)| step).collect()
+    }
+
+    /// Returns whether a path has all the saved steps.
+    pub(super) fn is_whole(&self, path: &Path) -> bool {
+        path.actions.len() == self.actions.len()
+    }
+
+    /// Returns the index of the first state of a path that lacks its saved digest.
+    pub(super) fn first_difference(&self, path: &Path) -> Option<usize> {
+        let digests = self.recorded.steps.iter().map(|step| &step.state);
+        let digests = [&self.recorded.init].into_iter().chain(digests);
+        let mut states = path.states.iter().zip(digests);
+        states.position(|(state, saved)| !self.model.has_digest(state, saved))
     }
 
     /// Returns the action's text, unless it is that of the saved step with this index.

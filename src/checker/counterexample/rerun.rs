@@ -252,14 +252,13 @@ pub(crate) fn reproduce(
         None => explains?(model, path.last(), explanation?.unexplained.as_ref()?)
             .then(|| "the model explains the next line of the log".to_owned()),
     };
-    let is_whole = |path: &Path| path.actions.len() == actions.len();
-    let violates =
-        |path: &Path| (property.is_some() || is_whole(path)) && objection(path).is_none();
     let matcher = Matcher {
         model,
         recorded,
         actions,
     };
+    let violates =
+        |path: &Path| (property.is_some() || matcher.is_whole(path)) && objection(path).is_none();
     let path = match matcher.read(&violates) {
         None => return Reproduction::unusable("the model has no initial state"),
         Some(Reading::Ambiguous) => {
@@ -272,7 +271,7 @@ pub(crate) fn reproduce(
     };
     let step = path.actions.len();
     match (
-        failure(model, &path, is_whole(&path), property.is_some()),
+        failure(model, &path, matcher.is_whole(&path), property.is_some()),
         recorded.steps.get(step),
     ) {
         (Some(why), _) => Reproduction::unusable(format!("the model fails: {why}")),
@@ -309,17 +308,11 @@ fn failure(
 
 /// Compares the states of a violating path with the recorded ones.
 fn compare(matcher: &Matcher<'_>, path: &Path, explanation: Option<&Explanation>) -> Reproduction {
-    let Matcher {
-        model, recorded, ..
-    } = matcher;
-    let digests = recorded.steps.iter().map(|step| &step.state);
-    let digests = [&recorded.init].into_iter().chain(digests);
-    let mut states = path.states.iter().zip(digests);
-    let Some(differs) = states.position(|(state, saved)| !model.has_digest(state, saved)) else {
+    let Some(differs) = matcher.first_difference(path) else {
         return Reproduction::Confirmed;
     };
     let before = explanation.and_then(|explanation| explanation.states().into_iter().nth(differs));
-    let now = model.readable(&path.states[differs]);
+    let now = matcher.model.readable(&path.states[differs]);
     // Files from earlier releases omit empty and unset fields, which must not count as differences.
     let changes = |before| readable::changes(&readable::flagged(before), &readable::flagged(now));
     Reproduction::StatesDiffer {

@@ -134,17 +134,15 @@ pub(crate) fn explain_found(
 /// reaches the saved states.
 #[cfg(feature = "registry")]
 pub(crate) fn logged_states(model: &Description<'_>, found: &Counterexample) -> Option<Vec<Value>> {
-    with_path(model, found, |Matcher { model, .. }, path| {
-        let digests =
-            std::iter::once(&found.init).chain(found.steps.iter().map(|step| &step.state));
-        let states = path.states.iter().zip(digests);
-        states
-            .map(|(state, saved)| {
-                model
-                    .has_digest(state, saved)
-                    .then(|| model.logged_state(state))
-            })
-            .collect()
+    with_path(model, found, |matcher, path| {
+        let states = path
+            .states
+            .iter()
+            .map(|state| matcher.model.logged_state(state));
+        matcher
+            .first_difference(path)
+            .is_none()
+            .then(|| states.collect())
     })
 }
 
@@ -155,18 +153,17 @@ fn with_path<T>(
     read: impl FnOnce(&Matcher<'_>, &Path) -> Option<T>,
 ) -> Option<T> {
     let (model, actions) = &decode(model, &found.actions(), found.is_failure()).ok()?;
-    let is_whole = |path: &Path| path.actions.len() == actions.len();
-    let violates = |path: &Path| match found.property_in(model) {
-        Some(property) => path.objection(model, property, found.cycle_start).is_none(),
-        None => is_whole(path),
-    };
     let matcher = Matcher {
         model,
         recorded: found,
         actions,
     };
+    let violates = |path: &Path| match found.property_in(model) {
+        Some(property) => path.objection(model, property, found.cycle_start).is_none(),
+        None => matcher.is_whole(path),
+    };
     match matcher.read(&violates)? {
-        Reading::Violating(path) | Reading::Harmless(path) if is_whole(&path) => {
+        Reading::Violating(path) | Reading::Harmless(path) if matcher.is_whole(&path) => {
             read(&matcher, &path)
         }
         _ => None,

@@ -1,7 +1,6 @@
 //! A state graph for drawing, and its Graphviz form.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use petgraph::algo::condensation;
 use petgraph::graph::DiGraph;
@@ -108,27 +107,34 @@ impl Drawing {
 
     /// Returns the drawing as Graphviz source. Initial states have a double frame.
     pub fn to_dot(&self, name: &str) -> String {
-        let mut dot = format!("digraph {} {{\n  node [shape=box];\n", quoted(name));
-        for (number, node) in self.nodes.iter().enumerate() {
-            let frames = if node.is_initial {
-                ", peripheries=2"
-            } else {
-                ""
-            };
-            let (label, tooltip) = (quoted(&node.digest), quoted(&node.text));
-            writeln!(
-                dot,
-                "  {number} [label={label}, tooltip={tooltip}{frames}];"
-            )
-            .expect("a string can be written to");
-        }
-        for Edge { from, to, text } in &self.edges {
-            writeln!(dot, "  {from} -> {to} [label={}];", quoted(text))
-                .expect("a string can be written to");
-        }
-        dot.push_str("}\n");
-        dot
+        let nodes = self.nodes.iter().map(|node| (node.clone(), false));
+        dot(name, nodes, &self.edges, str::to_owned)
     }
+}
+
+/// Returns Graphviz source. A node's digest is its label, and its flag says whether it violates an invariant.
+pub(super) fn dot(
+    name: &str,
+    nodes: impl Iterator<Item = (Node, bool)>,
+    edges: &[Edge],
+    label: fn(&str) -> String,
+) -> String {
+    let mut dot = format!("digraph {} {{\n  node [shape=box];\n", quoted(name));
+    for (number, (node, violates)) in nodes.enumerate() {
+        let [label, tooltip] = [&node.digest, &node.text].map(|text| quoted(text));
+        dot += &format!("  {number} [label={label}, tooltip={tooltip}");
+        if violates {
+            dot += ", shape=octagon, color=red, penwidth=2";
+        }
+        if node.is_initial {
+            dot += ", peripheries=2";
+        }
+        dot += "];\n";
+    }
+    for Edge { from, to, text } in edges {
+        dot += &format!("  {from} -> {to} [label={}];\n", quoted(&label(text)));
+    }
+    dot + "}\n"
 }
 
 /// Merges the states of a component into one node.
@@ -151,7 +157,7 @@ fn together(nodes: &[Node]) -> Node {
 /// Maximum number of states in a component's tooltip.
 const MAX_TOOLTIP_STATES: usize = 20;
 
-pub(crate) fn quoted(text: &str) -> String {
+fn quoted(text: &str) -> String {
     let escaped = text.replace('\\', "\\\\").replace('"', "\\\"");
     format!("\"{}\"", escaped.replace('\n', "\\n"))
 }

@@ -4,7 +4,7 @@ use petgraph::algo::kosaraju_scc;
 use petgraph::graph::NodeIndex;
 use petgraph::visit::EdgeRef as _;
 
-use super::drawing::{Drawing, Edge, Node, quoted};
+use super::drawing::{Drawing, Edge, Node, dot};
 use super::reachable::Reached;
 use crate::model::Description;
 use crate::readable;
@@ -121,13 +121,7 @@ fn described(model: &Description<'_>, reached: &Reached, groups: &[Vec<NodeIndex
 }
 
 fn differences(first: &serde_json::Value, state: &serde_json::Value) -> String {
-    let all = readable::changes(first, state);
-    let more = all.len().saturating_sub(MAX_LINES);
-    let lines = all.into_iter().take(MAX_LINES);
-    let mut lines: Vec<String> = lines.map(|line| readable::cut(line, MAX_LENGTH)).collect();
-    if more > 0 {
-        lines.push(format!("and {more} more"));
-    }
+    let lines = readable::first_changes(readable::changes(first, state), MAX_LINES, MAX_LENGTH);
     match lines.is_empty() {
         true => "as initially".to_owned(),
         false => lines.join("\n"),
@@ -154,30 +148,16 @@ impl Picture {
     /// are octagons.
     #[must_use]
     pub fn to_dot(&self, name: &str) -> String {
-        let mut dot = format!("digraph {} {{\n  node [shape=box];\n", quoted(name));
-        for (number, (node, state)) in self.nodes().enumerate() {
-            let (label, tooltip) = (quoted(&text(state)), quoted(&readable_text(node)));
-            let mut frame = String::new();
-            if !state.violated.is_empty() {
-                frame.push_str(", shape=octagon, color=red, penwidth=2");
-            }
-            if node.is_initial {
-                frame.push_str(", peripheries=2");
-            }
-            let line = format!("  {number} [label={label}, tooltip={tooltip}{frame}];\n");
-            dot.push_str(&line);
-        }
-        for edge in &self.drawing.edges {
-            let label = quoted(&readable::visible_lines(&edge.text));
-            let line = format!("  {} -> {} [label={label}];\n", edge.from, edge.to);
-            dot.push_str(&line);
-        }
-        dot.push_str("}\n");
-        dot
-    }
-
-    fn nodes(&self) -> impl Iterator<Item = (&Node, &Pictured)> {
-        self.drawing.nodes.iter().zip(&self.states)
+        let nodes = self.drawing.nodes.iter().zip(&self.states);
+        let nodes = nodes.map(|(node, state)| {
+            let node = Node {
+                digest: text(state),
+                text: readable::visible_lines(&node.text),
+                ..*node
+            };
+            (node, !state.violated.is_empty())
+        });
+        dot(name, nodes, &self.drawing.edges, readable::visible_lines)
     }
 }
 
@@ -188,8 +168,4 @@ pub(super) fn text(state: &Pictured) -> String {
         .map(|property| format!("✗ violates {property}"));
     let lines = [state.label.clone()].into_iter().chain(violated);
     readable::visible_lines(&lines.collect::<Vec<_>>().join("\n"))
-}
-
-fn readable_text(node: &Node) -> String {
-    readable::visible_lines(&node.text)
 }

@@ -21,6 +21,18 @@ pub fn changes(before: &Value, after: &Value) -> Vec<String> {
     lines
 }
 
+/// Returns the first `max` changes, each truncated after `max_length` characters, and a line that counts the rest.
+pub(crate) fn first_changes(changes: Vec<String>, max: usize, max_length: usize) -> Vec<String> {
+    let more = changes.len().saturating_sub(max);
+    let first = changes
+        .into_iter()
+        .take(max)
+        .map(|change| cut(change, max_length));
+    first
+        .chain((more > 0).then(|| format!("and {more} more")))
+        .collect()
+}
+
 /// Returns a readable value as one line.
 #[must_use]
 pub fn compact(value: &Value) -> String {
@@ -221,8 +233,9 @@ fn compare_lists(path: &FieldPath, before: &[Value], after: &[Value], lines: &mu
     }
 }
 
-/// Returns the indices in `before` and in `after` that are outside a longest common subsequence.
-fn edits(before: &[Value], after: &[Value]) -> (Vec<usize>, Vec<usize>) {
+/// Returns the indices in `before` and in `after` that are outside a longest common subsequence. Also used by
+/// `concord-cli`; not public API.
+pub fn edits<T: PartialEq>(before: &[T], after: &[T]) -> (Vec<usize>, Vec<usize>) {
     let prefix = before.iter().zip(after).take_while(|(a, b)| a == b).count();
     let (old, new) = (&before[prefix..], &after[prefix..]);
     let mut common = vec![vec![0_u32; new.len() + 1]; old.len() + 1];

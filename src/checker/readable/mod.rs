@@ -15,6 +15,9 @@ use std::fmt::Debug;
 
 use serde_json::Value;
 
+#[doc(hidden)]
+pub use changes::edits;
+pub(crate) use changes::first_changes;
 pub use changes::{changes, compact, lines, short};
 #[cfg(feature = "logs")]
 pub(crate) use debug::groups;

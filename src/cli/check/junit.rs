@@ -1,17 +1,16 @@
 //! JUnit reports: a suite for each model, and a case for each run, log or history.
 
-use std::fs::File;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use concord_checker::checker::{self, Judgement, States};
 use concord_checker::readable::visible_lines;
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
 use super::failures::{stop_reason, unexpected, why};
 use super::{Check, Finished};
-use crate::exit;
+use crate::{exit, files};
 
 /// The result of checking a log or a history.
 pub(crate) struct FileCase {
@@ -21,13 +20,6 @@ pub(crate) struct FileCase {
     /// The human-readable report. Its first line states the verdict.
     pub(crate) text: String,
     pub(crate) time: Duration,
-}
-
-/// Creates the file before anything is searched, so that a bad path fails early.
-pub(crate) fn create(file: &Path) -> Result<()> {
-    File::create(file)
-        .map(drop)
-        .with_context(|| format!("cannot write {}", file.display()))
 }
 
 /// Writes the report on all runs.
@@ -41,7 +33,7 @@ pub(super) fn write(file: &Path, check: &Check, done: &[Finished], seconds: f64)
         suite.add_test_cases(runs.iter().map(|done| case(check, done)));
         report.add_test_suite(suite);
     }
-    save(file, &report)
+    files::write(file, &report.to_string()?)
 }
 
 /// Writes the report of `command` on files that were checked against one model.
@@ -67,13 +59,7 @@ pub(crate) fn write_files(
     }
     let mut report = quick_junit::Report::new(command);
     report.set_time(time).add_test_suite(suite);
-    save(file, &report)
-}
-
-fn save(file: &Path, report: &quick_junit::Report) -> Result<()> {
-    let context = || format!("cannot write {}", file.display());
-    let written = File::create(file).with_context(context)?;
-    report.serialize(written).with_context(context)
+    files::write(file, &report.to_string()?)
 }
 
 fn case(check: &Check, done: &Finished) -> TestCase {

@@ -35,7 +35,7 @@ use crate::options::{
 };
 use crate::registry::{AuditReport, Registry, Selected, Which, set_options};
 use crate::text::counted;
-use crate::{Console, exit};
+use crate::{Console, exit, files};
 
 pub(crate) use backend::Backend;
 pub use bar::Bar;
@@ -296,7 +296,7 @@ impl Check {
             saved::create(directory)?;
         }
         if let Some(file) = &self.junit {
-            junit::create(file)?;
+            files::create(file)?;
         }
         console.catch_signals()?;
         let backend = match Backend::of(&self, console) {

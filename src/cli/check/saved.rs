@@ -8,6 +8,8 @@ use anyhow::{Context, Result};
 use concord_checker::checker::{Explanation, Outcome, Saved};
 use concord_checker::registry::Subject;
 
+use crate::files;
+
 /// Creates the directory and checks that it is writable, so that a bad path fails before the search.
 pub(crate) fn create(directory: &Path) -> Result<()> {
     fs::create_dir_all(directory)
@@ -48,6 +50,5 @@ pub(crate) fn save(
 }
 
 pub(crate) fn write(file: &Path, saved: &Saved) -> Result<()> {
-    let text = serde_json::to_string_pretty(saved)? + "\n";
-    fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))
+    files::write(file, &(serde_json::to_string_pretty(saved)? + "\n"))
 }

@@ -1,6 +1,6 @@
 //! The table that compares the replicas' views of one state.
 
-use concord_checker::readable::visible_lines;
+use concord_checker::readable::{edits, visible_lines};
 use maud::{Markup, html};
 
 /// The maximum size of the table for a longest common subsequence. Beyond it, all tokens between the common prefix
@@ -85,25 +85,9 @@ fn common(own: &[&str], other: &[&str]) -> Vec<bool> {
     let (own, other) = (&own[..own.len() - suffix], &other[..other.len() - suffix]);
     let mut middle = vec![false; own.len()];
     if own.len().saturating_mul(other.len()) <= MAX_CELLS {
-        let mut lengths = vec![vec![0; other.len() + 1]; own.len() + 1];
-        for i in (0..own.len()).rev() {
-            for j in (0..other.len()).rev() {
-                lengths[i][j] = match own[i] == other[j] {
-                    true => lengths[i + 1][j + 1] + 1,
-                    false => lengths[i + 1][j].max(lengths[i][j + 1]),
-                };
-            }
-        }
-        let (mut i, mut j) = (0, 0);
-        while i < own.len() && j < other.len() {
-            if own[i] == other[j] {
-                middle[i] = true;
-                (i, j) = (i + 1, j + 1);
-            } else if lengths[i + 1][j] >= lengths[i][j + 1] {
-                i += 1;
-            } else {
-                j += 1;
-            }
+        middle.fill(true);
+        for index in edits(own, other).0 {
+            middle[index] = false;
         }
     }
     [vec![true; prefix], middle, vec![true; suffix]].concat()
