@@ -97,9 +97,17 @@ impl<'a> Args<'a> {
         Flaw::of(self.field(name), message)
     }
 
-    fn get(&self, name: &str, wanted: &str) -> Result<&'a Value, Flaw> {
-        let value = self.members.get(name);
-        value.ok_or_else(|| self.flaw(name, format!("missing, expected {wanted}")))
+    /// Reads a required member with `read`, which returns `None` unless the member is `wanted`.
+    fn get<T>(
+        &self,
+        name: &str,
+        wanted: &str,
+        read: impl FnOnce(&'a Value) -> Option<T>,
+    ) -> Result<T, Flaw> {
+        let Some(value) = self.members.get(name) else {
+            return Err(self.flaw(name, format!("missing, expected {wanted}")));
+        };
+        read(value).ok_or_else(|| unexpected(self.field(name), value, wanted))
     }
 
     /// Reads a required string.
@@ -107,10 +115,7 @@ impl<'a> Args<'a> {
     /// # Errors
     /// If the member is missing or not a string.
     pub fn string(&self, name: &str) -> Result<&'a str, Flaw> {
-        match self.get(name, "a string")? {
-            Value::String(text) => Ok(text),
-            other => Err(unexpected(self.field(name), other, "a string")),
-        }
+        self.get(name, "a string", Value::as_str)
     }
 
     /// Reads a required member that is a string or null.
@@ -118,11 +123,9 @@ impl<'a> Args<'a> {
     /// # Errors
     /// If the member is missing or has another type.
     pub fn nullable_string(&self, name: &str) -> Result<Option<&'a str>, Flaw> {
-        match self.get(name, "a string or null")? {
-            Value::Null => Ok(None),
-            Value::String(text) => Ok(Some(text)),
-            other => Err(unexpected(self.field(name), other, "a string or null")),
-        }
+        self.nullable(name, |args, name| {
+            args.get(name, "a string or null", Value::as_str)
+        })
     }
 
     /// Reads a string that may be absent or null.
@@ -130,10 +133,7 @@ impl<'a> Args<'a> {
     /// # Errors
     /// If the member has another type.
     pub fn optional_string(&self, name: &str) -> Result<Option<&'a str>, Flaw> {
-        match self.members.get(name) {
-            None => Ok(None),
-            Some(_) => self.nullable_string(name),
-        }
+        Ok(self.optional(name, Self::nullable_string)?.flatten())
     }
 
     /// Reads a required integer from 0 to 2^64-1.
@@ -149,10 +149,7 @@ impl<'a> Args<'a> {
     /// # Errors
     /// If the member is missing or not an integer in the range.
     pub fn integer<T: Integer>(&self, name: &str, range: RangeInclusive<T>) -> Result<T, Flaw> {
-        let wanted = integer_of(&range);
-        let value = self.get(name, &wanted)?;
-        let number = within(value, &range);
-        number.ok_or_else(|| unexpected(self.field(name), value, &wanted))
+        self.get(name, &integer_of(&range), |value| within(value, &range))
     }
 
     /// Reads a required list of integers within `range`.
@@ -224,9 +221,7 @@ impl<'a> Args<'a> {
     /// # Errors
     /// If the member is missing or not a boolean.
     pub fn bool(&self, name: &str) -> Result<bool, Flaw> {
-        let value = self.get(name, "a boolean")?;
-        let truth = value.as_bool();
-        truth.ok_or_else(|| unexpected(self.field(name), value, "a boolean"))
+        self.get(name, "a boolean", Value::as_bool)
     }
 
     /// Reads an unsigned integer within `range` that may be absent or null.
@@ -238,10 +233,7 @@ impl<'a> Args<'a> {
         name: &str,
         range: RangeInclusive<u64>,
     ) -> Result<Option<u64>, Flaw> {
-        match self.members.get(name) {
-            None | Some(Value::Null) => Ok(None),
-            Some(_) => self.integer(name, range).map(Some),
-        }
+        self.optional(name, |args, name| args.integer(name, range))
     }
 
     /// Reads all members as integers within `range`, in byte order of their names.
@@ -300,10 +292,7 @@ impl<'a> Args<'a> {
     /// # Errors
     /// If the member has another type.
     pub fn optional_object(&self, name: &str) -> Result<Option<Self>, Flaw> {
-        match self.members.get(name) {
-            None | Some(Value::Null) => Ok(None),
-            Some(_) => self.object(name).map(Some),
-        }
+        self.optional(name, Self::object)
     }
 
     /// Reads a required list of objects. Errors refer to each object by its index, from 0.
@@ -349,19 +338,12 @@ impl<'a> Args<'a> {
         items: &str,
         read: impl Fn(&'a Value) -> Option<T>,
     ) -> Result<Vec<T>, Flaw> {
-        match self.get(name, wanted)? {
-            Value::Array(found) => found
-                .iter()
-                .map(|item| {
-                    let unread = || {
-                        let wanted = format!("only {items} in the list");
-                        unexpected(self.field(name), item, &wanted)
-                    };
-                    read(item).ok_or_else(unread)
-                })
-                .collect(),
-            other => Err(unexpected(self.field(name), other, wanted)),
-        }
+        let found = self.get(name, wanted, Value::as_array)?.iter().map(|item| {
+            let unread =
+                || unexpected(self.field(name), item, &format!("only {items} in the list"));
+            read(item).ok_or_else(unread)
+        });
+        found.collect()
     }
 
     /// Reads a list of strings, or returns an empty list if the member is absent or null.
@@ -369,10 +351,7 @@ impl<'a> Args<'a> {
     /// # Errors
     /// If the member has any other value.
     pub fn optional_strings(&self, name: &str) -> Result<Vec<&'a str>, Flaw> {
-        match self.members.get(name) {
-            None | Some(Value::Null) => Ok(Vec::new()),
-            Some(_) => self.strings(name),
-        }
+        Ok(self.optional(name, Self::strings)?.unwrap_or_default())
     }
 
     /// Reads a required byte string, written as an even number of lower-case hex digits.
@@ -450,10 +429,7 @@ impl<'a> Args<'a> {
         name: &str,
         choices: &[(&str, T)],
     ) -> Result<Option<T>, Flaw> {
-        match self.members.get(name) {
-            None | Some(Value::Null) => Ok(None),
-            Some(_) => self.choice(name, choices).map(Some),
-        }
+        self.optional(name, |args, name| args.choice(name, choices))
     }
 
     /// Returns the parse error for a step whose operation is not in the vocabulary.

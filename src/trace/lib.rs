@@ -27,7 +27,7 @@ use std::fmt;
 use std::io::{self, BufRead, Seek, SeekFrom};
 
 use serde::Serialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 pub use args::{Args, Exact, Integer};
 pub use line::JsonLines;
@@ -182,7 +182,7 @@ impl Replayed {
     /// Returns whether all complete lines match but the last line is truncated, as a killed or running writer leaves
     /// it.
     pub fn is_incomplete(&self) -> bool {
-        matches!(&self.outcome, Outcome::Unusable { flaw, .. } if *flaw == Flaw::torn())
+        matches!(&self.outcome, Outcome::Unusable { flaw, .. } if flaw.is_torn())
     }
 
     /// Returns the verdict's name: `conforms`, `diverges`, `unusable` or `incomplete`.
@@ -197,12 +197,9 @@ impl Replayed {
 
     /// Returns the report in the JSON format `concord.replay/1`. `file` is the file name as the user gave it.
     pub fn to_json(&self, system: &str, file: &str) -> Value {
-        let mut document = Map::new();
-        document.insert("schema".into(), "concord.replay/1".into());
-        document.insert("system".into(), system.into());
-        document.insert("file".into(), file.into());
-        document.insert("steps".into(), self.steps.into());
-        document.insert("verdict".into(), self.verdict().into());
+        let mut document = json!({
+            "schema": "concord.replay/1", "system": system, "file": file, "steps": self.steps, "verdict": self.verdict(),
+        });
         match &self.outcome {
             Outcome::Conforms => {}
             Outcome::Diverges(divergence) => {
@@ -213,18 +210,17 @@ impl Replayed {
                     expected,
                     actual,
                 } = divergence;
-                let divergence = json!({
+                document["divergence"] = json!({
                     "line": line, "op": op, "expected": expected, "actual": actual,
                     "trace": expected, "reference": actual,
                 });
-                document.insert("divergence".into(), divergence);
             }
             Outcome::Unusable { line, flaw } => {
-                let error = json!({"line": line, "field": flaw.field, "message": flaw.message});
-                document.insert("error".into(), error);
+                document["error"] =
+                    json!({"line": line, "field": flaw.field, "message": flaw.message});
             }
         }
-        Value::Object(document)
+        document
     }
 }
 
@@ -245,7 +241,7 @@ pub fn replay<T: Interpreter>(
                 match step {
                     Ok(_) => {}
                     // The steps before the truncated line are still checked.
-                    Err((_, flaw)) if flaw == Flaw::torn() => break,
+                    Err((_, flaw)) if flaw.is_torn() => break,
                     Err((line, flaw)) => return Ok(Replayed::unusable(line, flaw)),
                 }
             }
@@ -267,7 +263,7 @@ pub fn replay<T: Interpreter>(
         let step = match next {
             Ok(step) => step,
             Err((line, flaw)) => {
-                let steps = if flaw == Flaw::torn() { steps } else { 0 };
+                let steps = if flaw.is_torn() { steps } else { 0 };
                 let outcome = Outcome::Unusable { line, flaw };
                 return Ok(Replayed { steps, outcome });
             }
@@ -323,12 +319,9 @@ struct Step<S> {
 impl<'a, V: Vocabulary> Pass<'a, V> {
     fn begin(source: impl BufRead + 'a) -> io::Result<Result<Self, LineError>> {
         let mut lines = Objects::open(source)?;
-        let header = match lines.next()? {
-            Some(line) => line,
-            None => {
-                let flaw = Flaw::of("trace", "the file is empty, expected a header");
-                return Ok(Err((1, flaw)));
-            }
+        let Some(header) = lines.next()? else {
+            let flaw = Flaw::of("trace", "the file is empty, expected a header");
+            return Ok(Err((1, flaw)));
         };
         let vocabulary = header.object.and_then(|object| {
             line::header::<V>(&object)?;

@@ -7,11 +7,8 @@ pub(crate) const INEXACT: f64 = 9_007_199_254_740_992.0;
 
 /// Returns the number as an integer if it is one, whether it is written `1`, `1.0` or `1e0`.
 pub(crate) fn whole(number: &Number) -> Option<i128> {
-    if let Some(number) = number.as_u64() {
-        return Some(number.into());
-    }
-    if let Some(number) = number.as_i64() {
-        return Some(number.into());
+    if let Some(number) = number.as_i128() {
+        return Some(number);
     }
     let number = number.as_f64()?;
     let is_whole = number.fract() == 0.0 && number.abs() < INEXACT;

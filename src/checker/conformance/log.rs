@@ -44,7 +44,7 @@ pub struct LogError {
 }
 
 impl LogError {
-    pub(super) fn new(place: impl Display, why: impl Display) -> Self {
+    pub(crate) fn new(place: impl Display, why: impl Display) -> Self {
         LogError {
             place: place.to_string(),
             why: why.to_string(),

@@ -15,7 +15,7 @@ mod model;
 mod order;
 mod partition;
 mod paths;
-mod pattern;
+pub(crate) mod pattern;
 mod read;
 pub(crate) mod records;
 mod refusal;
@@ -33,6 +33,7 @@ pub use log::{Log, LogError, Place};
 pub use mapping::Mapping;
 pub(crate) use refusal::is_explained;
 pub use refusal::{Allowed, Refusal};
+pub(crate) use validated::reached;
 pub use validated::{Conformance, Validated};
 
 use std::sync::Arc;

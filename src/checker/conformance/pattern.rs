@@ -256,7 +256,7 @@ fn is_scalar(value: &Value) -> bool {
 }
 
 /// Returns the elements of a list or a set.
-pub(super) fn elements(value: &Value) -> Option<&[Value]> {
+pub(crate) fn elements(value: &Value) -> Option<&[Value]> {
     match value {
         Value::Array(elements) => Some(elements),
         // Comparing the only key is cheaper than a lookup.

@@ -287,11 +287,19 @@ impl Display for Validated {
                 f,
                 "  the system can be in more states at once than the maximum: log more detail, merge the nodes' logs, or hide fewer steps"
             ),
-            Some(Stop::Time) => writeln!(f, "  the timeout was reached"),
-            Some(Stop::Memory) => writeln!(f, "  the memory limit was reached"),
-            Some(Stop::Interrupt) => writeln!(f, "  interrupted"),
+            Some(limit) => writeln!(f, "  {}", reached(limit)),
             None => Ok(()),
         }
+    }
+}
+
+/// Returns the message that says which limit ended a check.
+pub(crate) fn reached(limit: Stop) -> &'static str {
+    match limit {
+        Stop::States => "the maximum number of states was reached",
+        Stop::Time => "the timeout was reached",
+        Stop::Memory => "the memory limit was reached",
+        Stop::Interrupt => "interrupted",
     }
 }
 

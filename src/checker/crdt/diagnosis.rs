@@ -10,6 +10,7 @@ use super::networks::Network;
 use super::properties::{Divergence, divergence};
 use super::state::{State, Step};
 use crate::cluster::letter;
+use crate::model::Checkable as _;
 
 const DETERMINISM: &str = "Derive identifiers, timestamps and random seeds from the replica's index, share no state \
     between replicas, and do not depend on the iteration order of a `HashMap`";
@@ -37,7 +38,7 @@ pub(super) fn confirm(
     last: &State,
     actions: &[Action],
 ) -> Result<(), String> {
-    let verdicts = |state: &State| model.violated(state);
+    let verdicts = |state: &State| model.violated(&model.claims(), state);
     let direct = model.execute_directly(actions);
     if direct.and_then(|states| states.last().map(verdicts)) == Some(verdicts(last)) {
         return Ok(());

@@ -129,11 +129,15 @@ impl ConvergenceModel {
         next
     }
 
-    /// Returns the names of the invariants that a state violates.
-    pub(super) fn violated(&self, state: &State) -> Vec<&'static str> {
-        let mut claims = self.claims();
-        claims.retain(|claim| matches!(claim.goal, Goal::Always(holds) if !holds(self, state)));
-        claims.iter().map(|claim| claim.name).collect()
+    /// Returns the names of the invariants among `claims` that a state violates.
+    pub(super) fn violated(&self, claims: &[Claim<Self>], state: &State) -> Vec<&'static str> {
+        let is_violated =
+            |claim: &&Claim<Self>| matches!(claim.goal, Goal::Always(holds) if !holds(self, state));
+        claims
+            .iter()
+            .filter(is_violated)
+            .map(|claim| claim.name)
+            .collect()
     }
 
     /// Executes actions on one new instance of each replica, without replays. Returns all states, including the initial

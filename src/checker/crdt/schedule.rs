@@ -6,6 +6,7 @@ use super::run::describe;
 use super::violation::Violation;
 use crate::counterexample::format::{CORRECT, Counterexample, Origin};
 use crate::engine::simulation::shrink::shrink;
+use crate::model::Checkable as _;
 use crate::search::invalid::refuse;
 use crate::search::limits::{Clock, Limits};
 
@@ -33,11 +34,12 @@ pub fn schedules(max_steps: usize) -> impl proptest::strategy::Strategy<Value = 
 /// Takes the steps that a schedule chooses, and then delivers every outstanding message. Fails at the first violation.
 pub(super) fn replay(model: &ConvergenceModel, schedule: &Schedule) -> Result<(), Violation> {
     let description = describe(model);
+    let claims = model.claims();
     let (mut state, mut choices) = (model.start(), schedule.0.iter());
     // The index of the initial state, then that of each step among the enabled ones.
     let mut indices = vec![0];
     let property = loop {
-        if let Some(property) = model.violated(&state).first() {
+        if let Some(property) = model.violated(&claims, &state).first() {
             break *property;
         }
         let steps = state.steps(&state.messages(), !0, 0);

@@ -100,7 +100,7 @@ impl History {
                 [] => "history".to_owned(),
                 files => files.join(", "),
             };
-            return Err(error(place, "the history has no client operations"));
+            return Err(LogError::new(place, "the history has no client operations"));
         }
         for operation in &self.operations {
             match &operation.completed {
@@ -160,12 +160,5 @@ impl Model {
 impl Display for Model {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
-    }
-}
-
-fn error(place: impl Display, why: impl Display) -> LogError {
-    LogError {
-        place: place.to_string(),
-        why: why.to_string(),
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::{Number, Value};
 
-use super::{LogError, error};
+use super::LogError;
 use crate::readable::visible;
 
 /// The maximum number of characters of a value in a message.
@@ -143,7 +143,7 @@ impl Operation {
     }
 
     pub(super) fn error(&self, why: impl Display) -> LogError {
-        error(self.place(), why)
+        LogError::new(self.place(), why)
     }
 }
 

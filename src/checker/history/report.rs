@@ -6,6 +6,7 @@ use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use super::{Conformance, Convergence, History, Operation, Outcome, Stop};
+use crate::conformance::reached;
 use crate::readable::{counted, visible};
 
 /// The maximum number of operations of a violation that are printed.
@@ -117,16 +118,6 @@ fn limit_name(limit: Stop) -> &'static str {
         Stop::Time => "timeout",
         Stop::Memory => "memory",
         Stop::Interrupt => "interrupt",
-    }
-}
-
-/// Returns the message that says which limit ended a check.
-pub(super) fn reached(limit: Stop) -> &'static str {
-    match limit {
-        Stop::States => "the maximum number of states was reached",
-        Stop::Time => "the timeout was reached",
-        Stop::Memory => "the memory limit was reached",
-        Stop::Interrupt => "interrupted",
     }
 }
 

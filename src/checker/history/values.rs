@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::operation::shown;
 use super::{Operation, Outcome};
+use crate::conformance::pattern;
 
 /// The built-in function that an operation's name denotes. Each has several aliases, such as `get` for `read`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,13 +55,11 @@ pub(super) fn result(operation: &Operation) -> Option<&Value> {
 pub(super) fn elements(value: &Value) -> Option<&[Value]> {
     match value {
         Value::Null => Some(&[]),
-        Value::Array(elements) => Some(elements),
-        Value::Object(members) if members.len() == 1 => Some(members.get("#set")?.as_array()?),
-        _ => None,
+        _ => pattern::elements(value),
     }
 }
 
-pub(super) fn integer(value: &Value) -> Result<i128, String> {
+fn integer(value: &Value) -> Result<i128, String> {
     let integer = value.as_number().and_then(|number| number.as_i128());
     integer.ok_or_else(|| format!("expected an integer, got {}", shown(value)))
 }
@@ -73,6 +72,28 @@ pub(super) fn delta(operation: &Operation) -> Result<i128, String> {
     };
     let is_negative = Function::of(operation) == Some(Function::Subtract);
     Ok(if is_negative { -amount } else { amount })
+}
+
+/// An operation on a counter. Amounts and results have at most 64 bits, so no sum overflows.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum CounterCall {
+    Add(i128),
+    Read(i128),
+}
+
+impl CounterCall {
+    /// Converts an operation to a call, or to `None` if it is a read without a result.
+    pub(super) fn parse(operation: &Operation) -> Result<Option<Self>, String> {
+        let expected = "add, increment, decrement or read";
+        Ok(match (Function::of(operation), result(operation)) {
+            (Some(Function::Add | Function::Subtract), _) => Some(Self::Add(delta(operation)?)),
+            (Some(Function::Read), None) => None,
+            // A store has no value for a counter that was never updated.
+            (Some(Function::Read), Some(Value::Null)) => Some(Self::Read(0)),
+            (Some(Function::Read), Some(value)) => Some(Self::Read(integer(value)?)),
+            _ => return Err(unknown_function(operation, expected)),
+        })
+    }
 }
 
 /// Returns the old and the new value of a compare-and-set.

@@ -162,7 +162,7 @@ fn draw(arguments: &Arguments, folders: &Folders) -> Result<Vec<Mutant>> {
                 || arguments.only.contains(&mutant.id)
         });
         // The order must not depend on the seeds, or a build for coverage could not be reused.
-        mutants::draw(&mut all, 1, 0);
+        all.sort_by(|one, other| one.id.cmp(&other.id));
         all.sort_by_key(|mutant| (mutant.file.clone(), mutant.place.line, mutant.place.column));
         drawn.extend(all);
     }

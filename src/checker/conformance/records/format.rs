@@ -18,6 +18,8 @@ pub(crate) enum Format {
     /// Detects the format from the first bytes: JSON Lines, a JSON array, EDN, Jepsen's text log, OTLP or ITF.
     #[default]
     Auto,
+    /// Detects the format like `Auto`, for a history, which has no mapping that could select another.
+    History,
     /// JSON Lines or one JSON array.
     Json,
     /// The output of Go's `slog.JSONHandler` or `slog.TextHandler`.
@@ -76,6 +78,7 @@ impl Format {
             }
         };
         match (self, detected) {
+            (Format::History, _) => Format::Auto.reader(detected, text),
             (Format::Otlp, _) | (Format::Auto, Otlp) => {
                 Box::new(otlp::Exports::new(Input::new(text)))
             }
@@ -102,8 +105,8 @@ impl Format {
         let expected = match (self, detected) {
             // Binary data has no format to name.
             (_, Other(Text)) if head.contains(&0) => return None,
-            (Format::Auto, Other(Logfmt | Csv | Text)) => "",
-            (Format::Auto | Format::Regex(_), _)
+            (Format::Auto | Format::History, Other(Logfmt | Csv | Text)) => "",
+            (Format::Auto | Format::History | Format::Regex(_), _)
             | (Format::Json | Format::Slog | Format::Tracing, Other(Json | JsonArray))
             | (Format::Slog | Format::Logfmt, Other(Logfmt))
             | (Format::Logfmt | Format::Jepsen, Other(Text))
@@ -120,32 +123,40 @@ impl Format {
             (Format::Jepsen, _) => "expected a Jepsen text log, but ",
             (Format::Logfmt, _) => "expected logfmt, but ",
         };
-        let (found, name) = match detected {
-            Otlp => ("OTLP JSON", "otlp"),
-            Itf => ("an ITF trace", "itf"),
-            Other(syntax @ (Json | JsonArray)) => (syntax.name(), "json"),
-            Other(Edn) => (Edn.name(), "edn"),
-            Other(Jepsen) => (Jepsen.name(), "jepsen"),
-            Other(Logfmt) => (Logfmt.name(), "logfmt"),
+        let named = |found: &str, name| {
+            (
+                found.to_owned(),
+                format!("`format = \"{name}\"` in a mapping"),
+            )
+        };
+        let (found, advice) = match detected {
+            Otlp => named("OTLP JSON", "otlp"),
+            Itf => named("an ITF trace", "itf"),
+            Other(syntax @ (Json | JsonArray)) => named(syntax.name(), "json"),
+            Other(Edn) => named(Edn.name(), "edn"),
+            Other(Jepsen) => named(Jepsen.name(), "jepsen"),
+            Other(Logfmt) => named(Logfmt.name(), "logfmt"),
             Other(syntax @ (Csv | Text)) => {
                 let head = String::from_utf8_lossy(head);
                 let start = head.trim_start().lines().next().unwrap_or_default();
-                return Some(format!(
-                    "{expected}this is {} that begins with {:?}{ADVICE} a mapping whose `pattern` has a \
-                     named group for each field, such as `pattern = '(?<host>\\S+) (?<event>.*)'`",
+                let found = format!(
+                    "{} that begins with {:?}",
                     syntax.name(),
-                    cut(start.to_owned(), 20),
-                ));
+                    cut(start.to_owned(), 20)
+                );
+                let advice = "a mapping whose `pattern` has a named group for each field, such as \
+                              `pattern = '(?<host>\\S+) (?<event>.*)'`";
+                (found, advice.to_owned())
             }
         };
-        Some(format!(
-            "{expected}this is {found}{ADVICE} `format = \"{name}\"` in a mapping"
-        ))
+        Some(match self {
+            Format::History => format!(
+                "this is {found}, expected JSON Lines, a JSON array, EDN or Jepsen's text log"
+            ),
+            _ => format!("{expected}this is {found}: read it with {advice}"),
+        })
     }
 }
-
-/// The text in an error message that introduces the advice on which mapping would read the log.
-pub(crate) const ADVICE: &str = ": read it with";
 
 /// The format that the first bytes of a log indicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -29,9 +29,9 @@ use concord_trace::internal::decode;
 use serde_json::{Map, Value};
 
 use format::Detected;
-pub(crate) use format::{ADVICE, Format};
+pub(crate) use format::Format;
 use meter::Meter;
-pub(crate) use value::SET;
+pub(super) use value::SET;
 
 /// The number of bytes at the start of a log from which its format is detected.
 const HEAD: u64 = 16 << 10;

@@ -5,17 +5,10 @@ use std::collections::BTreeMap;
 
 use super::sums::Sums;
 use super::{Anomaly, Eventual, Operation, Outcome, Pass};
-use crate::history::values::{Function, delta, integer, result, unknown_function};
+use crate::history::values::CounterCall as Action;
 
 /// The maximum length of a sub-history that is minimized by deleting one step at a time, in quadratic time.
 const MAX_MINIMIZED: usize = 1_000;
-
-/// An operation on a counter. Amounts and results have at most 64 bits, so no sum overflows.
-#[derive(Clone, Copy)]
-pub(super) enum Action {
-    Add(i128),
-    Read(i128),
-}
 
 type Step<'a> = super::Step<'a, Action>;
 
@@ -63,18 +56,7 @@ impl<'a> Pass<'a> for Counter {
     type Action = Action;
 
     fn parse(operation: &'a Operation) -> Result<Action, String> {
-        match Function::of(operation) {
-            Some(Function::Add | Function::Subtract) => delta(operation).map(Action::Add),
-            // A store has no value for a counter that was never updated.
-            Some(Function::Read) => match result(operation).filter(|value| !value.is_null()) {
-                Some(value) => integer(value).map(Action::Read),
-                None => Ok(Action::Read(0)),
-            },
-            _ => Err(unknown_function(
-                operation,
-                "add, increment, decrement or read",
-            )),
-        }
+        Ok(Action::parse(operation)?.unwrap_or(Action::Read(0)))
     }
 
     fn is_read(action: &Action) -> bool {

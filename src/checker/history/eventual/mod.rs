@@ -17,7 +17,7 @@ use indexmap::IndexMap;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{History, Limits, LogError, Model, Operation, Outcome, Report, Stop, Violation, error};
+use super::{History, Limits, LogError, Model, Operation, Outcome, Report, Stop, Violation};
 use crate::readable::counted;
 use crate::search::limits::Clock;
 
@@ -176,7 +176,7 @@ impl History {
         match model {
             Model::Counter => check::<counter::Counter>(self, model, options, limits),
             Model::Set => check::<set::Set<'_>>(self, model, options, limits),
-            Model::Register | Model::Kv => Err(error(
+            Model::Register | Model::Kv => Err(LogError::new(
                 format_args!("model {model}"),
                 "eventual consistency is defined only for counters and sets",
             )),

@@ -1,17 +1,11 @@
 //! The sequential specification of an integer counter. The results of updates are not checked.
 
-use crate::history::values::{Function, delta, integer, result, unknown_function};
+use crate::history::values::{CounterCall as Call, Function, delta};
 use crate::history::{Effect, History, Model, Operation, Sequential};
 
 pub(super) struct Counter {
     can_rise: bool,
     can_fall: bool,
-}
-
-#[derive(PartialEq, Eq, Hash)]
-pub(super) enum Call {
-    Add(i128),
-    Read(i128),
 }
 
 impl Counter {
@@ -39,19 +33,7 @@ impl Sequential for Counter {
     }
 
     fn call(&self, operation: &Operation) -> Result<Option<Call>, String> {
-        Ok(match (Function::of(operation), result(operation)) {
-            (Some(Function::Add | Function::Subtract), _) => Some(Call::Add(delta(operation)?)),
-            (Some(Function::Read), None) => None,
-            // A store has no value for a counter that was never updated.
-            (Some(Function::Read), Some(value)) if value.is_null() => Some(Call::Read(0)),
-            (Some(Function::Read), Some(value)) => Some(Call::Read(integer(value)?)),
-            _ => {
-                return Err(unknown_function(
-                    operation,
-                    "add, increment, decrement or read",
-                ));
-            }
-        })
+        Call::parse(operation)
     }
 
     fn apply(&self, state: &i128, call: &Call) -> Option<i128> {

@@ -13,11 +13,10 @@ use serde_json::Value;
 
 use self::record::{Entry, Record};
 use super::values::Function;
-use super::{Event, History, Limits, LogError, Operation, Outcome, error};
-use crate::conformance::records::{self, ADVICE, Format, Item};
+use super::{Event, History, Limits, LogError, Operation, Outcome};
+use crate::conformance::reached;
+use crate::conformance::records::{self, Format, Item};
 use crate::search::limits::Clock;
-
-const FORMATS: &str = "JSON Lines, a JSON array, EDN or Jepsen's text log";
 
 impl History {
     /// Reads the files of one run: JSON Lines, a JSON array, EDN or Jepsen's text log. Several files are merged by time.
@@ -30,7 +29,7 @@ impl History {
         let clock = Clock::start(&limits);
         for path in paths {
             let name = path.as_ref().to_string_lossy();
-            let file = File::open(&path).map_err(|why| error(&name, why))?;
+            let file = File::open(&path).map_err(|why| LogError::new(&name, why))?;
             reader.read(&name, Box::new(BufReader::new(file)), &clock)?;
         }
         reader.finish()
@@ -83,30 +82,25 @@ impl Reader {
         let place = |number: u64, unit: &str| format!("{name}, {unit} {number}");
         // Process names are local to a file.
         let mut open = HashMap::new();
-        for item in records::read(source, &Format::Auto, self.max_memory) {
+        for item in records::read(source, &Format::History, self.max_memory) {
             match item {
                 Ok(Item::Record(record)) => {
                     let at = || place(record.number, record.unit);
                     if let Some(stop) = clock.stop_growing() {
-                        return Err(error(
+                        return Err(LogError::new(
                             at(),
-                            format!("{} while reading", super::report::reached(stop)),
+                            format!("{} while reading", reached(stop)),
                         ));
                     }
                     let entry = Record(record.fields).entry(&file, record.number);
                     let added = entry.and_then(|entry| self.add(entry, &mut open));
-                    added.map_err(|why| error(at(), why))?;
+                    added.map_err(|why| LogError::new(at(), why))?;
                 }
                 Ok(Item::Torn { number, unit }) => self.history.torn.push(place(number, unit)),
                 Ok(Item::Dropped { .. }) => self.history.ignored += 1,
                 Err(failure) => {
                     let at = failure.at.map(|(number, unit)| place(number, unit));
-                    // The advice for other formats is to write a mapping, which histories do not have.
-                    let why = match failure.why.rsplit_once(ADVICE) {
-                        Some((found, _)) => format!("{found}, expected {FORMATS}"),
-                        None => failure.why,
-                    };
-                    return Err(error(at.as_deref().unwrap_or(name), why));
+                    return Err(LogError::new(at.as_deref().unwrap_or(name), failure.why));
                 }
             }
         }
