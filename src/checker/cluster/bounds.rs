@@ -319,8 +319,8 @@ impl<P: Protocol> Cluster<P> {
     pub(super) fn printed_bounds(&self) -> Bounds {
         let bounds = &self.bounds;
         let calls: usize = bounds.clients.iter().map(|c| c.calls.len()).sum();
-        let mut printed = model::bounds([
-            ("replicas", Value::from(bounds.replicas)),
+        let mut printed = vec![
+            ("replicas", bounds.replicas.into()),
             ("clients", bounds.clients.len().into()),
             ("calls", calls.into()),
             ("started", bounds.started.into()),
@@ -329,13 +329,21 @@ impl<P: Protocol> Cluster<P> {
             ("timers", json!(bounds.timers)),
             ("publications", json!(bounds.publications)),
             ("exchange", bounds.exchange.into()),
-        ]);
+        ];
         let mut outages = self.outages;
-        let outages = outages.named().map(|(name, budget)| (name, *budget));
-        printed.extend(model::bounds(bounds.faults.named()));
-        printed.extend(model::bounds(outages));
-        printed.extend(model::bounds(self.protocol.bounds()));
-        printed
+        printed.extend(
+            bounds
+                .faults
+                .named()
+                .map(|(name, budget)| (name, budget.into())),
+        );
+        printed.extend(
+            outages
+                .named()
+                .map(|(name, budget)| (name, (*budget).into())),
+        );
+        printed.extend(self.protocol.bounds());
+        model::bounds::<Value>(printed)
     }
 
     /// Returns the crash points that are possible under the bounds.
@@ -366,45 +374,53 @@ impl<P: Protocol> Cluster<P> {
         let stops = faults.crashes > 0 || faults.closes > 0;
         let has_stopped_nodes = !self.bounds.started || stops || self.outages.restarts > 0;
 
-        let mut kinds = Vec::new();
-        let mut declare = |possible: bool, kind: &'static str| {
-            if possible && !kinds.contains(&kind) && !self.excluded_kinds().contains(&kind) {
-                kinds.push(kind);
-            }
-        };
-        declare(has_stopped_nodes, "start");
-        for call in self.bounds.clients.iter().flat_map(|client| &client.calls) {
-            declare(true, self.protocol.call_name(call));
-        }
-        declare(peers, "deliver");
-        declare(peers && faults.duplicates > 0, "duplicate");
-        declare(peers && faults.losses > 0, "lose");
-        for name in self.protocol.damage_names() {
-            declare(peers && faults.damages > 0, name);
-        }
-        declare(answers, "answer");
-        declare(answers && faults.corrupt_answers > 0, "corrupt_answer");
-        declare(queries, "give_up");
-        declare(answers && faults.failed_queries > 0, "fail_query");
-        declare(publications, "publish");
-        declare(
-            publications && faults.failed_publications > 0,
-            "fail_publish",
-        );
-        for name in self.protocol.tick_names() {
-            declare(true, name);
-        }
-        declare(faults.crashes > 0, "crash");
-        for name in &self.crash_points {
-            declare(faults.crashes > 0, name);
-        }
-        declare(stops && faults.data_losses > 0, "lose_data");
-        declare(faults.closes > 0, "close");
-        declare(peers && faults.partitions > 0, "partition");
-        declare(peers && faults.partitions > 0, "heal");
-        declare(faults.data_losses > 0 && self.outages.backups > 0, BACK_UP);
-        declare(has_stopped_nodes && self.outages.deaths > 0, DIE);
-        declare(peers && self.outages.one_way_links > 0, CUT_LINK);
-        kinds
+        let calls = self
+            .program_calls()
+            .map(|call| self.protocol.call_name(call));
+        let kinds: [(bool, &[&str]); 21] = [
+            (has_stopped_nodes, &["start"]),
+            (true, &Vec::from_iter(calls)),
+            (peers, &["deliver"]),
+            (peers && faults.duplicates > 0, &["duplicate"]),
+            (peers && faults.losses > 0, &["lose"]),
+            (peers && faults.damages > 0, &self.protocol.damage_names()),
+            (answers, &["answer"]),
+            (answers && faults.corrupt_answers > 0, &["corrupt_answer"]),
+            (queries, &["give_up"]),
+            (answers && faults.failed_queries > 0, &["fail_query"]),
+            (publications, &["publish"]),
+            (
+                publications && faults.failed_publications > 0,
+                &["fail_publish"],
+            ),
+            (true, &self.protocol.tick_names()),
+            (faults.crashes > 0, &["crash"]),
+            (faults.crashes > 0, &self.crash_points),
+            (stops && faults.data_losses > 0, &["lose_data"]),
+            (faults.closes > 0, &["close"]),
+            (peers && faults.partitions > 0, &["partition", "heal"]),
+            (
+                faults.data_losses > 0 && self.outages.backups > 0,
+                &[BACK_UP],
+            ),
+            (has_stopped_nodes && self.outages.deaths > 0, &[DIE]),
+            (peers && self.outages.one_way_links > 0, &[CUT_LINK]),
+        ];
+        possible_kinds(&kinds, self.excluded_kinds())
     }
+}
+
+/// Returns the distinct kinds of the groups whose flag is set, except the `excluded` ones.
+fn possible_kinds(groups: &[(bool, &[&'static str])], excluded: &[&str]) -> Vec<&'static str> {
+    let mut kinds = Vec::new();
+    for kind in groups
+        .iter()
+        .filter(|group| group.0)
+        .flat_map(|group| group.1)
+    {
+        if !kinds.contains(kind) && !excluded.contains(kind) {
+            kinds.push(*kind);
+        }
+    }
+    kinds
 }

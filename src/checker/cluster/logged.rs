@@ -103,7 +103,7 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    fn program_calls(&self) -> impl Iterator<Item = &P::Call> {
+    pub(super) fn program_calls(&self) -> impl Iterator<Item = &P::Call> {
         self.bounds.clients.iter().flat_map(|client| &client.calls)
     }
 

@@ -249,16 +249,14 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn logged_state(&self, state: &State<P>) -> Value {
-        let hosts = (0..).zip(&state.hosts);
-        let logged = hosts.map(|(node, host)| {
-            Some((
-                letter(node).to_string(),
-                self.protocol.logged(&host.written(&self.protocol))?,
-            ))
-        });
-        logged
-            .collect::<Option<Value>>()
-            .unwrap_or_else(|| self.readable(state))
+        let mut nodes = serde_json::Map::new();
+        for (node, host) in (0..).zip(&state.hosts) {
+            let Some(logged) = self.protocol.logged(&host.written(&self.protocol)) else {
+                return self.readable(state);
+            };
+            nodes.insert(letter(node).into(), logged);
+        }
+        nodes.into()
     }
 
     fn unreduced_actions(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {

@@ -1,12 +1,11 @@
 //! Renders a cluster's states and steps for counterexamples and diagrams.
 
-use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
 
 use serde_json::Value;
 
 use super::Cluster;
-use super::actions::{Action, ActionOf, letter};
+use super::actions::{Action, ActionOf, letter, link_text};
 use super::network::Packet;
 use super::outage::Outage;
 use super::protocol::{Cause, Protocol};
@@ -60,14 +59,13 @@ impl<P: Protocol> Cluster<P> {
                 P::message_text,
             ),
         };
-        let packet_text = |packet: &Packet<P::Message>| {
-            let message = message(&self.protocol, &packet.message);
-            format!("{message} {} -> {}", letter(packet.from), letter(packet.to))
-        };
-        let hosts = (0..).zip(&state.hosts);
-        let hosts =
-            hosts.map(|(node, host)| (letter(node).to_string(), self.shown_host(host, audience)));
+        let mut parts = Vec::new();
+        for (node, host) in (0..).zip(&state.hosts) {
+            parts.push((letter(node).to_string(), self.shown_host(host, audience)));
+        }
         let packets = state.network.packets().iter();
+        let packets =
+            packets.map(|it| link_text(&message(&self.protocol, &it.message), it.from, it.to));
         let calls = self.bounds.clients.iter().zip(&state.clients);
         let open = calls
             .filter(|(_, at)| at.waiting)
@@ -76,18 +74,14 @@ impl<P: Protocol> Cluster<P> {
                 let node = letter(program.node as u8);
                 Some(format!("{} at {node}", self.protocol.call_text(call)))
             });
-        let isolated = (0..state.hosts.len() as u8).filter(|node| state.isolated >> node & 1 == 1);
         let others = [
-            (readable::IN_FLIGHT, packets.map(packet_text).collect()),
-            (
-                "isolated",
-                isolated.map(|node| letter(node).to_string()).collect(),
-            ),
+            (readable::IN_FLIGHT, packets.collect()),
+            ("isolated", letters(state.isolated).into()),
             ("unanswered", open.collect()),
             ("history", history),
         ];
-        let others = others.map(|(name, part)| (name.to_owned(), part));
-        readable::parts(hosts.chain(others))
+        parts.extend(others.map(|(name, part)| (name.to_owned(), part)));
+        readable::parts(parts)
     }
 
     fn shown_host(&self, host: &Host<P>, audience: Audience) -> Value {
@@ -114,16 +108,12 @@ impl<P: Protocol> Cluster<P> {
             None => "no".to_owned(),
         };
         let backup = host.backup().filter(|_| self.outages.backups > 0);
-        let cut = (0..8).filter(|from| host.outages().cut_from >> from & 1 == 1);
         // A node whose whole state is durable has no separate memory.
         let memory = memory.or(lost).filter(|memory| *memory != disk);
         let mut shown = readable::parts([
             ("runs", runs.into()),
             ("backup", backup.map(disk_value).unwrap_or_default()),
-            (
-                "cut off from",
-                cut.map(|from| letter(from).to_string()).collect(),
-            ),
+            ("cut off from", letters(host.outages().cut_from).into()),
             (
                 "not synced",
                 host.unsynced().iter().map(write_text).collect(),
@@ -147,12 +137,10 @@ impl<P: Protocol> Cluster<P> {
     }
 
     pub(super) fn all_marks(&self, states: &[State<P>], actions: &[Action<P>]) -> Vec<Vec<Mark>> {
-        let mut sent = SendSteps::default();
-        sent.note(&states[0], 0);
         let mut all = Vec::new();
         for (step, (action, pair)) in actions.iter().zip(states.windows(2)).enumerate() {
             let mut marks = Vec::new();
-            self.mark(&sent, action, &mut marks);
+            self.mark(&states[..=step], action, &mut marks);
             let hosts = (0..).zip(pair[0].hosts.iter().zip(&pair[1].hosts));
             for (node, (before, after)) in hosts {
                 let writes = before != after
@@ -163,18 +151,18 @@ impl<P: Protocol> Cluster<P> {
                 }
             }
             all.push(marks);
-            sent.note(&pair[1], step + 1);
         }
         all
     }
 
-    fn mark(&self, sent: &SendSteps<P::Message>, action: &Action<P>, marks: &mut Vec<Mark>) {
+    /// Appends the marks of an action that is taken in the last of `states`.
+    fn mark(&self, states: &[State<P>], action: &Action<P>, marks: &mut Vec<Mark>) {
         let lane = |node: &u8| letter(*node).to_string();
         let travels = |kind, to: &u8, from: &u8, message: &P::Message, arrives: &P::Message| {
             Mark::new(kind, lane(to))
                 .from(lane(from))
                 .saying(self.protocol.displayed_message(arrives))
-                .sent(sent.after(*to, *from, message))
+                .sent(sent_at(states, *to, *from, message))
         };
         let at = |kind, node: &u8| Mark::new(kind, lane(node));
         let mark = match action {
@@ -221,7 +209,7 @@ impl<P: Protocol> Cluster<P> {
                     Some(Outage::Die { .. } | Outage::CutLink { .. }) => MarkKind::Fault,
                 };
                 if matches!(self.outage(action), None | Some(Outage::BackUpDuring(_))) {
-                    self.mark(sent, step, marks);
+                    self.mark(states, step, marks);
                 }
                 match self.actor(step) {
                     Some(node) => at(kind, &(node as u8)),
@@ -233,29 +221,19 @@ impl<P: Protocol> Cluster<P> {
     }
 }
 
-/// For each message in flight, the index of the step that sent it. Equal messages on a link share the oldest index.
-struct SendSteps<M>(BTreeMap<Packet<M>, usize>);
-
-impl<M> Default for SendSteps<M> {
-    fn default() -> Self {
-        Self(BTreeMap::new())
-    }
+/// Returns the names of the nodes in a bit mask.
+fn letters(nodes: u8) -> Vec<String> {
+    let nodes = (0..8).filter(|node| nodes >> node & 1 == 1);
+    nodes.map(|node| letter(node).into()).collect()
 }
 
-impl<M: Ord + Clone> SendSteps<M> {
-    fn note<P: Protocol<Message = M>>(&mut self, state: &State<P>, after: usize) {
-        let packets = state.network.packets();
-        self.0.retain(|packet, _| packets.contains(packet));
-        for packet in packets {
-            self.0.entry(packet.clone()).or_insert(after);
-        }
-    }
-
-    fn after(&self, to: u8, from: u8, message: &M) -> usize {
-        let message = message.clone();
-        let packet = Packet { to, from, message };
-        self.0.get(&packet).copied().unwrap_or_default()
-    }
+/// Returns the index of the state since which a message has been in flight, up to the last of `states`. Equal messages
+/// on a link share the oldest index.
+fn sent_at<P: Protocol>(states: &[State<P>], to: u8, from: u8, message: &P::Message) -> usize {
+    let is_equal = |it: &Packet<_>| (it.to, it.from, &it.message) == (to, from, message);
+    let lacks = |state: &State<P>| !state.network.packets().iter().any(is_equal);
+    let sent = states.iter().rposition(lacks).map_or(0, |at| at + 1);
+    if sent < states.len() { sent } else { 0 }
 }
 
 /// The alternate form (`{:#?}`) lists the nodes by name, the messages in flight and the history variables.
@@ -277,10 +255,9 @@ impl<P: Protocol> Debug for State<P> {
         }
         let packets = self.network.packets().iter();
         let packets = packets.map(|Packet { to, from, message }| {
-            Plain(format!("{message:?} {} -> {}", letter(*from), letter(*to)))
+            Plain(link_text(&format!("{message:?}"), *from, *to))
         });
-        let isolated = (0..self.hosts.len() as u8).filter(|node| self.isolated >> node & 1 == 1);
-        let isolated = isolated.map(|node| Plain(letter(node).to_string()));
+        let isolated = letters(self.isolated).into_iter().map(Plain);
         parts.entry(&format_args!("in flight"), &packets.collect::<Vec<_>>());
         parts.entry(&format_args!("isolated"), &isolated.collect::<Vec<_>>());
         parts.entry(&format_args!("history"), &self.ghost);

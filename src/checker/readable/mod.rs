@@ -13,7 +13,7 @@ mod tests;
 use std::cell::Cell;
 use std::fmt::Debug;
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 #[doc(hidden)]
 pub use changes::edits;
@@ -160,12 +160,19 @@ fn is_named_after(value: &Value, field: &str) -> bool {
 /// Builds an object from named values, omitting those that are null or empty.
 #[must_use]
 pub fn parts<K: Into<String>>(parts: impl IntoIterator<Item = (K, Value)>) -> Value {
-    parts.into_iter().filter(|(_, it)| !is_empty(it)).collect()
+    object_of(parts.into_iter().filter(|(_, it)| !is_empty(it)))
 }
 
 /// Builds an object from named values. Omits null and empty values, except inside [`lossless`].
 fn object<K: Into<String>>(fields: impl IntoIterator<Item = (K, Value)>) -> Value {
-    fields.into_iter().filter(|(_, it)| is_kept(it)).collect()
+    object_of(fields.into_iter().filter(|(_, it)| is_kept(it)))
+}
+
+/// Builds an object by insertion. `collect` would compile a sort for each type of iterator.
+fn object_of<K: Into<String>>(fields: impl Iterator<Item = (K, Value)>) -> Value {
+    let mut object = Map::new();
+    object.extend(fields.map(|(name, value)| (name.into(), value)));
+    object.into()
 }
 
 fn is_kept(value: &Value) -> bool {
