@@ -62,11 +62,22 @@ impl TwoPhase {
         ones * bits
     }
 
+    /// Returns whether every manager has committed.
+    pub fn all_commit(&self, state: &State) -> bool {
+        self.all_are(state, COMMITTED)
+    }
+
+    /// Returns whether every manager has aborted.
+    pub fn all_abort(&self, state: &State) -> bool {
+        self.all_are(state, ABORTED)
+    }
+
     fn all_are(&self, state: &State, phase: u64) -> bool {
         state.0 & self.each(PHASE) == self.each(phase)
     }
 
-    fn is_consistent(&self, state: &State) -> bool {
+    /// Returns whether no manager has committed while another has aborted.
+    pub fn is_consistent(&self, state: &State) -> bool {
         let over = state.0 >> 1 & self.each(1);
         let aborted = over & state.0;
         aborted == 0 || aborted == over
@@ -200,12 +211,8 @@ impl Checkable for TwoPhase {
     fn claims(&self) -> Vec<Claim<Self>> {
         vec![
             Claim::always("consistent", TwoPhase::is_consistent),
-            Claim::sometimes("all_commit", |model: &TwoPhase, state| {
-                model.all_are(state, COMMITTED)
-            }),
-            Claim::sometimes("all_abort", |model: &TwoPhase, state| {
-                model.all_are(state, ABORTED)
-            }),
+            Claim::sometimes("all_commit", TwoPhase::all_commit),
+            Claim::sometimes("all_abort", TwoPhase::all_abort),
         ]
     }
 }
