@@ -1,5 +1,7 @@
 //! Measures the checker's cost per state as the state space grows.
 
+#![expect(deprecated, reason = "measures the search without the audit")]
+
 use std::hint::black_box;
 
 use classics::grid::Grid;

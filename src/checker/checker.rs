@@ -9,11 +9,14 @@
 use serde_json::Value;
 
 use crate::counterexample::{rerun, walk};
-use crate::engine::run::Search;
 use crate::engine::{self, shape, simulation};
 use crate::model::Description;
-use crate::search::backend::Backend;
 
+#[cfg(feature = "distributed")]
+#[expect(deprecated, reason = "keeps the public path")]
+pub use crate::compat::check_distributed;
+#[expect(deprecated, reason = "keeps the public path")]
+pub use crate::compat::{check, check_on_disk};
 pub use crate::counterexample::explanation::{Explained, Explanation, Saved};
 pub use crate::counterexample::format::{CORRECT, Counterexample, SCHEMA, Step};
 pub use crate::counterexample::rerun::{Reproduction, Rerun, RerunVerdict, Trial};
@@ -45,51 +48,6 @@ pub use crate::search::progress::Estimate;
 /// A deprecated alias of [`SearchError`].
 #[deprecated(note = "renamed to `SearchError`")]
 pub type DiskError = SearchError;
-
-/// Checks every property of `model`.
-pub fn check<M: Checkable>(
-    model: &M,
-    job: Job<'_>,
-    limits: &Limits,
-    observer: &dyn Observer,
-) -> Outcome {
-    Search::new(job, limits, observer).outcome_in_memory(&Description::of(model))
-}
-
-/// Checks every property of `model` with the search's data on disk, for a state space that exceeds [`Limits::memory`]
-/// or a resumable run. [`Limits::max_states`] ends the search before the round that would exceed it.
-///
-/// # Errors
-///
-/// If the files cannot be opened, or are the checkpoint of another search. A full disk is a limit, not an error.
-pub fn check_on_disk<M: Checkable>(
-    model: &M,
-    job: Job<'_>,
-    limits: &Limits,
-    disk: &Disk,
-    observer: &dyn Observer,
-) -> Result<Outcome, SearchError> {
-    let backend = Backend::Disk(disk.clone());
-    Search::new(job, limits, observer).outcome(&Description::of(model), &backend)
-}
-
-/// Checks every property of `model` in a distributed search, with other processes that make the same call. If one
-/// process reaches a limit, all of them stop.
-///
-/// # Errors
-///
-/// If a process is lost or runs another search, or a checkpoint cannot be used. All later searches then fail too.
-#[cfg(feature = "distributed")]
-pub fn check_distributed<M: Checkable>(
-    model: &M,
-    job: Job<'_>,
-    limits: &Limits,
-    process: &Process,
-    observer: &dyn Observer,
-) -> Result<Outcome, SearchError> {
-    let backend = Backend::Distributed(process.clone());
-    Search::new(job, limits, observer).outcome(&Description::of(model), &backend)
-}
 
 /// Runs random walks until an invariant is violated or, for a variant, until all expected invariants are. Only the
 /// thread count, timeout and interrupt of the limits apply.

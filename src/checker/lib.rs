@@ -24,6 +24,7 @@ mod breadth_first;
 pub mod check;
 pub mod checker;
 pub mod cluster;
+mod compat;
 #[cfg(feature = "logs")]
 pub mod conformance;
 mod counterexample;

@@ -1,5 +1,7 @@
 //! Toy models of tanks that are filled and drained. Each gives `concord check` a different outcome.
 
+#![expect(deprecated, reason = "covers `Family`")]
+
 use concord::models::checker::{Bounds, Checkable, Claim, Fairness, Goal, Mark, MarkKind};
 use concord::models::registry::{
     Budget, Family, NotExpressible, Origin, Property, Status, Subject, System, Variant,

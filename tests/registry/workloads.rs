@@ -1,5 +1,7 @@
 //! Tests that generations fix defects T-3 and T-4: their workloads violate no property of the counter.
 
+#![expect(deprecated, reason = "`check` takes a borrowed model")]
+
 use concord::systems::counter::Commit;
 
 use concord::models::checker::{self, Job, Limits, Verdict};

@@ -602,7 +602,7 @@ impl<M: Searchable> Check<M> {
     ///
     /// # Errors
     ///
-    /// Fails in the same cases as [`check_on_disk`](crate::checker::check_on_disk).
+    /// If the files cannot be opened, or are the checkpoint of another search. A full disk is a limit, not an error.
     pub fn run_on_disk(self, disk: &Disk) -> Result<Checked<M>, SearchError> {
         self.run_on(&Backend::Disk(disk.clone()))
     }
@@ -611,7 +611,7 @@ impl<M: Searchable> Check<M> {
     ///
     /// # Errors
     ///
-    /// Fails in the same cases as [`check_distributed`](crate::checker::check_distributed).
+    /// If a process is lost or runs another search, or a checkpoint cannot be used. All later searches then fail too.
     #[cfg(feature = "distributed")]
     pub fn run_distributed(self, process: &Process) -> Result<Checked<M>, SearchError> {
         self.run_on(&Backend::Distributed(process.clone()))

@@ -1,13 +1,13 @@
 //! The registry of systems, models and variants, which the command, the reports and the tests use.
 
 mod baseline;
-mod family;
 mod list;
 pub(crate) mod named;
 mod names;
-mod subject;
+pub(crate) mod subject;
 #[cfg(test)]
 mod tests;
+mod variant_of;
 
 use std::io::{self, BufRead, Seek};
 
@@ -32,10 +32,12 @@ use crate::search::disk::Disk;
 use crate::search::distributed::Process;
 use crate::search::limits::{Limits, Observer};
 
+#[expect(deprecated, reason = "keeps the public path")]
+pub use crate::compat::registry::{Family, family};
 pub use crate::model::Property;
-pub use family::{Family, VariantOf, family};
 pub use list::{ListedModel, ListedProperty, ListedSystem, Listing};
 pub use names::{Target, names, resolve, targets};
+pub use variant_of::VariantOf;
 
 /// The size of the state space to explore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -228,7 +230,7 @@ pub trait Subject: Send + Sync {
     ///
     /// # Errors
     ///
-    /// As [`crate::checker::check_on_disk`].
+    /// As [`Check::run_on_disk`](crate::Check::run_on_disk).
     fn check_on_disk(
         &self,
         _variant: Option<&str>,
@@ -244,7 +246,7 @@ pub trait Subject: Send + Sync {
     ///
     /// # Errors
     ///
-    /// As [`crate::checker::check_distributed`].
+    /// As [`Check::run_distributed`](crate::Check::run_distributed).
     #[cfg(feature = "distributed")]
     fn check_distributed(
         &self,

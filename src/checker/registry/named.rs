@@ -26,7 +26,7 @@ use crate::search::limits::{Limits, Observer};
 pub struct Named {
     pub(super) name: &'static str,
     pub(super) summary: &'static str,
-    pub(super) properties: Vec<Property>,
+    pub(crate) properties: Vec<Property>,
     pub(super) variants: Vec<Variant>,
     quick: Source,
     full: Option<Source>,

@@ -1,5 +1,6 @@
 //! Tests of the registry, on a system of one small model.
 
+#![expect(deprecated, reason = "covers `Family`")]
 #![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
 
 use std::io::{self, Read as _, Write as _};

@@ -1,5 +1,7 @@
 //! Tests of the cluster model, with a replicated register as the protocol.
 
+#![expect(deprecated, reason = "`check` takes a borrowed model")]
+
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use concord_checker::checker::{Checkable, Claim, Job, Limits, Verdict, check};

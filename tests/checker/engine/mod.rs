@@ -1,5 +1,7 @@
 //! Tests of the search, on models small enough to be obvious.
 
+#![expect(deprecated, reason = "`check` takes a borrowed model")]
+
 mod builder;
 mod clusters;
 mod differential;

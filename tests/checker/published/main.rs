@@ -1,5 +1,6 @@
 //! Tests that concord finds the published number of states of classic models, as stateright and Spin do.
 
+#![expect(deprecated, reason = "`check` takes a borrowed model")]
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
 mod outgrown;

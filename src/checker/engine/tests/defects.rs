@@ -1,6 +1,8 @@
 //! Tests that every bug injected into the search is detected, by comparison with stateright or by the sample of
 //! transitions that each run recomputes.
 
+#![expect(deprecated, reason = "`check` takes a borrowed model")]
+
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::fixtures::cluster::{bounds, claims};

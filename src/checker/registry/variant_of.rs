@@ -1,0 +1,56 @@
+//! Variants as changes to a correct model.
+
+use super::{Status, Variant};
+
+/// Turns the correct model into a variant.
+type Mutation<M> = Box<dyn Fn(&mut M) + Send + Sync>;
+
+/// A variant of a model of type `M`, with the function that derives it from the correct model.
+pub struct VariantOf<M> {
+    pub(crate) variant: Variant,
+    pub(crate) make: Mutation<M>,
+}
+
+impl<M> VariantOf<M> {
+    /// Creates a variant that reproduces known defects, as [`Variant::upstream`] does. `make` modifies the correct
+    /// model of the quick budget.
+    pub fn upstream(
+        name: &'static str,
+        ids: &'static [&'static str],
+        violates: &'static [&'static str],
+        status: Status,
+        statement: &'static str,
+        make: impl Fn(&mut M) + Send + Sync + 'static,
+    ) -> Self {
+        VariantOf {
+            variant: Variant::upstream(name, ids, violates, status, statement),
+            make: Box::new(make),
+        }
+    }
+
+    /// Creates a variant with a seeded bug. `make` modifies the correct model of the quick budget.
+    pub fn mutant(
+        name: &'static str,
+        violates: &'static [&'static str],
+        statement: &'static str,
+        make: impl Fn(&mut M) + Send + Sync + 'static,
+    ) -> Self {
+        VariantOf {
+            variant: Variant::mutant(name, violates, statement),
+            make: Box::new(make),
+        }
+    }
+
+    /// Replaces the properties that the variant must violate.
+    #[must_use]
+    pub fn violating(mut self, violates: &'static [&'static str]) -> Self {
+        self.variant.violates = violates;
+        self
+    }
+
+    /// Returns the variant's documentation.
+    #[must_use]
+    pub fn variant(&self) -> &Variant {
+        &self.variant
+    }
+}
