@@ -197,6 +197,8 @@ fn checker_folders_import_only_from_lower_layers() {
         "crdt",
         "registry",
     ];
+    // `compat` is imported only to re-export its items under their old paths.
+    const SHARED_FILES: [&str; 4] = ["breadth_first", "compat", "digest", "reads"];
     for (at, layer) in LAYERS.iter().enumerate() {
         let folder = root("src/checker").join(layer);
         for (path, text) in sources(&folder) {
@@ -206,7 +208,7 @@ fn checker_folders_import_only_from_lower_layers() {
             }
             let code = text.lines().filter(|line| !line.trim().starts_with("//"));
             for import in code.flat_map(|line| line.split("crate::").skip(1)) {
-                let mut allowed = LAYERS[..=at].iter().chain(&["digest"]);
+                let mut allowed = LAYERS[..=at].iter().chain(&SHARED_FILES);
                 assert!(
                     allowed.any(|lower| import.starts_with(lower)),
                     "{}: crate::{import}",
