@@ -51,7 +51,10 @@ fn the_state_of_each_model_holds_the_core() {
 
     // Other models hold the core in a field.
     for (model, field) in [
-        ("models/counter/reads.rs", "machine: Arc<State<Text<u32>>>"),
+        (
+            "models/counter/reference/reads.rs",
+            "machine: Arc<State<Text<u32>>>",
+        ),
         (
             "models/stats/repositories.rs",
             "type Core = State<Text<u32>>;",

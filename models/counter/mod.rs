@@ -1,36 +1,19 @@
-//! Models of the replicated counter: clusters of replicas, state transfer, reads within one process, and comparisons
-//! with reference implementations.
+//! Models of the replicated counter. Those in `node/` check the core that nodes run, and those in `reference/` check the
+//! reference core.
 //!
 //! A *bump* is one increment or decrement. Each node adds its bumps to its own *sub-counters*, one per key, direction
 //! and generation, and a read sums all sub-counters.
 
-mod calls;
-mod causes;
-mod crdt;
-mod grouped;
-mod oracle;
-mod properties;
-mod protocol;
-mod reads;
-mod store;
-mod three_writers;
-mod transfer;
-mod variants;
+mod node;
+mod reference;
 pub mod workload;
 
-use concord_systems::counter::{Acknowledged, Commit, Strategies, trace};
+use concord_systems::counter::trace;
 use concord_systems::replay::Replayed;
 
-use crate::check::{Check, model_with};
-use crate::checker::claims;
-use crate::cluster::{ClientProgram, ClusterBounds, Publications};
-use crate::lockstep;
-use crate::merkle::pair;
-use crate::registry::{Budget, NotExpressible, Source, Subject, System};
+use crate::registry::{NotExpressible, Source, Subject, System};
 
-use properties::{Cluster, properties};
-
-pub use protocol::{Call, Counter, Generations};
+pub use reference::{Call, Counter, Generations, cluster};
 
 /// The registry entry of the counter system.
 pub const SYSTEM: System = System {
@@ -63,143 +46,10 @@ pub const SYSTEM: System = System {
 };
 
 fn models() -> Vec<Box<dyn Subject>> {
-    let model = |name, build: fn(Budget) -> Cluster, variants| {
-        let check = move |budget| Check::declared(build(budget)).documented(properties);
-        model_with(name, check, variants)
-    };
-    let models = [
-        model("counter/replicated", replicated, variants::replicated()),
-        model("counter/recovery", recovery, variants::recovery()),
-        model("counter/restarts", restarts, variants::restarts()),
-        model("counter/fetches", fetches, variants::fetches()),
-        model("counter/publication", publication, variants::publication()),
-        model("counter/grouped", grouped, variants::grouped()),
-        model("counter/deferred", deferred, variants::deferred()),
-        model_with(
-            "counter/reads",
-            |budget| Check::declared(reads::correct(budget)).documented(reads::properties),
-            reads::variants(),
-        ),
-        lockstep::model::<calls::Calls>(),
-        lockstep::model::<store::Replica>(),
-        model_with(
-            "counter/three_writers",
-            three_writers::check,
-            variants::three_writers(),
-        ),
-    ];
-    models
-        .into_iter()
-        .chain(transfer::models())
-        .chain([crdt::model()])
-        .map(Into::into)
-        .collect()
+    let models = reference::models().into_iter().chain(node::models());
+    models.map(Into::into).collect()
 }
 
 fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
     trace::replay(source)
-}
-
-const UP: Call = Call::Increment(0);
-const DOWN: Call = Call::Decrement(0);
-
-type Bounds = ClusterBounds<Counter>;
-
-/// Returns the correct counter with all its properties, for a workload of your own.
-#[must_use]
-pub fn cluster(commit: Commit, bounds: Bounds) -> Cluster {
-    let counter = Counter {
-        strategies: Strategies {
-            commit,
-            ..Strategies::CORRECT
-        },
-        contract: commit,
-        generations: Generations::Fresh,
-        syncs: true,
-        fair: true,
-    };
-    Cluster::new(counter, bounds, |cluster| claims(properties(cluster)))
-}
-
-fn replicated(budget: Budget) -> Cluster {
-    let mut bounds = pair(&[(0, &[UP, UP]), (1, &[DOWN])]);
-    bounds.faults.crashes = 1;
-    bounds.faults.losses = 1;
-    bounds.faults.duplicates = 1;
-    if budget == Budget::Full {
-        bounds.replicas = 3;
-        bounds.clients = ClientProgram::of(&[(0, &[UP]), (1, &[DOWN])]);
-        bounds.faults.failed_queries = 1;
-    }
-    cluster(Commit::EachBump, bounds)
-}
-
-fn recovery(budget: Budget) -> Cluster {
-    let writes: &[Call] = match budget {
-        Budget::Quick => &[UP, UP],
-        Budget::Full => &[UP, UP, UP],
-    };
-    let mut bounds = pair(&[(0, writes), (1, &[UP])]);
-    bounds.faults.crashes = 1;
-    bounds.faults.data_losses = 1;
-    cluster(Commit::EachBump, bounds)
-}
-
-/// Returns a cluster in which a restarted node keeps the generation recorded in its store.
-fn restarts(budget: Budget) -> Cluster {
-    let mut restarts = recovery(budget);
-    restarts.protocol.generations = Generations::OfStore;
-    restarts.protocol.strategies = restarts.protocol.strategies.resuming();
-    restarts
-}
-
-fn fetches(budget: Budget) -> Cluster {
-    let theirs: &[Call] = match budget {
-        Budget::Quick => &[],
-        Budget::Full => &[UP],
-    };
-    let mut bounds = pair(&[(0, &[UP, Call::Increment(1), UP]), (1, theirs)]);
-    bounds.faults.crashes = 1;
-    bounds.faults.failed_queries = 1;
-    bounds.faults.corrupt_answers = 1;
-    cluster(Commit::EachBump, bounds)
-}
-
-fn publication(budget: Budget) -> Cluster {
-    let last: &[Call] = match budget {
-        Budget::Quick => &[UP],
-        Budget::Full => &[UP, Call::Increment(1)],
-    };
-    let mut bounds = pair(&[(0, &[DOWN, UP]), (0, last)]);
-    bounds.publications = Publications::Awaited;
-    bounds.faults.failed_publications = 1;
-    bounds.faults.partitions = 1;
-    cluster(Commit::EachBump, bounds)
-}
-
-/// Returns a cluster with grouped commits: each update returns once it is flushed, and clients share flushes.
-fn grouped(budget: Budget) -> Cluster {
-    let bounds = committed_later(budget, &[(0, &[UP, UP]), (0, &[Call::Decrement(1)])], 0);
-    cluster(Commit::Grouped(Acknowledged::Flushed), bounds)
-}
-
-/// Returns a cluster with deferred commits: updates return at once, and a timer or a client's call flushes them.
-fn deferred(budget: Budget) -> Cluster {
-    let calls = [UP, Call::Decrement(1), Call::Flush, UP];
-    let bounds = committed_later(budget, &[(0, &calls)], 1);
-    cluster(Commit::Grouped(Acknowledged::Counted), bounds)
-}
-
-/// Returns the bounds for grouped commits: `clients` on node a, and one client on node b in the full budget.
-fn committed_later(budget: Budget, clients: &[(usize, &[Call])], duplicates: u8) -> Bounds {
-    let mut bounds: Bounds = pair(clients);
-    bounds.faults.crashes = 1;
-    match budget {
-        Budget::Quick => {
-            bounds.faults.losses = 1;
-            bounds.faults.duplicates = duplicates;
-        }
-        Budget::Full => bounds.clients.extend(ClientProgram::of(&[(1, &[DOWN])])),
-    }
-    bounds
 }

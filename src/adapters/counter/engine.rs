@@ -15,7 +15,7 @@ use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{self, Disk, Write};
 
 use super::archive::ExtraWrite;
-use super::exchange::{Progress, Source, walk};
+use super::compat::{Progress, Source, walk};
 use super::failure::{Applied, CallError};
 use super::network::{Address, Ids, Network};
 use super::storage::Storage;

@@ -1,12 +1,12 @@
 //! The replicated counter, made durable in an embedded database.
 //!
-//! [`Counter`] is for one thread, [`SharedCounter`] is for many, and a [`Node`] also replicates with peers.
+//! [`SharedCounter`] runs the current core for all threads of a process, and a [`Node`] also replicates it with peers.
+//! [`Counter`] runs the reference core on one thread, and keeps a block for every increment.
 
 mod archive;
 mod commit;
-mod durable;
+mod compat;
 mod engine;
-mod exchange;
 mod failure;
 mod generation;
 mod network;
@@ -17,7 +17,7 @@ mod ticket;
 mod writer;
 
 pub use commit::CommitError;
-pub use durable::Counter;
+pub use compat::Counter;
 pub use failure::{Applied, CallError, OpenError};
 pub use network::{Address, Ids, Network, Offline, Unreachable};
 pub use node::{

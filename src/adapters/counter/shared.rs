@@ -16,8 +16,8 @@ use concord_systems::merkle::{self, Disk, Exchanged, Write};
 
 use super::archive::Archive;
 use super::commit::{Commit, CommitError, Timer};
+use super::compat::{Progress, Source, blocks_below, fetched};
 use super::engine::{Engine, Retention, Signals, TicketState};
-use super::exchange::{Progress, Source, blocks_below, fetched};
 use super::failure::{CallError, OpenError};
 use super::generation::{self, fit};
 use super::network::{Address, Ids, Network};

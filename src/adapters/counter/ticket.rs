@@ -20,7 +20,7 @@ use crate::error::Error;
 /// The key of the record in the table `meta` that holds the resume ticket: the generation, then the secret.
 const TICKET: &str = "ticket";
 
-/// The key of the record in the table `meta` where release ce9eec1 stored its generation, without a ticket.
+/// The key of the record in the table `meta` where storage format 2 kept its generation, without a ticket.
 const UNPROVED: &str = "generation";
 
 /// The directory for ticket secrets: an in-memory file system on Linux. Without it, every start begins a new

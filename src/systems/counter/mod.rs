@@ -1,31 +1,28 @@
-//! A PN-counter on a Merkle-CRDT key-value store. Each process writes its own sub-counters, under a unique id called
-//! its *generation*.
+//! A replicated PN-counter. Each process writes its own sub-counters, under a unique id called its *generation*.
 //!
-//! With [`Strategies::CORRECT`] and honest writers, replicas converge, and an acknowledged bump (increment or
-//! decrement) is lost only with the last disk that holds it (CTR-S1 to S15, CTR-L1 to L4). With grouped commits
-//! ([`Commit::Grouped`]), this holds for bumps that a completed flush covers. It assumes that generations are never
-//! reused, that addresses are collision-free, and that a block held by a running replica can eventually be fetched.
-//! Spec: `docs/spec/counter.md`. Models: `counter/*`.
+//! **Nodes run [`transfer::Replica`]**, behind the thread-safe counts of [`shell`]. [`State`] is the reference core: it
+//! stores the same entries with one Merkle-CRDT block per change, as upstream does.
 //!
-//! [`State`] writes one block per change, as upstream does. [`transfer`] replicates the same entries without history.
+//! With honest writers, replicas converge, and an acknowledged bump (increment or decrement) is lost only with the last
+//! disk that holds it (CTR-S1 to S15, CTR-L1 to L4). With grouped commits, this holds for bumps that a completed flush
+//! covers. Both cores assume that generations are never reused. The reference core also needs
+//! [`Strategies::CORRECT`], collision-free addresses, and that a block held by a running replica can eventually be
+//! fetched. Spec: `docs/spec/counter.md`. Models: `counter/*`.
 
 mod dense;
-mod faulty;
-mod flush;
-mod message;
+mod reference;
 pub mod shell;
 mod space;
-mod state;
-mod step;
-mod strategy;
 pub mod trace;
 pub mod transfer;
 
 pub use dense::Totals;
-pub use message::{CallId, Direction, Failure, Input, MAX_AMOUNT, Output, QueryEnd};
-pub use space::{DataKey, Generation, Place, Small, SmallAddress, SmallKey, Space, Text};
-pub use state::State;
-pub use strategy::{
+pub use reference::message::{CallId, Failure, Input, Output, QueryEnd};
+pub use reference::state::State;
+pub use reference::strategy::{
     Acknowledged, ClosedReads, Commit, Difference, EmptyRead, FlushedTotal, Fold, Isolation, Lock,
     PublishFailure, Snapshot, Strategies, TotalSource,
+};
+pub use space::{
+    DataKey, Direction, Generation, MAX_AMOUNT, Place, Small, SmallAddress, SmallKey, Space, Text,
 };

@@ -17,7 +17,29 @@ use crate::merkle::key::norm;
 use crate::merkle::value::{Bytes, decode, encode};
 use crate::merkle::{Block, Ids};
 
-use super::message::Direction;
+/// The maximum amount of one increment or decrement on a node. It keeps a few mistaken requests from wrapping a sum
+/// (CTR-7).
+pub const MAX_AMOUNT: u64 = 1 << 40;
+
+/// The direction of a bump (an increment or a decrement), which selects one of a counter's two sums.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Direction {
+    /// An increment; key segment `incr`.
+    Incr,
+    /// A decrement; key segment `decr`.
+    Decr,
+}
+
+impl Direction {
+    /// Returns `incr` or `decr`, the direction's path segment in a store key (CTR-3).
+    pub const fn segment(self) -> &'static str {
+        match self {
+            Self::Incr => "incr",
+            Self::Decr => "decr",
+        }
+    }
+}
 
 /// A key space: how the store keys of sub-counters are built and parsed (CTR-2 to CTR-4), and how totals are encoded.
 pub trait Space: Ids {

@@ -4,8 +4,6 @@
 //! node that lost its store gets its counts back from its peers. The store must belong to this node alone. This module
 //! decides only when timers fire and which peer is asked first; see section 12 of `docs/spec/counter.md`.
 
-mod block_peers;
-mod blocks;
 mod posts;
 mod recorder;
 mod requests;
@@ -30,6 +28,7 @@ use concord_systems::merkle::Exchanged;
 use thiserror::Error;
 
 use super::commit::CommitError;
+use super::compat::announcement;
 use super::engine::Retention;
 use super::failure::{CallError, OpenError};
 use super::network::{Address, Ids, Network, Unreachable};
@@ -40,13 +39,13 @@ use crate::error::Error;
 use crate::merkle::MerkleTables;
 use crate::peers::{self, Identity, Link, Peer, Peers, PeersError, Served, Upgrade};
 use crate::threads::{Stop, locked, spawn};
-use blocks::announcement;
 use recorder::Recorder;
 use requests::TracedCounter;
 use wire::Handshake;
 
 pub use posts::{PostError, Posts};
 pub use requests::{RequestError, Requests};
+pub(super) use transfer::Session;
 
 /// The configuration of a [`Node`].
 #[derive(Debug)]
@@ -74,7 +73,7 @@ pub struct Options {
     /// [`Counter::resume`](crate::Counter::resume).
     pub resume: bool,
     /// Whether the node writes a block for every change and never prunes. By default it writes blocks only while a peer
-    /// of release ce9eec1 is connected.
+    /// that speaks only the block protocol is connected.
     pub keep_blocks: bool,
     /// The file to write a trace to, if any. It records only requests made through [`Node::requests`] and
     /// [`Node::posts`].
@@ -171,14 +170,14 @@ pub enum NodeError {
 #[derive(Debug, Default)]
 pub struct Traffic {
     announced: AtomicU64,
-    heard: AtomicU64,
-    dropped: AtomicU64,
+    pub(super) heard: AtomicU64,
+    pub(super) dropped: AtomicU64,
     merged: AtomicU64,
     unfetched: AtomicU64,
-    queued: AtomicU64,
+    pub(super) queued: AtomicU64,
     entries_sent: AtomicU64,
     entries_received: AtomicU64,
-    behind: Mutex<BTreeMap<String, u64>>,
+    pub(super) behind: Mutex<BTreeMap<String, u64>>,
 }
 
 impl Traffic {
@@ -228,7 +227,7 @@ impl Traffic {
     }
 
     /// Records the result of an announcement by `sender`, or of a repair if `sender` is empty.
-    fn note(&self, sender: &str, exchanged: &Exchanged<Ids>) {
+    pub(super) fn note(&self, sender: &str, exchanged: &Exchanged<Ids>) {
         self.merged
             .fetch_add(exchanged.merged.len() as u64, Relaxed);
         let missing = exchanged.missing.len() as u64;
@@ -246,8 +245,8 @@ impl Traffic {
 /// The [`Network`] of a node's counter. It sends announcements without blocking.
 #[derive(Clone, Debug)]
 pub struct Announcer {
-    peers: Arc<Peers>,
-    traffic: Arc<Traffic>,
+    pub(super) peers: Arc<Peers>,
+    pub(super) traffic: Arc<Traffic>,
     /// The node's name, sent with every announcement so that peers know whom to fetch from.
     name: Arc<str>,
 }
@@ -262,23 +261,23 @@ pub struct Node {
     threads: Vec<JoinHandle<()>>,
 }
 
-struct Shared {
-    counter: Arc<NodeCounter>,
+pub(super) struct Shared {
+    pub(super) counter: Arc<NodeCounter>,
     trace: Option<Arc<Recorder>>,
-    announcer: Announcer,
+    pub(super) announcer: Announcer,
     incarnation: Incarnation,
     /// The number of peer connections opened so far; `ended_sessions` counts those that have ended.
     sessions: AtomicU64,
     ended_sessions: AtomicU64,
-    inbox: Inbox<Vec<u8>>,
+    pub(super) inbox: Inbox<Vec<u8>>,
     /// The earliest time at which the block log may be pruned.
-    prune_at: Mutex<Instant>,
-    has_met_block_peer: AtomicBool,
+    pub(super) prune_at: Mutex<Instant>,
+    pub(super) has_met_block_peer: AtomicBool,
     /// Announced blocks that no peer supplied, by their last announcer. They are requested again.
-    late: Mutex<BTreeMap<String, Vec<Address>>>,
-    limits: Limits,
-    stop: Stop,
-    tell: Arc<EventHandler>,
+    pub(super) late: Mutex<BTreeMap<String, Vec<Address>>>,
+    pub(super) limits: Limits,
+    pub(super) stop: Stop,
+    pub(super) tell: Arc<EventHandler>,
 }
 
 type EventHandler = dyn Fn(Event<'_>) + Send + Sync;
@@ -564,7 +563,7 @@ impl Upgrade for Service {
 }
 
 impl Announcer {
-    fn send(&self, blocks: &[Address]) {
+    pub(super) fn send(&self, blocks: &[Address]) {
         self.traffic.announced.fetch_add(1, Relaxed);
         self.peers.say(TOPIC, announcement(&self.name, blocks));
     }

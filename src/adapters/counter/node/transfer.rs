@@ -26,21 +26,21 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A guard that registers one peer connection with the replica. The node does not count as caught up until some
 /// connection with that peer has reported its progress (depth, CTR-25).
-pub(super) struct Session<'a> {
+pub(in crate::counter) struct Session<'a> {
     node: &'a Shared,
     peer: &'a str,
     number: u64,
 }
 
 impl<'a> Session<'a> {
-    pub(super) fn open(node: &'a Shared, peer: &'a str) -> Self {
+    pub(crate) fn open(node: &'a Shared, peer: &'a str) -> Self {
         let number = node.sessions.fetch_add(1, Relaxed);
         let session = Self { node, peer, number };
         session.set_depth(None);
         session
     }
 
-    pub(super) fn set_depth(&self, depth: Option<u8>) {
+    pub(crate) fn set_depth(&self, depth: Option<u8>) {
         let counter = &self.node.counter;
         counter
             .locked()
@@ -205,7 +205,7 @@ impl Shared {
     }
 
     /// Reports a failure of the store, unless it follows from an earlier one, and returns an error for the connection.
-    pub(super) fn fail(&self, error: &CallError) -> ConnectionError {
+    pub(crate) fn fail(&self, error: &CallError) -> ConnectionError {
         if !matches!(error, CallError::Stopped) {
             (self.tell)(Event::Failed(error));
         }

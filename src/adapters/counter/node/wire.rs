@@ -4,7 +4,7 @@ use concord_systems::counter::transfer::{
     Entries, Incarnation, Message, RangeDigest, Reply, Version,
 };
 
-/// The prefix of the handshake that switches a connection to state transfer. Release ce9eec1 treats the handshake as a
+/// The prefix of the handshake that switches a connection to state transfer. An older node treats the handshake as a
 /// request for an unknown block.
 const PROTOCOL: &[u8] = b"concord-state/1";
 

@@ -88,7 +88,7 @@ pub(crate) struct NodeArguments {
     #[arg(long)]
     resume: bool,
 
-    /// Write a block for every change and never prune, so that release ce9eec1 can still open the store.
+    /// Write a block for every change and never prune, so that the store stays readable as storage format 2.
     #[arg(long)]
     keep_blocks: bool,
 

@@ -15,10 +15,7 @@ use crate::merkle::value::Bytes;
 use crate::merkle::{self, Block, Disk, Exchanged, Memory, Write};
 use crate::replay::{self, Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 
-use super::message::{Direction, Failure, Input, Output};
-use super::space::{DataKey, Generation, Text};
-use super::state::State;
-use super::strategy::Strategies;
+use super::{DataKey, Direction, Failure, Generation, Input, Output, State, Strategies, Text};
 
 /// The identifier types of a replay: text keys, and blocks numbered in order of first appearance.
 pub type Ids = Text<u32>;

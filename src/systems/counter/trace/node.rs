@@ -11,16 +11,16 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
+use crate::counter::{
+    Acknowledged, DataKey, Direction, Generation, Input, MAX_AMOUNT, Output, Space as _, State,
+    Strategies, Text,
+};
 use crate::merkle::driver::{drive, exchange};
 use crate::merkle::trace::{read_node, read_nodes};
 use crate::merkle::value::{Bytes, decode};
 use crate::merkle::{self, Block, Disk, Entry};
 use crate::replay::{self, Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 
-use super::super::message::{Direction, Input, MAX_AMOUNT, Output};
-use super::super::space::{DataKey, Generation, Space as _, Text};
-use super::super::state::State;
-use super::super::strategy::{Acknowledged, Strategies};
 use super::{Ids, generation};
 
 pub(super) fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {

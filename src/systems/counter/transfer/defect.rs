@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-/// A seeded bug in state transfer. The variants in `models/counter/transfer` describe each one.
+/// A seeded bug in state transfer. The variants in `models/counter/node` describe each one.
 #[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Defect {

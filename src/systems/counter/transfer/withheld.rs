@@ -1,7 +1,7 @@
 //! Withheld entries: merged entries for which the log creates no block, because their writer's own block should arrive
 //! (CTR-29).
 //!
-//! A node of release ce9eec1 that resumes stops when it merges a new block of its own generation. The log therefore
+//! A node of the block protocol that resumes stops when it merges a new block of its own generation. The log therefore
 //! makes no block for an entry of such a node until it is clear that the original block will not arrive.
 
 use std::sync::Arc;

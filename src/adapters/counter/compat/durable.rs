@@ -1,4 +1,4 @@
-//! A durable counter: the core of `concord_systems::counter` over a database.
+//! A durable counter: the reference core of `concord_systems::counter` over a database.
 //!
 //! A bump (an increment or decrement) that returned `Ok` survives a crash of the process or the machine (see the table
 //! in section 4 of `docs/spec/counter.md`). Every error says whether the bump was applied. The generation must be fresh
@@ -14,13 +14,13 @@ use concord_systems::machine::Machine;
 use concord_systems::merkle::driver::{Backend, drive};
 use concord_systems::merkle::{self, Disk, Exchanged, Write};
 
-use super::archive::Archive;
 use super::exchange::blocks_below;
-use super::failure::{Applied, CallError, OpenError};
-use super::generation::{self, fit};
-use super::network::{Address, Ids, Network, Offline};
-use super::storage::load_with_blocks;
-use super::ticket;
+use crate::counter::archive::Archive;
+use crate::counter::failure::{Applied, CallError, OpenError};
+use crate::counter::generation::{self, fit};
+use crate::counter::network::{Address, Ids, Network, Offline};
+use crate::counter::storage::load_with_blocks;
+use crate::counter::ticket;
 use crate::database::Database;
 use crate::error::Error;
 use crate::merkle::MerkleTables;
@@ -28,7 +28,7 @@ use crate::merkle::codec::{encode_block, sha256};
 
 /// A durable counter for one thread (spec section 3). Each open starts a new incarnation of the node.
 ///
-/// It writes one block per increment and keeps them all. [`SharedCounter`](super::SharedCounter) does not.
+/// It writes one block per increment and keeps them all. [`SharedCounter`](crate::SharedCounter) does not.
 #[derive(Debug)]
 pub struct Counter<B = Database<MerkleTables<Ids>>>
 where

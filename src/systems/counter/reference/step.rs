@@ -1,11 +1,11 @@
 //! How a counter replica handles each input.
 
+use crate::counter::{Direction, Space};
 use crate::machine::Machine;
 use crate::merkle;
 
 use super::faulty;
-use super::message::{CallId, Direction, Failure, Input, Output, QueryEnd};
-use super::space::Space;
+use super::message::{CallId, Failure, Input, Output, QueryEnd};
 use super::state::{Pending, Publication, Read, State, Writer};
 use super::strategy::{ClosedReads, Commit, PublishFailure, Snapshot, TotalSource};
 
@@ -126,7 +126,7 @@ impl<S: Space> State<S> {
         self.store_step(input, outputs);
     }
 
-    pub(super) fn own_key(&self, direction: Direction, key: &S::DataKey) -> S::Key {
+    pub(in crate::counter) fn own_key(&self, direction: Direction, key: &S::DataKey) -> S::Key {
         if self.strategies.total == TotalSource::Events {
             return faulty::event_key(self, direction, key);
         }

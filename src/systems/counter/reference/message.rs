@@ -3,50 +3,25 @@
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::counter::{Direction, Space};
 use crate::merkle;
-
-use super::space::Space;
 
 /// The id of a call in progress. The caller chooses it, unique until the replica restarts.
 pub type CallId = u32;
-
-/// The maximum amount of one increment or decrement on a node. It keeps a few mistaken requests from wrapping a sum
-/// (CTR-7).
-pub const MAX_AMOUNT: u64 = 1 << 40;
-
-/// The direction of a bump (an increment or a decrement), which selects one of a counter's two sums.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Direction {
-    /// An increment; key segment `incr`.
-    Incr,
-    /// A decrement; key segment `decr`.
-    Decr,
-}
-
-impl Direction {
-    /// Returns `incr` or `decr`, the direction's path segment in a store key (CTR-3).
-    pub const fn segment(self) -> &'static str {
-        match self {
-            Self::Incr => "incr",
-            Self::Decr => "decr",
-        }
-    }
-}
 
 /// An input to a counter replica.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Input<S: Space> {
     /// A caller increments or decrements a counter by one (CTR-8). With grouped commits it is counted in memory, and
-    /// [`super::Acknowledged`] determines when the call returns.
+    /// [`crate::counter::Acknowledged`] determines when the call returns.
     Bump {
         call: CallId,
         /// Whether to increment or decrement.
         direction: Direction,
         key: S::DataKey,
         /// Whether reading this generation's stored total fails during this call. Used only by
-        /// [`super::TotalSource::ReadBack`].
+        /// [`crate::counter::TotalSource::ReadBack`].
         unreadable: bool,
     },
     /// A caller that keeps the counts itself reports this generation's total of a counter. Ignored after closing, or if
@@ -172,7 +147,7 @@ pub enum Failure {
     /// The store was closed before the call was done.
     #[error("the store is closed; nothing was applied")]
     Closed,
-    /// The counter that was read has no entries. Occurs only with [`super::EmptyRead::Error`].
+    /// The counter that was read has no entries. Occurs only with [`crate::counter::EmptyRead::Error`].
     #[error("the key has no entries; nothing was changed")]
     NotFound,
 }

@@ -1,5 +1,5 @@
-//! The block peer of the state-transfer models: a node that replicates by exchanging DAG blocks, as release ce9eec1
-//! does. It is connected to node `a`.
+//! The block peer of the state-transfer models: a node that speaks only the block protocol, and so runs the reference
+//! core. It is connected to node `a`.
 
 use std::convert::Infallible;
 use std::sync::Arc;

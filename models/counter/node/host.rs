@@ -17,7 +17,7 @@ pub(super) type Ids = Text<u64>;
 pub(super) const NAMES: [&str; 4] = ["a", "b", "c", "d"];
 
 /// Returns the content address of a block.
-pub(in crate::counter) fn address(block: &Block<Ids>) -> u64 {
+pub(super) fn address(block: &Block<Ids>) -> u64 {
     let bytes = block
         .key
         .bytes()
@@ -30,7 +30,7 @@ pub(in crate::counter) fn address(block: &Block<Ids>) -> u64 {
     )
 }
 
-pub(in crate::counter) fn generation(number: u8) -> Generation {
+pub(super) fn generation(number: u8) -> Generation {
     Generation(u128::from(number).to_be_bytes())
 }
 

@@ -6,7 +6,7 @@ use concord_systems::counter::transfer::{Config, Defect, Message, Replica, Updat
 use concord_systems::counter::{DataKey, Direction};
 use concord_systems::merkle::{Disk, SortedMap, Write};
 
-use super::transfer::host::{address, generation};
+use super::host::{address, generation};
 use crate::check::{Named, model_with};
 use crate::cluster::letter;
 use crate::crdt::{Convergence, ConvergenceModel, Delivery, Replicated, spec};

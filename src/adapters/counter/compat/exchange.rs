@@ -9,8 +9,8 @@ use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{self, Block, Disk, Exchanged, Fetched, Write};
 
 use super::durable::Counter;
-use super::failure::{Applied, CallError};
-use super::network::{Address, Ids, Network};
+use crate::counter::failure::{Applied, CallError};
+use crate::counter::network::{Address, Ids, Network};
 use crate::merkle::codec::{decode_block, sha256};
 
 impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
@@ -61,7 +61,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
 
 /// Steps an announcement or a repair until it needs a block that must be fetched, or ends. Returns its writes, which
 /// must become durable together before they are observable.
-pub(super) fn walk<E>(
+pub(crate) fn walk<E>(
     mut input: merkle::Input<Ids>,
     from: &mut impl Source,
     mut step: impl FnMut(merkle::Input<Ids>) -> Result<Vec<merkle::Output<Ids>>, E>,
@@ -88,7 +88,7 @@ pub(super) fn walk<E>(
 }
 
 /// Returns the bytes of a block and of the blocks below it, nearest first, up to `max_blocks`.
-pub(super) fn blocks_below(
+pub(crate) fn blocks_below(
     address: &Address,
     max_blocks: usize,
     find: impl Fn(&Address) -> Option<Vec<u8>>,

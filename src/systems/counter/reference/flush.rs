@@ -6,9 +6,10 @@
 //! one sync. Only then is it announced, and only then do the waiting calls return. The driver decides when to flush.
 //! Models: `counter/grouped`, `counter/deferred`.
 
+use crate::counter::{Direction, Space};
+
 use super::faulty;
-use super::message::{CallId, Direction, Failure, Output};
-use super::space::Space;
+use super::message::{CallId, Failure, Output};
 use super::state::{Flush, Pending, State, Writer};
 use super::step::returned;
 use super::strategy::{Acknowledged, Commit, FlushedTotal};

@@ -1,9 +1,9 @@
 //! The code paths of defective counters, kept separate from the correct code.
 
+use crate::counter::{Direction, Place, Space};
 use crate::merkle;
 
-use super::message::{CallId, Direction, Output, QueryEnd};
-use super::space::{Place, Space};
+use super::message::{CallId, Output, QueryEnd};
 use super::state::{Pending, Read, State, Writer};
 use super::step::returned;
 use super::strategy::{FlushedTotal, Fold, Lock, PublishFailure, Snapshot, TotalSource};

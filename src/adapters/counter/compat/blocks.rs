@@ -4,9 +4,9 @@ use std::collections::HashMap;
 
 use sha2::{Digest, Sha256};
 
-use super::Shared;
-use crate::counter::exchange::Source;
+use super::exchange::Source;
 use crate::counter::network::Address;
+use crate::counter::node::Shared;
 use crate::peers::Peers;
 
 /// The maximum number of blocks in one response.
@@ -16,7 +16,7 @@ const MOST_BLOCKS: u16 = 512;
 const MOST_BYTES: usize = 1 << 20;
 
 /// Encodes an announcement: one length byte, the sender's name, then the addresses.
-pub(super) fn announcement(name: &str, blocks: &[Address]) -> Vec<u8> {
+pub(crate) fn announcement(name: &str, blocks: &[Address]) -> Vec<u8> {
     let length = u8::try_from(name.len()).expect("a node has a name of up to 255 bytes");
     [&[length], name.as_bytes(), blocks.as_flattened()].concat()
 }
@@ -33,7 +33,7 @@ pub(super) fn announced(message: &[u8]) -> Option<(&str, Vec<Address>)> {
 impl Shared {
     /// Answers a block request, which is an address and a maximum count. The response holds that block and some of its
     /// ancestors, each prefixed by its length.
-    pub(super) fn serve_blocks(&self, question: &[u8]) -> Option<Vec<u8>> {
+    pub(crate) fn serve_blocks(&self, question: &[u8]) -> Option<Vec<u8>> {
         let (address, most) = question.split_first_chunk()?;
         let most = u16::from_be_bytes(most.try_into().ok()?).min(MOST_BLOCKS);
         let blocks = self.counter.blocks_below(address, most.into());

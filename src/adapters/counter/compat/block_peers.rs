@@ -1,5 +1,5 @@
-//! Replication with older peers that exchange only blocks, as release ce9eec1 does, and pruning of the block log once
-//! they are gone (CTR-26).
+//! Replication with peers that speak only the block protocol, and pruning of the block log once they are gone
+//! (CTR-26).
 
 use std::convert::Infallible;
 use std::sync::atomic::Ordering::Relaxed;
@@ -9,18 +9,17 @@ use concord_systems::broadcast::TOPIC;
 use concord_systems::merkle::Input;
 
 use super::blocks::{Fetcher, announced, announcement};
-use super::transfer::Session;
-use super::{Event, Shared};
 use crate::counter::engine::Retention;
 use crate::counter::failure::CallError;
 use crate::counter::network::{Address, Ids};
+use crate::counter::node::{Event, Session, Shared};
 use crate::net::tls::ConnectionError;
 use crate::peers::{Attempt, Link};
 use crate::threads::locked;
 
 impl Shared {
     /// Listens to a peer's announcements until the connection ends.
-    pub(super) fn hear_blocks(
+    pub(crate) fn hear_blocks(
         &self,
         peer: &str,
         attempt: &mut Attempt<'_>,
@@ -62,7 +61,7 @@ impl Shared {
     }
 
     /// Turns the block log on for a peer that begins to listen, and returns the announcement of its heads.
-    pub(super) fn greet_block_peer(&self) -> Option<Vec<u8>> {
+    pub(crate) fn greet_block_peer(&self) -> Option<Vec<u8>> {
         self.has_met_block_peer.store(true, Relaxed);
         self.postpone_pruning();
         let mut engine = self.counter.locked();
@@ -90,7 +89,7 @@ impl Shared {
     }
 
     /// Processes the queued announcements, until the node stops.
-    pub(super) fn merge_announcements(&self) -> Result<(), CallError> {
+    pub(crate) fn merge_announcements(&self) -> Result<(), CallError> {
         let traffic = &self.announcer.traffic;
         while let Ok(taken) = self.inbox.blocking_next(None) {
             let waiting = self.inbox.inspect(|channel| channel.pending().len());
@@ -105,7 +104,7 @@ impl Shared {
     }
 
     /// Prunes, repairs and re-announces periodically, until the node stops.
-    pub(super) fn run_timers(&self) -> Result<(), CallError> {
+    pub(crate) fn run_timers(&self) -> Result<(), CallError> {
         let mut last_announcement = Instant::now();
         let period = self.limits.repair.min(self.limits.reannounce);
         // By this age, every running peer has been dialed again.
@@ -160,7 +159,7 @@ impl Shared {
 
     /// Prunes the block log if it is kept only for peers, no announcement or repair is in progress, and `is_due`
     /// returns true.
-    pub(super) fn prune_if(&self, is_due: impl FnOnce() -> bool) -> Result<(), CallError> {
+    pub(crate) fn prune_if(&self, is_due: impl FnOnce() -> bool) -> Result<(), CallError> {
         let Ok(_exchange) = self.counter.exchange.try_lock() else {
             return Ok(());
         };

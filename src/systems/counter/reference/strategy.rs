@@ -108,8 +108,8 @@ choices! {
     Commit {
         /// Every increment or decrement is a separate write, durable before its call returns (CTR-8).
         EachBump,
-        /// Increments and decrements are counted in memory. A flush ([`super::Input::Flush`]) writes all changed totals
-        /// with one sync, and then the waiting calls return.
+        /// Increments and decrements are counted in memory. A [flush](crate::counter::Input::Flush) writes all changed
+        /// totals with one sync, and then the waiting calls return.
         Grouped(Acknowledged),
     }
     /// When an increment or decrement returns if commits are grouped.

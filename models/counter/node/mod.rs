@@ -1,12 +1,13 @@
-//! Models of state transfer, pruning and resuming (spec section 12), on the core that nodes run.
+//! Models of the core that nodes run, `transfer::Replica`: state transfer, pruning and resuming (spec section 12).
 //!
 //! Increment number `i` adds `2^i`. The sum on a disk is therefore a set of increments, and one that is lost or counted
 //! twice changes that set. A node restarts within the step that stops it: until it connects again, its peers cannot
 //! tell the difference.
 
 mod block_peer;
+mod crdt;
 mod display;
-pub(super) mod host;
+mod host;
 mod properties;
 mod transition;
 mod variants;
@@ -64,7 +65,7 @@ enum DriverBug {
     NeverPrunes,
 }
 
-pub(super) fn models() -> [Named; 4] {
+pub(super) fn models() -> [Named; 5] {
     let model = |name, build: fn(Budget) -> Transfer, variants| {
         let check = move |budget| {
             let check = Check::declared(build(budget)).documented(properties);
@@ -77,6 +78,7 @@ pub(super) fn models() -> [Named; 4] {
         model("counter/relay", relay, variants::relay()),
         model("counter/backups", backups, variants::backups()),
         model("counter/mixed", mixed, variants::mixed()),
+        crdt::model(),
     ]
 }
 
