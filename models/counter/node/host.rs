@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use concord_systems::counter::transfer::{
-    Config, Defect, Incarnation, Replica, Ticket, Update, Version,
+    Config, Defect, Incarnation, Replica, Retention, Ticket, Update, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation, Text};
 use concord_systems::merkle::driver::mixed;
@@ -145,9 +145,13 @@ impl Host {
             sum
         });
         self.cached_sum = sums.iter().sum();
-        let is_unused =
-            self.disk.log.heads.is_empty() && model.driver_bug != Some(DriverBug::NeverPrunes);
-        if is_unused || self.replica.has_stale_log() {
+        if model.driver_bug == Some(DriverBug::NeverPrunes) {
+            self.replica.keep_log(Retention::Permanent);
+        } else {
+            self.replica.keep_stored_log_for_peers();
+        }
+        // A real node defers the pruning of an unused log until its first write.
+        if self.replica.is_log_unused() || self.replica.has_stale_log() {
             self.prune();
         }
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::transfer::{Incarnation, Message};
+use concord_systems::counter::transfer::{Incarnation, Message, Retention};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
@@ -193,9 +193,8 @@ impl Model for Transfer {
                 peer.is_connected && peer.is_merged_by(host),
                 Action::Release,
             );
-            let is_exchanging = host.replica.blocks().is_exchanging();
             offer(
-                !peer.is_connected && is_logging && !is_exchanging,
+                !peer.is_connected && host.replica.may_prune(),
                 Action::Prune,
             );
             for end in [End::New, End::Old] {
@@ -239,7 +238,7 @@ impl Model for Transfer {
                 cluster.connect_blocks(true);
                 let host = cluster.host(0);
                 host.replica.block_peer_connected();
-                if !host.replica.is_logging() {
+                if host.replica.keep_log(Retention::ForPeers) {
                     host.export(usize::MAX);
                 }
             }
@@ -375,7 +374,7 @@ impl Cluster {
         let link = &mut self.links[link];
         link.is_open = false;
         // A late comparison changes nothing.
-        let has_entries = |message: &Arc<Message>| matches!(&**message, Message::Merge { entries, .. } if !entries.is_empty());
+        let has_entries = |message: &Arc<Message>| message.entry_count() > 0;
         if let Some(message) = link.in_flight.take().filter(has_entries) {
             link.late = Some((message, sender));
         }

@@ -7,7 +7,7 @@ use std::sync::{Arc, Condvar};
 
 use concord_systems::counter::shell::{Counted, Live};
 use concord_systems::counter::transfer::{
-    Entries, Incarnation, Message, Replica, Reply, Table as _, Ticket, Update,
+    Entries, Incarnation, Message, Replica, Reply, Retention, Table as _, Ticket, Update,
 };
 use concord_systems::counter::{DataKey, Direction};
 use concord_systems::machine::Machine as _;
@@ -16,7 +16,7 @@ use concord_systems::merkle::{self, Disk, Write};
 
 use super::archive::ExtraWrite;
 use super::compat::{Progress, Source, walk};
-use super::failure::{Applied, CallError};
+use super::failure::{Applied, CallError, OpenError};
 use super::network::{Address, Ids, Network};
 use super::storage::Storage;
 use super::ticket;
@@ -44,23 +44,9 @@ pub(super) struct Engine<B: Backend<Disk<Ids>, Write<Ids>>, N> {
     /// The amounts that the next commit adds, by direction and counter.
     staged: BTreeMap<Sum, u64>,
     staged_writes: Vec<ExtraWrite>,
-    pub(super) retention: Retention,
     pub(super) ticket: TicketState,
     /// Whether a failure may have left memory ahead of the disk.
     pub(super) is_stopped: bool,
-}
-
-/// Whether, and for how long, a counter keeps its block log (CTR-26).
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Retention {
-    /// The block log is not needed, and the next write prunes it.
-    Unused,
-    /// The block log was pruned, or the backend cannot prune.
-    Pruned,
-    /// The block log is kept until the last peer that replicates by blocks is gone.
-    ForPeers,
-    /// The block log is kept until the counter is closed, because the calling program uses it.
-    ForCaller,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -86,7 +72,6 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
             committed: HashMap::new(),
             staged: BTreeMap::new(),
             staged_writes: Vec::new(),
-            retention: Retention::Unused,
             ticket: TicketState::NotWanted,
             is_stopped: false,
         }
@@ -122,26 +107,6 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         }
         self.live.load(key, sums);
         Ok(())
-    }
-
-    /// Returns whether the store has both a block log and entries of other nodes, which shows that it replicates by
-    /// blocks.
-    pub(super) fn has_merged_blocks(&self) -> Result<bool, B::Error> {
-        let (node, mut has_others) = (&*self.replica.config().node, false);
-        if !self.heads().is_empty() {
-            self.storage.scan("", &mut |key, _| {
-                has_others = key
-                    .rsplit('/')
-                    .nth(1)
-                    .is_some_and(|writer| !writer.is_empty() && writer != node);
-                if has_others {
-                    ControlFlow::Break(())
-                } else {
-                    ControlFlow::Continue(())
-                }
-            })?;
-        }
-        Ok(has_others)
     }
 
     /// Returns all stored sub-counters, in key order.
@@ -193,7 +158,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
     /// Checks that the counter is running, and prunes an unused block log before a write would add to it.
     fn prepare_write(&mut self) -> Result<(), CallError<B::Error>> {
         self.ensure_running()?;
-        if self.retention == Retention::Unused {
+        if self.replica.is_log_unused() {
             self.prune()?;
         }
         Ok(())
@@ -205,8 +170,9 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         let is_pruned = self.storage.disk.prune();
         if self.check(is_pruned)? {
             self.replica.pruned();
+        } else {
+            self.replica.keep_log(Retention::Permanent);
         }
-        self.retention = Retention::Pruned;
         self.signals.changed.notify_all();
         Ok(())
     }
@@ -264,9 +230,9 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         origin: (&str, u64, Incarnation),
         message: Message,
     ) -> Result<(Entries, Reply), CallError<B::Error>> {
-        match &message {
-            Message::Merge { entries, .. } if !entries.is_empty() => self.prepare_write()?,
-            _ => self.ensure_running()?,
+        self.ensure_running()?;
+        if message.entry_count() > 0 {
+            self.prepare_write()?;
         }
         let received = self.replica.receive(origin, message, &self.storage, sha256);
         let (update, reply) = self.check(received)?;
@@ -276,21 +242,17 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
     /// Turns the block log on, and keeps it at least as long as `retention` says.
     pub(super) fn keep_blocks(&mut self, retention: Retention) -> Result<(), CallError<B::Error>> {
         self.ensure_running()?;
-        if self.retention != Retention::ForCaller {
-            self.retention = retention;
+        if self.replica.keep_log(retention) {
+            self.export()?;
         }
-        if self.replica.is_logging() {
-            Ok(())
-        } else {
-            self.export()
-        }
+        Ok(())
     }
 
-    /// Turns the block log on for a counter that is being opened. Unlike [`Engine::keep_blocks`], always permanently.
-    pub(super) fn keep_blocks_from_open(&mut self) -> Result<(), B::Error> {
-        self.retention = Retention::ForCaller;
-        if !self.replica.is_logging() {
-            self.storage.export(&mut self.replica)?;
+    /// Turns the block log on permanently, for a counter that is being opened. Announces nothing.
+    pub(super) fn keep_blocks_from_open(&mut self) -> Result<(), OpenError<B::Error>> {
+        if self.replica.keep_log(Retention::Permanent) {
+            let exported = self.storage.export(&mut self.replica);
+            exported.map_err(OpenError::Database)?;
         }
         Ok(())
     }

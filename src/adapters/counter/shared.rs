@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use concord_systems::counter::shell::{Handle, Live, LocalHandle, Reader};
-use concord_systems::counter::transfer::{Config, Entries};
+use concord_systems::counter::transfer::{Config, Entries, Retention};
 use concord_systems::counter::{DataKey, Direction, Generation};
 use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{self, Disk, Exchanged, Write};
@@ -17,7 +17,7 @@ use concord_systems::merkle::{self, Disk, Exchanged, Write};
 use super::archive::Archive;
 use super::commit::{Commit, CommitError, Timer};
 use super::compat::{Progress, Source, blocks_below, fetched};
-use super::engine::{Engine, Retention, Signals, TicketState};
+use super::engine::{Engine, Signals, TicketState};
 use super::failure::{CallError, OpenError};
 use super::generation::{self, fit};
 use super::network::{Address, Ids, Network};
@@ -162,11 +162,12 @@ where
         let (live, signals) = (Live::new(), Arc::new(Signals::default()));
         let mut engine = Engine::new(opened, network, live.clone(), Arc::clone(&signals));
         if engine.network.needs_blocks()
-            || engine.has_merged_blocks().map_err(OpenError::Database)?
+            || engine
+                .replica
+                .has_merged_blocks(&engine.storage)
+                .map_err(OpenError::Database)?
         {
-            engine
-                .keep_blocks_from_open()
-                .map_err(OpenError::Database)?;
+            engine.keep_blocks_from_open()?;
         }
         let engine = Arc::new(Mutex::new(engine));
         let writing = Arc::clone(&engine);
@@ -313,7 +314,7 @@ where
         mut fetch: impl FnMut(&Address) -> Option<Vec<u8>>,
     ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
         let input = merkle::Input::Announced(announced.to_vec());
-        self.exchange(input, &mut fetch, Retention::ForCaller, &())
+        self.exchange(input, &mut fetch, Retention::Permanent, &())
     }
 
     /// Returns whether [`SharedCounter::repair`] should run. Check it at start-up and hourly (CTR-20).
@@ -337,7 +338,7 @@ where
         &self,
         mut fetch: impl FnMut(&Address) -> Option<Vec<u8>>,
     ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
-        self.exchange(merkle::Input::Repair, &mut fetch, Retention::ForCaller, &())
+        self.exchange(merkle::Input::Repair, &mut fetch, Retention::Permanent, &())
     }
 
     /// Returns the heads of the block log, in ascending order.
@@ -374,7 +375,7 @@ where
     fn with_blocks(&self) -> MutexGuard<'_, Engine<B, N>> {
         let mut engine = self.locked();
         // A failure stops the counter, and its next commit says so.
-        let _ = engine.keep_blocks(Retention::ForCaller);
+        let _ = engine.keep_blocks(Retention::Permanent);
         engine
     }
 

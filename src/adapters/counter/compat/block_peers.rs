@@ -6,10 +6,10 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use concord_systems::broadcast::TOPIC;
+use concord_systems::counter::transfer::Retention;
 use concord_systems::merkle::Input;
 
 use super::blocks::{Fetcher, announced, announcement};
-use crate::counter::engine::Retention;
 use crate::counter::failure::CallError;
 use crate::counter::network::{Address, Ids};
 use crate::counter::node::{Event, Session, Shared};
@@ -157,14 +157,13 @@ impl Shared {
         *locked(&self.prune_at) = Instant::now() + period;
     }
 
-    /// Prunes the block log if it is kept only for peers, no announcement or repair is in progress, and `is_due`
-    /// returns true.
+    /// Prunes the block log if the core allows it and `is_due` returns true.
     pub(crate) fn prune_if(&self, is_due: impl FnOnce() -> bool) -> Result<(), CallError> {
         let Ok(_exchange) = self.counter.exchange.try_lock() else {
             return Ok(());
         };
         let mut engine = self.counter.locked();
-        if engine.retention == Retention::ForPeers && is_due() {
+        if engine.replica.may_prune() && is_due() {
             engine.prune()?;
             locked(&self.late).clear();
             locked(&self.announcer.traffic.behind).clear();

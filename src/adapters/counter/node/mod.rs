@@ -29,7 +29,6 @@ use thiserror::Error;
 
 use super::commit::CommitError;
 use super::compat::announcement;
-use super::engine::Retention;
 use super::failure::{CallError, OpenError};
 use super::network::{Address, Ids, Network, Unreachable};
 use super::shared::{Durability, Observer, SharedCounter};
@@ -498,11 +497,9 @@ fn open(
         engine.replica.require(peer);
     }
     if options.keep_blocks {
-        engine
-            .keep_blocks_from_open()
-            .map_err(OpenError::Database)?;
-    } else if !engine.heads().is_empty() {
-        engine.retention = Retention::ForPeers;
+        engine.keep_blocks_from_open()?;
+    } else {
+        engine.replica.keep_stored_log_for_peers();
     }
     // The trace is opened after the store, which only one process can open.
     let trace = options.trace.map(|file| {

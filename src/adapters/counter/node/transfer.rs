@@ -160,7 +160,7 @@ impl Shared {
                 self.announcer
                     .traffic
                     .entries_sent
-                    .fetch_add(entry_count(&message), Relaxed);
+                    .fetch_add(message.entry_count() as u64, Relaxed);
                 self.counter
                     .locked()
                     .replica
@@ -185,7 +185,7 @@ impl Shared {
                     wire::decode(&frame).ok_or_else(|| malformed("digests or entries"))?;
                 traffic
                     .entries_received
-                    .fetch_add(entry_count(&message), Relaxed);
+                    .fetch_add(message.entry_count() as u64, Relaxed);
                 let origin = (session.peer, session.number, peer);
                 let received = self.observe(|| self.counter.locked().receive(origin, message));
                 reply = received.map_err(|error| self.fail(&error))?;
@@ -210,13 +210,6 @@ impl Shared {
             (self.tell)(Event::Failed(error));
         }
         failed("using the store")(io::Error::other(error.to_string()))
-    }
-}
-
-fn entry_count(message: &Message) -> u64 {
-    match message {
-        Message::Compare(_) => 0,
-        Message::Merge { entries, .. } => entries.len() as u64,
     }
 }
 

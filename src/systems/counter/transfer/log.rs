@@ -10,6 +10,7 @@ use serde::Serialize;
 use super::defect::Defect;
 use super::entries::Version;
 use super::replica::{Config, Replica, Update};
+use super::retention::Retention;
 use super::table::{self, Table};
 use super::withheld::Withheld;
 use crate::counter::Text;
@@ -39,6 +40,7 @@ pub(super) struct Log<A: BlockAddress> {
     store: Store<Text<A>>,
     /// Whether the log is on: every entry has a block that is reachable from the heads.
     is_on: bool,
+    pub(super) retention: Retention,
     /// Whether a peer has connected for blocks since all entries were last exported as blocks.
     has_new_peer: bool,
     /// The export of all entries as blocks, if in progress: its chain, and the key at which it continues.
@@ -108,6 +110,7 @@ impl<A: BlockAddress> Log<A> {
         image.entries = Default::default();
         Self {
             is_on: !image.heads.is_empty() || !has_entries,
+            retention: Retention::Unused,
             store: Store::new(image),
             has_new_peer: false,
             export: None,
@@ -328,6 +331,7 @@ impl<A: BlockAddress> Replica<A> {
     pub fn pruned(&mut self) {
         let peers = std::mem::take(&mut self.log.withheld.peers);
         self.log = Log::open(Disk::default(), true);
+        self.log.retention = Retention::Pruned;
         self.log.withheld.peers = peers;
     }
 

@@ -23,6 +23,17 @@ pub enum Message {
     },
 }
 
+impl Message {
+    /// Returns the number of entries that the message carries.
+    #[doc(hidden)]
+    pub fn entry_count(&self) -> usize {
+        match self {
+            Self::Compare(_) => 0,
+            Self::Merge { entries, .. } => entries.len(),
+        }
+    }
+}
+
 /// The receiver's answer: for each range of a [`Message::Compare`], whether its entries differ. Empty for a
 /// [`Message::Merge`].
 pub type Reply = Vec<bool>;

@@ -1,4 +1,5 @@
-//! State-based replication of the counter (spec section 12): the core of nodes and of `SharedCounter`.
+//! State-based replication of the counter (spec section 12): the current core, which nodes and
+//! `SharedCounter` run.
 //!
 //! Each sub-counter has one writer and only grows, so replicas join their entries and need no history. A [`Replica`]
 //! compares ranges of its entries with each peer, sends the ranges that differ, and then streams its changes. It keeps
@@ -13,6 +14,7 @@ mod log;
 mod message;
 mod ownership;
 mod replica;
+mod retention;
 mod sender;
 mod table;
 mod withheld;
@@ -23,4 +25,5 @@ pub use log::{BlockAddress, BlockHash};
 pub use message::{Message, RangeDigest, Reply};
 pub use ownership::Ticket;
 pub use replica::{Config, Incarnation, Replica, Update};
+pub use retention::Retention;
 pub use table::{Table, Visitor};
