@@ -7,7 +7,7 @@ use std::sync::{Arc, Condvar};
 
 use concord_systems::counter::shell::{Counted, Live};
 use concord_systems::counter::transfer::{
-    Entries, Incarnation, Message, Replica, Reply, Retention, Table as _, Ticket, Update,
+    Changes, Entries, Incarnation, Message, Replica, Reply, Retention, Table as _, Ticket, Update,
 };
 use concord_systems::counter::{DataKey, Direction};
 use concord_systems::machine::Machine as _;
@@ -23,6 +23,9 @@ use super::ticket;
 use crate::merkle::codec::{encode_block, sha256};
 
 type Sum = (Direction, DataKey);
+
+/// The reply to a message, and the number of remote updates that it merged.
+type Received = (Reply, u64);
 
 /// The signals that threads use without holding the shared counter's lock.
 #[derive(Default)]
@@ -150,7 +153,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         let update = self.replica.commit(increases, &self.storage, sha256);
         let update = self.check(update)?;
         let extra = std::mem::take(&mut self.staged_writes);
-        self.write(update.writes, extra, update.head)?;
+        self.write(update, extra)?;
         self.signals.has_staged.store(false, Ordering::SeqCst);
         Ok(())
     }
@@ -177,33 +180,29 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(())
     }
 
+    /// Makes an update durable, then announces it. Returns its changes.
     fn write(
         &mut self,
-        writes: Vec<Write<Ids>>,
+        update: Update<Address>,
         extra: Vec<ExtraWrite>,
-        head: Option<Address>,
-    ) -> Result<(), CallError<B::Error>> {
-        let written = self.storage.write(writes, extra);
+    ) -> Result<Changes, CallError<B::Error>> {
+        let written = self.storage.write(update.writes, extra);
         written.map_err(|(applied, source)| self.stop(applied, source))?;
-        if let Some(head) = head {
+        if let Some(head) = update.head {
             self.storage.release(&mut self.replica);
             // A failed announcement is repeated by the timer.
             let _ = self.network.announce(&[head]);
+        } else if !self.replica.is_logging() && !update.changes.entries.is_empty() {
+            self.network.note_change();
         }
         self.signals.changed.notify_all();
-        Ok(())
+        Ok(update.changes)
     }
 
     /// Makes a merge durable, then visible to readers. Returns the entries that changed.
     fn apply_merge(&mut self, update: Update<Address>) -> Result<Entries, CallError<B::Error>> {
-        let Update {
-            writes,
-            changes,
-            head,
-            ..
-        } = update;
-        let written = self.write(writes, Vec::new(), head);
-        written.map_err(CallError::partly_applied)?;
+        let written = self.write(update, Vec::new());
+        let changes = written.map_err(CallError::partly_applied)?;
         for ((direction, key), increase) in &changes.increases {
             self.live.raise(key, *direction, *increase);
         }
@@ -224,19 +223,20 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         self.check(message)
     }
 
-    /// Handles a peer's message. Returns the entries that changed, and the reply.
+    /// Handles a peer's message. Also returns the entries that changed.
     pub(super) fn receive(
         &mut self,
         origin: (&str, u64, Incarnation),
         message: Message,
-    ) -> Result<(Entries, Reply), CallError<B::Error>> {
+    ) -> Result<(Entries, Received), CallError<B::Error>> {
         self.ensure_running()?;
         if message.entry_count() > 0 {
             self.prepare_write()?;
         }
         let received = self.replica.receive(origin, message, &self.storage, sha256);
         let (update, reply) = self.check(received)?;
-        Ok((self.apply_merge(update)?, reply))
+        let merged = update.merged;
+        Ok((self.apply_merge(update)?, (reply, merged)))
     }
 
     /// Turns the block log on, and keeps it at least as long as `retention` says.
@@ -275,7 +275,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
     ) -> Result<(), CallError<B::Error>> {
         self.ensure_running()?;
         let update = self.replica.set_block_peer(peer, uses_blocks, sha256);
-        self.write(update.writes, Vec::new(), update.head)
+        self.write(update, Vec::new()).map(drop)
     }
 
     /// Writes blocks for the entries withheld from the log for more than `max_age` timer periods: see
@@ -283,7 +283,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
     pub(super) fn age_withheld(&mut self, max_age: u32) -> Result<(), CallError<B::Error>> {
         self.ensure_running()?;
         let update = self.replica.age_withheld(max_age, sha256);
-        self.write(update.writes, Vec::new(), update.head)
+        self.write(update, Vec::new()).map(drop)
     }
 
     pub(super) fn heads(&self) -> Vec<Address> {

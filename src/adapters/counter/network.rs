@@ -26,6 +26,10 @@ pub trait Network {
     fn needs_blocks(&self) -> bool {
         true
     }
+
+    /// Called in place of [`Network::announce`] for a change that has no block.
+    #[doc(hidden)]
+    fn note_change(&mut self) {}
 }
 
 /// The error for an announcement that could not be sent.

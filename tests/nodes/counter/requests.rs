@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use common::served::{Node, scrape};
+use common::served::{Node, scrape, until};
 use concord::systems::counter::MAX_AMOUNT;
 use concord::systems::counter::trace::replay;
 use concord::systems::replay::Outcome;
@@ -153,4 +153,32 @@ fn metrics_say_what_a_node_did() {
         );
     }
     node.close();
+}
+
+#[test]
+fn metrics_count_updates_merged_by_state_transfer() {
+    let folder = TempDir::new().unwrap();
+    let (mut a, ready) = start(folder.path(), &["--metrics", "127.0.0.1:0"]);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
+    command.current_dir(folder.path());
+    command.args(["counter", "node", "--name", "b", "--listen", "127.0.0.1:0"]);
+    let peer = format!("a={}", ready["listen"].as_str().unwrap());
+    command.args(["--store", "b", "--peer", &peer]);
+    let mut b = Node::start("b", command, folder.path().join("b.err"));
+    b.ready();
+    for _ in 0..3 {
+        b.ask("increment", &json!({"key": "k"}));
+    }
+    for line in [
+        "concord_counter_blocks_total{outcome=\"merged\"} 3",
+        "concord_counter_peer_lag_blocks{peer=\"b\"} 0",
+    ] {
+        until(|| match scrape(&ready) {
+            metrics if metrics.lines().any(|found| found == line) => Ok(()),
+            metrics => Err(metrics),
+        });
+    }
+    assert_eq!(a.ask("read", &json!({"key": "k"})), 3);
+    b.close();
+    a.close();
 }

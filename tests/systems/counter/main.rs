@@ -19,6 +19,7 @@ mod steps;
 mod storage;
 mod storage_errors;
 mod traces;
+mod traffic;
 mod transfer;
 
 // Shared with the models, and included by path so that these tests do not build `concord-models`.

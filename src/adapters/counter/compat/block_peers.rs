@@ -12,7 +12,7 @@ use concord_systems::merkle::Input;
 use super::blocks::{Fetcher, announced, announcement};
 use crate::counter::failure::CallError;
 use crate::counter::network::{Address, Ids};
-use crate::counter::node::{Event, Session, Shared};
+use crate::counter::node::{Session, Shared};
 use crate::net::tls::ConnectionError;
 use crate::peers::{Attempt, Link};
 use crate::threads::locked;
@@ -112,10 +112,7 @@ impl Shared {
             .div_duration_f64(period)
             .ceil() as u32;
         while self.stop.pause(period) {
-            if let Some(error) = self.counter.failure() {
-                (self.tell)(Event::Failed(error));
-                break;
-            }
+            self.counter.locked().ensure_running()?;
             if self.announcer.peers.has_listeners(TOPIC) {
                 self.postpone_pruning();
             }
@@ -166,7 +163,7 @@ impl Shared {
         if engine.replica.may_prune() && is_due() {
             engine.prune()?;
             locked(&self.late).clear();
-            locked(&self.announcer.traffic.behind).clear();
+            self.announcer.traffic.reset_lag();
         }
         Ok(())
     }

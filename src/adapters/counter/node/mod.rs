@@ -176,7 +176,7 @@ pub struct Traffic {
     pub(super) queued: AtomicU64,
     entries_sent: AtomicU64,
     entries_received: AtomicU64,
-    pub(super) behind: Mutex<BTreeMap<String, u64>>,
+    behind: Mutex<BTreeMap<String, u64>>,
 }
 
 impl Traffic {
@@ -190,12 +190,14 @@ impl Traffic {
         self.entries_received.load(Relaxed)
     }
 
-    /// Returns the number of announcements sent.
+    /// Returns the number of announcements: one for each commit or merge that changed a sub-counter, and one each time
+    /// that heads were repeated.
     pub fn announced(&self) -> u64 {
         self.announced.load(Relaxed)
     }
 
-    /// Returns the number of received announcements that were processed.
+    /// Returns the number of received announcements: messages with entries, range digests or heads. One message can
+    /// carry several commits.
     pub fn heard(&self) -> u64 {
         self.heard.load(Relaxed)
     }
@@ -205,7 +207,8 @@ impl Traffic {
         self.dropped.load(Relaxed)
     }
 
-    /// Returns the number of remote blocks that were merged.
+    /// Returns the number of remote updates that were merged. An update is one commit of one sub-counter, whether it
+    /// arrived as a block or by state transfer. If a block log is in use, an update can be counted more than once.
     pub fn merged(&self) -> u64 {
         self.merged.load(Relaxed)
     }
@@ -220,7 +223,8 @@ impl Traffic {
         self.queued.load(Relaxed)
     }
 
-    /// Returns, for each peer, the number of blocks of its latest announcement that are missing locally.
+    /// Returns, for each peer, how much of its latest announcement is missing locally: the entries in the ranges that
+    /// differ, or the blocks of a block peer.
     pub fn behind(&self) -> BTreeMap<String, u64> {
         locked(&self.behind).clone()
     }
@@ -231,13 +235,16 @@ impl Traffic {
             .fetch_add(exchanged.merged.len() as u64, Relaxed);
         let missing = exchanged.missing.len() as u64;
         self.unfetched.fetch_add(missing, Relaxed);
-        let mut behind = locked(&self.behind);
         if !exchanged.dirty {
-            behind.values_mut().for_each(|blocks| *blocks = 0);
+            self.reset_lag();
         }
         if !sender.is_empty() {
-            behind.insert(sender.to_owned(), missing);
+            locked(&self.behind).insert(sender.to_owned(), missing);
         }
+    }
+
+    pub(super) fn reset_lag(&self) {
+        locked(&self.behind).values_mut().for_each(|lag| *lag = 0);
     }
 }
 
@@ -276,7 +283,8 @@ pub(super) struct Shared {
     pub(super) late: Mutex<BTreeMap<String, Vec<Address>>>,
     pub(super) limits: Limits,
     pub(super) stop: Stop,
-    pub(super) tell: Arc<EventHandler>,
+    tell: Arc<EventHandler>,
+    has_reported_failure: AtomicBool,
 }
 
 type EventHandler = dyn Fn(Event<'_>) + Send + Sync;
@@ -365,6 +373,7 @@ impl Node {
             limits,
             stop: Stop::default(),
             tell,
+            has_reported_failure: AtomicBool::new(false),
         });
         *served = Arc::downgrade(&shared);
         drop(served);
@@ -378,7 +387,12 @@ impl Node {
         let run = |name, task: fn(&Shared) -> Result<(), CallError>| {
             let shared = Arc::clone(&shared);
             spawn(name, move || {
-                drop(task(&shared).map_err(|error| shared.fail(&error)))
+                // If a caller's own commit stopped the counter, no event has reported it yet.
+                if let Err(error) = task(&shared)
+                    && !shared.has_reported_failure.load(Relaxed)
+                {
+                    shared.report(shared.counter.failure().unwrap_or(&error));
+                }
             })
         };
         let threads = vec![
@@ -581,6 +595,10 @@ impl Network for Announcer {
     fn needs_blocks(&self) -> bool {
         false
     }
+
+    fn note_change(&mut self) {
+        self.traffic.announced.fetch_add(1, Relaxed);
+    }
 }
 
 impl PubSub<Vec<u8>> for Announcer {
@@ -603,5 +621,34 @@ impl fmt::Debug for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut fields = f.debug_struct("Node");
         fields.field("peers", self.peers()).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failed_event_follows_a_failure_in_a_callers_commit() {
+        let folder = tempfile::tempdir().expect("a directory");
+        let config = Config {
+            name: "a".to_owned(),
+            store: folder.path().join("a"),
+            listener: TcpListener::bind("127.0.0.1:0").expect("a port"),
+            peers: BTreeMap::new(),
+            identity: None,
+            durability: Durability::EachIncrement,
+            limits: Limits {
+                repair: Duration::from_millis(10),
+                ..Limits::default()
+            },
+        };
+        let (sender, events) = std::sync::mpsc::channel();
+        let tell = move |event: Event<'_>| drop(sender.send(format!("{event:?}")));
+        let node = Node::start(config, tell).expect("the node starts");
+        node.counter().locked().is_stopped = true;
+        let event = events.recv_timeout(Duration::from_secs(30));
+        assert_eq!(event.as_deref(), Ok("Failed(Stopped)"));
+        node.shutdown().expect("nothing is left to commit");
     }
 }

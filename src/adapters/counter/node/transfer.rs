@@ -9,7 +9,7 @@ use std::sync::PoisonError;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-use concord_systems::counter::transfer::{Incarnation, Message};
+use concord_systems::counter::transfer::{Incarnation, Message, Reply};
 
 use super::wire::{self, Handshake};
 use super::{Event, Shared};
@@ -17,6 +17,7 @@ use crate::counter::failure::CallError;
 use crate::counter::shared::Observer as _;
 use crate::net::tls::{ConnectionError, failed};
 use crate::peers::{Attempt, Link};
+use crate::threads::locked;
 
 /// The topic under which outgoing transfers are counted as listeners. Nothing is published on it.
 const TOPIC: &str = "state";
@@ -176,22 +177,47 @@ impl Shared {
         session: &Session<'_>,
         peer: Incarnation,
     ) -> Result<Infallible, ConnectionError> {
-        let traffic = &self.announcer.traffic;
         link.limit(3 * self.limits.connections.heartbeat)?;
         loop {
             let mut reply = Vec::new();
             if let Some(frame) = link.read()? {
                 let message =
                     wire::decode(&frame).ok_or_else(|| malformed("digests or entries"))?;
-                traffic
-                    .entries_received
-                    .fetch_add(message.entry_count() as u64, Relaxed);
-                let origin = (session.peer, session.number, peer);
-                let received = self.observe(|| self.counter.locked().receive(origin, message));
-                reply = received.map_err(|error| self.fail(&error))?;
+                reply = self
+                    .merge(session, peer, message)
+                    .map_err(|error| self.fail(&error))?;
             }
             link.write(&wire::encode_reply(&reply))?;
         }
+    }
+
+    /// Handles one message, and records it in the statistics.
+    fn merge(
+        &self,
+        session: &Session<'_>,
+        peer: Incarnation,
+        message: Message,
+    ) -> Result<Reply, CallError> {
+        let traffic = &self.announcer.traffic;
+        let entries = message.entry_count() as u64;
+        let range_lens = match &message {
+            Message::Compare(ranges) => ranges.iter().map(|range| range.len).collect(),
+            Message::Merge { .. } => Vec::new(),
+        };
+        traffic.entries_received.fetch_add(entries, Relaxed);
+        if entries > 0 || !range_lens.is_empty() {
+            traffic.heard.fetch_add(1, Relaxed);
+        }
+        let origin = (session.peer, session.number, peer);
+        let (reply, merged) = self.observe(|| self.counter.locked().receive(origin, message))?;
+        let differing = range_lens
+            .iter()
+            .zip(&reply)
+            .filter(|(_, differs)| **differs);
+        let lag = differing.fold(0_u64, |sum, (len, _)| sum.saturating_add(*len));
+        locked(&traffic.behind).insert(session.peer.to_owned(), lag);
+        traffic.merged.fetch_add(merged, Relaxed);
+        Ok(reply)
     }
 
     /// Waits briefly until all connected peers have acknowledged all entries.
@@ -207,9 +233,14 @@ impl Shared {
     /// Reports a failure of the store, unless it follows from an earlier one, and returns an error for the connection.
     pub(crate) fn fail(&self, error: &CallError) -> ConnectionError {
         if !matches!(error, CallError::Stopped) {
-            (self.tell)(Event::Failed(error));
+            self.report(error);
         }
         failed("using the store")(io::Error::other(error.to_string()))
+    }
+
+    pub(super) fn report(&self, error: &CallError) {
+        self.has_reported_failure.store(true, Relaxed);
+        (self.tell)(Event::Failed(error));
     }
 }
 

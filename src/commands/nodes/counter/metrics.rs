@@ -97,7 +97,7 @@ pub(super) fn gather(
             ),
             Metric::each(
                 "concord_counter_blocks_total",
-                "Remote blocks that were merged, and failed fetches.",
+                "Remote updates that were merged, and failed fetches of blocks.",
                 "outcome",
                 [
                     ("merged", traffic.merged()),
@@ -111,7 +111,7 @@ pub(super) fn gather(
             ),
             Metric::each(
                 "concord_counter_peer_lag_blocks",
-                "Blocks of a peer's latest announcement that are missing locally.",
+                "Entries or blocks of a peer's latest announcement that are missing locally.",
                 "peer",
                 traffic.behind(),
             ),

@@ -183,6 +183,19 @@ impl Entries {
         previous
     }
 
+    /// Returns the number of commits by which these versions are ahead of `stored`, which has the same keys.
+    ///
+    /// A commit raises both the priority and the total by at least 1, so the result is never too low. It is exact if
+    /// the writer keeps no block log, or adds 1 per commit.
+    pub(super) fn commits_since(&self, stored: &Self) -> u64 {
+        let pairs = self.versions.iter().zip(&stored.versions);
+        let commits = pairs.filter(|(new, old)| new > old).map(|(new, old)| {
+            let increase = new.total.wrapping_sub(old.total);
+            increase.min(new.priority - old.priority).max(1)
+        });
+        commits.fold(0, u64::saturating_add)
+    }
+
     fn increases_over(&self, previous: &[Version]) -> Vec<((Direction, DataKey), u64)> {
         let mut increases: Vec<((Direction, DataKey), u64)> = Vec::new();
         // The sub-counters of a counter are mostly adjacent, so its key is parsed once.

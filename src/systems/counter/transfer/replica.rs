@@ -67,6 +67,9 @@ pub struct Update<A: BlockAddress> {
     pub changes: Changes,
     /// The new head of the block log, to be announced.
     pub head: Option<A>,
+    /// The number of remote commits of a sub-counter that a merge caught up on. A version may stand for several.
+    #[doc(hidden)]
+    pub merged: u64,
 }
 
 impl<A: BlockAddress> Default for Update<A> {
@@ -75,6 +78,7 @@ impl<A: BlockAddress> Default for Update<A> {
             writes: Vec::new(),
             changes: Changes::default(),
             head: None,
+            merged: 0,
         }
     }
 }
@@ -191,7 +195,9 @@ impl<A: BlockAddress> Replica<A> {
         if overwrites {
             stored = outranked(&stored, &entries);
         }
-        Ok(self.publish(stored.merge(entries), origin))
+        let merged = entries.commits_since(&stored);
+        let update = self.publish(stored.merge(entries), origin);
+        Ok(Update { merged, ..update })
     }
 
     fn publish(&mut self, changes: Changes, origin: Option<Incarnation>) -> Update<A> {
@@ -210,6 +216,7 @@ impl<A: BlockAddress> Replica<A> {
             writes: writes.collect(),
             changes,
             head: None,
+            merged: 0,
         }
     }
 
