@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use concord_systems::counter::shell::{Handle, Live, LocalHandle, Reader};
-use concord_systems::counter::transfer::{Config, Entries, Retention};
+use concord_systems::counter::transfer::{Config, Retention};
 use concord_systems::counter::{DataKey, Direction, Generation};
 use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{self, Disk, Exchanged, Write};
@@ -21,6 +21,7 @@ use super::engine::{Engine, Signals, TicketState};
 use super::failure::{CallError, OpenError};
 use super::generation::{self, fit};
 use super::network::{Address, Ids, Network};
+use super::node::Recorder;
 use super::storage::Storage;
 use super::writer::SharedWriter;
 use crate::database::Database;
@@ -62,18 +63,6 @@ where
     timer: Option<Timer<B::Error>>,
     /// The generation found in the store, if the counter was opened with `resume`.
     pub(super) recorded: Option<Generation>,
-}
-
-/// A hook that observes the entries that each merge changes, so that a node's trace can record them before any read.
-pub(super) trait Observer {
-    /// Runs `merge`, observes the changed entries that it returns, and returns its other result.
-    fn observe<T, E>(&self, merge: impl FnOnce() -> Result<(Entries, T), E>) -> Result<T, E>;
-}
-
-impl Observer for () {
-    fn observe<T, E>(&self, merge: impl FnOnce() -> Result<(Entries, T), E>) -> Result<T, E> {
-        merge().map(|(_, result)| result)
-    }
 }
 
 impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> {
@@ -314,7 +303,7 @@ where
         mut fetch: impl FnMut(&Address) -> Option<Vec<u8>>,
     ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
         let input = merkle::Input::Announced(announced.to_vec());
-        self.exchange(input, &mut fetch, Retention::Permanent, &())
+        self.exchange(input, &mut fetch, Retention::Permanent, None)
     }
 
     /// Returns whether [`SharedCounter::repair`] should run. Check it at start-up and hourly (CTR-20).
@@ -338,7 +327,12 @@ where
         &self,
         mut fetch: impl FnMut(&Address) -> Option<Vec<u8>>,
     ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
-        self.exchange(merkle::Input::Repair, &mut fetch, Retention::Permanent, &())
+        self.exchange(
+            merkle::Input::Repair,
+            &mut fetch,
+            Retention::Permanent,
+            None,
+        )
     }
 
     /// Returns the heads of the block log, in ascending order.
@@ -359,12 +353,12 @@ where
         mut input: merkle::Input<Ids>,
         from: &mut impl Source,
         retention: Retention,
-        observer: &impl Observer,
+        trace: Option<&Recorder>,
     ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
         let _exchange = locked(&self.exchange);
         self.locked().keep_blocks(retention)?;
         loop {
-            match observer.observe(|| self.locked().advance(input, from))? {
+            match Recorder::merge(trace, || self.locked().advance(input, from))? {
                 Progress::Fetch(address) => input = fetched(address, from.fetch(&address)),
                 Progress::Ended(exchanged) => return Ok(exchanged),
             }

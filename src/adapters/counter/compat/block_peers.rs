@@ -175,9 +175,10 @@ impl Shared {
             Input::Announced(blocks) => blocks.clone(),
             _ => Vec::new(),
         };
+        let trace = self.trace.as_deref();
         let exchanged = self
             .counter
-            .exchange(input, &mut fetcher, Retention::ForPeers, self)?;
+            .exchange(input, &mut fetcher, Retention::ForPeers, trace)?;
         self.announcer.traffic.note(sender, &exchanged);
         if sender.is_empty() {
             return Ok(());

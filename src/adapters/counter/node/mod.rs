@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 
 use concord_systems::broadcast::{CAPACITY, Inbox, PubSub, TOPIC};
 use concord_systems::counter::Generation;
-use concord_systems::counter::transfer::{Entries, Incarnation};
+use concord_systems::counter::transfer::Incarnation;
 use concord_systems::merkle::Exchanged;
 use thiserror::Error;
 
@@ -31,18 +31,18 @@ use super::commit::CommitError;
 use super::compat::announcement;
 use super::failure::{CallError, OpenError};
 use super::network::{Address, Ids, Network, Unreachable};
-use super::shared::{Durability, Observer, SharedCounter};
+use super::shared::{Durability, SharedCounter};
 use super::storage::random;
 use crate::database::Database;
 use crate::error::Error;
 use crate::merkle::MerkleTables;
 use crate::peers::{self, Identity, Link, Peer, Peers, PeersError, Served, Upgrade};
 use crate::threads::{Stop, locked, spawn};
-use recorder::Recorder;
 use requests::TracedCounter;
 use wire::Handshake;
 
 pub use posts::{PostError, Posts};
+pub(super) use recorder::Recorder;
 pub use requests::{RequestError, Requests};
 pub(super) use transfer::Session;
 
@@ -269,7 +269,7 @@ pub struct Node {
 
 pub(super) struct Shared {
     pub(super) counter: Arc<NodeCounter>,
-    trace: Option<Arc<Recorder>>,
+    pub(super) trace: Option<Arc<Recorder>>,
     pub(super) announcer: Announcer,
     incarnation: Incarnation,
     /// The number of peer connections opened so far; `ended_sessions` counts those that have ended.
@@ -527,15 +527,6 @@ fn open(
     let trace = trace.transpose()?;
     drop(engine);
     Ok((counter, trace))
-}
-
-impl Observer for Shared {
-    fn observe<T, E>(&self, merge: impl FnOnce() -> Result<(Entries, T), E>) -> Result<T, E> {
-        match &self.trace {
-            Some(trace) => trace.merge(merge),
-            None => ().observe(merge),
-        }
-    }
 }
 
 /// The handler for incoming peer connections: it serves blocks and accepts state transfers.

@@ -19,7 +19,7 @@ use crate::threads::locked;
 
 /// Writes the trace of a node.
 #[derive(Debug)]
-pub(super) struct Recorder {
+pub(crate) struct Recorder {
     node: String,
     writing: Mutex<TraceFile>,
 }
@@ -148,15 +148,15 @@ impl Recorder {
         Ok(Ok(value))
     }
 
-    /// Runs a merge, and records the entries that it changed before any read can follow.
-    pub(super) fn merge<T, E>(
-        &self,
+    /// Runs a merge, and records the entries that it changed in `trace`, if any, before any read can follow.
+    pub(crate) fn merge<T, E>(
+        trace: Option<&Self>,
         merge: impl FnOnce() -> Result<(Entries, T), E>,
     ) -> Result<T, E> {
-        let mut writing = locked(&self.writing);
+        let writing = trace.map(|trace| (&trace.node, locked(&trace.writing)));
         let (changed, result) = merge()?;
-        if !changed.is_empty() {
-            let args = json!({"entries": to_json(&changed), "node": self.node});
+        if let Some((node, mut writing)) = writing.filter(|_| !changed.is_empty()) {
+            let args = json!({"entries": to_json(&changed), "node": node});
             // The next request says that the trace is broken.
             let _ = writing.write(&done("merge", &args));
         }

@@ -12,9 +12,8 @@ use std::time::{Duration, Instant};
 use concord_systems::counter::transfer::{Incarnation, Message, Reply};
 
 use super::wire::{self, Handshake};
-use super::{Event, Shared};
+use super::{Event, Recorder, Shared};
 use crate::counter::failure::CallError;
-use crate::counter::shared::Observer as _;
 use crate::net::tls::{ConnectionError, failed};
 use crate::peers::{Attempt, Link};
 use crate::threads::locked;
@@ -209,7 +208,8 @@ impl Shared {
             traffic.heard.fetch_add(1, Relaxed);
         }
         let origin = (session.peer, session.number, peer);
-        let (reply, merged) = self.observe(|| self.counter.locked().receive(origin, message))?;
+        let receive = || self.counter.locked().receive(origin, message);
+        let (reply, merged) = Recorder::merge(self.trace.as_deref(), receive)?;
         let differing = range_lens
             .iter()
             .zip(&reply)

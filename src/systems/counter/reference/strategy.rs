@@ -166,12 +166,8 @@ impl Strategies {
         isolation: Isolation::AnyDepth,
         closed_reads: ClosedReads::Truncated,
         lock: Lock::AcrossPublication,
-        empty_read: EmptyRead::Zero,
-        total: TotalSource::Remembered,
-        commit: Commit::EachBump,
-        flushed: FlushedTotal::Counted,
-        difference: Difference::Clamped,
         store: merkle::Strategies::UPSTREAM,
+        ..Self::CORRECT
     };
 
     /// Returns these strategies for a process that resumes its store's generation: totals start from the stored
