@@ -1,6 +1,6 @@
 //! Three nodes as processes that are killed, terminated, restored from backups, lose their stores and are cut off.
 //!
-//! If `CONCORD_PREVIOUS` names a binary of release ce9eec1, node `a` runs that binary.
+//! If `CONCORD_PREVIOUS` names a binary that uses storage format 2, node `a` runs that binary.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
@@ -285,7 +285,7 @@ fn every_answered_increment_is_in_every_sum_once() {
     faults.shuffle(&mut cluster.rng);
     let increments = soak(2_000, 100_000) / faults.len() as u64;
     for fault in faults {
-        // Release ce9eec1 cannot resume a restored copy, and a signal can spoil its trace.
+        // That binary cannot resume a restored copy, and a signal can spoil its trace.
         let is_spared =
             matches!(fault, Fault::Restore | Fault::Terminate) && cluster.previous.is_some();
         let first = usize::from(is_spared);

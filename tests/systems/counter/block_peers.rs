@@ -1,4 +1,4 @@
-//! Nodes in a cluster with a peer that speaks only the block protocol of release ce9eec1 (CTR-26 to CTR-29).
+//! Nodes in a cluster with a peer that speaks only the block protocol (CTR-26 to CTR-29).
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
@@ -95,7 +95,7 @@ impl BlockPeer {
                     |block| String::from_utf8_lossy(&counter.block(block).unwrap()).contains(&own);
                 assert!(
                     !merged.iter().any(is_own),
-                    "a node of ce9eec1 that resumes would stop"
+                    "a block peer that resumes would stop"
                 );
             }
             match counter.read(KEY).unwrap() {

@@ -54,6 +54,18 @@ fn starts() -> String {
     format!("a start {{{G1}}} null\nb start {{{G2}}} null\nc start {{{G3}}} null\n")
 }
 
+/// Returns the steps after which `c` has merged B1, but neither B2 nor B3.
+fn two_blocks_behind() -> String {
+    format!(
+        r#"{}
+        a increment {{"key":"t","block":"B1"}} null
+        c sync {{"source":"a"}} {{"dirty":false,"merged":["B1"],"missing":[]}}
+        a increment {{"key":"u","block":"B2"}} null
+        a increment {{"key":"t","block":"B3"}} null"#,
+        starts()
+    )
+}
+
 #[test]
 fn the_sample_conforms() {
     let replayed = run(SAMPLE);
@@ -123,10 +135,6 @@ fn each_crash_point_leaves_what_the_table_says() {
 fn a_missing_ancestor_becomes_a_permanent_hole() {
     conforms(&format!(
         r#"{}
-        a increment {{"key":"t","block":"B1"}} null
-        c sync {{"source":"a"}} {{"dirty":false,"merged":["B1"],"missing":[]}}
-        a increment {{"key":"u","block":"B2"}} null
-        a increment {{"key":"t","block":"B3"}} null
         c deliver {{"blocks":["B3"],"from":["a"],"withhold":["B2"]}} {{"dirty":true,"merged":["B3"],"missing":["B2"]}}
         c heads {{}} ["B1"]
         c repair {{"from":["a"]}} {{"dirty":false,"merged":[],"missing":[]}}
@@ -135,7 +143,7 @@ fn a_missing_ancestor_becomes_a_permanent_hole() {
         c sync {{"source":"a"}} {{"dirty":false,"merged":["B4"],"missing":[]}}
         c read {{"key":"t"}} 3
         c read {{"key":"u"}} 0"#,
-        starts()
+        two_blocks_behind()
     ));
 }
 
@@ -144,16 +152,12 @@ fn a_missing_ancestor_becomes_a_permanent_hole() {
 fn a_repair_after_contact_heals() {
     conforms(&format!(
         r#"{}
-        a increment {{"key":"t","block":"B1"}} null
-        c sync {{"source":"a"}} {{"dirty":false,"merged":["B1"],"missing":[]}}
-        a increment {{"key":"u","block":"B2"}} null
-        a increment {{"key":"t","block":"B3"}} null
         c deliver {{"blocks":["B3"],"from":["a"],"withhold":["B2"]}} {{"dirty":true,"merged":["B3"],"missing":["B2"]}}
         a increment {{"key":"t","block":"B4"}} null
         c sync {{"source":"a"}} {{"dirty":true,"merged":["B4"],"missing":[]}}
         c repair {{"from":["a"]}} {{"dirty":false,"merged":["B2"],"missing":[]}}
         c read {{"key":"u"}} 1"#,
-        starts()
+        two_blocks_behind()
     ));
 }
 
@@ -162,16 +166,12 @@ fn a_repair_after_contact_heals() {
 fn a_crash_while_waiting_sets_no_flag() {
     conforms(&format!(
         r#"{}
-        a increment {{"key":"t","block":"B1"}} null
-        c sync {{"source":"a"}} {{"dirty":false,"merged":["B1"],"missing":[]}}
-        a increment {{"key":"u","block":"B2"}} null
-        a increment {{"key":"t","block":"B3"}} null
         c deliver {{"blocks":["B3"],"from":["a"],"withhold":["B2"],"fault":"crash_waiting"}} !crashed
         c start {{"generation":"00000000000000000000000000000004"}} null
         c sync {{"source":"a"}} {{"dirty":false,"merged":[],"missing":[]}}
         c read {{"key":"u"}} 0
         c heads {{}} ["B1"]"#,
-        starts()
+        two_blocks_behind()
     ));
 }
 
