@@ -51,6 +51,9 @@ fn the_state_of_each_model_holds_the_core() {
 
     // Other models hold the core in a field.
     for (model, field) in [
+        ("models/counter/node/host.rs", "replica: Replica<u64>,"),
+        ("models/counter/node/crdt.rs", "core: Replica<u64>,"),
+        ("models/causal/node/protocol.rs", "Replica(Box<Replica>),"),
         (
             "models/counter/reference/reads.rs",
             "machine: Arc<State<Text<u32>>>",

@@ -1,4 +1,4 @@
-//! Models of the replicated counter. Those in `node/` check the core that nodes run, and those in `reference/` check the
+//! Models of the replicated counter. Those in `node` check the core that nodes run, and those in `reference` check the
 //! reference core.
 //!
 //! A *bump* is one increment or decrement. Each node adds its bumps to its own *sub-counters*, one per key, direction
@@ -6,11 +6,13 @@
 
 mod node;
 mod reference;
+#[doc(hidden)]
 pub mod workload;
 
 use concord_systems::counter::trace;
 use concord_systems::replay::Replayed;
 
+use crate::checking;
 use crate::registry::{NotExpressible, Source, Subject, System};
 
 pub use reference::{Call, Counter, Generations, cluster};
@@ -45,9 +47,12 @@ pub const SYSTEM: System = System {
     ],
 };
 
+const NODE: &str = "Checks the current core, `counter::transfer::Replica`, which nodes run.";
+const REFERENCE: &str = "Checks the reference core, `counter::State`, which nodes do not run.";
+
 fn models() -> Vec<Box<dyn Subject>> {
-    let models = reference::models().into_iter().chain(node::models());
-    models.map(Into::into).collect()
+    let reference = checking(REFERENCE, reference::models());
+    reference.chain(checking(NODE, node::models())).collect()
 }
 
 fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {

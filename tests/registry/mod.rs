@@ -98,8 +98,7 @@ fn every_model_names_the_core_that_it_checks() {
         "the reference core",
         "compatibility code",
     ];
-    let models = SYSTEMS.iter().flat_map(|system| (system.models)());
-    for model in models.filter(|model| !model.name().starts_with("counter/")) {
+    for model in SYSTEMS.iter().flat_map(|system| (system.models)()) {
         let checked = model.summary().strip_prefix("Checks ").unwrap_or_default();
         assert!(
             kinds.iter().any(|kind| checked.starts_with(kind)),

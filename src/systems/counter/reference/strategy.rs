@@ -3,38 +3,37 @@
 //!
 //! A *bump* is an increment or a decrement.
 
-use serde::Serialize;
-
-use crate::choices::choices;
+use crate::choices::{choices, strategies};
 use crate::merkle;
 
-/// A replica's choice between correct and defective behaviour, for each defect. Use [`Strategies::CORRECT`] in
-/// production; [`Strategies::UPSTREAM`] reproduces upstream.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub struct Strategies {
-    /// Whether a write's total is cached even if announcing its block fails (C-1).
-    pub publish_failure: PublishFailure,
-    /// Whether a read sums increments and decrements from one snapshot (C-3).
-    pub snapshot: Snapshot,
-    /// Whether a read also sums nested counters (C-6).
-    pub isolation: Isolation,
-    /// The result of a read that is interrupted by closing the store (C-8).
-    pub closed_reads: ClosedReads,
-    /// Whether a write holds the mutex while its block is announced to peers (C-9).
-    pub lock: Lock,
-    /// The result of reading a key without entries (C-H6).
-    pub empty_read: EmptyRead,
-    /// Where an increment or decrement gets the previous total, and which key it writes (C-H1, C-H3, C-H4). Grouped
-    /// commits use only the choice of key.
-    pub total: TotalSource,
-    /// When an increment or decrement becomes durable, and when its call returns.
-    pub commit: Commit,
-    /// The value that a flush writes for a sub-counter.
-    pub flushed: FlushedTotal,
-    /// Whether a read's result is clamped at 0 (CTR-10) or wraps (CTR-7) if decrements exceed increments.
-    pub difference: Difference,
-    /// The strategies of the replicated store.
-    pub store: merkle::Strategies,
+strategies! {
+    /// A replica's choice between correct and defective behaviour, for each defect. Use [`Strategies::CORRECT`] in
+    /// production; [`Strategies::UPSTREAM`] reproduces upstream.
+    pub struct Strategies {
+        /// Whether a write's total is cached even if announcing its block fails (C-1).
+        pub publish_failure: PublishFailure,
+        /// Whether a read sums increments and decrements from one snapshot (C-3).
+        pub snapshot: Snapshot,
+        /// Whether a read also sums nested counters (C-6).
+        pub isolation: Isolation,
+        /// The result of a read that is interrupted by closing the store (C-8).
+        pub closed_reads: ClosedReads,
+        /// Whether a write holds the mutex while its block is announced to peers (C-9).
+        pub lock: Lock,
+        /// The result of reading a key without entries (C-H6).
+        pub empty_read: EmptyRead,
+        /// Where an increment or decrement gets the previous total, and which key it writes (C-H1, C-H3, C-H4).
+        /// Grouped commits use only the choice of key.
+        pub total: TotalSource,
+        /// When an increment or decrement becomes durable, and when its call returns.
+        pub commit: Commit,
+        /// The value that a flush writes for a sub-counter.
+        pub flushed: FlushedTotal,
+        /// Whether a read's result is clamped at 0 (CTR-10) or wraps (CTR-7) if decrements exceed increments.
+        pub difference: Difference,
+        /// The strategies of the replicated store.
+        pub store: merkle::Strategies,
+    }
 }
 
 choices! {
