@@ -11,10 +11,12 @@ pub type Bounds = serde_json::Map<String, serde_json::Value>;
 pub fn bounds<N: Into<serde_json::Value>>(
     numbers: impl IntoIterator<Item = (&'static str, N)>,
 ) -> Bounds {
-    let numbers = numbers.into_iter();
-    numbers
-        .map(|(name, number)| (name.to_owned(), number.into()))
-        .collect()
+    // `collect` would compile a sort for each caller.
+    let mut bounds = Bounds::new();
+    for (name, number) in numbers {
+        bounds.insert(name.to_owned(), number.into());
+    }
+    bounds
 }
 
 /// A setter for one bound of a model. It may reject a value with a reason.
