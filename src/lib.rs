@@ -73,7 +73,7 @@
 //!
 //! | feature | adds |
 //! |---|---|
-//! | `cli` | `command`; with `systems`, also `cli::main`, `cli::run` and the binary |
+//! | `cli` | `command` and the binary; with `systems`, also `cli::main` and `cli::run` |
 //! | `systems` | the six built-in systems, their models, and `goals` |
 //! | `nodes` | `adapters`, and the subcommands that run nodes; implies `systems` |
 //! | `distributed` | `Process`, `--hosts` and `--workers` |

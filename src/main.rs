@@ -2,12 +2,19 @@
 
 use std::process::ExitCode;
 
-use mimalloc::MiMalloc;
+// Compiled here and not in the library, so that programs which only call `concord::command` do not pay for it.
+#[cfg(not(feature = "systems"))]
+#[allow(unreachable_pub, reason = "with `systems`, the library exports it")]
+mod commands;
 
-/// Models allocate in all threads at once, and drop what others allocated.
+/// The built-in models allocate in all threads at once, and drop what others allocated.
+#[cfg(feature = "systems")]
 #[global_allocator]
-static ALLOCATOR: MiMalloc = MiMalloc;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    concord::cli::main(concord::models::SYSTEMS)
+    #[cfg(feature = "systems")]
+    return concord::cli::main(concord::models::SYSTEMS);
+    #[cfg(not(feature = "systems"))]
+    commands::main(&[])
 }

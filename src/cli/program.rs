@@ -29,6 +29,7 @@ pub fn execute<C: FromArgMatches>(
     let registry = Registry {
         program: program.to_owned(),
         systems,
+        install_hint: None,
         named,
         flags: String::new(),
         auditor: None,

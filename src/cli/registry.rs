@@ -48,6 +48,8 @@ pub struct Registry {
     pub program: String,
     /// The systems, in report order.
     pub systems: &'static [System],
+    /// If the build lacks the built-in systems and has no other models: how to install them.
+    pub install_hint: Option<&'static str>,
     /// The models passed to [`crate::command()`], which has a single system.
     pub(crate) named: Vec<Named>,
     /// The flags that select these models, such as `--node`, for suggested commands. Each flag follows a space.
@@ -77,6 +79,7 @@ impl Registry {
         Registry {
             program: self.program.clone(),
             systems: crate::command::SYSTEMS,
+            install_hint: None,
             named,
             flags,
             auditor: Some(Arc::new(auditor)),
@@ -118,6 +121,7 @@ impl Registry {
 
     /// Returns the runs that `names` select, or all runs if it is empty, without duplicates and in registry order.
     pub fn select(&self, names: &[String], which: Which) -> Result<Vec<Selected>> {
+        self.ensure_models()?;
         let mut wanted = BTreeSet::new();
         for name in names {
             for target in self.targets(name)? {
@@ -152,6 +156,7 @@ impl Registry {
         &self,
         name: &str,
     ) -> Result<(Box<dyn Subject>, Option<&'static str>)> {
+        self.ensure_models()?;
         if let ("", [first, ..]) = (name, &self.named[..]) {
             return Ok((Box::new(first.clone()), None));
         }
@@ -165,6 +170,14 @@ impl Registry {
         }
         let target = targets.remove(0);
         Ok((target.subject, target.variants[0]))
+    }
+
+    fn ensure_models(&self) -> Result<()> {
+        if let Some(hint) = self.install_hint {
+            let program = &self.program;
+            bail!("name your program with --node (`{program} init` writes an example): {hint}");
+        }
+        Ok(())
     }
 
     /// Returns the system with this name.

@@ -72,7 +72,7 @@ impl Rerun {
             let file = path.to_string_lossy();
             let found = Loaded::read(registry, path);
             let mut reproduction = match &found {
-                Ok(found) => found.reproduce(),
+                Ok(found) => found.reproduce(registry),
                 Err(why) => Reproduction::unusable(why),
             };
             if let (Expected::Holds, Ok(found), RerunVerdict::NotReproduced) =
@@ -140,13 +140,16 @@ impl Rerun {
             _ => YELLOW,
         };
         let word = word(reproduction);
-        let step = match reproduction {
-            Reproduction::NotPossible { step, .. } => format!(" at step {}", step + 1),
-            _ => String::new(),
+        let message = match reproduction {
+            Reproduction::NotPossible { step, text } => Some(format!(
+                "the current code rules out step {}, `{text}`",
+                step + 1
+            )),
+            _ => reproduction.message(),
         };
-        let message = reproduction.message().map(|message| format!(": {message}"));
+        let message = message.map(|message| format!(": {message}"));
         let message = message.unwrap_or_default();
-        format!("{file}: {style}{word}{step}{style:#}{message}\n")
+        format!("{file}: {style}{word}{style:#}{message}\n")
     }
 }
 
@@ -155,7 +158,7 @@ fn word(reproduction: &Reproduction) -> &'static str {
         Reproduction::Confirmed => "confirmed",
         Reproduction::StatesDiffer { .. } | Reproduction::OtherPath => "still violated",
         Reproduction::NotViolated { .. } => "no longer violated",
-        Reproduction::NotPossible { .. } => "no longer possible",
+        Reproduction::NotPossible { .. } => "no longer occurs",
         _ => "unusable",
     }
 }
@@ -166,7 +169,7 @@ fn summary(all: &[Reproduction]) -> String {
         "confirmed",
         "still violated",
         "no longer violated",
-        "no longer possible",
+        "no longer occurs",
         "unusable",
     ];
     let mut parts = vec![counted(all.len(), "counterexample")];
@@ -193,13 +196,14 @@ impl Loaded {
         Ok(Loaded { saved, subject })
     }
 
-    fn reproduce(&self) -> Reproduction {
+    fn reproduce(&self, registry: &Registry) -> Reproduction {
         let recorded = &self.saved.counterexample;
         let Some(subject) = &self.subject else {
             let hint = match &*recorded.system {
-                "node" => "; pass the --node and --scenario that it was found with",
-                _ => "",
+                "node" => Some("pass the --node and --scenario that it was found with"),
+                _ => registry.install_hint,
             };
+            let hint = hint.map(|hint| format!("; {hint}")).unwrap_or_default();
             return Reproduction::unusable(format!("there is no model `{}`{hint}", recorded.model));
         };
         // The name of a model begins with that of its system; a program's own model is one by itself.

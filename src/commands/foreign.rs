@@ -9,18 +9,17 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use clap::builder::ArgPredicate;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
+use concord_checker::readable::visible_lines;
 use concord_cli::internal::{AuditReport, Registry, parse_seconds};
 use concord_cli::{Console, exit};
 use concord_foreign::{Error, ForeignNode, Scenario};
-
-use crate::models::readable::visible_lines;
 
 const SUBCOMMANDS: [&str; 6] = ["check", "resume", "simulate", "explore", "rerun", "graph"];
 
 #[derive(Args)]
 #[command(next_help_heading = "A node in any language", about = None, long_about = None)]
 pub(super) struct NodeArgs {
-    /// Check this program instead of the built-in models. It speaks the node protocol; `init` writes an example.
+    /// Check this program instead of any built-in model. It speaks the node protocol; `init` writes an example.
     #[arg(long, value_name = "COMMAND")]
     node: Option<String>,
 

@@ -4,9 +4,11 @@ use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::{self, Path, PathBuf};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 use clap::{Args, ValueEnum};
 use concord_cli::{Console, exit};
+
+use super::dependency::Dependency;
 
 /// Write a starter project: a replicated counter, with everything needed to check it. No file is overwritten.
 #[derive(Args)]
@@ -19,7 +21,8 @@ pub(super) struct Init {
     #[arg(long, value_enum)]
     language: Language,
 
-    /// For `rust`: the folder of concord's sources (by default, the one that this program was built from).
+    /// For `rust`: the folder of concord's sources (by default, the folder, git revision or release that this
+    /// program was installed from).
     #[arg(long, value_name = "DIR")]
     sources: Option<PathBuf>,
 }
@@ -54,7 +57,7 @@ impl Init {
                 starter!("go": "concord_node.go", "node.go", "go.mod"),
                 "go run .",
             ),
-            Language::Rust => (self.rust_files()?, ""),
+            Language::Rust => (self.rust_files(console)?, ""),
         };
         let mut command = "cargo run".to_owned();
         if self.language != Language::Rust {
@@ -84,39 +87,28 @@ impl Init {
         Ok(exit::HOLDS)
     }
 
-    fn rust_files(&self) -> Result<Vec<(&'static str, String)>> {
-        let built_from = Path::new(env!("CARGO_MANIFEST_DIR"));
-        let sources = path::absolute(self.sources.as_deref().unwrap_or(built_from))?;
-        ensure!(
-            sources.join("Cargo.toml").is_file(),
-            "concord's sources are not in {}; name their folder with --sources",
-            sources.display()
-        );
-        let manifest = include_str!("starters/rust/Cargo.toml.in").replace("@NAME@", "counter");
-        // A JSON string is also a TOML string.
-        let manifest = manifest.replace("@CONCORD@", &serde_json::to_string(&sources)?);
-        let manifest = manifest + &patches(&sources)?;
-        let main = include_str!("starters/rust/main.rs").to_owned();
-        Ok(vec![("Cargo.toml", manifest), ("src/main.rs", main)])
+    fn rust_files(&self, console: &mut Console<'_>) -> Result<Vec<(&'static str, String)>> {
+        let dependency = match &self.sources {
+            Some(folder) => Dependency::on_folder(folder)?,
+            None => Dependency::on_own_sources(console)?,
+        };
+        let manifest = include_str!("starters/rust/Cargo.toml.in")
+            .replace("@NAME@", &package_name(&path::absolute(&self.directory)?))
+            .replace("@SOURCE@", &dependency.source);
+        Ok(vec![
+            ("Cargo.toml", manifest + &dependency.patches),
+            ("src/main.rs", include_str!("starters/rust/main.rs").into()),
+        ])
     }
 }
 
-/// Returns a `[patch]` table if `sources` is an unpacked package, which looks for concord's other packages in a registry.
-/// The table names the ones that were unpacked beside it.
-fn patches(sources: &Path) -> Result<String> {
-    if !sources.join("Cargo.toml.orig").is_file() {
-        return Ok(String::new());
+/// Names a package after its folder, as `cargo new` does. Names that Cargo would reject get a prefix.
+fn package_name(folder: &Path) -> String {
+    const RESERVED: [&str; 5] = ["build", "concord", "deps", "examples", "incremental"];
+    let name = folder.file_name().unwrap_or_default().to_string_lossy();
+    let name = name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '_', "-");
+    if name.starts_with(|c: char| c.is_ascii_alphabetic()) && !RESERVED.contains(&&*name) {
+        return name;
     }
-    let patch = |name: &str| -> Result<String> {
-        let folder = format!("concord-{name}-{}", env!("CARGO_PKG_VERSION"));
-        let path = serde_json::to_string(&sources.with_file_name(folder))?;
-        Ok(format!("concord-{name} = {{ path = {path} }}\n"))
-    };
-    let mut table = format!("\n[patch.crates-io]\n{}", patch("checker")?);
-    // Cargo warns about unused patches.
-    table += "# Uncomment these if you enable features of concord.\n";
-    for name in ["adapters", "cli", "foreign", "models", "systems", "trace"] {
-        table += &format!("# {}", patch(name)?);
-    }
-    Ok(table)
+    format!("check-{name}").trim_end_matches('-').to_owned()
 }

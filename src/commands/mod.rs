@@ -1,13 +1,20 @@
-//! The full `concord` command: the subcommands of `concord-cli`, and those of the built-in systems.
+//! The `concord` command: the subcommands of `concord-cli`, `--node`, and the subcommands of the built-in systems.
 
 mod completions;
+mod dependency;
 mod foreign;
 mod init;
+#[cfg(not(feature = "systems"))]
+mod light;
 #[cfg(feature = "nodes")]
 mod nodes;
+#[cfg(feature = "systems")]
 mod plot;
+#[cfg(feature = "systems")]
 mod replay;
+#[cfg(feature = "systems")]
 mod report;
+#[cfg(feature = "systems")]
 mod simulate;
 
 use std::ffi::OsString;
@@ -15,13 +22,15 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches, Parser};
-use concord_cli::Console;
+use concord_checker::registry::System;
 use concord_cli::internal::{
-    Check, Inspect, List, Registry, Resume, execute, renamed, with_process_console,
+    Check, Inspect, Registry, Resume, execute, renamed, with_process_console,
 };
+use concord_cli::{Console, exit};
 
-use crate::models::registry::System;
 use foreign::NodeArgs;
+#[cfg(not(feature = "systems"))]
+use light as simulate;
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -44,14 +53,17 @@ Names:
 #[derive(Parser)]
 #[command(name = "concord", version, after_long_help = EXIT_CODES)]
 enum Command {
-    List(List),
+    #[cfg(feature = "systems")]
+    List(concord_cli::internal::List),
     Init(init::Init),
     Check(Check),
     Resume(Resume),
     Simulate(simulate::Simulate),
+    #[cfg(feature = "systems")]
     Replay(replay::Replay),
     #[command(flatten)]
     Inspect(Inspect),
+    #[cfg(feature = "systems")]
     Report(report::Report),
     #[command(flatten)]
     #[cfg(feature = "nodes")]
@@ -78,7 +90,21 @@ impl FromArgMatches for Invocation {
 }
 
 fn parser() -> clap::Command {
-    NodeArgs::add_to(Command::command())
+    let parser = NodeArgs::add_to(Command::command());
+    #[cfg(not(feature = "systems"))]
+    let parser = light::adapt(parser);
+    parser
+}
+
+/// Returns the Cargo feature that a subcommand needs, if this build lacks it.
+fn missing_feature(subcommand: &str) -> Option<&'static str> {
+    match subcommand {
+        "counter" | "causal" | "pullsync" if !cfg!(feature = "nodes") => Some("nodes"),
+        "list" | "replay" | "validate" | "cases" | "report" if !cfg!(feature = "systems") => {
+            Some("systems")
+        }
+        _ => None,
+    }
 }
 
 /// Runs the command with the arguments and standard streams of this process.
@@ -97,10 +123,22 @@ pub fn run(
 
 // Not generic, so that callers do not compile the command again.
 fn run_collected(systems: &'static [System], args: Vec<OsString>, console: &mut Console<'_>) -> u8 {
+    let mut words = args.iter().skip(1).filter_map(|word| word.to_str());
+    if let Some(name) = words.find(|word| !matches!(*word, "help" | "man"))
+        && let Some(feature) = missing_feature(name)
+    {
+        console.error(format_args!(
+            "`{name}` needs the Cargo feature `{feature}`, which this build lacks; \
+             install concord without --no-default-features"
+        ));
+        return exit::USAGE;
+    }
     execute(parser(), systems, vec![], args, console, invoke)
 }
 
 fn invoke(invocation: Invocation, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+    #[cfg(not(feature = "systems"))]
+    let registry = &light::with_install_hint(registry);
     let Invocation(command, Some(node)) = invocation else {
         return dispatch(invocation.0, registry, console);
     };
@@ -113,13 +151,16 @@ fn invoke(invocation: Invocation, registry: &Registry, console: &mut Console<'_>
 fn dispatch(command: Command, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
     let parser = || renamed(parser(), &registry.program).display_name(&registry.program);
     match command {
+        #[cfg(feature = "systems")]
         Command::List(list) => list.run(registry, console),
         Command::Init(init) => init.run(&registry.program, console),
         Command::Check(check) => check.run(registry, console),
         Command::Resume(resume) => resume.check()?.run(registry, console),
         Command::Simulate(simulate) => simulate.run(registry, console),
+        #[cfg(feature = "systems")]
         Command::Replay(replay) => replay.run(registry, console),
         Command::Inspect(inspect) => inspect.run(registry, console),
+        #[cfg(feature = "systems")]
         Command::Report(report) => report.run(registry, console),
         #[cfg(feature = "nodes")]
         Command::Nodes(nodes) => nodes.run(console),

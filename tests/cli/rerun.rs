@@ -105,7 +105,7 @@ fn a_folder_is_a_regression_test() {
     assert_eq!(toys(&format!("rerun {file}")).code, 1);
     let repaired = toys(&format!("rerun --expect holds {file}"));
     assert_eq!(repaired.code, 0, "{repaired:?}");
-    let told = "no longer possible at step 4: `fill tank 0` is not enabled";
+    let told = "no longer occurs: the current code rules out step 4, `fill tank 0`";
     assert!(repaired.output.contains(told), "{repaired:?}");
 
     let empty = tempdir().unwrap();

@@ -340,6 +340,28 @@ fn init_overwrites_nothing() {
 }
 
 #[test]
+fn init_names_the_rust_package_after_its_folder() {
+    let project = Project::new("");
+    for (folder, name) in [
+        ("register", "register"),
+        ("nested/my_set.v2/", "my_set-v2"),
+        ("2pc", "check-2pc"),
+        ("build", "check-build"),
+        ("concord", "check-concord"),
+        ("λ", "check"),
+    ] {
+        let init = format!("init --language rust {folder}");
+        assert_ran(&project.run(&init, None), 0, &[]);
+        let manifest = project.0.path().join(folder).join("Cargo.toml");
+        let manifest = fs::read_to_string(manifest).unwrap();
+        assert!(
+            manifest.contains(&format!("name = \"{name}\"\n")),
+            "{manifest}"
+        );
+    }
+}
+
+#[test]
 fn a_project_on_an_unpacked_package_finds_the_packages_beside_it() {
     let project = Project::new("");
     let path = |name: &str| project.0.path().join(name);
