@@ -118,6 +118,7 @@ def scenario_facts(programs: Programs, directory: Path, peer: str) -> Iterator[s
     for name in ("examples", "tests"):
         (directory / name).symlink_to(ROOT / name)
     (directory / "saved").mkdir()
+    (directory / "saved/requests.jsonl").touch()
     script = (ROOT / "tests/api/scenarios.txt").read_text()
     for command, lines in re.findall(r"^\$ (.*)\n((?:\{.*\n)*)", script, re.MULTILINE):
         command, _, label = command.partition(" # ")
