@@ -11,7 +11,7 @@ const NO_SYSTEMS: &str = "this build has no built-in systems; to get them, insta
 const ABOUT: &str = "Model-check a node in any language, and check recorded histories";
 
 const OVERVIEW: &str = "\
-Start with `init`. This build has no built-in systems; the default features add them, with the subcommands
+Start with `init`. This build has no built-in systems; the default features add them, with the subcommands \
 list, replay, validate, cases, report, counter, causal and pullsync.";
 
 const CHECK: &str = "\
