@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use stateright::Model;
 
-use crate::check::{Check, Named, model_with};
+use crate::check::{Check, Named, erased_model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind, Stated};
 use crate::predicates::last_step;
 use crate::readable;
@@ -161,7 +161,7 @@ pub(crate) fn model<P: Pair>() -> Named {
     let (name, statement) = P::VARIANT;
     let seed = |model: &mut Lockstep<P>| P::seed_defect(&mut model.strategies);
     let variant = VariantOf::mutant(name, &["matches_reference"], statement, seed);
-    model_with(P::NAME, check, vec![variant])
+    erased_model_with(P::NAME, check, vec![variant])
 }
 
 struct Lockstep<P: Pair> {

@@ -20,7 +20,7 @@ use std::num::NonZeroU64;
 use concord_systems::broadcast::{Strategies, trace};
 use concord_systems::replay::Replayed;
 
-use crate::check::{Check, model_with};
+use crate::check::{Check, erased_model_with};
 use crate::registry::{Budget, NotExpressible, Source, Subject, System};
 use crate::{checking, lockstep};
 
@@ -66,7 +66,7 @@ fn models() -> Vec<Box<dyn Subject>> {
                 .memoize()
                 .documented(properties)
         };
-        model_with(name, check, variants)
+        erased_model_with(name, check, variants)
     };
     let models = [
         model("broadcast/capacity_one", capacity_one, variants(ONE)),

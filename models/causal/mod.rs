@@ -20,7 +20,7 @@ use std::sync::Arc;
 use concord_systems::causal::{Clock, Group, Profile, Settings, Strategies, trace};
 use concord_systems::replay::Replayed;
 
-use crate::check::model_with;
+use crate::check::erased_model_with;
 use crate::registry::{NotExpressible, Source, Subject, System};
 use crate::{checking, lockstep};
 
@@ -46,7 +46,7 @@ const COMPAT: &str =
     "Checks compatibility code, `causal::incarnation`: the handshake of storage format 2.";
 
 fn models() -> Vec<Box<dyn Subject>> {
-    let incarnations = model_with(
+    let incarnations = erased_model_with(
         "causal/incarnations",
         incarnations::check,
         incarnations::variants(),

@@ -15,7 +15,7 @@ mod variants;
 use concord_systems::replay::Replayed;
 use concord_systems::stats::{Layout, Op, Strategies, trace};
 
-use crate::check::{Check, model_with};
+use crate::check::{Check, erased_model_with};
 use crate::checker::claims;
 use crate::cluster::ClusterBounds;
 use crate::merkle::pair;
@@ -56,11 +56,11 @@ const CORE: &str = "Checks the current core, `stats::State`, which counter nodes
 
 fn models() -> Vec<Box<dyn Subject>> {
     let models = [
-        model_with("stats/documented", documented, variants::documented()),
-        model_with("stats/shipped", shipped, variants::shipped()),
-        model_with("stats/repositories", repositories, repositories::variants()),
+        erased_model_with("stats/documented", documented, variants::documented()),
+        erased_model_with("stats/shipped", shipped, variants::shipped()),
+        erased_model_with("stats/repositories", repositories, repositories::variants()),
         lockstep::model::<calls::Calls>(),
-        model_with("stats/failures", failures, variants::failures()),
+        erased_model_with("stats/failures", failures, variants::failures()),
     ];
     checking(CORE, models).collect()
 }

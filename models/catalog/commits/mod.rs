@@ -10,14 +10,14 @@ use serde::{Deserialize, Serialize};
 use stateright::Model;
 
 use crate::catalog::display;
-use crate::check::{Check, Named, model_with};
+use crate::check::{Check, Named, erased_model_with};
 use crate::violation::{braced, violates};
 
 use oracle::{KEYS, Moves, group_in};
 use properties::{correct, properties, variants};
 
 pub(super) fn models() -> Vec<Named> {
-    vec![model_with(
+    vec![erased_model_with(
         "catalog/commits",
         |budget| Check::declared(correct(budget)).documented(properties),
         variants(),

@@ -12,14 +12,14 @@ use serde::{Deserialize, Serialize};
 use stateright::Model;
 
 use crate::catalog::display;
-use crate::check::{Check, Named, model_with};
+use crate::check::{Check, Named, erased_model_with};
 use crate::violation::violates;
 
 use properties::{correct, properties, variants};
 
 pub(super) fn models() -> Vec<Named> {
     vec![
-        model_with(
+        erased_model_with(
             "catalog/engine",
             |budget| Check::declared(correct(budget)).documented(properties),
             variants(),

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use stateright::Model;
 
 use crate::catalog::display;
-use crate::check::{Check, Named, model_with};
+use crate::check::{Check, Named, erased_model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
 use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
@@ -324,7 +324,7 @@ fn variants() -> Vec<Variant> {
 
 /// Returns the model `catalog/registrations`.
 pub(super) fn model() -> Named {
-    model_with(
+    erased_model_with(
         "catalog/registrations",
         |budget| Check::declared(correct(budget)).documented(properties),
         variants(),

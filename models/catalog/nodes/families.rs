@@ -2,7 +2,7 @@
 
 use concord_systems::catalog::{Admission, Level, Settings};
 
-use crate::check::{Check, Named, model_with};
+use crate::check::{Check, Named, erased_model_with};
 use crate::registry::Budget;
 
 use super::properties::properties;
@@ -16,7 +16,7 @@ pub(crate) fn models() -> Vec<Named> {
                 .memoize()
                 .documented(properties)
         };
-        model_with(name, check, variants)
+        erased_model_with(name, check, variants)
     };
     vec![
         model("catalog/saves", saves, variants::saves()),

@@ -15,7 +15,7 @@ use concord_systems::catalog::{Change, Delta, Error, Route};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
-use crate::check::{Check, Named, model_with};
+use crate::check::{Check, Named, erased_model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim};
 
 use properties::{correct, properties, variants, variants_of_level_one};
@@ -26,12 +26,12 @@ pub(super) fn models() -> Vec<Named> {
     let check =
         |level| move |budget| Check::declared(correct(level, budget)).documented(properties);
     vec![
-        model_with(
+        erased_model_with(
             "catalog/records",
             check(Level::One),
             variants_of_level_one(),
         ),
-        model_with("catalog/records_v2", check(Level::Two), variants()),
+        erased_model_with("catalog/records_v2", check(Level::Two), variants()),
     ]
 }
 

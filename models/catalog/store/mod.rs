@@ -13,7 +13,7 @@ use concord_systems::catalog::{
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
-use crate::check::{Check, Named, model_with};
+use crate::check::{Check, Named, erased_model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Mark, MarkKind, Stated};
 use crate::registry::{Budget, Status, VariantOf};
 use crate::violation::{cause, holds, violates};
@@ -624,7 +624,7 @@ fn variants() -> Vec<Variant> {
 
 /// Returns the model `catalog/store`.
 pub(super) fn models() -> Vec<Named> {
-    vec![model_with(
+    vec![erased_model_with(
         "catalog/store",
         |budget| Check::declared(correct(budget)).documented(properties),
         variants(),

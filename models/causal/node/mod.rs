@@ -12,7 +12,7 @@ use concord_systems::causal::Profile;
 use super::calls::framed::{create, delete};
 use super::incarnations::Lives;
 use super::{Call, group};
-use crate::check::{Check, Named, model_with};
+use crate::check::{Check, Named, erased_model_with};
 use crate::checker::claims;
 use crate::cluster::{self, ClientProgram, ClusterBounds, Faults, Timers};
 use crate::registry::{Budget, VariantOf};
@@ -57,10 +57,10 @@ pub(super) fn models() -> [Named; 4] {
          met none of them wrongly concludes that the node lost its data.",
     );
     [
-        model_with("causal/backups", backups, backup_variants),
-        model_with("causal/lost_disks", lost_disks, loss_variants),
-        model_with("causal/relay", relay, vec![relay_variant, unfair()]),
-        model_with("causal/restarts", restarts, vec![restart_variant, unfair()]),
+        erased_model_with("causal/backups", backups, backup_variants),
+        erased_model_with("causal/lost_disks", lost_disks, loss_variants),
+        erased_model_with("causal/relay", relay, vec![relay_variant, unfair()]),
+        erased_model_with("causal/restarts", restarts, vec![restart_variant, unfair()]),
     ]
 }
 

@@ -11,7 +11,7 @@ mod variants;
 use concord_systems::causal::Profile;
 
 use super::{Applies, Call, Causal, calls, group};
-use crate::check::{Check, Named, model_with};
+use crate::check::{Check, Named, erased_model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Faults, Timers};
 use crate::registry::Budget;
@@ -19,14 +19,14 @@ use properties::{Cluster, properties};
 
 pub(super) fn models() -> [Named; 4] {
     [
-        model_with("causal/text", text, variants::text()),
-        model_with("causal/framed", framed, variants::framed()),
-        model_with(
+        erased_model_with("causal/text", text, variants::text()),
+        erased_model_with("causal/framed", framed, variants::framed()),
+        erased_model_with(
             "causal/text_operations",
             text_operations,
             variants::text_operations(),
         ),
-        model_with(
+        erased_model_with(
             "causal/framed_operations",
             framed_operations,
             variants::framed_operations(),

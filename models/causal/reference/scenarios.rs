@@ -5,7 +5,7 @@ use concord_systems::causal::Profile;
 use super::calls::{framed, text};
 use super::properties::{self, Cluster};
 use super::{Applies, Bounds, Call, Causal, MEMBERS, bounds, declared, group, variants};
-use crate::check::{Named, model_with};
+use crate::check::{Named, erased_model_with};
 use crate::checker::{Stated, claims};
 use crate::cluster::{ClientProgram, Faults};
 use crate::registry::Budget;
@@ -38,7 +38,7 @@ fn three_writers(name: &'static str, profile: Profile) -> Named {
         });
         declared(cluster).documented(writer_properties)
     };
-    model_with(name, check, variants::three_writers(profile))
+    erased_model_with(name, check, variants::three_writers(profile))
 }
 
 fn writer_properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
@@ -87,7 +87,7 @@ fn strangers(name: &'static str, profile: Profile) -> Named {
         });
         declared(cluster).documented(stranger_properties)
     };
-    model_with(name, check, variants::strangers(profile))
+    erased_model_with(name, check, variants::strangers(profile))
 }
 
 fn stranger_properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {

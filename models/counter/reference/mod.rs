@@ -14,7 +14,7 @@ mod variants;
 
 use concord_systems::counter::{Acknowledged, Commit, Strategies};
 
-use crate::check::{Check, Named, model_with};
+use crate::check::{Check, Named, erased_model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Publications};
 use crate::lockstep;
@@ -28,7 +28,7 @@ pub use protocol::{Call, Counter, Generations};
 pub(super) fn models() -> [Named; 11] {
     let model = |name, build: fn(Budget) -> Cluster, variants| {
         let check = move |budget| Check::declared(build(budget)).documented(properties);
-        model_with(name, check, variants)
+        erased_model_with(name, check, variants)
     };
     [
         model("counter/replicated", replicated, variants::replicated()),
@@ -38,14 +38,14 @@ pub(super) fn models() -> [Named; 11] {
         model("counter/publication", publication, variants::publication()),
         model("counter/grouped", grouped, variants::grouped()),
         model("counter/deferred", deferred, variants::deferred()),
-        model_with(
+        erased_model_with(
             "counter/reads",
             |budget| Check::declared(reads::correct(budget)).documented(reads::properties),
             reads::variants(),
         ),
         lockstep::model::<calls::Calls>(),
         lockstep::model::<store::Replica>(),
-        model_with(
+        erased_model_with(
             "counter/three_writers",
             three_writers::check,
             variants::three_writers(),

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{Chunk, Mode, Settings, SmallData, Strategies, Worker, limits};
 
-use crate::check::{Check, Named, model_with};
+use crate::check::{Check, Named, erased_model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Links, Order, Timers};
 use crate::registry::{Budget, VariantOf};
@@ -54,13 +54,13 @@ const fn upload(chunk: Chunk<Ids>) -> Call {
 pub(super) fn models() -> Vec<Named> {
     let model = |name, build: fn(Budget) -> Cluster, variants| {
         let check = move |budget| Check::declared(build(budget)).documented(properties);
-        model_with(name, check, variants)
+        erased_model_with(name, check, variants)
     };
     vec![
         model("pullsync/cancels", cancels, variants::cancels()),
         model("pullsync/restarts", restarts, variants::restarts()),
         model("pullsync/neighbours", neighbours, variants::neighbours()),
-        model_with("pullsync/stores", stores, variants::stores()),
+        erased_model_with("pullsync/stores", stores, variants::stores()),
         model("pullsync/forgeries", forgeries, variants::forgeries()),
         model("pullsync/uploaders", uploaders, variants::uploaders()),
         model("pullsync/ruids", ruids, variants::ruids()),

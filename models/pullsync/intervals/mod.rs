@@ -10,7 +10,7 @@ use concord_systems::pullsync::{Gap, IntervalSet};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
-use crate::check::{Check, Named, model_with};
+use crate::check::{Check, Named, erased_model_with};
 use crate::checker::{self, Bounds, Checkable, Mark, MarkKind, Stated};
 use crate::pullsync::display::{number, range, ranges};
 use crate::registry::{Budget, Status, VariantOf};
@@ -526,7 +526,7 @@ fn variants() -> Vec<Variant> {
 
 /// Returns the model `pullsync/intervals`.
 pub(super) fn model() -> Named {
-    model_with(
+    erased_model_with(
         "pullsync/intervals",
         |budget| Check::declared(correct(budget)).documented(properties),
         variants(),

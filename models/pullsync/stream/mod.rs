@@ -16,7 +16,7 @@ use concord_systems::pullsync::{
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
-use crate::check::{Check, Named, model_with};
+use crate::check::{Check, Named, erased_model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind};
 
 use pipe::Pipe;
@@ -29,7 +29,7 @@ const PULLER: Address = Address([0xc0; HASH_SIZE]);
 
 /// Returns the model `pullsync/stream`.
 pub(super) fn model() -> Named {
-    model_with(
+    erased_model_with(
         "pullsync/stream",
         |budget| Check::declared(correct(budget)).documented(properties),
         variants(),
