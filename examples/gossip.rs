@@ -74,7 +74,7 @@ fn main() -> ExitCode {
 }
 
 #[test]
-fn replicas_agree_only_if_they_repeat_themselves() {
+fn replicas_converge_only_with_retransmission() {
     check::<true>().run().assert_holds();
     let once = check::<false>().run();
     assert_eq!(once.verdict("agree"), concord::Verdict::Violated);

@@ -45,6 +45,6 @@ fn main() {
 }
 
 #[test]
-fn no_two_positions_are_further_than_seven_moves() {
+fn hanoi_positions_are_at_most_seven_moves_apart() {
     main();
 }

@@ -69,6 +69,6 @@ fn main() {
 }
 
 #[test]
-fn peterson_is_right() {
+fn peterson_lock_satisfies_its_properties() {
     main();
 }

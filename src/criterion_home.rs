@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_come_first() {
+    fn environment_variables_take_precedence() {
         let nowhere = Path::new("/nowhere");
         assert_eq!(found(nowhere, &[HOME, TARGET]), Path::new("/results"));
         assert_eq!(found(nowhere, &[TARGET]), Path::new("built/criterion"));

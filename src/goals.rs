@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn the_median_decides_and_one_bad_run_does_not() {
+    fn goal_verdict_uses_the_median_run() {
         let ratios = [Some(9.0), Some(2.0), Some(3.0)];
         let verdict = |bound| goal(bound, &ratios).verdict();
         assert_eq!(verdict(Bound::AtLeast(3.0)), Verdict::Met);
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_minority_of_valid_runs_decides_nothing() {
+    fn goal_with_a_minority_of_valid_runs_is_not_valid() {
         let bound = Bound::AtLeast(1.0);
         let few = goal(bound, &[Some(9.0), None, None]);
         assert_eq!(few.verdict(), Verdict::NotValid);
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_saved_is_read_and_replaced() {
+    fn saved_goals_round_trip_and_are_replaced() {
         let directory = tempfile::tempdir().unwrap();
         let directory = directory.path().join("goals");
         assert_eq!(read(&directory).unwrap(), []);

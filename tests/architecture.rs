@@ -82,7 +82,7 @@ fn the_state_of_each_model_holds_the_core() {
 
 /// Oracles may import a system's data types, but none of its helpers, codecs, merges or orderings.
 #[test]
-fn oracles_import_types_of_data_only() {
+fn oracles_import_only_data_types() {
     const DATA: &[&str] = &[
         "Change",
         "CommitAt",
@@ -144,7 +144,7 @@ fn oracles_import_types_of_data_only() {
 
 /// Loom explores the shells unmodified, so they must import concurrency primitives only from `crate::sync`.
 #[test]
-fn shells_name_no_primitives_of_concurrency() {
+fn shells_import_no_concurrency_primitives_directly() {
     let systems = root("src/systems");
     let mut seen = 0;
     for (path, text) in sources(&systems) {
@@ -170,7 +170,7 @@ fn shells_name_no_primitives_of_concurrency() {
 
 /// Deterministic cores use no concurrency primitives.
 #[test]
-fn only_sync_names_primitives_of_concurrency() {
+fn only_sync_module_uses_concurrency_primitives() {
     for (path, text) in sources(&root("src/systems")) {
         if path.ends_with("sync.rs") {
             continue;
@@ -226,7 +226,7 @@ fn checker_folders_import_only_from_lower_layers() {
 }
 
 #[test]
-fn the_tool_depends_on_no_system() {
+fn checker_packages_depend_on_no_system() {
     for package in ["src/trace", "src/checker", "src/cli", "src/foreign"] {
         let manifest = fs::read_to_string(root(package).join("Cargo.toml")).expect("it exists");
         for system in ["concord-systems", "concord-models", "concord-adapters"] {
@@ -237,7 +237,7 @@ fn the_tool_depends_on_no_system() {
 
 /// Every public item, except fields and variants, needs a doc comment.
 #[test]
-fn every_public_item_is_described() {
+fn every_public_item_is_documented() {
     const ITEMS: &[&str] = &[
         "async fn", "const", "const fn", "enum", "fn", "static", "struct", "trait", "type",
     ];

@@ -91,6 +91,6 @@ fn main() -> Result<()> {
 }
 
 #[test]
-fn the_node_follows_every_schedule_and_the_twin_is_caught() -> Result<()> {
+fn correct_node_conforms_and_buggy_node_is_caught() -> Result<()> {
     main()
 }

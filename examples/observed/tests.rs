@@ -3,7 +3,7 @@
 use concord::{Check, Log, Mapping};
 
 #[test]
-fn the_bug_is_found_at_its_line() -> Result<(), Box<dyn std::error::Error>> {
+fn buggy_log_is_refused_at_the_faulty_line() -> Result<(), Box<dyn std::error::Error>> {
     let mapping = Mapping::open("examples/observed/mapping.toml")?;
     let judged = |run| {
         let files = (0..3).map(|node| format!("examples/observed/{run}/{node}.jsonl"));

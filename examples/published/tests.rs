@@ -15,7 +15,7 @@ fn verdict(model: &Specification, mapping: Option<&str>, trace: &str) -> Conform
 }
 
 #[test]
-fn a_changed_trace_is_refused() {
+fn altered_published_trace_is_refused() {
     let ring = r#"{"event":">","node":4,"pkt":{"rcv":3,"msg":{"type":"tok","q":1,"color":"white"},"vc":{"0":1,"4":3}}}
         {"event":"d","node":4,"pkt":{"vc":{"4":2}}}
         {"event":">","node":4,"pkt":{"rcv":2,"msg":{"type":"pl"},"vc":{"4":1}}}

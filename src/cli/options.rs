@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn seconds_are_above_zero() {
+    fn seconds_must_be_positive() {
         assert_eq!(parse_seconds("0.5"), Ok(Duration::from_millis(500)));
         for text in ["0", "-1", "inf", "nan", "1s", ""] {
             assert!(parse_seconds(text).is_err(), "{text}");

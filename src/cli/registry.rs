@@ -323,7 +323,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_found_by_any_of_its_parts() {
+    fn suggestion_matches_any_part_of_a_name() {
         let known = [
             "counter",
             "counter/replicated",

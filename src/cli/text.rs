@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn long_lists_are_cut() {
+    fn long_lists_are_truncated() {
         assert_eq!(some(["a", "b"], 2), "a, b");
         assert_eq!(some(["a", "b", "c"], 1), "a and 2 more");
     }

@@ -347,7 +347,7 @@ mod tests {
         }
 
         #[test]
-        fn agrees_with_a_tree(ops in prop::collection::vec((0u8..3, 0u8..80, any::<u8>()), 0..300), rest in any::<u8>()) {
+        fn sorted_map_matches_btree_map(ops in prop::collection::vec((0u8..3, 0u8..80, any::<u8>()), 0..300), rest in any::<u8>()) {
             let mut map = SortedMap::new();
             let mut tree = BTreeMap::new();
             for (op, key, value) in ops {

@@ -16,7 +16,7 @@ fn full() -> Inbox<u64> {
 }
 
 #[test]
-fn messages_do_not() {
+fn receiving_and_taking_messages_does_not_allocate() {
     let inbox = full();
     allocates_nothing("receive into a full inbox", || {
         assert_eq!(inbox.receive(9), Receipt::DroppedOldest);
@@ -28,7 +28,7 @@ fn messages_do_not() {
 }
 
 #[test]
-fn a_waiting_task_does_not() {
+fn waiting_and_waking_a_task_does_not_allocate() {
     let inbox = full();
     while let Some(Ok(_)) = inbox.try_next() {}
     allocates_nothing("a task that waits and is woken", || {

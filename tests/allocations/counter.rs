@@ -12,7 +12,7 @@ fn key() -> DataKey {
 }
 
 #[test]
-fn counting_does_not() {
+fn increment_does_not_allocate() {
     let live = Live::new();
     for direction in [Direction::Incr, Direction::Decr] {
         let handle = live.handle(&key(), direction);
@@ -21,7 +21,7 @@ fn counting_does_not() {
 }
 
 #[test]
-fn counting_by_known_name_does_not() {
+fn increment_by_known_key_does_not_allocate() {
     let mut writer = Live::new().writer();
     allocates_nothing("Writer", || {
         writer.increment("/LIKES/INCR/t1");
@@ -30,7 +30,7 @@ fn counting_by_known_name_does_not() {
 }
 
 #[test]
-fn reading_does_not_however_many_sub_counters_there_are() {
+fn read_of_many_sub_counters_does_not_allocate() {
     let live = Live::new();
     let handle = live.handle(&key(), Direction::Decr);
     handle.add_one();
@@ -44,7 +44,7 @@ fn reading_does_not_however_many_sub_counters_there_are() {
 }
 
 #[test]
-fn merging_known_sub_counters_does_not() {
+fn merging_known_sub_counters_does_not_allocate() {
     let key = key();
     let live = Live::new();
     let mut dense = Totals::from_sorted((0..100).map(|id| (id, id.into())));

@@ -15,6 +15,6 @@ fn allocates_nothing(what: &str, mut call: impl FnMut()) {
 
 #[test]
 #[should_panic(expected = "a box")]
-fn a_call_that_allocates_is_found() {
+fn allocation_check_detects_an_allocation() {
     allocates_nothing("a box", || drop(std::hint::black_box(Box::new(1))));
 }

@@ -21,7 +21,7 @@ fn fuzzer(samples: impl IntoIterator<Item: AsRef<[u8]>>) -> Fuzzer {
 
 #[test]
 #[should_panic(expected = "bytes allocated")]
-fn a_parser_that_trusts_a_length_is_found() {
+fn allocation_from_an_untrusted_length_is_detected() {
     fuzzer([b"\0\0\0\x01x"]).run(|bytes| {
         let length = bytes.first_chunk().map(|it| u32::from_be_bytes(*it));
         length.is_some_and(|it| Vec::<u8>::with_capacity(it.min(1 << 24) as usize).is_empty())

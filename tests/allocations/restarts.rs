@@ -124,7 +124,7 @@ type Log = fn(u64) -> String;
 type Replay = fn(Cursor<String>) -> io::Result<Replayed>;
 
 #[test]
-fn twice_the_restarts_take_twice_the_memory() {
+fn replay_memory_is_linear_in_restarts() {
     let bytes = |log: String, replay: Replay| {
         let measured = measure(|| {
             let replayed = replay(Cursor::new(log)).expect("memory can be read");

@@ -167,7 +167,7 @@ fn results(checked: &Checked<Program>) -> String {
 }
 
 #[test]
-fn memoization_changes_no_result() {
+fn memoized_search_matches_unmemoized_search() {
     let mut verdicts = Vec::new();
     for seed in 0..soak(60, 3_000) {
         println!("seed {seed}");
@@ -196,7 +196,7 @@ fn memoization_changes_no_result() {
 }
 
 #[test]
-fn steps_are_shared_between_states() {
+fn memoized_steps_are_reused_across_states() {
     let program = Program {
         threads: 5,
         ..program(1)
@@ -252,7 +252,7 @@ impl<const MISTAKE: u8> Processes for Mistaken<MISTAKE> {
 }
 
 #[test]
-fn mistakes_fail_the_check() {
+fn invalid_process_declarations_fail_the_check() {
     fn assert_fails(model: impl Processes, why: &str) {
         let checked = Check::new(model)
             .memoize()

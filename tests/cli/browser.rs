@@ -13,7 +13,7 @@ use crate::toy;
 const CURRENT: &str = ".view.shown .steps li.current";
 
 #[test]
-fn a_violation_is_stepped_through_without_a_network() {
+fn report_page_steps_through_a_violation_offline() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("page.html");
     let ran = toys(&format!("report --html {} odd tank", file.display()));
@@ -142,7 +142,7 @@ fn a_manual_walk_survives_reloads_and_can_be_saved() {
 }
 
 #[test]
-fn each_step_compares_the_views_of_the_replicas() {
+fn explorer_compares_replica_views_at_each_step() {
     let url = serve(SYSTEMS, "counter/crdt@digest_of_keys");
     let Some(mut page) = Page::open() else {
         return;
@@ -159,7 +159,7 @@ fn each_step_compares_the_views_of_the_replicas() {
 
 /// Its actions contain 64-bit numbers, which JavaScript would round.
 #[test]
-fn a_walk_keeps_large_numbers() {
+fn manual_walk_preserves_64_bit_numbers() {
     let url = serve(SYSTEMS, "counter/publication@walk_unmarked");
     let Some(mut page) = Page::open() else {
         return;

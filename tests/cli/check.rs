@@ -9,7 +9,7 @@ use crate::support::{run, toys};
 use crate::toy;
 
 #[test]
-fn a_system_that_holds_and_whose_faults_are_caught_gives_0() {
+fn passing_system_exits_0() {
     let ran = toys("check tank --format json");
     assert_eq!(ran.code, 0, "{ran:?}");
     let document = ran.document();
@@ -25,13 +25,13 @@ fn a_system_that_holds_and_whose_faults_are_caught_gives_0() {
 }
 
 #[test]
-fn a_violated_correct_model_gives_1() {
+fn violated_correct_model_exits_1() {
     let ran = toys("check broken --format json");
     assert_eq!((ran.code, &ran.document()["verdict"]), (1, &"fail".into()));
 }
 
 #[test]
-fn a_fault_that_escapes_gives_1() {
+fn uncaught_variant_exits_1() {
     assert_eq!(toys("check leaky").code, 1);
     assert_eq!(toys("check leaky --no-faults").code, 0);
     assert_eq!(toys("check leaky@harmless leaky/tank@harmless").code, 2);
@@ -45,7 +45,7 @@ fn a_fault_that_escapes_gives_1() {
 }
 
 #[test]
-fn an_action_that_never_fires_gives_1() {
+fn unfired_action_exits_1() {
     let ran = toys("check silent");
     assert_eq!(ran.code, 1);
     assert!(ran.output.contains("action steam never fired"), "{ran:?}");
@@ -53,7 +53,7 @@ fn an_action_that_never_fires_gives_1() {
 }
 
 #[test]
-fn a_limit_of_states_gives_3_and_is_named() {
+fn state_limit_exits_3_and_is_reported() {
     let ran = toys("check tank/guarded@correct --max-states 10");
     assert_eq!(ran.code, 3, "{ran:?}");
     assert!(
@@ -65,7 +65,7 @@ fn a_limit_of_states_gives_3_and_is_named() {
 }
 
 #[test]
-fn a_limit_of_time_is_for_all_runs_together() {
+fn timeout_is_shared_by_all_runs() {
     let ran = toys("check big tank --timeout 0.3 --format json");
     assert_eq!(ran.code, 3, "{ran:?}");
     let document = ran.document();
@@ -88,7 +88,7 @@ fn small_models_are_finished_before_large_ones() {
 }
 
 #[test]
-fn runs_that_had_no_time_are_told_on_one_line() {
+fn runs_not_started_are_listed_on_one_line() {
     let ran = toys("check pair --timeout 0.000001 --threads 1");
     assert_eq!(ran.code, 3);
     let text = "\ninconclusive 2 runs not started within --timeout: pair/a, pair/b\n";
@@ -96,7 +96,7 @@ fn runs_that_had_no_time_are_told_on_one_line() {
 }
 
 #[test]
-fn the_first_failure_can_be_the_last_run() {
+fn fail_fast_stops_at_the_first_failure() {
     let ran = toys("check leaky pair --fail-fast --threads 1");
     assert_eq!(ran.code, 1, "{ran:?}");
     assert!(ran.output.contains("FAIL  2 of 4 runs"), "{ran:?}");
@@ -105,7 +105,7 @@ fn the_first_failure_can_be_the_last_run() {
 }
 
 #[test]
-fn parts_have_every_run_once() {
+fn partitions_cover_every_run_once() {
     let of = |part: &str| {
         let ran = toys(&format!(
             "check tank pair leaky --format json --partition {part}"
@@ -125,7 +125,7 @@ fn parts_have_every_run_once() {
 }
 
 #[test]
-fn a_pattern_selects_what_it_matches() {
+fn glob_pattern_selects_matching_runs() {
     let names = |arguments: &str| {
         let document = toys(&format!("check {arguments} --format json")).document();
         let runs = document["runs"].as_array().unwrap().clone();
@@ -146,19 +146,19 @@ fn a_pattern_selects_what_it_matches() {
 }
 
 #[test]
-fn a_limit_of_memory_gives_3_and_is_named() {
+fn memory_limit_exits_3_and_is_reported() {
     let ran = toys("check big --memory 1MiB");
     assert_eq!(ran.code, 3);
     assert!(ran.output.contains("ended by --memory"), "{ran:?}");
 }
 
 #[test]
-fn a_violation_outranks_a_limit() {
+fn violation_takes_precedence_over_a_limit() {
     assert_eq!(toys("check broken big --max-states 100").code, 1);
 }
 
 #[test]
-fn an_interrupt_gives_130_and_what_is_known() {
+fn interrupt_exits_130_with_partial_results() {
     let interrupt = Arc::new(AtomicBool::new(true));
     let ran = run(toy::SYSTEMS, "check big tank --format json", &interrupt);
     assert_eq!(ran.code, 130);
@@ -168,7 +168,7 @@ fn an_interrupt_gives_130_and_what_is_known() {
 }
 
 #[test]
-fn a_panic_of_a_model_is_a_violation_and_the_others_are_reported() {
+fn model_panic_is_a_violation_and_other_runs_are_reported() {
     let ran = toys("check panicking tank --format json");
     assert_eq!(ran.code, 1);
     let document = ran.document();
@@ -182,21 +182,21 @@ fn a_panic_of_a_model_is_a_violation_and_the_others_are_reported() {
 }
 
 #[test]
-fn a_panic_of_concord_itself_gives_70() {
+fn internal_panic_exits_70() {
     let ran = run(toy::IMPOSSIBLE, "check", &Arc::default());
     assert_eq!(ran.code, 70);
     assert!(ran.errors.contains("please report"), "{ran:?}");
 }
 
 #[test]
-fn a_selection_of_nothing_gives_2() {
+fn empty_selection_exits_2() {
     assert_eq!(toys("check bare").code, 2);
     assert_eq!(toys("check broken --faults").code, 2);
     assert_eq!(toys("check tank/guarded@no_guard --no-faults").code, 2);
 }
 
 #[test]
-fn names_that_overlap_are_checked_once_in_the_order_of_the_registry() {
+fn overlapping_names_run_once_in_registry_order() {
     let ran = toys("check pair tank/guarded@no_guard tank/guarded@no_guard --format json");
     let document = ran.document();
     let names: Vec<_> = document["runs"]
@@ -242,7 +242,7 @@ fn remove_what_varies(document: &mut Value) {
 }
 
 #[test]
-fn wrong_usage_gives_2() {
+fn usage_errors_exit_2() {
     for arguments in [
         "check tank --faults --no-faults",
         "check tank --threads 0",

@@ -53,7 +53,7 @@ fn ended(children: Vec<Child>) -> Vec<Ran> {
 }
 
 #[test]
-fn every_process_prints_the_report_of_a_single_one() {
+fn every_process_prints_the_single_process_report() {
     let alone = concord(&["check", "counter/publication", "--format", "json"], b"");
     for count in [2, 4] {
         let folder = tempfile::tempdir().unwrap();
@@ -64,7 +64,7 @@ fn every_process_prints_the_report_of_a_single_one() {
 }
 
 #[test]
-fn a_process_that_is_killed_is_named_and_all_resume() {
+fn killed_process_is_reported_and_the_search_resumes() {
     let (name, folder) = ("counter/replicated@correct", tempfile::tempdir().unwrap());
     let mut children = start(folder.path(), 3, &format!("check {name} --checkpoint run"));
     let mut victim = children.remove(1);
@@ -99,7 +99,7 @@ fn a_process_that_is_killed_is_named_and_all_resume() {
 }
 
 #[test]
-fn workers_find_what_one_process_finds() {
+fn workers_match_a_single_process() {
     let check = "check tank panicking broken --format json";
     let (workers, alone) = (toys(&format!("{check} --workers 3")), toys(check));
     assert_eq!((workers.code, workers.runs()), (1, alone.runs()));
@@ -121,7 +121,7 @@ fn workers_resume_after_a_full_disk() {
 }
 
 #[test]
-fn hosts_that_cannot_be_used_are_refused() {
+fn invalid_hosts_file_is_rejected() {
     let (folder, taken) = (
         tempfile::tempdir().unwrap(),
         TcpListener::bind("127.0.0.1:0").unwrap(),

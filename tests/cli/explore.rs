@@ -33,7 +33,7 @@ pub(crate) fn serve(systems: &'static [System], name: &'static str) -> String {
 }
 
 #[test]
-fn the_address_that_is_printed_serves_the_explorer() {
+fn explorer_is_served_at_the_printed_address() {
     let url = serve(toy::SYSTEMS, "tank/guarded@no_guard");
     let address = url.strip_prefix("http://").unwrap().trim_end_matches('/');
     let page = ask(address, "GET / HTTP/1.0\r\n\r\n");
@@ -103,7 +103,7 @@ fn the_address_that_is_printed_serves_the_explorer() {
 }
 
 #[test]
-fn routes_ignore_queries_answer_head_and_name_their_methods() {
+fn routes_ignore_queries_support_head_and_list_allowed_methods() {
     let url = serve(toy::SYSTEMS, "tank/guarded");
     let address = url.strip_prefix("http://").unwrap().trim_end_matches('/');
     let ask = |line: &str| {
@@ -152,7 +152,7 @@ fn ask(address: &str, request: &str) -> String {
 }
 
 #[test]
-fn an_address_that_is_taken_gives_2() {
+fn address_in_use_exits_2() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let ran = toys(&format!("explore tank --addr {address}"));

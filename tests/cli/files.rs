@@ -8,7 +8,7 @@ use tempfile::tempdir;
 use crate::support::toys;
 
 #[test]
-fn counterexamples_are_saved_under_the_names_that_the_document_gives() {
+fn counterexample_files_have_the_names_in_the_json_report() {
     let directory = tempdir().unwrap();
     let out = directory
         .path()
@@ -64,7 +64,7 @@ fn junit_has_a_suite_per_model_and_a_case_per_run() {
 }
 
 #[test]
-fn junit_calls_what_is_open_an_error() {
+fn junit_reports_inconclusive_runs_as_errors() {
     let xml = junit("check big --max-states 100");
     let report = quick_junit::Report::deserialize_from_str(&xml).unwrap();
     assert_eq!((report.failures, report.errors), (0, 1), "{xml}");
@@ -80,7 +80,7 @@ fn junit(arguments: &str) -> String {
 
 #[test]
 #[cfg(unix)]
-fn a_file_that_cannot_be_written_gives_2_before_anything_is_checked() {
+fn unwritable_output_exits_2_before_checking() {
     for option in ["check big --out", "check big --junit", "report --html"] {
         let ran = toys(&format!("{option} /dev/null/nowhere"));
         assert_eq!(ran.code, 2, "{ran:?}");

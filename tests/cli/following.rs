@@ -13,7 +13,7 @@ const START: &str = r#"{"op":"start","args":{"generation":"000102030405060708090
 const READ: &str = r#"{"op":"read","args":{"key":"k","node":"a"},"returns":"#;
 
 #[test]
-fn an_incomplete_log_gives_3_unless_something_is_worse() {
+fn incomplete_log_exits_3_unless_another_log_fails() {
     let folder = tempfile::tempdir().unwrap();
     let file = |name: &str, text: String| {
         let path = folder.path().join(name);
@@ -69,7 +69,7 @@ fn ended(child: Child) -> (i32, String) {
 }
 
 #[test]
-fn following_ends_with_a_divergence() {
+fn follow_stops_at_a_divergence() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("log");
     let mut log = File::create(&path).unwrap();
@@ -83,7 +83,7 @@ fn following_ends_with_a_divergence() {
 }
 
 #[test]
-fn following_ends_with_standard_input() {
+fn follow_stops_at_end_of_standard_input() {
     let (mut child, _errors) = follow("-");
     let mut input = child.stdin.take().unwrap();
     write!(input, "{HEADER}\n{START}\n{READ}").unwrap();
@@ -95,7 +95,7 @@ fn following_ends_with_standard_input() {
 
 #[test]
 #[cfg(unix)]
-fn following_ends_with_an_interrupt() {
+fn follow_stops_on_interrupt() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("log");
     // The writer is in the middle of a line.
@@ -110,14 +110,14 @@ fn following_ends_with_an_interrupt() {
 }
 
 #[test]
-fn only_one_log_is_followed() {
+fn follow_rejects_multiple_logs() {
     let ran = concord(&["replay", "counter", "--follow", "a", "b"], b"");
     assert_eq!((ran.code, ran.output.as_str()), (2, ""));
 }
 
 #[test]
 #[cfg(unix)]
-fn a_temporary_folder_without_room_is_no_fault_of_the_log() {
+fn unusable_temporary_directory_exits_70() {
     let mut command = command(&["replay", "counter", "-"]);
     let command = command
         .env("TMPDIR", "/no/such/folder")

@@ -10,7 +10,7 @@ use concord::{Check, cli};
 use crate::support::{Ran, run, toys, with_console};
 
 #[test]
-fn a_graph_has_one_arrow_between_two_states() {
+fn graph_has_at_most_one_edge_per_state_pair() {
     let ran = toys("graph tank/guarded@no_guard");
     assert_eq!(ran.code, 0);
     assert!(
@@ -31,7 +31,7 @@ fn a_graph_has_one_arrow_between_two_states() {
 }
 
 #[test]
-fn states_say_how_they_differ_and_what_they_violate() {
+fn graph_nodes_show_changes_and_violations() {
     let dot = toys("graph tank/guarded@no_guard").output;
     let initial = r#"0 [label="initially", tooltip="[0, 0]", peripheries=2];"#;
     assert!(dot.contains(initial), "{dot}");
@@ -47,7 +47,7 @@ fn states_say_how_they_differ_and_what_they_violate() {
 }
 
 #[test]
-fn a_graph_that_is_cut_says_so() {
+fn truncated_graph_is_reported() {
     let ran = toys("graph big --max-states 7");
     assert_eq!(ran.code, 0);
     assert_eq!(ran.output.matches("tooltip").count(), 7);
@@ -71,7 +71,7 @@ fn a_large_graph_fits_the_limits_of_mermaid() {
 }
 
 #[test]
-fn of_too_many_states_those_that_reach_each_other_are_one() {
+fn large_graph_collapses_strongly_connected_components() {
     let ran = toys("graph tank --max-states 9");
     assert_eq!(ran.output.matches("tooltip").count(), 1, "{ran:?}");
     assert!(
@@ -85,14 +85,14 @@ fn of_too_many_states_those_that_reach_each_other_are_one() {
 }
 
 #[test]
-fn one_model_is_wanted_where_one_is_drawn() {
+fn graph_requires_exactly_one_model() {
     let ran = toys("graph pair");
     assert_eq!(ran.code, 2);
     assert!(ran.errors.contains("pair/a, pair/b"), "{ran:?}");
 }
 
 #[test]
-fn a_picture_needs_graphviz() {
+fn svg_output_requires_graphviz() {
     let ran = toys("graph tank --format svg");
     match ran.code {
         0 => assert!(ran.output.contains("<svg"), "{ran:?}"),

@@ -41,7 +41,7 @@ fn folder(history: &str) -> Folder {
 }
 
 #[test]
-fn flags_select_the_guarantees() {
+fn flags_select_the_consistency_guarantees() {
     let stale = reads(&[(0, "0"), (0, "1")]);
     let regressing = reads(&[(1, "1"), (1, "0"), (1, "1")]);
     let lost = reads(&[(1, "0")]);
@@ -83,7 +83,7 @@ fn flags_select_the_guarantees() {
 }
 
 #[test]
-fn final_reads_are_marked_in_three_ways() {
+fn three_final_read_markers_are_recognized() {
     let read = call(2, "read", "0", "ok");
     for marked in [
         read.replacen('}', ", :final? true}", 1),
@@ -100,7 +100,7 @@ fn final_reads_are_marked_in_three_ways() {
 }
 
 #[test]
-fn wrong_usage_and_unusable_files_are_named() {
+fn usage_errors_and_unusable_files_are_reported() {
     let folder = folder(&reads(&[(0, "\"one\"")]));
     for (arguments, why) in [
         (
@@ -148,7 +148,7 @@ fn each_file_is_a_junit_case() {
 }
 
 #[test]
-fn pipes_have_a_maximum_size() {
+fn piped_input_is_limited_by_max_pipe() {
     for (command, input) in [
         ("history --model counter", reads(&[])),
         (
@@ -169,7 +169,7 @@ fn pipes_have_a_maximum_size() {
 }
 
 #[test]
-fn programs_with_their_own_models_check_folders_of_histories() {
+fn custom_command_checks_a_directory_of_histories() {
     let history = reads(&[(0, "1")]);
     let folder = Folder::with(&[("a", history.as_bytes()), ("b", history.as_bytes())]);
     let arguments = folder.expand("history --model counter ~");

@@ -63,7 +63,7 @@ fn with_points(value: &mut Value) {
 }
 
 #[test]
-fn samples_are_read_however_they_were_saved() {
+fn samples_are_read_in_any_encoding_or_compression() {
     for (system, sample) in samples() {
         let windows = sample.replace('\n', "\r\n");
         let marked = format!("\u{feff}{sample}");
@@ -107,7 +107,7 @@ fn samples_are_read_however_they_were_saved() {
 }
 
 #[test]
-fn what_cannot_be_read_is_refused_with_the_cause() {
+fn unreadable_log_is_rejected_with_the_cause() {
     for (system, sample) in samples() {
         let lines: Vec<&str> = sample.lines().collect();
         let indented: Vec<String> = lines
@@ -160,7 +160,7 @@ fn what_cannot_be_read_is_refused_with_the_cause() {
 
 /// A killed writer leaves a log that is truncated at any byte, possibly followed by zeros.
 #[test]
-fn whole_steps_are_judged_wherever_the_log_was_cut() {
+fn truncated_log_is_checked_up_to_its_last_complete_step() {
     for (system, sample) in samples() {
         let last = sample.trim_end().rfind('\n').unwrap() - 20;
         for kept in (1..last).step_by(211).chain(last..sample.len()) {
@@ -190,7 +190,7 @@ fn whole_steps_are_judged_wherever_the_log_was_cut() {
 }
 
 #[test]
-fn packed_and_wide_logs_may_be_cut_too() {
+fn truncated_gzip_and_utf16_logs_are_incomplete() {
     for (system, sample) in samples() {
         let all = steps(&sample);
         let packed = gzip(sample.as_bytes());
@@ -220,7 +220,7 @@ fn packed_and_wide_logs_may_be_cut_too() {
 }
 
 #[test]
-fn a_growing_log_is_judged_as_it_comes() {
+fn growing_log_is_checked_incrementally() {
     for (system, sample) in samples() {
         let follow = |log: &str| {
             let mut live = Live::new(log.as_bytes()).unwrap();
@@ -241,7 +241,7 @@ fn a_growing_log_is_judged_as_it_comes() {
 }
 
 #[test]
-fn a_line_has_a_greatest_length_and_depth() {
+fn line_length_and_nesting_depth_are_limited() {
     let (system, sample) = samples().next().unwrap();
     let with = |step: &str| {
         let (header, rest) = sample.split_once('\n').unwrap();

@@ -3,7 +3,7 @@
 use crate::support::toys;
 
 #[test]
-fn an_unknown_name_gives_2_and_the_nearest_names() {
+fn unknown_name_exits_2_with_suggestions() {
     for (arguments, nearest) in [
         ("check tnak", "`tank`"),
         ("check tank tank/gaurded", "`tank/guarded`"),
@@ -20,14 +20,14 @@ fn an_unknown_name_gives_2_and_the_nearest_names() {
 }
 
 #[test]
-fn the_nearest_name_is_suggested_however_far_it_is() {
+fn nearest_name_is_always_suggested() {
     let ran = toys("check zzzzzz");
     assert_eq!(ran.code, 2);
     assert!(ran.errors.contains("did you mean `"), "{ran:?}");
 }
 
 #[test]
-fn a_system_without_models_is_known_nevertheless() {
+fn system_without_models_gets_a_specific_error() {
     let ran = toys("graph bare");
     assert_eq!(ran.code, 2);
     assert!(ran.errors.contains("`bare` has no models"), "{ran:?}");

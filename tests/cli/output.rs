@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::support::toys;
 
 #[test]
-fn the_table_for_people() {
+fn verbose_table_matches_snapshot() {
     insta::assert_snapshot!(without_times(
         &toys("check tank leaky broken --no-faults -v").output
     ));
@@ -13,7 +13,7 @@ fn the_table_for_people() {
 }
 
 #[test]
-fn a_line_for_each_system_where_nobody_reads_along() {
+fn default_output_has_one_line_per_system() {
     let ran = toys("check tank pair");
     let lines = "tank  1 holds, 2 caught\npair  2 hold\nstates compared exactly\nPASS  5 runs, 3 hold, 2 caught in 0.0 s\n";
     assert_eq!(without_times(&ran.output), lines);
@@ -25,7 +25,7 @@ fn a_line_for_each_system_where_nobody_reads_along() {
 }
 
 #[test]
-fn one_variant_alone_is_explained() {
+fn single_variant_run_prints_its_counterexample() {
     let ran = toys("check tank/guarded@no_guard");
     assert_eq!(ran.code, 0);
     let told = "  never_overflows is violated in 4 steps (always)\n  step 4 leads to the state [4, 0]\n  TNK-S1: No tank holds";
@@ -45,7 +45,7 @@ fn without_times(text: &str) -> String {
 }
 
 #[test]
-fn the_list_for_people() {
+fn list_text_shows_models_properties_and_variants() {
     let names = toys("list").output;
     assert!(names.starts_with("tank/guarded\nleaky/tank\n"), "{names}");
     let variant = toys("list tank/guarded@no_guard").output;
@@ -82,7 +82,7 @@ fn list_prints_the_core_below_the_model_name() {
 }
 
 #[test]
-fn the_list_as_a_document() {
+fn list_json_has_the_expected_fields() {
     let document = toys("list --format json").document();
     assert_eq!(document["schema"], "concord.list/1");
     let model = &document["systems"][0]["models"][0];
@@ -103,7 +103,7 @@ fn the_list_as_a_document() {
 }
 
 #[test]
-fn the_check_as_a_document() {
+fn check_json_has_the_expected_fields() {
     let document = toys("check tank --format json").document();
     assert_eq!(
         keys(&document),

@@ -77,7 +77,7 @@ fn command(arguments: &str) -> Ran {
 }
 
 #[test]
-fn own_models_are_listed_checked_and_executed_again() {
+fn custom_models_can_be_listed_checked_and_rerun() {
     let listed = command("list --format json").document();
     let model = &listed["systems"][0]["models"][0];
     assert_eq!(model["name"], "lock");

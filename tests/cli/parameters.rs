@@ -89,7 +89,7 @@ fn every_backend_reports_parameters_and_action_coverage() {
 }
 
 #[test]
-fn counterexamples_replay_under_their_own_parameters() {
+fn counterexamples_replay_under_their_saved_parameters() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().display();
     for arguments in [
@@ -115,7 +115,7 @@ fn symmetry_reduces_states_and_keeps_the_verdict() {
 }
 
 #[test]
-fn wrong_settings_are_refused_with_the_reason() {
+fn invalid_parameters_are_rejected_with_the_reason() {
     for (arguments, why) in [
         ("--bound lamps=3", "one of: switches, pairs"),
         ("--bound switches=256", "out of range"),

@@ -27,7 +27,7 @@ fn path(file: &NamedTempFile) -> &str {
 }
 
 #[test]
-fn a_trace_conforms_diverges_or_is_unusable() {
+fn replay_verdict_determines_the_exit_code() {
     let traces = [trace(&[CONFORMS]), trace(&[DIVERGES]), trace(&[UNUSABLE])];
     let verdicts = [("conforms", 0), ("diverges", 1), ("unusable", 2)];
     for (trace, (verdict, code)) in traces.iter().zip(verdicts) {
@@ -44,7 +44,7 @@ fn a_trace_conforms_diverges_or_is_unusable() {
 }
 
 #[test]
-fn a_divergence_shows_what_was_expected() {
+fn divergence_shows_expected_and_actual_results() {
     let trace = trace(&[DIVERGES]);
     let ran = concord(
         &["replay", "counter", "--format", "json", path(&trace)],
@@ -63,7 +63,7 @@ fn a_divergence_shows_what_was_expected() {
 }
 
 #[test]
-fn a_line_that_is_unusable_is_named_with_its_field() {
+fn unusable_line_is_reported_with_its_field() {
     let trace = trace(&[CONFORMS, UNUSABLE]);
     let ran = concord(
         &["replay", "counter", "--format", "json", path(&trace)],
@@ -78,7 +78,7 @@ fn a_line_that_is_unusable_is_named_with_its_field() {
 }
 
 #[test]
-fn the_worst_of_several_traces_decides() {
+fn worst_trace_determines_the_exit_code() {
     let traces = [trace(&[DIVERGES]), trace(&[CONFORMS])];
     let ran = concord(
         &["replay", "counter", path(&traces[0]), path(&traces[1])],
@@ -101,7 +101,7 @@ fn the_worst_of_several_traces_decides() {
 }
 
 #[test]
-fn a_trace_comes_from_standard_input() {
+fn replay_reads_standard_input() {
     let trace = fs::read(trace(&[CONFORMS, CONFORMS, DIVERGES]).path()).unwrap();
     let ran = concord(&["replay", "counter", "-", "--format", "json"], &trace);
     assert_eq!(ran.document()["file"], "-");
@@ -113,7 +113,7 @@ fn a_trace_comes_from_standard_input() {
 }
 
 #[test]
-fn help_and_version_give_0_and_no_arguments_give_2() {
+fn help_and_version_exit_0_and_no_arguments_exit_2() {
     for arguments in [
         &["--help"][..],
         &["-h"],
@@ -131,7 +131,7 @@ fn help_and_version_give_0_and_no_arguments_give_2() {
 }
 
 #[test]
-fn a_closed_output_is_no_error() {
+fn closed_stdout_is_not_an_error() {
     let (good, bad) = (trace(&[CONFORMS]), trace(&[DIVERGES]));
     for (arguments, code) in [
         (&["--help"][..], 0),
@@ -152,7 +152,7 @@ fn a_closed_output_is_no_error() {
 }
 
 #[test]
-fn colour_is_shown_only_where_it_is_wanted() {
+fn colour_follows_the_environment_variables() {
     let trace = trace(&[CONFORMS]);
     let coloured = |variable: &str| {
         let mut command = command(&["replay", "counter", path(&trace)]);
@@ -168,7 +168,7 @@ fn colour_is_shown_only_where_it_is_wanted() {
 }
 
 #[test]
-fn the_list_is_a_document() {
+fn list_prints_a_json_document() {
     let document = concord(&["list", "--format", "json"], b"").document();
     assert_eq!(document["schema"], "concord.list/1");
     assert_eq!(document["systems"][0]["name"], "counter");
@@ -176,7 +176,7 @@ fn the_list_is_a_document() {
 
 #[test]
 #[cfg(unix)]
-fn a_signal_ends_a_run_with_130_and_what_is_known() {
+fn sigint_exits_130_with_partial_results() {
     let mut command = command(&["check", "counter", "--budget", "full", "-v"]);
     let mut child = command
         .stdout(Stdio::piped())
@@ -203,7 +203,7 @@ fn a_signal_ends_a_run_with_130_and_what_is_known() {
 /// Starts the command with SIGHUP ignored, as `nohup` does.
 #[test]
 #[cfg(unix)]
-fn a_hangup_that_is_ignored_ends_nothing() {
+fn ignored_sighup_does_not_stop_the_run() {
     let mut child = Command::new("sh")
         .args(["-c", "trap '' HUP; exec \"$0\" \"$@\""])
         .args([env!("CARGO_BIN_EXE_concord"), "check", "counter", "-v"])
@@ -222,7 +222,7 @@ fn a_hangup_that_is_ignored_ends_nothing() {
 }
 
 #[test]
-fn a_bound_is_changed_and_recorded() {
+fn bound_flag_is_applied_and_saved() {
     let directory = tempfile::tempdir().unwrap();
     let out = directory.path().to_str().unwrap();
     let torn = "counter/reads@torn_read";
@@ -246,7 +246,7 @@ fn a_bound_is_changed_and_recorded() {
 }
 
 #[test]
-fn completions_and_the_manual_page_know_every_subcommand() {
+fn completions_and_man_page_list_every_subcommand() {
     for arguments in [&["completions", "bash"][..], &["man"]] {
         let ran = concord(arguments, b"");
         assert_eq!((ran.code, ran.errors.as_str()), (0, ""));
@@ -266,7 +266,7 @@ fn completions_and_the_manual_page_know_every_subcommand() {
 }
 
 #[test]
-fn github_is_told_of_failures() {
+fn failures_are_reported_to_github_actions() {
     let directory = tempfile::tempdir().unwrap();
     let summary = directory.path().join("summary.md");
     let check = |arguments: &[&str]| {

@@ -48,7 +48,7 @@ fn reports_are_written_and_then_checked() {
 }
 
 #[test]
-fn the_first_difference_is_named() {
+fn report_check_shows_the_first_difference() {
     let directory = tempdir().unwrap();
     let out = directory.path();
     report(toy::PASSING, out, "");
@@ -72,7 +72,7 @@ fn the_first_difference_is_named() {
 }
 
 #[test]
-fn a_fault_that_escapes_is_reported_and_not_passed_over() {
+fn uncaught_variant_fails_the_report() {
     const LEAKY: &[System] = toy::SYSTEMS.split_at(2).0.split_at(1).1;
     let directory = tempdir().unwrap();
     let ran = report(LEAKY, directory.path(), "");

@@ -31,7 +31,7 @@ const OVERFLOW: &str = "no_guard-never_overflows";
 const NO_WATER: &str = "unfair-gets_water";
 
 #[test]
-fn what_was_saved_is_confirmed() {
+fn saved_counterexample_is_confirmed() {
     for property in [OVERFLOW, NO_WATER] {
         let ran = rerun(property, |_| {});
         assert_eq!(ran.code, 0, "{ran:?}");
@@ -45,7 +45,7 @@ fn what_was_saved_is_confirmed() {
 }
 
 #[test]
-fn a_step_that_is_not_enabled_is_named() {
+fn rerun_reports_a_disabled_step() {
     let ran = rerun(OVERFLOW, |saved| {
         saved["steps"][1]["action"] = json!({"drain": 1})
     });
@@ -56,7 +56,7 @@ fn a_step_that_is_not_enabled_is_named() {
 }
 
 #[test]
-fn what_leads_to_other_states_is_still_violated() {
+fn counterexample_with_changed_states_is_still_confirmed() {
     // Simulates a field that was added to the state after saving.
     let change = |saved: &mut Value| {
         saved["steps"][2]["state"] = json!("0123456789abcdef");
@@ -83,7 +83,7 @@ fn what_leads_to_other_states_is_still_violated() {
 }
 
 #[test]
-fn a_folder_is_a_regression_test() {
+fn rerun_checks_every_counterexample_in_a_directory() {
     let (directory, file) = saved(OVERFLOW);
     let out = directory.path().display();
     let ran = toys(&format!("rerun {out}"));
@@ -113,7 +113,7 @@ fn a_folder_is_a_regression_test() {
 }
 
 #[test]
-fn states_are_shown_as_changes_or_as_a_whole() {
+fn states_flag_selects_changes_full_or_none() {
     let (_directory, file) = saved(OVERFLOW);
     let file = file.display();
     let ran = toys(&format!("rerun {file}"));
@@ -179,7 +179,7 @@ fn counterexamples_fit_the_terminal_without_losing_text() {
 }
 
 #[test]
-fn what_violates_nothing_is_not_reproduced() {
+fn non_violating_path_is_not_reproduced() {
     let shorten = |saved: &mut Value| drop(saved["steps"].as_array_mut().unwrap().pop());
     let ran = rerun(OVERFLOW, shorten);
     assert_eq!(
@@ -189,7 +189,7 @@ fn what_violates_nothing_is_not_reproduced() {
 }
 
 #[test]
-fn what_names_the_unknown_is_unusable() {
+fn counterexample_with_unknown_names_is_unusable() {
     for (field, value) in [
         ("schema", json!("concord.counterexample/2")),
         ("system", json!("tanks")),
@@ -211,7 +211,7 @@ fn what_names_the_unknown_is_unusable() {
 }
 
 #[test]
-fn the_worst_of_several_files_decides() {
+fn worst_file_determines_the_exit_code() {
     let (directory, good) = saved(OVERFLOW);
     let bad = directory.path().join("bad.json");
     fs::write(&bad, "no json").unwrap();
@@ -237,7 +237,7 @@ fn the_worst_of_several_files_decides() {
 /// `tests/cli/saved/counterexamples` holds counterexamples of the first release, whose models' states have changed
 /// since.
 #[test]
-fn what_the_first_release_saved_is_still_violated() {
+fn first_release_counterexamples_are_still_confirmed() {
     let folder = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/tests/cli/saved/counterexamples"
@@ -256,7 +256,7 @@ fn what_the_first_release_saved_is_still_violated() {
 }
 
 #[test]
-fn a_file_may_have_been_saved_by_an_editor() {
+fn counterexample_with_crlf_or_utf16_is_accepted() {
     let (_directory, file) = saved(OVERFLOW);
     let text = fs::read_to_string(&file).unwrap().replace('\n', "\r\n");
     let wide = |to: fn(u16) -> [u8; 2]| {
@@ -284,7 +284,7 @@ fn a_file_may_have_been_saved_by_an_editor() {
 }
 
 #[test]
-fn what_was_saved_is_shown_without_its_model() {
+fn counterexample_of_a_missing_model_is_still_printed() {
     let (_directory, file) = saved(OVERFLOW);
     let text = fs::read_to_string(&file).unwrap();
     fs::write(&file, text.replace("tank/guarded", "gone/guarded")).unwrap();
@@ -305,7 +305,7 @@ fn what_was_saved_is_shown_without_its_model() {
 }
 
 #[test]
-fn bounds_that_came_or_went_since_do_not_count() {
+fn added_or_removed_bounds_are_ignored() {
     let ran = rerun(OVERFLOW, |saved| {
         saved["bounds"] = json!({"tanks": 2, "pipes": 3})
     });

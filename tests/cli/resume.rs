@@ -41,7 +41,7 @@ fn an_interrupted_check_is_resumed_with_its_arguments() {
 }
 
 #[test]
-fn what_is_no_checkpoint_is_refused() {
+fn invalid_checkpoint_directory_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let assert_refused = |why| {
         let ran = toys(&format!("resume {}", folder.path().display()));
@@ -53,7 +53,7 @@ fn what_is_no_checkpoint_is_refused() {
 }
 
 #[test]
-fn a_limit_of_the_disk_gives_3_and_is_named() {
+fn disk_limit_exits_3_and_is_reported() {
     let ran = toys("check big --disk 10k");
     assert_eq!(ran.code, 3);
     assert!(
@@ -64,7 +64,7 @@ fn a_limit_of_the_disk_gives_3_and_is_named() {
 }
 
 #[test]
-fn a_check_that_is_killed_again_and_again_ends_with_the_same_report() {
+fn repeatedly_killed_check_resumes_to_the_same_report() {
     let folder = tempfile::tempdir().unwrap();
     let directory = folder.path().to_str().unwrap();
     let check = ["check", "counter/replicated@correct", "--format", "json"];
@@ -92,13 +92,13 @@ fn a_check_that_is_killed_again_and_again_ends_with_the_same_report() {
 }
 
 #[test]
-fn liveness_that_does_not_fit_is_given_up_and_safety_goes_on() {
+fn liveness_over_the_memory_limit_is_skipped_and_safety_continues() {
     // Runs in its own process, because the memory limit also counts the other tests.
     const ALONE: &str = "CONCORD_TEST_ALONE";
     if env::var_os(ALONE).is_none() {
         let mut again = Command::new(env::current_exe().unwrap());
         let output = again
-            .arg("liveness_that_does_not_fit")
+            .arg("liveness_over_the_memory_limit")
             .env(ALONE, "1")
             .output()
             .unwrap();

@@ -90,7 +90,7 @@ fn look(question: &str) -> Look {
 }
 
 #[test]
-fn nodes_of_causal_go_on_with_directory_and_trace() {
+fn saved_causal_directories_and_traces_still_open() {
     for (how, migrates_at) in [("stopped", 1), ("killed", 1), ("stopped", 3), ("killed", 3)] {
         let (home, expected) = copied(&format!("causal/{how}"));
         for (name, answers) in &expected {
@@ -123,7 +123,7 @@ fn nodes_of_causal_go_on_with_directory_and_trace() {
 }
 
 #[test]
-fn stores_of_pullsync_have_every_chunk_and_interval() {
+fn saved_pullsync_stores_keep_chunks_and_intervals() {
     let (home, expected) = copied("pullsync");
     let address = |text: &Value| {
         let bytes = HEXLOWER.decode(text.as_str().unwrap().as_bytes());
@@ -165,7 +165,7 @@ fn stores_of_pullsync_have_every_chunk_and_interval() {
 }
 
 #[test]
-fn counters_read_what_was_counted_and_count_on() {
+fn saved_counter_stores_open_and_keep_counting() {
     let (home, expected) = copied("databases");
     let file = |name| home.path().join(name);
     let hex = |heads: Vec<[u8; 32]>| -> Vec<String> {
@@ -192,7 +192,7 @@ fn counters_read_what_was_counted_and_count_on() {
 }
 
 #[test]
-fn statistics_have_every_action_and_count() {
+fn saved_stats_store_keeps_actions_and_counts() {
     let (home, expected) = copied("databases");
     let file = home.path().join("stats.redb");
     let mut database = Database::<StatsTables<stats::trace::Ids>>::open(file).unwrap();
@@ -239,7 +239,7 @@ fn delta(delta: &Delta) -> Value {
 }
 
 #[test]
-fn catalogs_have_their_tables_deltas_and_older_versions() {
+fn saved_catalogs_keep_tables_deltas_and_versions() {
     let (home, expected) = copied("databases");
     for (name, level) in [("catalog1", Level::One), ("catalog2", Level::Two)] {
         let settings = catalog::Settings::strict(level);
@@ -289,7 +289,7 @@ fn catalogs_have_their_tables_deltas_and_older_versions() {
 }
 
 #[test]
-fn traces_are_still_judged_alike() {
+fn saved_trace_still_conforms() {
     let trace = format!("{SAVED}/traces/catalog-splits2.jsonl.gz");
     let ran = concord(&["replay", "catalog", &trace], b"");
     assert_eq!(ran.code, 0, "{ran:?}");

@@ -26,7 +26,7 @@ pub(crate) fn assert_valid(document: &Value) {
 }
 
 #[test]
-fn every_document_is_as_its_schema_says() {
+fn every_json_document_matches_its_schema() {
     let directory = tempfile::tempdir().unwrap();
     let out = directory.path().display();
     let checked = toys(&format!(
@@ -65,7 +65,7 @@ fn every_document_is_as_its_schema_says() {
 }
 
 #[test]
-fn a_schema_refuses_what_lacks_a_field() {
+fn schema_rejects_a_missing_field() {
     let mut document = toys("check tank --format json").document();
     document["runs"][0].as_object_mut().unwrap().remove("depth");
     assert!(!schema("concord.check/1").is_valid(&document));

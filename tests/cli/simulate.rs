@@ -8,7 +8,7 @@ use crate::schemas::assert_valid;
 use crate::support::{Ran, concord, run, toys};
 
 #[test]
-fn walks_that_find_nothing_prove_nothing() {
+fn walks_without_a_violation_are_inconclusive() {
     let ran = toys("simulate silent --walks 50 --depth 20");
     assert_eq!(ran.code, 3);
     for told in [
@@ -21,7 +21,7 @@ fn walks_that_find_nothing_prove_nothing() {
 }
 
 #[test]
-fn a_violation_is_shrunk_to_the_steps_that_it_needs() {
+fn violation_is_shrunk_to_minimal_length() {
     let length = |command: &str| {
         let ran = toys(&format!("{command} broken --format json"));
         assert_eq!(ran.code, 1);
@@ -39,14 +39,14 @@ fn a_violation_is_shrunk_to_the_steps_that_it_needs() {
 }
 
 #[test]
-fn the_seed_decides_and_the_threads_do_not() {
+fn walks_depend_on_the_seed_but_not_on_thread_count() {
     let runs = |options| toys(&format!("simulate big --walks 500 --format json {options}")).runs();
     assert_eq!(runs("--threads 1"), runs("--threads 3"));
     assert_ne!(runs("--seed 1"), runs("--seed 2"));
 }
 
 #[test]
-fn a_panic_is_a_counterexample() {
+fn panic_during_a_walk_is_a_counterexample() {
     let ran = toys("simulate panicking");
     assert_eq!(ran.code, 1);
     assert!(
@@ -56,7 +56,7 @@ fn a_panic_is_a_counterexample() {
 }
 
 #[test]
-fn what_is_found_beyond_any_search_is_confirmed() {
+fn walk_counterexample_beyond_search_bounds_is_confirmed() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().to_str().unwrap();
     let variant = "counter/replicated@latest_arrival_wins";
@@ -77,7 +77,7 @@ fn simulate(arguments: &str) -> Ran {
 }
 
 #[test]
-fn each_verdict_on_replicas_has_its_exit_code_and_document() {
+fn each_replica_verdict_has_its_exit_code_and_json() {
     for (arguments, code, word, verdict) in [
         ("counter", 0, "PASS", "converged"),
         ("causal", 0, "PASS", "converged"),
@@ -102,7 +102,7 @@ fn an_interrupt_stops_the_replicas() {
 }
 
 #[test]
-fn the_plot_has_each_size_once_and_follows_the_seed() {
+fn plot_deduplicates_sizes_and_depends_on_the_seed() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("plot.svg");
     let plot = |options| {
@@ -116,7 +116,7 @@ fn the_plot_has_each_size_once_and_follows_the_seed() {
 }
 
 #[test]
-fn what_replicas_cannot_do_is_refused_before_any_run() {
+fn simulate_rejects_unsupported_flags() {
     for (arguments, why) in [
         ("counter --replicas 0", "replicas is 0, expected 2 to"),
         ("causal --replicas 5,10001", "expected 2 to 10000"),

@@ -100,7 +100,7 @@ fn violation_is_reported_when_found_or_ends_the_search() {
 }
 
 #[test]
-fn property_selects_the_runs_that_it_decides() {
+fn property_flag_selects_the_relevant_runs() {
     let first = model("first", small(9)).variant("bug", &["small"], small(9));
     let models = [first, model("second", count_to(9))];
     command(&models, "check --property grows", 0, "2 runs, 2 hold");
@@ -146,7 +146,7 @@ fn deadlock_is_found_on_request_and_replays() {
 }
 
 #[test]
-fn way_out_of_a_final_state_is_no_repair() {
+fn rerun_confirms_a_violation_after_the_terminal_state_moves() {
     let models = |end| {
         let check = count_to(end).eventually("ends", |_, count| *count == 9);
         [model(
@@ -197,7 +197,7 @@ fn warnings_are_in_text_and_json_and_fail_under_strict() {
 }
 
 #[test]
-fn mistakes_are_usage_errors() {
+fn model_definition_errors_exit_2() {
     let count = || model("count", small(9));
     let variant = |named: Named, name| named.variant(name, &["small"], small(9));
     let starting = |start| model("count", Count { start, end: 1 });

@@ -11,7 +11,7 @@ fn check(arguments: &str) -> Ran {
 }
 
 #[test]
-fn there_are_fewer_states_and_the_same_verdicts_and_lengths() {
+fn symmetry_reduces_states_and_keeps_verdicts_and_lengths() {
     for selection in [
         "counter/publication@correct --bound replicas=3 --bound calls=1",
         "counter/grouped@correct --bound replicas=3 --bound calls=1",
@@ -38,7 +38,7 @@ fn there_are_fewer_states_and_the_same_verdicts_and_lengths() {
 }
 
 #[test]
-fn it_is_refused_with_the_reason() {
+fn unsupported_symmetry_is_rejected_with_the_reason() {
     for (arguments, why) in [
         (
             "counter/grouped --bound replicas=3",

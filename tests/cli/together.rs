@@ -24,7 +24,7 @@ fn with_a(other: &str) -> (i32, Value) {
 }
 
 #[test]
-fn different_sets_under_equal_clocks_show_only_together() {
+fn together_detects_different_sets_under_equal_clocks() {
     assert_eq!(concord(&["replay", "causal", A, B], b"").code, 0);
     let ran = concord(&["replay", "causal", "--together", A, B], b"");
     let expected = format!(
@@ -40,7 +40,7 @@ together: diverges: two nodes hold different sets under equal clocks
 }
 
 #[test]
-fn the_last_document_and_the_exit_code_are_those_of_the_whole() {
+fn together_reports_the_combined_verdict_and_exit_code() {
     let sample = "tests/causal/traces/causal-sample.jsonl";
     let [a, b, of_all] = [A, B, sample].map(|file| fs::read_to_string(file).unwrap());
     let header = b.lines().next().unwrap();
@@ -73,7 +73,7 @@ fn the_last_document_and_the_exit_code_are_those_of_the_whole() {
 }
 
 #[test]
-fn other_systems_and_following_are_refused() {
+fn together_rejects_other_systems_and_follow() {
     for (arguments, reason) in [
         (["replay", "counter", "--together", A, B], "causal only"),
         (

@@ -35,7 +35,7 @@ impl Folder {
 }
 
 #[test]
-fn the_explained_part_is_a_counterexample_until_the_model_explains_the_line() {
+fn refused_prefix_reruns_until_the_model_allows_the_line() {
     let folder = Folder::with(&[("log", FILL.repeat(4).as_bytes())]);
     let refused = folder.toys("validate tank ~/log --out ~/found --coverage --format json");
     assert_valid(&refused.document());
@@ -65,7 +65,7 @@ fn the_explained_part_is_a_counterexample_until_the_model_explains_the_line() {
 }
 
 #[test]
-fn hidden_steps_are_bounded_and_ambiguity_is_said() {
+fn hidden_steps_are_bounded_and_ambiguity_is_reported() {
     let folder = Folder::with(&[("log", b"{\"state\":[2,1]}")]);
     let three = folder.toys("validate tank ~/log --hidden fill");
     assert!(
@@ -195,7 +195,7 @@ fn an_exhausted_bound_is_inconclusive_and_named() {
 }
 
 #[test]
-fn logs_are_read_as_they_are_saved() {
+fn logs_are_read_in_any_encoding_or_compression() {
     let windows = format!("\u{feff}{FILL}\n{FILL}").replace('\n', "\r\n");
     let wide: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let mut packed = GzEncoder::new(Vec::new(), Default::default());
@@ -221,7 +221,7 @@ fn logs_are_read_as_they_are_saved() {
 }
 
 #[test]
-fn what_cannot_be_used_is_named() {
+fn unusable_log_or_mapping_is_reported() {
     const NONE: &str = "format = 'json'";
     for (mapping, log, why) in [
         (NONE, "", "the log is empty"),
@@ -277,7 +277,7 @@ fn what_cannot_be_used_is_named() {
 }
 
 #[test]
-fn text_stays_text_on_terminal_and_page() {
+fn log_text_is_escaped_on_terminal_and_page() {
     let folder = Folder::with(&[(
         "log",
         format!("{FILL}{{\"state\":\"<b>\\u001b[2J\"}}").as_bytes(),
@@ -290,7 +290,7 @@ fn text_stays_text_on_terminal_and_page() {
 }
 
 #[test]
-fn cases_conform_and_cover_all_and_catch_a_variant() {
+fn generated_cases_conform_cover_the_model_and_catch_a_variant() {
     let folder = Folder::with(&[]);
     let of = |arguments| concord(&Vec::from_iter(folder.expand(arguments).split(' ')), b"");
     assert_eq!(

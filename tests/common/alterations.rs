@@ -51,7 +51,7 @@ macro_rules! sample_tests {
         }
 
         #[test]
-        fn each_malformed_line_of_the_sample_is_unusable_by_its_field() {
+        fn each_malformed_sample_line_is_reported_with_its_field() {
             $crate::alterations::assert_each_malformed_line_is_unusable(
                 $sample,
                 &$wrong.into(),
@@ -61,12 +61,12 @@ macro_rules! sample_tests {
         }
 
         #[test]
-        fn each_cut_line_of_the_sample_is_unusable() {
+        fn each_truncated_sample_line_is_unusable() {
             $crate::alterations::assert_each_cut_line_is_unusable($sample, $verdict);
         }
 
         #[test]
-        fn form_does_not_matter() {
+        fn trace_formatting_does_not_affect_the_verdict() {
             $crate::alterations::assert_form_does_not_matter(
                 $sample,
                 $steps,

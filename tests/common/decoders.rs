@@ -2,9 +2,9 @@
 //!
 //! An external fuzzer can drive the same targets. If `CONCORD_FUZZ` names a target, the corpus test checks standard
 //! input instead, as in
-//! `CONCORD_FUZZ=msg cargo test --test causal judged_as_their_names_say < FILE`. With coverage:
+//! `CONCORD_FUZZ=msg cargo test --test causal decode_as_their_names_specify < FILE`. With coverage:
 //! `AFL_CRASH_EXITCODE=101 CONCORD_FUZZ=msg cargo afl fuzz -i tests/systems/causal/corpus/msg -o target/afl
-//! -- $TEST --exact fuzz::files_of_the_corpus_are_judged_as_their_names_say`, where `$TEST` is what
+//! -- $TEST --exact fuzz::corpus_files_decode_as_their_names_specify`, where `$TEST` is what
 //! `cargo afl test --test causal --no-run` built. Add the inputs that it finds to the corpus.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_duplicated_invented_and_forgotten_writes() {
+    fn oracle_rejects_duplicated_invented_and_forgotten_writes() {
         let check = |process, views: &[View]| {
             let mut oracle = oracle();
             views.iter().for_each(|view| oracle.read(process, view));
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_lost_writes_and_disagreement() {
+    fn oracle_rejects_lost_writes_and_disagreement() {
         let check = |other: View, required: &[WriteId]| {
             let views = BTreeMap::from([(0, view(&[(0, 1)])), (1, other)]);
             oracle().check_convergence(&views, &required.iter().copied().collect())
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_crashes_and_silent_exits() {
+    fn exit_check_rejects_crashes_and_silent_exits() {
         let code = |code: i32| ExitStatus::from_raw(code << 8);
         assert_eq!(check_error_exit(code(70), "error: full"), Ok(()));
         assert!(check_error_exit(code(70), "note: full").is_err());

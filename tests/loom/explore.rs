@@ -129,7 +129,7 @@ fn message(failure: &(dyn Any + Send)) -> String {
 }
 
 #[test]
-fn every_interleaving_is_run() {
+fn loom_runs_every_interleaving() {
     use loom::sync::atomic::AtomicU64 as Shared;
 
     let add = |atomic: &loom::sync::Arc<Shared>| {

@@ -51,7 +51,7 @@ fn after(mut sums: Sums, call: Call) -> Option<Sums> {
 }
 
 #[test]
-fn a_value_that_never_was_is_not_explained() {
+fn order_oracle_rejects_an_impossible_read() {
     use Direction::{Decr, Incr};
 
     let writes = [Call::Add(Incr), Call::Add(Decr), Call::Add(Incr)];

@@ -9,7 +9,7 @@ use crate::session::{Session, on_free_ports};
 const PROGRAMS: &str = "src/lib.rs";
 
 #[test]
-fn examples_do_what_their_pages_show() {
+fn manual_examples_produce_the_documented_output() {
     let programs = std::fs::read_to_string(root().join(PROGRAMS)).expect("it is there");
     let pages = [Page::read("README.md")].into_iter();
     for page in pages.chain(Page::of("docs/use")) {

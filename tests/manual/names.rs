@@ -33,7 +33,7 @@ fn has_heading(page: &Page, wanted: &str) -> bool {
 }
 
 #[test]
-fn links_lead_somewhere() {
+fn manual_links_resolve() {
     for page in pages() {
         let prose = page.prose();
         let folder = root().join(&page.name);
@@ -58,7 +58,7 @@ fn links_lead_somewhere() {
 }
 
 #[test]
-fn files_that_are_named_exist() {
+fn files_named_in_the_manual_exist() {
     const FOLDERS: [&str; 7] = [
         ".ci/", "benches/", "docs/", "models/", "reports/", "src/", "tests/",
     ];
@@ -82,7 +82,7 @@ fn files_that_are_named_exist() {
 }
 
 #[test]
-fn every_flag_is_described() {
+fn every_flag_is_documented() {
     let nodes = Page::read("docs/use/any-language.md");
     for (subcommand, page) in [
         ("list", "command"),
@@ -121,7 +121,7 @@ fn every_flag_is_described() {
 }
 
 #[test]
-fn every_dependency_has_its_line() {
+fn every_dependency_is_documented() {
     let mut used = BTreeSet::new();
     for package in [
         "",
@@ -162,7 +162,7 @@ fn every_dependency_has_its_line() {
 
 /// The README's diagram must match the output of the commands beside it.
 #[test]
-fn the_picture_is_that_of_its_counterexample() {
+fn readme_diagram_matches_its_counterexample() {
     let session = Session::new();
     let model = "counter/crdt@state_overwrites";
     let script =

@@ -232,7 +232,7 @@ pub(crate) fn on_free_ports(text: &str) -> String {
 }
 
 #[test]
-fn dots_stand_for_anything_and_times_may_differ() {
+fn output_matching_allows_ellipses_and_varying_times() {
     assert!(agrees("a 0.2 s, 3 steps\n", "a   12.7 s, 3 steps\n"));
     assert!(!agrees("a 0.2 s, 3 steps\n", "a 0.2 s, 4 steps\n"));
     assert!(agrees("a\n...\nz\n", "a\nb\nc\nz\n"));

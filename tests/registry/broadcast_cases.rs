@@ -34,7 +34,7 @@ fn assert_ends_in(case: Case, strategies: Strategies, expected: &[&str]) {
 }
 
 #[test]
-fn full_queue_gives_the_old_message_or_drops_it() {
+fn full_queue_delivers_or_drops_the_old_message() {
     let expected = [
         "a: queued | b: 1 | dropped 0, rejected 0, pending [2]",
         "a: queued, oldest dropped | b: 2 (1 missed) | dropped 1, rejected 0, pending []",
@@ -68,7 +68,7 @@ fn queue_drained_under_the_lock_takes_the_new_message() {
 }
 
 #[test]
-fn only_the_reference_drops_with_room() {
+fn only_upstream_drops_despite_free_capacity() {
     let kept = "a: queued | b: 1 | dropped 0, rejected 0, pending [2, 3]";
     let needed = "a: queued, oldest dropped | b: 2 (1 missed) | dropped 1, rejected 0, pending [3]";
     assert_ends_in(W4, CORRECT, &[kept, needed]);
@@ -96,7 +96,7 @@ fn cancelled_receive_is_queued_or_rejected() {
 }
 
 #[test]
-fn both_nexts_close() {
+fn both_concurrent_next_calls_see_the_close() {
     let closed = "a: ended | b: ended | closed, dropped 0, rejected 0, pending []";
     assert_ends_in(W7, CORRECT, &[closed]);
 }
@@ -118,7 +118,7 @@ fn no_wake_up_is_lost() {
 }
 
 #[test]
-fn publication_that_outlasts_the_others_holds_up_none() {
+fn blocked_publication_blocks_no_other_call() {
     let found = texts(&outcomes(&W9, CORRECT, &[]));
     let rejected =
         "a: done | b: rejected | c: done, ended | closed, dropped 0, rejected 1, pending [1]";
@@ -126,7 +126,7 @@ fn publication_that_outlasts_the_others_holds_up_none() {
 }
 
 #[test]
-fn one_order_of_cases_gives_fewer_outcomes() {
+fn fixed_choice_order_yields_a_subset_of_outcomes() {
     for case in ALL {
         let any = outcomes(&case, CORRECT, &[]);
         let one = outcomes(&case, CORRECT, &SHELL);

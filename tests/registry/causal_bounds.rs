@@ -30,7 +30,7 @@ fn a_counterexample_with_identical_added_calls_still_reruns() {
 }
 
 #[test]
-fn more_crashes_declare_the_actions_that_they_allow() {
+fn higher_crash_bound_enables_recovery_actions() {
     let calm = [
         ("crashes", 2),
         ("calls", 1),

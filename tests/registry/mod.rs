@@ -126,7 +126,7 @@ fn correct_models_hold_and_are_covered() {
 
 /// Random walks reach the final states of large models sooner than a search does.
 #[test]
-fn correct_models_end_only_in_marked_states() {
+fn correct_models_do_not_deadlock() {
     let mut options = CheckOptions::default();
     options.no_deadlock = true;
     options.only = vec!["no_deadlock".to_owned()];
@@ -211,7 +211,7 @@ fn counterexamples_can_be_explained() {
 
 /// Changing a bound changes the reported value of that bound.
 #[test]
-fn bounds_change_as_they_are_told() {
+fn set_bound_changes_the_reported_bound() {
     let mut changed = 0;
     for system in SYSTEMS {
         for (at, subject) in (system.models)().iter().enumerate() {
@@ -259,7 +259,7 @@ fn counterexamples_are_harmless_on_the_correct_model() {
 }
 
 #[test]
-fn counterexamples_stay_the_same() {
+fn counterexamples_match_snapshots() {
     let wanted = counterexamples().filter(|(checked, found)| {
         let mut faults = checked.subject.faults().iter();
         let fault = faults.find(|fault| Some(fault.name) == checked.variant);
@@ -284,14 +284,14 @@ fn counterexamples_stay_the_same() {
 }
 
 #[test]
-fn the_list_stays_the_same() {
+fn model_list_matches_snapshot() {
     insta::with_settings!({ snapshot_path => "../snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
         insta::assert_json_snapshot!("list", Listing::of(SYSTEMS));
     });
 }
 
 #[test]
-fn every_property_is_claimed_documented_and_can_fail() {
+fn every_property_is_checked_documented_and_falsifiable() {
     for system in Listing::of(SYSTEMS).systems {
         for model in system.models {
             let names: Vec<&str> = model.properties.iter().map(|p| p.name).collect();
@@ -397,7 +397,7 @@ fn every_defect_of_the_specs_is_accounted_for() {
 }
 
 #[test]
-fn stateright_finds_the_same() {
+fn stateright_finds_the_same_states_and_verdicts() {
     for Checked {
         subject, outcome, ..
     } in correct()
@@ -419,7 +419,7 @@ fn stateright_finds_the_same() {
 
 /// Detects any change of a model's semantics: its steps, their order or their successors.
 #[test]
-fn graphs_stay_the_same() {
+fn graphs_match_snapshot() {
     let shapes: BTreeMap<&str, String> = correct()
         .map(|Checked { subject, .. }| (subject.name(), subject.shape(None, Budget::Quick)))
         .collect();
@@ -429,7 +429,7 @@ fn graphs_stay_the_same() {
 }
 
 #[test]
-fn threads_change_nothing() {
+fn results_are_independent_of_thread_count() {
     for Checked {
         subject,
         variant,
@@ -452,7 +452,7 @@ fn small() -> Vec<&'static Checked> {
 }
 
 #[test]
-fn the_disk_changes_nothing() {
+fn disk_search_matches_in_memory_search() {
     // The other tests share this process and its memory.
     let limits = Limits {
         memory: Some(16 << 30),
@@ -473,7 +473,7 @@ fn the_disk_changes_nothing() {
 }
 
 #[test]
-fn several_processes_change_nothing() {
+fn distributed_search_matches_single_process_search() {
     let processes = Process::workers(2);
     std::thread::scope(|scope| {
         for process in processes {
@@ -503,7 +503,7 @@ fn several_processes_change_nothing() {
 
 /// Fails if distinct states or actions serialize alike, or equal ones differently.
 #[test]
-fn walks_through_every_model_are_logs_that_conform() {
+fn random_walks_of_every_model_conform_as_logs() {
     let seed = 1;
     println!("seed {seed}");
     for subject in SYSTEMS.iter().flat_map(|system| (system.models)()) {
@@ -522,7 +522,7 @@ fn walks_through_every_model_are_logs_that_conform() {
 }
 
 #[test]
-fn a_limit_never_proves() {
+fn truncated_search_never_reports_holds() {
     for (subject, variant) in targets() {
         let few = Limits {
             max_states: Some(3),

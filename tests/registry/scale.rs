@@ -48,7 +48,7 @@ fn correct_cores_converge() {
 }
 
 #[test]
-fn the_seed_decides() {
+fn simulation_is_determined_by_its_seed() {
     for core in Core::CORRECT {
         let first = run(core, ROUGH);
         assert_eq!(first, run(core, ROUGH));
@@ -57,7 +57,7 @@ fn the_seed_decides() {
 }
 
 #[test]
-fn faults_strike_when_asked_for() {
+fn configured_faults_are_injected() {
     for core in Core::CORRECT {
         assert_eq!(run(core, CALM).faults, Faults::default());
         let Outcome {
@@ -72,7 +72,7 @@ fn faults_strike_when_asked_for() {
 }
 
 #[test]
-fn without_a_network_only_the_writer_agrees() {
+fn total_packet_loss_prevents_convergence() {
     let scenario = Scenario {
         replicas: 5,
         operations: 1,
@@ -126,7 +126,7 @@ fn a_puller_that_seals_partial_pages_is_caught() {
 }
 
 #[test]
-fn one_increment_costs_what_can_be_counted() {
+fn one_increment_has_the_expected_traffic_and_storage() {
     let pair = Scenario {
         replicas: 2,
         operations: 1,

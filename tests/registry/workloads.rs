@@ -10,7 +10,7 @@ use concord::models::counter::{self, Call, Counter};
 
 /// Models the three likes of T-3 as three increments across two incarnations of one node.
 #[test]
-fn counter_loses_nothing_by_the_workload_of_total_loss() {
+fn counter_holds_under_the_total_loss_workload() {
     let faults = Faults {
         crashes: 1,
         data_losses: 1,

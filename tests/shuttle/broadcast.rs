@@ -163,7 +163,7 @@ fn closing_without_the_mutex_is_found() {
 }
 
 #[test]
-fn waiting_without_another_look_is_found() {
+fn waiting_without_a_recheck_is_found() {
     assert!(is_found(Strategies {
         waiting: Waiting::Unchecked,
         ..Strategies::CORRECT

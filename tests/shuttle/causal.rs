@@ -159,21 +159,21 @@ fn a_close_among_all(strategies: Strategies) {
 }
 
 #[test]
-fn everyone_comes_to_an_end_with_all_done() {
+fn all_routines_finish_their_work() {
     explore("causal: everyone", soak(300, 30_000), || {
         everyone_works(CORRECT);
     });
 }
 
 #[test]
-fn everyone_ends_when_the_node_is_closed() {
+fn close_terminates_all_routines() {
     explore("causal: a close among all", soak(300, 30_000), || {
         a_close_among_all(CORRECT);
     });
 }
 
 #[test]
-fn a_silent_peer_holds_nobody_up() {
+fn silent_peer_does_not_block_others() {
     explore("causal: a silent peer", soak(300, 30_000), || {
         a_silent_peer(CORRECT);
     });
@@ -181,7 +181,7 @@ fn a_silent_peer_holds_nobody_up() {
 
 /// Reproduces defect D13 (`self_signal`).
 #[test]
-fn an_applier_that_waits_for_itself_is_found() {
+fn applier_self_signal_deadlock_is_found() {
     assert!(fails(3_000, || {
         everyone_works(Strategies {
             waking: Waking::CheckThenSend,
@@ -192,7 +192,7 @@ fn an_applier_that_waits_for_itself_is_found() {
 
 /// Reproduces defect D14 (`lock_cycle`).
 #[test]
-fn lock_cycle_of_handing_over_under_the_state_lock_is_found() {
+fn handover_under_the_state_lock_deadlocks() {
     assert!(fails(3_000, || {
         everyone_works(Strategies {
             handover: Handover::UnderLock,
@@ -203,7 +203,7 @@ fn lock_cycle_of_handing_over_under_the_state_lock_is_found() {
 
 /// Reproduces defect D24.
 #[test]
-fn silent_close_wakes_nobody_is_found() {
+fn close_without_wakeups_deadlocks() {
     assert!(fails(3_000, || {
         a_close_among_all(Strategies {
             closing: Closing::Silent,

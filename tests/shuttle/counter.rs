@@ -60,7 +60,7 @@ fn everyone_does_everything() {
 }
 
 #[test]
-fn nothing_is_lost_and_flushes_rise() {
+fn no_increment_is_lost_and_flushes_are_monotonic() {
     explore(
         "counter: everyone",
         soak(300, 30_000),
@@ -110,12 +110,12 @@ fn everyone_commits(join: Join) {
 }
 
 #[test]
-fn who_returns_is_durable_and_everyone_returns() {
+fn returned_increments_are_durable() {
     let case = || everyone_commits(Join::Next);
     explore("counter: group commit", soak(300, 30_000), case);
 }
 
 #[test]
-fn joining_a_round_that_runs_acknowledges_too_early() {
+fn joining_a_running_commit_acknowledges_too_early() {
     assert!(fails(3_000, || everyone_commits(Join::Running)));
 }

@@ -51,7 +51,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_version_comes_back(ts: u64, expire_at: u64, value in prop::option::of(prop::collection::vec(any::<u8>(), 0..40))) {
+        fn version_record_round_trips(ts: u64, expire_at: u64, value in prop::option::of(prop::collection::vec(any::<u8>(), 0..40))) {
             let version = match value {
                 Some(value) => Version::put(ts, value.into(), expire_at),
                 None => Version::tombstone(ts),
@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_bytes_are_told_apart() {
+    fn malformed_version_records_give_distinct_errors() {
         let flaws = [&[][..], &[0, 0], &[1, 0, 0], &[2]].map(|bytes| decode(1, bytes));
         let flaws = flaws.map(|flaw| flaw.expect_err("none is a version"));
         assert!(

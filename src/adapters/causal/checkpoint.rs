@@ -296,7 +296,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_checkpoint_comes_back_and_no_other_bytes_are_it(
+        fn checkpoint_round_trips_and_corruption_is_rejected(
             record in records(),
             generation in any::<u64>(),
             at in any::<prop::sample::Index>(),
@@ -312,7 +312,7 @@ mod tests {
         }
 
         #[test]
-        fn arbitrary_bytes_do_no_harm(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+        fn checkpoint_decoding_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
             let mut file = encode(1, &Record::new(Clock::zero(2), Node(0)), &settings());
             file.truncate(file.len() - 12);
             file.extend(bytes);

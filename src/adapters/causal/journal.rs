@@ -174,7 +174,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn an_entry_comes_back_and_no_part_of_it_is_one(
+        fn journal_entry_round_trips_and_truncation_is_rejected(
             items in prop::collection::vec(items(), 1..4),
             cut in any::<prop::sample::Index>(),
         ) {
@@ -190,7 +190,7 @@ mod tests {
         }
 
         #[test]
-        fn arbitrary_bytes_do_no_harm(bytes in prop::collection::vec(any::<u8>(), 0..60), kind in 0_u8..6) {
+        fn journal_decoding_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..60), kind in 0_u8..6) {
             let _ = first(&bytes);
             let mut body = vec![kind];
             body.extend(bytes);
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn zeros_are_no_entry() {
+    fn zeroed_bytes_are_not_a_journal_entry() {
         assert_eq!(first(&[0; 64]), None);
     }
 }

@@ -307,7 +307,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn looks_like_what_it_will_be(before in calls(), held in calls()) {
+        fn deferred_storage_matches_direct_storage(before in calls(), held in calls()) {
             let (plain, storage) = (InMemoryBackend::new(), InMemoryBackend::new());
             for call in &before {
                 carry(&plain, call);

@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_comes_back_part_by_part() {
+    fn multipart_message_round_trips() {
         let parts: [&[u8]; 3] = [b"topic", b"", &[7; 300]];
         let message = message(&parts);
         let mut from = message.as_slice();

@@ -218,13 +218,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_block_comes_back(block in blocks()) {
+        fn block_round_trips(block in blocks()) {
             let bytes = encode_block(&block);
             prop_assert_eq!(decode_block(&bytes), Some(block));
         }
 
         #[test]
-        fn an_entry_comes_back(priority in any::<u64>(), value in prop::collection::vec(any::<u8>(), 0..40)) {
+        fn entry_round_trips(priority in any::<u64>(), value in prop::collection::vec(any::<u8>(), 0..40)) {
             let value = value::Bytes::from_vec(value);
             let entry = Entry::<Hashed> { priority, value };
             prop_assert_eq!(decode_entry(&encode_entry(&entry)), Some(entry));
@@ -233,7 +233,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_pair_comes_back(first in prop::collection::vec(any::<u8>(), 0..9), second in prop::collection::vec(any::<u8>(), 0..9)) {
+        fn pair_round_trips(first in prop::collection::vec(any::<u8>(), 0..9), second in prop::collection::vec(any::<u8>(), 0..9)) {
             let bytes = pair(&first, &second);
             prop_assert_eq!(unpair(&bytes), Some((first.as_slice(), second.as_slice())));
         }
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_promise_of_many_parents_is_not_believed() {
+    fn oversized_parent_count_is_rejected() {
         let mut bytes = vec![BLOCK_LAYOUT];
         bytes.extend(1_u64.to_be_bytes());
         bytes.extend(u32::MAX.to_be_bytes());

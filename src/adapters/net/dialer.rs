@@ -55,7 +55,7 @@ fn is_loopback(address: &SocketAddr) -> bool {
 mod tests {
     /// Checks that non-loopback addresses are reported. Opens no connection.
     #[test]
-    fn what_others_may_reach_is_named() {
+    fn non_loopback_addresses_are_reported() {
         let exposed = |listens: &str, peers: &[&str]| {
             super::exposed(listens.parse().expect("an address"), peers.iter().copied())
         };

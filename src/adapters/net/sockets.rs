@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_peer_that_vanishes_is_noticed_also_while_data_wait_for_it() {
+    fn keepalive_also_sets_the_tcp_user_timeout() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("it is bound");
         let socket = TcpStream::connect(address).expect("it listens");

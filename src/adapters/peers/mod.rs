@@ -347,7 +347,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_connection_that_is_taken_in_ends_when_its_peer_vanishes() {
+    fn accepted_connection_enables_keepalive() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("it is bound");
         let socket = TcpStream::connect(address).expect("it listens");

@@ -348,7 +348,7 @@ fn symmetry_gives_the_counts_of_the_unmemoized_search() {
 }
 
 #[test]
-fn declared_boundary_replaces_the_models_own() {
+fn declared_boundary_overrides_the_model_boundary() {
     fn is_within(states: &[Arc<Local>], history: u8) -> bool {
         draw((phases(states), history), 5) != 0
     }

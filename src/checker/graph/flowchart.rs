@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn the_path_to_a_violation_outranks_nearer_states() {
+    fn flowchart_prefers_the_violation_path_to_nearer_states() {
         let star = (2..999).map(|to| (999, to));
         let mut picture = picture(1000, "x", star.chain([(998, 1), (1, 0)]));
         picture.states[0].violated.push("safe");

@@ -21,13 +21,13 @@ fn overwrite(a: &mut u8, b: &u8) {
 }
 
 #[test]
-fn a_maximum_obeys_every_law() {
+fn max_merge_obeys_every_law() {
     assert_eq!(law(merges(&[0, 1, 7, 255], max)), None);
     assert_eq!(law(delivered(&3, &[1, 9, 4, 9], every_order(4), max)), None);
 }
 
 #[test]
-fn each_law_of_merging_can_fail() {
+fn each_merge_law_can_fail() {
     let first = |_: &mut i64, _: &i64| {};
     assert_eq!(
         law(commutative(&1, &2, first)),
@@ -49,7 +49,7 @@ fn each_law_of_merging_can_fail() {
 }
 
 #[test]
-fn delivery_fails_for_what_counts_copies_and_for_what_keeps_order() {
+fn delivery_law_fails_for_duplicate_or_order_sensitive_updates() {
     let count = |seen: &mut Vec<u8>, update: &u8| seen.push(*update);
     let last = |seen: &mut Vec<u8>, update: &u8| *seen = vec![*update];
     let copies = vec![vec![0, 1, 0]];
@@ -58,7 +58,7 @@ fn delivery_fails_for_what_counts_copies_and_for_what_keeps_order() {
 }
 
 #[test]
-fn a_codec_that_loses_or_refuses_is_caught() {
+fn lossy_or_failing_codec_violates_the_round_trip_law() {
     let half = |value: &u16| *value as u8;
     let widen = |byte: &u8| Ok::<_, ()>(u16::from(*byte));
     assert_eq!(law(round_trips(&255, half, widen)), None);
@@ -68,7 +68,7 @@ fn a_codec_that_loses_or_refuses_is_caught() {
 }
 
 #[test]
-fn every_order_is_every_permutation_once_plain_and_once_doubled() {
+fn every_order_yields_each_permutation_with_and_without_duplicates() {
     let orders: Vec<_> = every_order(4).collect();
     let distinct: BTreeSet<_> = orders.iter().cloned().collect();
     assert_eq!((orders.len(), distinct.len()), (48, 48));
@@ -81,12 +81,12 @@ fn every_order_is_every_permutation_once_plain_and_once_doubled() {
 
 #[test]
 #[should_panic(expected = "66 updates have too many orders")]
-fn orders_that_cannot_be_counted_are_refused() {
+fn every_order_panics_when_the_count_overflows() {
     let _ = every_order(66);
 }
 
 #[test]
-fn a_sample_of_orders_has_each_update_and_some_twice() {
+fn sampled_orders_contain_every_update_and_some_duplicates() {
     let sample = |seed| Vec::from_iter(some_orders(30, seed).take(20));
     assert_eq!(sample(1), sample(1));
     assert_ne!(sample(1), sample(2));
@@ -100,7 +100,7 @@ fn a_sample_of_orders_has_each_update_and_some_twice() {
 }
 
 #[test]
-fn an_agreement_on_too_little_is_a_loss() {
+fn convergent_but_lossy_merge_is_caught() {
     let min = |a: &mut u8, b: &u8| *a = (*a).min(*b);
     let lost = Some("merge loses nothing");
     assert_eq!(law(merges(&[1, 5], min)), None);
@@ -132,7 +132,7 @@ fn an_agreement_on_too_little_is_a_loss() {
 
 proptest! {
     #[test]
-    fn any_list_of_numbers_completes_to_a_schedule(list in prop::collection::vec(any::<usize>(), 0..9), updates in 0usize..5) {
+    fn completed_schedule_delivers_every_update(list in prop::collection::vec(any::<usize>(), 0..9), updates in 0usize..5) {
         let schedule = complete_schedule(list, updates);
         let delivered: BTreeSet<_> = schedule.into_iter().collect();
         prop_assert_eq!(delivered, BTreeSet::from_iter(0..updates));
@@ -185,7 +185,7 @@ fn violation_takes_precedence_over_vacuity() {
 }
 
 #[test]
-fn small_meaningful_input_is_accepted() {
+fn minimal_non_vacuous_input_is_accepted() {
     delivered(&0, &[3, -3], [vec![1, 0]], |sum, n| *sum += n).unwrap();
     delivered(&0, &[3], every_order(1), max).unwrap();
     commutative(&3, &3, max).unwrap();
@@ -260,7 +260,7 @@ impl<T> Debug for Opaque<T> {
 }
 
 #[test]
-fn sharing_that_debug_hides_is_refused() {
+fn shared_state_hidden_from_debug_is_rejected() {
     let new = |n| opaque(handle(n));
     let set = |a: &mut Opaque<Handle>, n: &u8| a.0.set(*n);
     let merged = merges(&[1, 2, 3].map(new), |a, b| a.0.set(b.0.get()));
@@ -270,7 +270,7 @@ fn sharing_that_debug_hides_is_refused() {
 }
 
 #[test]
-fn copy_on_write_caches_and_unstable_debug_are_not_sharing() {
+fn copy_on_write_and_unstable_debug_are_not_reported_as_sharing() {
     #[derive(Clone, Debug)]
     struct Cached(u8, OnceCell<u8>);
     impl PartialEq for Cached {

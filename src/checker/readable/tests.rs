@@ -16,7 +16,7 @@ struct Node {
 }
 
 #[test]
-fn changes_have_paths() {
+fn changes_are_reported_with_their_paths() {
     let node = |name, seen: &[u8], last, tags: &[u8], count| Node {
         name,
         seen: seen.to_vec(),
@@ -66,7 +66,7 @@ fn reordering_is_a_change() {
 }
 
 #[test]
-fn text_of_any_kind_is_read() {
+fn any_debug_text_converts_to_json() {
     #[derive(Debug)]
     #[expect(dead_code, reason = "only its text is of interest")]
     enum Phase {
@@ -87,7 +87,7 @@ fn text_of_any_kind_is_read() {
 }
 
 #[test]
-fn control_characters_are_shown() {
+fn control_characters_are_escaped() {
     assert_eq!(
         visible("a\u{1b}[31m\n<b>\u{202e}é"),
         "a\\u{1b}[31m\\n<b>\\u{202e}é"
@@ -105,7 +105,7 @@ fn lossless_values_keep_empty_and_optional_parts() {
 }
 
 #[test]
-fn list_changes_determine_the_position() {
+fn list_changes_show_the_index_when_ambiguous() {
     for (before, after, expected) in [
         (json!(["i", "i", "i"]), json!(["i", "i", "c"]), "[2]: i → c"),
         (json!(["y", "x", "y"]), json!(["y", "x"]), "[2]: - y"),
@@ -155,7 +155,7 @@ fn values() -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
-    fn a_patch_leads_from_one_value_to_the_other(before in values(), after in values()) {
+    fn applying_a_patch_yields_the_target_value(before in values(), after in values()) {
         let mut patched = before.clone();
         let patch = patch(&before, &after);
         apply(&mut patched, &patch);

@@ -225,7 +225,7 @@ fn counterexamples_reproduce_and_are_harmless_on_the_correct_model() {
 }
 
 #[test]
-fn counterexample_is_executed_under_the_bounds_it_records() {
+fn counterexample_reruns_under_its_recorded_bounds() {
     let mut found = check(Some("unfair")).counterexamples.remove(0);
     let full = family().check(Some("unfair"), Budget::Full, &Limits::default(), &());
     let full = &full.counterexamples[0];
@@ -237,7 +237,7 @@ fn counterexample_is_executed_under_the_bounds_it_records() {
 }
 
 #[test]
-fn a_panic_is_a_counterexample_and_ends_no_other_run() {
+fn panic_is_a_counterexample_and_does_not_abort_other_runs() {
     fn build(panics: Panics) -> Lamp {
         Lamp {
             panics: Some(panics),
@@ -270,7 +270,7 @@ fn a_panic_is_a_counterexample_and_ends_no_other_run() {
 }
 
 #[test]
-fn peer_covers_the_same_space() {
+fn stateright_baseline_finds_the_same_states() {
     let peer = family().peer(None, Budget::Full);
     let run = family()
         .check(None, Budget::Full, &Limits::default(), &())
@@ -280,7 +280,7 @@ fn peer_covers_the_same_space() {
 }
 
 #[test]
-fn listing_has_the_agreed_form() {
+fn listing_json_matches_the_schema() {
     let listing = serde_json::to_value(Listing::of(SYSTEMS)).unwrap();
     let expected = json!({"schema": "concord.list/1", "systems": [{
         "name": "lamp",
@@ -342,13 +342,13 @@ fn names_select_systems_models_and_variants() {
 
 #[test]
 #[should_panic(expected = "lamp/switched has no variant unheard_of")]
-fn variant_that_is_not_listed_is_a_mistake() {
+fn unknown_variant_panics() {
     check(Some("unheard_of"));
 }
 
 #[test]
 #[expect(deprecated, reason = "it must keep working")]
-fn explorer_shows_actions_as_described_and_no_liveness() {
+fn explorer_shows_action_descriptions_and_omits_liveness() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
     let explore = |address: &str| family().explore(None, Budget::Quick, address);

@@ -140,7 +140,7 @@ mod tests {
         })]
 
         #[test]
-        fn components_are_those_of_petgraph(steps in vec((0_u32..12, 0_u32..12), 0..40)) {
+        fn strongly_connected_components_match_petgraph(steps in vec((0_u32..12, 0_u32..12), 0..40)) {
             let mut edges = Edges::new();
             for state in 0..12 {
                 let targets = steps.iter().filter(|(from, _)| *from == state).map(|(_, to)| *to);

@@ -121,7 +121,7 @@ mod tests {
 
     /// The layer sizes are binomial coefficients: the numbers of subsets of 24 elements, by size.
     #[test]
-    fn a_bell_curve_is_within_the_estimate() {
+    fn estimate_covers_the_total_of_bell_shaped_layers() {
         let subsets = |size| (0..size).fold(1, |subsets, at| subsets * (24 - at) / (at + 1));
         for layers in 8..16 {
             let states =
@@ -136,14 +136,14 @@ mod tests {
     }
 
     #[test]
-    fn an_estimate_beyond_any_count_has_no_end_in_sight() {
+    fn overflowing_estimate_has_no_total() {
         let layers = [1, 10, 100, 1_000, 9_500, 90_000];
         let estimate = extrapolate(&starts(layers.into_iter()));
         assert!(matches!(estimate, Some((_, None))), "{estimate:?}");
     }
 
     #[test]
-    fn steady_growth_has_no_end_in_sight() {
+    fn steady_growth_has_no_estimated_total() {
         for growth in [1_u32, 3] {
             let estimate = extrapolate(&starts((0..10).map(|depth| growth.pow(depth))));
             assert!(

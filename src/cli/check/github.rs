@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn the_least_useful_blocks_are_left_out_and_counted() {
+    fn summary_omits_and_counts_the_least_useful_blocks() {
         for (max_bytes, blocks, note) in [
             (11_500, "TCDSCDS", None),
             (6_500, "TCDCDS", Some("the steps of 1 counterexample.\n")),

@@ -317,7 +317,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_peer_is_a_name_an_address_and_perhaps_the_name_of_its_server() {
+    fn peer_argument_parses_name_address_and_optional_server_name() {
         let read = |text| {
             let (name, peer) = parse_peer(text).expect("a peer");
             (name, peer.address, peer.server_name)

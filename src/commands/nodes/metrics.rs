@@ -154,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn metrics_have_the_form_that_prometheus_reads() {
+    fn metrics_use_the_prometheus_text_format() {
         let metrics = [
             Metric::one("concord_heads", "Heads.", 3),
             Metric::each(

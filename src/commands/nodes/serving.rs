@@ -250,7 +250,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_come_whole_and_blank_ones_do_not() {
+    fn reader_returns_whole_lines_and_skips_blank_ones() {
         let text = format!("one\n\r\n  \n{}\nlast", "x".repeat(40_000));
         let mut input = text.as_bytes();
         let mut read = Vec::new();
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_without_end_is_refused_and_not_kept() {
+    fn oversized_line_is_rejected_without_buffering() {
         let long = io::repeat(b'x').take(2 * LONGEST_LINE as u64);
         let mut input = BufReader::new(long.chain(&b"\nnext"[..]));
         let refused = next_line(&mut input).expect("memory does not fail");

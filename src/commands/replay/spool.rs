@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_folder_is_named_and_the_input_is_not_blamed() {
+    fn full_spool_directory_is_reported_by_path() {
         let text = [b'x'; 100];
         assert!(copy(&mut &text[..], &mut Small(100), 1000).is_ok());
         match copy(&mut &text[..], &mut Small(99), 1000) {
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn input_without_end_is_refused() {
+    fn unbounded_input_is_rejected() {
         match copy(&mut io::repeat(b'\n'), &mut io::sink(), 1 << 30) {
             Err(SpoolError::Input(error)) => assert!(error.to_string().contains("1 GiB")),
             other => panic!("{other:?}"),
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_than_needed_is_kept_of_a_line_without_end() {
+    fn spooling_stops_early_on_an_unbounded_line() {
         assert!(copy(&mut io::repeat(b'x'), &mut io::sink(), 1 << 30).is_ok());
     }
 }

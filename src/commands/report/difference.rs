@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_is_named_with_the_way_to_it() {
+    fn json_difference_names_its_path() {
         let kept = r#"{"models":{"counter/a":{"states":12}}}"#;
         let built = r#"{"models":{"counter/a":{"states":13}}}"#;
         let expected = "[models][counter/a][states] is stored as 12, this build gives 13";
@@ -71,13 +71,13 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_named_by_its_number() {
+    fn text_difference_names_its_line() {
         let expected = "line 2: `b` is stored, this build gives `c`";
         assert_eq!(first(Some("a\nb\n"), "a\nc\n").as_deref(), Some(expected));
     }
 
     #[test]
-    fn line_ends_of_another_platform_do_not_matter() {
+    fn crlf_line_endings_are_ignored() {
         assert_eq!(first(Some("a\r\nb\r\n"), "a\nb\n"), None);
         assert_eq!(first(None, "a\n").as_deref(), Some("is missing"));
     }

@@ -295,7 +295,7 @@ mod tests {
         }
 
         #[test]
-        fn applied_totals_raise_the_sum_by_what_is_returned(
+        fn apply_returns_the_increase_of_the_sum(
             start in entries(),
             ops in prop::collection::vec((0..40_u32, prop_oneof![0..9_u64, any::<u64>()]), 0..40),
         ) {
@@ -313,7 +313,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "must strictly ascend")]
-    fn ids_that_do_not_ascend_are_refused() {
+    fn unsorted_ids_panic() {
         Totals::from_sorted([(1, 1), (1, 2)]);
     }
 }

@@ -126,7 +126,7 @@ fn assert_violated_by(protocol: fn() -> Register, steps: &[Step]) {
 }
 
 #[test]
-fn every_declared_kind_occurs_and_no_other() {
+fn explored_action_kinds_equal_declared_kinds() {
     let crash = Faults {
         crashes: 1,
         ..Faults::default()
@@ -158,7 +158,7 @@ fn every_declared_kind_occurs_and_no_other() {
 }
 
 #[test]
-fn kinds_follow_the_bounds() {
+fn declared_action_kinds_depend_on_the_bounds() {
     let quiet = toy(Register::CORRECT, bounds(&[1], Faults::default()));
     let kinds = [
         "set", "deliver", "answer", "give_up", "publish", "flush", "announce",
@@ -229,14 +229,14 @@ fn in_flight_at_timers(timers: Timers) -> (bool, bool) {
 }
 
 #[test]
-fn timers_wait_for_what_their_bound_names() {
+fn timer_bound_controls_firing_with_messages_in_flight() {
     assert_eq!(in_flight_at_timers(Timers::Anytime), (true, true));
     assert_eq!(in_flight_at_timers(Timers::AfterOwnDelivery), (false, true));
     assert_eq!(in_flight_at_timers(Timers::AfterDelivery), (false, false));
 }
 
 #[test]
-fn publications_at_once_are_no_action_and_reach_the_same_end() {
+fn immediate_publication_converges_without_a_publish_action() {
     let bounds = ClusterBounds {
         publications: Publications::AtOnce,
         ..bounds(&[1], Faults::default())
@@ -261,7 +261,7 @@ fn an_early_acknowledgement_is_lost_with_the_unsynced_write() {
 }
 
 #[test]
-fn a_reply_before_the_sync_of_its_step_is_caught_by_a_crash_between_them() {
+fn crash_between_reply_and_sync_violates_durability() {
     let protocol = || Register {
         acknowledge: Acknowledge::BeforeSyncOfStep,
         ..Register::CORRECT
@@ -276,7 +276,7 @@ fn a_reply_before_the_sync_of_its_step_is_caught_by_a_crash_between_them() {
 }
 
 #[test]
-fn a_crash_loses_what_is_not_synced_and_nothing_else() {
+fn crash_loses_only_unsynced_writes() {
     let faults = Faults {
         crashes: 1,
         ..Faults::default()
@@ -323,7 +323,7 @@ fn clients_give_up_when_their_node_stops() {
 }
 
 #[test]
-fn a_crash_after_a_write_keeps_it_and_stops_the_step() {
+fn crash_after_a_write_keeps_the_write_and_aborts_the_step() {
     let faults = Faults {
         crashes: 1,
         ..Faults::default()
@@ -351,7 +351,7 @@ fn a_crash_after_a_write_keeps_it_and_stops_the_step() {
 }
 
 #[test]
-fn lost_data_is_lost_only_while_stopped() {
+fn data_loss_is_enabled_only_on_a_stopped_node() {
     let faults = Faults {
         crashes: 1,
         data_losses: 1,
@@ -367,7 +367,7 @@ fn lost_data_is_lost_only_while_stopped() {
 }
 
 #[test]
-fn lost_data_comes_back_as_of_the_last_start_where_there_are_backups() {
+fn data_loss_restores_the_backup_from_the_last_start() {
     let protocol = Register {
         has_backups: true,
         ..Register::CORRECT
@@ -395,7 +395,7 @@ fn lost_data_comes_back_as_of_the_last_start_where_there_are_backups() {
 }
 
 #[test]
-fn an_identical_message_in_flight_is_one() {
+fn identical_in_flight_messages_are_deduplicated() {
     let model = toy(Register::CORRECT, bounds(&[1], Faults::default()));
     let announce = tick(0, Timer::Announce);
     let steps = [set(1), announce.clone(), announce.clone()];
@@ -421,7 +421,7 @@ fn ordered(faults: Faults) -> Toy {
 }
 
 #[test]
-fn ordered_links_deliver_in_the_order_of_sending() {
+fn ordered_links_deliver_in_send_order() {
     let faults = Faults {
         duplicates: 1,
         losses: 1,
@@ -444,7 +444,7 @@ fn ordered_links_deliver_in_the_order_of_sending() {
 }
 
 #[test]
-fn a_duplicate_is_taken_in_and_stays_in_flight() {
+fn duplicated_message_is_delivered_and_stays_in_flight() {
     let faults = Faults {
         duplicates: 1,
         ..Faults::default()
@@ -458,7 +458,7 @@ fn a_duplicate_is_taken_in_and_stays_in_flight() {
 }
 
 #[test]
-fn a_lost_message_is_gone() {
+fn lost_message_is_never_delivered() {
     let faults = Faults {
         losses: 1,
         ..Faults::default()
@@ -471,7 +471,7 @@ fn a_lost_message_is_gone() {
 }
 
 #[test]
-fn an_isolated_node_is_out_of_reach_until_healed() {
+fn partitioned_node_is_unreachable_until_healed() {
     let faults = Faults {
         partitions: 1,
         ..Faults::default()
@@ -508,7 +508,7 @@ fn an_isolated_node_is_out_of_reach_until_healed() {
 }
 
 #[test]
-fn a_query_fails_freely_only_if_nobody_can_answer() {
+fn query_fails_without_a_fault_only_if_no_peer_can_answer() {
     let sent = [set(1), tick(0, Timer::Flush), publish(1), deliver(1, 1)];
     let give_up = ActionOf::GiveUp { node: 1, query: 1 };
     let fail = ActionOf::FailQuery { node: 1, query: 1 };
@@ -533,7 +533,7 @@ fn a_query_fails_freely_only_if_nobody_can_answer() {
 }
 
 #[test]
-fn a_damaged_answer_reaches_the_core() {
+fn corrupt_answer_is_delivered_to_the_core() {
     let faults = Faults {
         corrupt_answers: 1,
         ..Faults::default()
@@ -580,7 +580,7 @@ fn a_machine_that_is_not_ready_leaves_the_message_in_flight() {
 }
 
 #[test]
-fn a_close_keeps_what_was_written() {
+fn graceful_close_syncs_pending_writes() {
     let faults = Faults {
         closes: 1,
         ..Faults::default()
@@ -594,7 +594,7 @@ fn a_close_keeps_what_was_written() {
 }
 
 #[test]
-fn without_repetition_a_failed_publication_is_never_made_good() {
+fn failed_publication_converges_only_with_retransmission() {
     for repeats in [true, false] {
         let faults = Faults {
             failed_publications: 1,
@@ -626,7 +626,7 @@ fn a_machine_that_changes_its_image_without_a_write_is_rejected() {
 }
 
 #[test]
-fn nodes_may_be_stopped_at_first() {
+fn nodes_can_be_initially_stopped() {
     let bounds = ClusterBounds {
         replicas: 3,
         ..ClusterBounds::default()
@@ -650,7 +650,7 @@ fn nodes_may_be_stopped_at_first() {
 }
 
 #[test]
-fn obligations_are_told_apart() {
+fn fairness_instances_distinguish_deliveries_but_not_responders() {
     let model = toy(Register::CORRECT, bounds(&[1], Faults::default()));
     let instance = |action: Step| model.instance_of(&action);
     assert_ne!(instance(deliver(1, 1)), instance(deliver(1, 2)));
@@ -664,7 +664,7 @@ fn obligations_are_told_apart() {
 }
 
 #[test]
-fn actions_read_well() {
+fn actions_render_as_text_and_json() {
     let model = toy(Register::CORRECT, bounds(&[1], Faults::default()));
     let json = |action: &Step| serde_json::to_string(action).unwrap();
     assert_eq!(
@@ -688,7 +688,7 @@ fn actions_read_well() {
 }
 
 #[test]
-fn impossible_actions_are_refused() {
+fn disabled_actions_have_no_successor() {
     let model = toy(Register::CORRECT, bounds(&[1], Faults::default()));
     let state = initial(&model);
     let nowhere: [Step; 9] = [
@@ -747,7 +747,7 @@ fn a_path_is_drawn_as_a_sequence_diagram() {
 }
 
 #[test]
-fn stateright_is_given_safety_only() {
+fn stateright_properties_exclude_liveness() {
     let model = toy(Register::CORRECT, bounds(&[1], Faults::default()));
     let names: Vec<_> = model.properties().iter().map(|p| p.name).collect();
     assert_eq!(names, ["acknowledged_survives", "converged"]);
@@ -756,7 +756,7 @@ fn stateright_is_given_safety_only() {
 
 /// Properties may read a state's fields directly, unless the protocol sets `claims_note_reads`.
 #[test]
-fn claims_may_read_the_fields_of_a_state() {
+fn properties_can_read_state_fields_directly() {
     type ToyClaim = Claim<Toy>;
     fn reached(_: &Toy) -> Vec<Claim<Toy>> {
         vec![
@@ -790,7 +790,7 @@ fn claims_may_read_the_fields_of_a_state() {
 }
 
 #[test]
-fn a_state_can_be_written_down_and_taken_apart() {
+fn state_can_be_constructed_and_destructured() {
     let model = toy(Register::CORRECT, bounds(&[1], Faults::default()));
     let state = initial(&model);
     let cut_off = State {
@@ -821,7 +821,7 @@ fn a_state_can_be_written_down_and_taken_apart() {
 
 /// The `{:#?}` text of a state is readable without the cluster's own display methods.
 #[test]
-fn the_alternate_text_of_a_state_names_nodes_and_messages() {
+fn alternate_debug_format_names_nodes_and_messages() {
     let model = toy(Register::CORRECT, bounds(&[1], Faults::default()));
     let text = |steps: &[Step]| readable::of(&run(&model, steps));
     let before = text(&[set(1), tick(0, Timer::Flush)]);

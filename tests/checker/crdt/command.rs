@@ -53,7 +53,7 @@ fn a_violation_is_reported_saved_and_replayed() {
 }
 
 #[test]
-fn bounds_limits_and_walks_apply() {
+fn command_applies_bounds_limits_and_walks() {
     for (has_bug, arguments, expected) in [
         (false, "check --strict", 0),
         (true, "check --bound operations=2", 0),

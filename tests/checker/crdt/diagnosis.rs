@@ -14,7 +14,7 @@ fn a_divergence_shows_values_histories_and_healing() {
 }
 
 #[test]
-fn every_sync_mechanism_can_heal() {
+fn every_sync_mechanism_can_heal_a_divergence() {
     // Loses an operation that arrives second, but not a state with several items.
     let check = || {
         Bag::check(|bag, items| {
@@ -45,7 +45,7 @@ fn weakest<R: Replicated + 'static>(check: Convergence<R>) -> Vec<String> {
 }
 
 #[test]
-fn the_table_names_the_weakest_networks() {
+fn network_table_reports_the_weakest_safe_networks() {
     assert_eq!(weakest(pn_counter(false)), ["any order, with duplicates"]);
     assert_eq!(
         weakest(pn_counter(true)),
@@ -73,7 +73,7 @@ fn the_table_names_the_weakest_networks() {
 }
 
 #[test]
-fn a_violation_names_the_network_that_it_needs() {
+fn violation_reports_the_network_it_requires() {
     let needed = |check: Convergence<_>| violation(check).network().to_string();
     let any = |has_bug| or_set(has_bug).delivery(Delivery::Any);
     assert_eq!(needed(any(false)), "any order, no duplicates");

@@ -17,7 +17,7 @@ fn late_bug() -> Convergence<Bag> {
 }
 
 #[test]
-fn without_bounds_searches_and_walks_are_reported_apart() {
+fn unbounded_check_reports_search_and_walks_separately() {
     let check = Bag::check(|_, _| {}).timeout(Duration::MAX);
     let report = check.max_states(500).walks(100).seed(7).run();
     report.assert_holds();
@@ -27,7 +27,7 @@ fn without_bounds_searches_and_walks_are_reported_apart() {
 }
 
 #[test]
-fn a_limit_within_the_bounds_is_no_pass() {
+fn limit_within_the_bounds_is_inconclusive() {
     let report = or_set(false).max_states(100).run();
     assert_eq!(report.verdict(), Verdict::Unknown);
     assert_eq!(report.exhaustive().unwrap().operations, 2);
@@ -41,7 +41,7 @@ fn a_limit_within_the_bounds_is_no_pass() {
 }
 
 #[test]
-fn walks_find_and_shrink_what_the_search_cannot_reach() {
+fn walks_find_and_shrink_bugs_beyond_the_search() {
     late_bug().operations(3).run().assert_holds();
     for seed in 0..5 {
         let run = |threads| {
@@ -60,7 +60,7 @@ fn walks_find_and_shrink_what_the_search_cannot_reach() {
 }
 
 #[test]
-fn walks_with_states_shrink() {
+fn state_based_walk_counterexamples_are_shrunk() {
     for seed in 0..5 {
         let check = Bag::check(|bag, items| bag.items.retain(|_| items.len() != 4));
         let check = check.delivery(Delivery::Never).merges(1, Bag::value);
@@ -73,7 +73,7 @@ fn walks_with_states_shrink() {
 }
 
 #[test]
-fn threads_and_the_disk_change_nothing() {
+fn result_is_independent_of_threads_and_disk() {
     let states = |threads| {
         let report = rga(false).threads(threads).run();
         report.exhaustive().unwrap().states
@@ -87,7 +87,7 @@ fn threads_and_the_disk_change_nothing() {
 }
 
 #[test]
-fn an_ending_beyond_the_lookahead_is_searched() {
+fn violation_beyond_the_lookahead_is_found() {
     let sends = |bag: &Bag, item| Some(String::from(item)).filter(|_| bag.index == 0);
     let check = Convergence::new(move |index| Bag {
         sends,
@@ -137,7 +137,7 @@ fn proptest_finds_and_shrinks_schedules() {
 }
 
 #[test]
-fn a_schedule_ends_with_every_delivery() {
+fn schedule_replay_completes_all_pending_deliveries() {
     let one_operation = Schedule::from(vec![(0, 0)]);
     let found = Bag::check(|bag, _| bag.items.clear()).replay(&one_operation);
     assert_eq!(found.unwrap_err().counterexample().steps.len(), 2);

@@ -32,7 +32,7 @@ fn silent_bag() -> Convergence<Bag> {
 }
 
 #[test]
-fn a_run_that_compares_nothing_is_no_pass() {
+fn run_without_comparisons_is_inconclusive() {
     let text = "no two replicas were compared";
     assert_unknown(&bag().replicas(1).run(), "use at least 2 replicas");
     assert_unknown(&bag().operations(0).run(), text);
@@ -109,7 +109,7 @@ fn a_panic_is_a_counterexample_with_its_location() {
 }
 
 #[test]
-fn hidden_state_is_not_merged() {
+fn replicas_with_different_hidden_state_are_not_merged() {
     // Every value is right until the third receipt, which fails only if the first two were out of order.
     let check = Bag::check(|bag, items| match (bag.receipts, items) {
         (1, "b") => bag.index = usize::MAX,
@@ -122,7 +122,7 @@ fn hidden_state_is_not_merged() {
 }
 
 #[test]
-fn values_that_vary_between_replays_are_an_error() {
+fn nondeterministic_values_are_an_error() {
     static CALLS: AtomicUsize = AtomicUsize::new(0);
     let counting = Bag::check(|bag, _| {
         if CALLS.fetch_add(1, Ordering::Relaxed) % 5 == 4 {
@@ -180,7 +180,7 @@ impl Replicated for UniqueTags {
 }
 
 #[test]
-fn random_identifiers_are_an_error_and_no_divergence() {
+fn random_identifiers_are_reported_as_nondeterminism() {
     let report = Convergence::new(|_| UniqueTags::default()).run();
     assert_unknown(&report, "not deterministic");
     assert!(report.error().is_some());
@@ -302,7 +302,7 @@ fn long_replays_of_large_replicas_fit_the_stack() {
 }
 
 #[test]
-fn a_request_can_be_stale() {
+fn stale_sync_request_is_explored() {
     // The reply replaces the requester's items, which is right only if it has not changed since.
     let check = Bag::check(|bag, items| bag.items = items.chars().collect());
     let reply = |bag: &mut Bag, request: &String| bag.value() + request;

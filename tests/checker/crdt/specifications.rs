@@ -113,7 +113,7 @@ fn counter_rejects_a_lost_concurrent_increment() {
 }
 
 #[test]
-fn sets_reject_the_other_bias() {
+fn set_specifications_reject_the_opposite_bias() {
     assert_rejected(remove_wins_set(false), spec::add_wins_set(), "expected {0}");
     let reason = "0 must not be a member";
     assert_rejected(or_set(false), spec::remove_wins_set(), reason);
@@ -228,7 +228,7 @@ fn non_interleaving_rejects_a_split_run() {
 }
 
 #[test]
-fn a_closure_sees_authors_reads_and_visibility() {
+fn custom_specification_sees_authors_reads_and_visibility() {
     let specification = Specification::<char, String>::new("visibility", |events, _| {
         for (at, event) in events.iter().enumerate() {
             let seen = events.iter().filter(|other| event.saw(other));
@@ -282,7 +282,7 @@ fn unknown_visibility_skips_only_specifications_that_use_it() {
 }
 
 #[test]
-fn a_mistake_in_a_specification_is_an_error() {
+fn invalid_specification_is_an_error() {
     let constant = |text: &String, _| inserts(text, 'x');
     let report = folded(constant, untransformed)
         .satisfies(spec::list())

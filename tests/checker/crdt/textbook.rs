@@ -83,7 +83,7 @@ impl Replicated for Node<GCounter> {
 }
 
 #[test]
-fn state_based_g_counter() {
+fn state_based_g_counter_holds_and_its_bug_is_caught() {
     let check = |has_bug| state_based::<GCounter>(has_bug).satisfies(spec::counter());
     assert_caught(check, 1);
 }
@@ -123,7 +123,7 @@ pub(crate) fn pn_counter(has_bug: bool) -> Convergence<Node<PnCounter>> {
 }
 
 #[test]
-fn delta_state_pn_counter() {
+fn delta_state_pn_counter_holds_and_its_bug_is_caught() {
     assert_caught(pn_counter, 2);
 }
 
@@ -161,7 +161,7 @@ impl Replicated for Node<TwoPhaseSet> {
 }
 
 #[test]
-fn two_phase_set() {
+fn two_phase_set_holds_and_its_bug_is_caught() {
     let check = |has_bug| {
         let specification = Specification::expecting("two_phase_set", |events| {
             let has = |op| events.iter().any(|event| *event.op == op);
@@ -217,7 +217,7 @@ pub(crate) fn or_set(has_bug: bool) -> Convergence<Node<OrSet>> {
 }
 
 #[test]
-fn operation_based_or_set() {
+fn op_based_or_set_holds_and_its_bug_is_caught() {
     assert_caught(|has_bug| or_set(has_bug).satisfies(spec::add_wins_set()), 3);
 }
 
@@ -262,7 +262,7 @@ impl Replicated for Node<Orswot> {
 }
 
 #[test]
-fn state_based_orswot() {
+fn state_based_orswot_holds_and_its_bug_is_caught() {
     let check = |has_bug| state_based::<Orswot>(has_bug).satisfies(spec::add_wins_set());
     assert_caught(check, 2);
 }
@@ -312,7 +312,7 @@ pub(crate) fn remove_wins_set(has_bug: bool) -> Convergence<Node<RemoveWinsSet>>
 }
 
 #[test]
-fn operation_based_remove_wins_set() {
+fn op_based_remove_wins_set_holds_and_its_bug_is_caught() {
     let check = |has_bug| remove_wins_set(has_bug).satisfies(spec::remove_wins_set());
     assert_caught(check, 3);
 }
@@ -352,7 +352,7 @@ impl Replicated for Node<MvRegister> {
 }
 
 #[test]
-fn multi_value_register_with_sessions() {
+fn mv_register_with_sessions_holds_and_its_bug_is_caught() {
     let check = |has_bug| {
         let session = |one: &mut Node<MvRegister>, other: &mut Node<MvRegister>| {
             other.receive(&one.data);
@@ -399,7 +399,7 @@ impl Replicated for Node<LwwRegister> {
 }
 
 #[test]
-fn last_writer_wins_register() {
+fn lww_register_holds_and_its_bug_is_caught() {
     let check = |has_bug| {
         let check = check::<LwwRegister>(has_bug).delivery(Delivery::Any);
         check.duplicates(1).satisfies(spec::last_writer_wins())
@@ -446,7 +446,7 @@ impl Replicated for Node<LwwMap> {
 }
 
 #[test]
-fn last_writer_wins_map_with_requests() {
+fn lww_map_with_requests_holds_and_its_bug_is_caught() {
     // The bug leaves tombstones out of a reply.
     let check = |has_bug| {
         let reply = |node: &mut Node<LwwMap>, known: &LwwMap| {
@@ -529,6 +529,6 @@ pub(crate) fn rga(has_bug: bool) -> Convergence<Node<Rga>> {
 }
 
 #[test]
-fn replicated_growable_array_with_compaction() {
+fn rga_with_compaction_holds_and_its_bug_is_caught() {
     assert_caught(rga, 3);
 }

@@ -53,7 +53,7 @@ fn restless(state: u8) -> Vec<u8> {
 }
 
 #[test]
-fn goals_that_recur_differ_from_goals_that_last() {
+fn always_eventually_differs_from_eventually_always() {
     let checked = Check::new(Numbers::new(|state| vec![1 - state]))
         .always_eventually("recurs", |_, state| *state == 1)
         .eventually_always("lasts", |_, state| *state == 1)
@@ -67,7 +67,7 @@ fn goals_that_recur_differ_from_goals_that_last() {
 }
 
 #[test]
-fn a_goal_lasts_if_every_fair_path_stays_with_it() {
+fn eventually_always_holds_if_every_fair_path_stabilizes() {
     let check =
         || Check::new(Numbers::new(restless)).eventually_always("ends", |_, state| *state == 2);
     assert_eq!(check().run().verdict("ends"), Verdict::Violated);
@@ -82,7 +82,7 @@ fn a_goal_lasts_if_every_fair_path_stays_with_it() {
 }
 
 #[test]
-fn closures_take_what_they_need_with_them() {
+fn property_closures_can_capture_values() {
     let wanted = [2_u8];
     let checked = Check::new(Numbers::new(restless))
         .sometimes("end", move |_, state| wanted.contains(state))
@@ -98,7 +98,7 @@ fn closures_take_what_they_need_with_them() {
 }
 
 #[test]
-fn a_path_ends_anywhere_only_if_that_is_said() {
+fn stuttering_requires_may_stop() {
     let check = || {
         Check::new(Numbers::new(|state| {
             Vec::from_iter((state < 2).then_some(state + 1))
@@ -117,7 +117,7 @@ fn a_path_ends_anywhere_only_if_that_is_said() {
 }
 
 #[test]
-fn a_panic_is_a_counterexample() {
+fn panic_in_a_transition_is_a_counterexample() {
     let checked = Check::new(Numbers::new(|state| vec![state + 33]))
         .always("small", |_, state| *state < 200)
         .run();
@@ -177,7 +177,7 @@ fn a_panic_of_a_predicate_or_the_boundary_is_a_counterexample() {
 }
 
 #[test]
-fn steps_that_differ_from_call_to_call_are_found_out() {
+fn nondeterministic_action_order_is_detected() {
     let checked = Check::new(Numbers::new(|_| {
         let set: HashSet<u8> = (0..9).collect();
         set.into_iter().collect()
@@ -193,7 +193,7 @@ fn steps_that_differ_from_call_to_call_are_found_out() {
 }
 
 #[test]
-fn a_step_that_differs_once_is_found_out() {
+fn single_nondeterministic_transition_is_detected() {
     static CALLS: AtomicUsize = AtomicUsize::new(0);
     let checked = Check::new(Numbers::new(|state| match state {
         0 if CALLS.fetch_add(1, Ordering::Relaxed) == 4 => vec![2],
@@ -211,7 +211,7 @@ fn a_step_that_differs_once_is_found_out() {
 }
 
 #[test]
-fn what_rests_on_cut_steps_is_not_settled() {
+fn liveness_is_unknown_if_the_boundary_cuts_transitions() {
     // A message arrives (state 1) or is lost again. The boundary limits the number of losses.
     let retry = |state| match state {
         1 => vec![],
@@ -233,7 +233,7 @@ fn what_rests_on_cut_steps_is_not_settled() {
 }
 
 #[test]
-fn limits_leave_claims_open() {
+fn limits_leave_properties_unknown() {
     let count = || {
         Check::new(Numbers::new(|state| vec![state / 2 + 1, state + 1]))
             .always("small", |_, state| *state < 100)
@@ -248,7 +248,7 @@ fn limits_leave_claims_open() {
 }
 
 #[test]
-fn counterexamples_are_saved_and_executed_again() {
+fn saved_counterexample_reruns() {
     let check = || Check::new(Numbers::new(restless)).always("never_two", |_, state| *state != 2);
     let checked = check().run();
     let json = serde_json::to_string(checked.counterexample("never_two").unwrap()).unwrap();
@@ -260,7 +260,7 @@ fn counterexamples_are_saved_and_executed_again() {
 
 #[test]
 #[should_panic(expected = "there is no property \"smal\", only [\"small\"]")]
-fn a_name_that_nobody_claimed_is_a_mistake() {
+fn verdict_of_an_unknown_property_panics() {
     let checked = Check::new(Numbers::new(restless))
         .always("small", |_, _| true)
         .run();
@@ -312,7 +312,7 @@ fn ping_pong() -> ActorModel<PingPong> {
 }
 
 #[test]
-fn an_actor_model_has_the_same_space_in_both_checkers() {
+fn actor_model_state_space_matches_stateright() {
     let delivers =
         |action: &ActorModelAction<u8, (), ()>| matches!(action, ActorModelAction::Deliver { .. });
     let checked = Check::new(ping_pong())
@@ -330,7 +330,7 @@ fn an_actor_model_has_the_same_space_in_both_checkers() {
 }
 
 #[test]
-fn what_a_model_claims_itself_is_checked() {
+fn properties_declared_by_the_model_are_checked() {
     struct Clock;
     impl Model for Clock {
         type State = i8;
@@ -365,7 +365,7 @@ fn what_a_model_claims_itself_is_checked() {
 }
 
 #[test]
-fn what_fails_is_told_with_its_sentence() {
+fn violation_report_includes_the_property_statement() {
     let text = Check::new(Numbers::new(restless))
         .always("never_two", |_, state| *state != 2)
         .stated("Nobody gets to two.")
@@ -389,7 +389,7 @@ Numbers: 3 states, 3 transitions, depth 2
 /// The transition from 1 to 250 leaves the boundary before the checkpoint, and the resumed search does not recompute
 /// it.
 #[test]
-fn a_checkpoint_remembers_that_the_boundary_cut_a_step() {
+fn checkpoint_records_transitions_cut_by_the_boundary() {
     let folder = tempfile::tempdir().unwrap();
     let steps = |state| match state {
         0 => vec![1],
@@ -404,7 +404,7 @@ fn a_checkpoint_remembers_that_the_boundary_cut_a_step() {
 }
 
 #[test]
-fn fairness_is_owed_to_the_same_actions_after_a_checkpoint() {
+fn fairness_constraints_survive_a_checkpoint() {
     let folder = tempfile::tempdir().unwrap();
     let verdicts = [1, 2, 9].map(|depth| {
         let check = Check::new(Numbers::new(restless)).eventually("ends", |_, state| *state == 2);
@@ -423,7 +423,7 @@ fn fairness_is_owed_to_the_same_actions_after_a_checkpoint() {
 }
 
 #[test]
-fn a_search_on_disk_notices_steps_that_have_changed() {
+fn resumed_disk_search_detects_changed_transitions() {
     let folder = tempfile::tempdir().unwrap();
     let disk = Disk::checkpoint(folder.path());
     let run = |steps, depth| {
@@ -437,7 +437,7 @@ fn a_search_on_disk_notices_steps_that_have_changed() {
 }
 
 #[test]
-fn liveness_that_stateright_properties_omit_is_not_a_pass() {
+fn liveness_omitted_from_stateright_properties_is_unknown() {
     struct Omitting;
     impl Model for Omitting {
         type State = ();

@@ -93,7 +93,7 @@ fn outcome(named: &Named) -> Outcome {
 }
 
 #[test]
-fn generic_code_gets_the_same_report_as_the_trait() {
+fn registered_cluster_gives_the_same_report_as_a_direct_check() {
     for (losses, judgement) in [(0, Judgement::Pass), (1, Judgement::Fail)] {
         let direct = run(&gossip(3, &[1, 2], losses), &threads(1));
         let generic = outcome(&register(gossip(3, &[1, 2], losses)));
@@ -114,7 +114,7 @@ fn reactions_are_memoized_with_closures_and_stuttering() {
 }
 
 #[test]
-fn declared_and_selected_fairness_add_up() {
+fn declared_and_selected_fairness_constraints_combine() {
     let check = || {
         Check::new(gossip(2, &[1], 0))
             .eventually("called", Gossip::clients_done)
@@ -132,7 +132,7 @@ fn declared_and_selected_fairness_add_up() {
 }
 
 #[test]
-fn closure_may_select_part_of_a_declared_instance() {
+fn fairness_closure_can_select_part_of_a_declared_instance() {
     let mut cluster = gossip(2, &[1, 2], 0);
     cluster.claims = |_| {
         let fairness = Fairness {
@@ -207,7 +207,7 @@ fn call_is_drawn_on_the_lane_of_its_node() {
 }
 
 #[test]
-fn untaken_kind_fails_only_a_declared_model() {
+fn unfired_action_kind_fails_only_a_declared_model() {
     let new = || Check::new(gossip(2, &[MUTE], 0)).safety_only();
     let declared = Check::declared(gossip(2, &[MUTE], 0)).safety_only();
     assert!(new().run().to_string().contains("never taken: deliver"));
@@ -316,7 +316,7 @@ fn undeclared_kinds_and_messages_without_json_are_tolerated() {
 }
 
 #[test]
-fn added_client_is_no_repair() {
+fn rerun_with_an_added_client_reports_differing_states() {
     let named = |clients: &[(usize, &[u8])]| {
         let mut cluster = gossip(2, &[], 0);
         cluster.bounds.clients = ClientProgram::of(clients);

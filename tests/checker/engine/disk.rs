@@ -52,7 +52,7 @@ fn assert_same(model: &impl Checkable) {
 }
 
 #[test]
-fn the_result_is_that_of_memory_however_often_it_spills() {
+fn disk_search_matches_in_memory_search_at_any_spill_size() {
     assert_same(&of_managers(4));
     assert_same(&gossip::fair());
     assert_same(&Line::to(300));
@@ -107,7 +107,7 @@ fn replay_takes_only_the_actions_that_lead_to_a_state() {
 }
 
 #[test]
-fn a_variant_ends_with_the_same_layer() {
+fn disk_search_of_a_variant_stops_at_the_same_layer() {
     let (model, violates) = (Line::to(30), &["below_three"]);
     let job = Job {
         variant: Some(("broken", violates)),
@@ -122,7 +122,7 @@ fn a_variant_ends_with_the_same_layer() {
 
 /// A run that is interrupted and resumed many times ends like an uninterrupted one. Data after a checkpoint is ignored.
 #[test]
-fn a_run_in_many_pieces_ends_as_a_whole_one() {
+fn repeatedly_resumed_search_matches_an_uninterrupted_one() {
     let (model, folder) = (of_managers(5), tempfile::tempdir().unwrap());
     let disk = Disk::checkpoint(folder.path()).spill_at(50);
     let mut pieces = (0..).map(|piece| {
@@ -148,7 +148,7 @@ fn a_run_in_many_pieces_ends_as_a_whole_one() {
 }
 
 #[test]
-fn a_full_disk_proves_nothing_and_can_be_resumed() {
+fn full_disk_is_inconclusive_and_resumable() {
     let (model, folder) = (of_managers(4), tempfile::tempdir().unwrap());
     let (disk, notices) = (Disk::checkpoint(folder.path()), Notices::default());
     let cut = check_on_disk(
@@ -169,7 +169,7 @@ fn a_full_disk_proves_nothing_and_can_be_resumed() {
 }
 
 #[test]
-fn a_checkpoint_refuses_another_search() {
+fn checkpoint_of_a_different_search_is_rejected() {
     let (model, folder) = (Line::to(30), tempfile::tempdir().unwrap());
     on_disk(&model, &threads(1), &Disk::checkpoint(folder.path()));
     let differs = |model: &Line| match refusal(model, folder.path()) {
@@ -194,7 +194,7 @@ fn a_checkpoint_refuses_another_search() {
 }
 
 #[test]
-fn a_checkpoint_that_is_damaged_or_in_use_is_left_alone() {
+fn corrupt_or_locked_checkpoint_is_rejected_unmodified() {
     let (model, folder) = (Line::to(30), tempfile::tempdir().unwrap());
     on_disk(&model, &threads(1), &Disk::checkpoint(folder.path()));
     let directory = folder.path().join("fixture-model@correct");

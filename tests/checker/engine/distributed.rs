@@ -58,7 +58,7 @@ fn advance(model: &impl Checkable, directory: &Path) -> usize {
 }
 
 #[test]
-fn every_process_has_the_result_of_a_single_one() {
+fn distributed_search_matches_single_process_search() {
     for (count, used) in [(1, 2), (2, 1), (5, 1)] {
         let processes = Process::workers(count);
         assert_same(&of_managers(5), &threads(used), &processes);
@@ -68,7 +68,7 @@ fn every_process_has_the_result_of_a_single_one() {
 }
 
 #[test]
-fn spilling_changes_no_result() {
+fn spilling_does_not_change_distributed_results() {
     for (count, used, table) in [(1, 2, 100), (2, 1, 60), (3, 1, 400)] {
         let processes = spilling(count, &Disk::temporary().spill_at(table));
         assert_same(&of_managers(4), &threads(used), &processes);
@@ -79,7 +79,7 @@ fn spilling_changes_no_result() {
 }
 
 #[test]
-fn only_some_processes_need_a_disk() {
+fn spilling_and_in_memory_processes_can_be_mixed() {
     let mut processes = Process::workers(2);
     processes[1] = processes[1].clone().disk(&Disk::temporary().spill_at(50));
     assert_same(&gossip::fair(), &threads(1), &processes);
@@ -113,7 +113,7 @@ fn a_spilling_search_resumes_after_every_round() {
 }
 
 #[test]
-fn one_full_disk_stops_all_and_the_checkpoint_resumes() {
+fn full_disk_on_one_process_stops_all_and_is_resumable() {
     let (model, folder) = (of_managers(4), tempfile::tempdir().unwrap());
     for disk in [Disk::temporary(), Disk::checkpoint(folder.path())] {
         let disk = disk.spill_at(60);
@@ -129,7 +129,7 @@ fn one_full_disk_stops_all_and_the_checkpoint_resumes() {
 }
 
 #[test]
-fn all_go_back_to_the_checkpoint_of_one_that_was_killed_before_it_saved() {
+fn processes_roll_back_to_the_last_common_checkpoint() {
     let (model, folder) = (gossip::fair(), tempfile::tempdir().unwrap());
     let file = folder
         .path()
@@ -146,7 +146,7 @@ fn all_go_back_to_the_checkpoint_of_one_that_was_killed_before_it_saved() {
 }
 
 #[test]
-fn a_checkpoint_needs_all_of_its_parts_and_as_many_processes() {
+fn resume_requires_all_parts_and_the_same_process_count() {
     let (model, folder) = (Line::to(30), tempfile::tempdir().unwrap());
     advance(&model, folder.path());
     advance(&model, folder.path());
@@ -177,7 +177,7 @@ fn a_checkpoint_needs_all_of_its_parts_and_as_many_processes() {
 }
 
 #[test]
-fn processes_with_other_bounds_refuse_each_other() {
+fn processes_with_different_bounds_reject_each_other() {
     let models = [Line::to(30), Line::to(31)];
     for error in together(&Process::workers(2), |index, process| {
         check_distributed(&models[index], JOB, &threads(1), process, &()).unwrap_err()

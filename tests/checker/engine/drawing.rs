@@ -24,7 +24,7 @@ fn states_and_steps_are_drawn() {
 }
 
 #[test]
-fn states_that_reach_each_other_are_drawn_as_one() {
+fn strongly_connected_component_is_drawn_as_one_node() {
     let steps = [
         plain(0, 1),
         plain(1, 2),
@@ -44,7 +44,7 @@ fn states_that_reach_each_other_are_drawn_as_one() {
 }
 
 #[test]
-fn drawing_of_too_many_states_is_cut() {
+fn drawing_is_truncated_at_the_state_limit() {
     let chain: Vec<_> = (0..9).map(|state| plain(state, state + 1)).collect();
     let drawing = draw(&Graph::eventually(&chain, &[]), 3);
     assert_eq!((drawing.nodes.len(), drawing.edges.len()), (3, 2));

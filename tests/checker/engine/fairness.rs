@@ -32,13 +32,13 @@ fn holds(graph: &Graph) {
 }
 
 #[test]
-fn cycle_that_avoids_the_goal_violates() {
+fn cycle_that_avoids_the_goal_violates_eventually() {
     let arrows = [plain(0, 1), plain(1, 2), plain(2, 1), plain(2, 3)];
     violated(&Graph::eventually(&arrows, &[3]), &[1, 2, 1], Some(1));
 }
 
 #[test]
-fn path_that_joins_a_visited_state_violates() {
+fn path_that_joins_a_visited_state_can_violate_eventually() {
     let arrows = [plain(0, 1), plain(0, 2), plain(1, 3), plain(2, 3)];
     let graph = Graph::eventually(&arrows, &[1]);
     violated(&graph, &[2, 3], None);
@@ -47,7 +47,7 @@ fn path_that_joins_a_visited_state_violates() {
 }
 
 #[test]
-fn stateright_passes_a_cycle_that_avoids_the_goal() {
+fn cycle_violation_missed_by_stateright_is_found() {
     let arrows = [plain(0, 1), plain(1, 0)];
     let graph = Graph::eventually(&arrows, &[7]);
     violated(&graph, &[1, 0], Some(0));
@@ -66,20 +66,20 @@ fn goal_in_the_initial_state_satisfies_eventually() {
 }
 
 #[test]
-fn one_of_several_initial_states_violates() {
+fn violation_from_any_initial_state_is_found() {
     let mut graph = Graph::eventually(&[plain(0, 1), plain(2, 2)], &[1]);
     graph.initial = vec![0, 2];
     violated(&graph, &[2], Some(0));
 }
 
 #[test]
-fn state_without_actions_violates() {
+fn terminal_state_before_the_goal_violates_eventually() {
     violated(&Graph::eventually(&[plain(0, 1)], &[7]), &[1], None);
     violated(&Graph::eventually(&[], &[7]), &[], None);
 }
 
 #[test]
-fn no_fairness_is_owed_in_a_state_without_actions() {
+fn fairness_does_not_excuse_a_terminal_state() {
     let arrows = [arrow(0, 1, "a", 0)];
     violated(&Graph::eventually(&arrows, &[7]).weak(&["a"]), &[1], None);
 }
@@ -90,7 +90,7 @@ fn self_loop_is_a_cycle() {
 }
 
 #[test]
-fn self_loop_is_left_under_weak_fairness_of_the_exit() {
+fn weak_fairness_of_the_exit_rules_out_a_self_loop() {
     let arrows = [plain(0, 0), arrow(0, 1, "a", 0)];
     let graph = Graph::eventually(&arrows, &[1]);
     violated(&graph, &[0], Some(0));
@@ -98,7 +98,7 @@ fn self_loop_is_left_under_weak_fairness_of_the_exit() {
 }
 
 #[test]
-fn self_loop_takes_its_own_action() {
+fn self_loop_of_a_fair_action_is_a_fair_cycle() {
     let arrows = [arrow(0, 0, "a", 0)];
     violated(
         &Graph::eventually(&arrows, &[7]).weak(&["a"]),
@@ -113,7 +113,7 @@ fn self_loop_takes_its_own_action() {
 }
 
 #[test]
-fn fairness_is_owed_to_each_instance() {
+fn fairness_applies_to_each_action_instance() {
     let same = [arrow(0, 0, "a", 1), arrow(0, 1, "a", 1)];
     violated(&Graph::eventually(&same, &[1]).weak(&["a"]), &[0], Some(0));
     let other = [arrow(0, 0, "a", 1), arrow(0, 1, "a", 2)];
@@ -121,7 +121,7 @@ fn fairness_is_owed_to_each_instance() {
 }
 
 #[test]
-fn exit_enabled_now_and_then_is_taken_only_under_strong_fairness() {
+fn intermittently_enabled_exit_requires_strong_fairness() {
     let arrows = [plain(0, 1), plain(1, 0), arrow(1, 2, "a", 0)];
     let graph = Graph::eventually(&arrows, &[2]);
     violated(&graph.clone().weak(&["a"]), &[1, 0], Some(0));
@@ -129,7 +129,7 @@ fn exit_enabled_now_and_then_is_taken_only_under_strong_fairness() {
 }
 
 #[test]
-fn strong_fairness_leaves_a_smaller_cycle() {
+fn strongly_fair_subcycle_of_an_unfair_component_is_found() {
     // Fairness forces a path through 1 to leave, but not one that stays between 2 and 3.
     let arrows = [
         plain(0, 1),
@@ -144,7 +144,7 @@ fn strong_fairness_leaves_a_smaller_cycle() {
 }
 
 #[test]
-fn cycle_takes_what_weak_fairness_demands() {
+fn counterexample_cycle_takes_each_weakly_fair_action() {
     // `a` is enabled everywhere in the component, and taken on its far side only.
     let arrows = [
         plain(0, 1),
@@ -159,7 +159,7 @@ fn cycle_takes_what_weak_fairness_demands() {
 }
 
 #[test]
-fn cycle_passes_where_a_weakly_fair_action_is_disabled() {
+fn counterexample_cycle_visits_a_state_that_disables_a_fair_action() {
     let arrows = [
         plain(0, 1),
         plain(1, 0),
@@ -173,7 +173,7 @@ fn cycle_passes_where_a_weakly_fair_action_is_disabled() {
 }
 
 #[test]
-fn enabledness_counts_steps_that_leave_the_region() {
+fn actions_that_leave_the_component_count_as_enabled() {
     // `a` leads out of the cycle from both states, and fairness still requires taking it.
     let arrows = [
         plain(0, 1),
@@ -185,7 +185,7 @@ fn enabledness_counts_steps_that_leave_the_region() {
 }
 
 #[test]
-fn nearest_of_several_components_is_shown() {
+fn counterexample_uses_the_nearest_violating_component() {
     let arrows = [
         plain(0, 1),
         plain(1, 2),
@@ -207,25 +207,25 @@ fn unfair_component_does_not_hide_a_fair_one_behind_it() {
 }
 
 #[test]
-fn goal_owed_and_never_met_violates_leads_to() {
+fn premise_without_a_later_goal_violates_leads_to() {
     let arrows = [plain(0, 1), plain(1, 2), plain(2, 2)];
     violated(&Graph::leads_to(&arrows, &[1], &[7]), &[1, 2, 2], Some(2));
 }
 
 #[test]
-fn goal_met_before_it_is_owed_does_not_count() {
+fn goal_before_the_premise_does_not_satisfy_leads_to() {
     let arrows = [plain(0, 1), plain(1, 2)];
     violated(&Graph::leads_to(&arrows, &[1], &[0]), &[1, 2], None);
 }
 
 #[test]
-fn goal_never_owed_satisfies_leads_to() {
+fn unreachable_premise_satisfies_leads_to() {
     let arrows = [plain(0, 1), plain(1, 0)];
     holds(&Graph::leads_to(&arrows, &[7], &[]));
 }
 
 #[test]
-fn goal_met_where_it_is_owed_satisfies_leads_to() {
+fn goal_in_the_premise_state_satisfies_leads_to() {
     let arrows = [plain(0, 1), plain(1, 2)];
     holds(&Graph::leads_to(&arrows, &[1], &[1]));
 }
@@ -237,14 +237,14 @@ fn goal_met_on_the_cycle_satisfies_leads_to() {
 }
 
 #[test]
-fn goal_owed_again_after_it_was_met_violates_leads_to() {
+fn unanswered_second_premise_violates_leads_to() {
     let arrows = [plain(0, 1), plain(1, 2), plain(2, 3), plain(3, 3)];
     let graph = Graph::leads_to(&arrows, &[0, 2], &[1]);
     violated(&graph, &[1, 2, 3, 3], Some(3));
 }
 
 #[test]
-fn long_cycle_needs_no_deep_stack() {
+fn long_cycle_does_not_overflow_the_stack() {
     let length = 100_000;
     let ring: Vec<Arrow> = (0..length)
         .map(|state| plain(state, (state + 1) % length))

@@ -9,7 +9,7 @@ use super::{
 use crate::fixtures::gossip::{FAIR, Gossip};
 
 #[test]
-fn counters_are_synced_in_the_end_if_gossip_is_fair() {
+fn counters_converge_under_fair_gossip() {
     let outcome = run(&FAIR, &threads(2));
     assert_eq!(outcome.run.states, 25_000);
     assert_eq!(verdict(&outcome, "synced"), Verdict::Holds);
@@ -17,7 +17,7 @@ fn counters_are_synced_in_the_end_if_gossip_is_fair() {
 }
 
 #[test]
-fn space_is_that_of_stateright() {
+fn gossip_state_space_matches_stateright() {
     let outcome = run(&FAIR, &threads(1));
     let peer = peer(FAIR);
     assert_eq!(outcome.run.states, peer.states);
@@ -30,7 +30,7 @@ fn space_is_that_of_stateright() {
 }
 
 #[test]
-fn counters_can_stay_apart_if_gossip_is_not_fair() {
+fn counters_can_diverge_under_unfair_gossip() {
     let unfair = Gossip {
         fairness: Fairness::default(),
         ..FAIR
@@ -44,7 +44,7 @@ fn counters_can_stay_apart_if_gossip_is_not_fair() {
 }
 
 #[test]
-fn fairness_to_gossip_as_a_whole_is_too_little() {
+fn one_fairness_constraint_for_all_gossip_is_insufficient() {
     let one = Gossip {
         is_one_instance: true,
         ..FAIR
@@ -55,7 +55,7 @@ fn fairness_to_gossip_as_a_whole_is_too_little() {
 }
 
 #[test]
-fn result_does_not_depend_on_threads() {
+fn result_is_independent_of_thread_count() {
     let limits = [None, Some(1), Some(777), Some(24_999), Some(25_000)];
     assert_same_for_any_threads(&FAIR, &limits);
 }

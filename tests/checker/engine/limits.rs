@@ -58,7 +58,7 @@ fn violation_before_the_limit_stays_a_violation() {
 }
 
 #[test]
-fn limit_that_is_just_enough_changes_nothing() {
+fn state_limit_equal_to_the_state_count_completes() {
     let limits = Limits {
         max_states: Some(3),
         ..threads(1)
@@ -69,7 +69,7 @@ fn limit_that_is_just_enough_changes_nothing() {
 }
 
 #[test]
-fn limit_of_no_states_is_a_limit() {
+fn zero_state_limit_stops_the_search() {
     let limits = Limits {
         max_states: Some(0),
         ..threads(1)
@@ -78,7 +78,7 @@ fn limit_of_no_states_is_a_limit() {
 }
 
 #[test]
-fn state_that_was_not_expanded_is_not_taken_for_the_end() {
+fn unexpanded_state_is_not_treated_as_terminal() {
     let limits = Limits {
         max_states: Some(3),
         ..threads(1)
@@ -133,7 +133,7 @@ fn interrupt_ends_a_run() {
 }
 
 #[test]
-fn progress_is_reported_now_and_then() {
+fn progress_is_reported_periodically() {
     struct Notes {
         notes: RefCell<Vec<Progress>>,
         enough: Arc<AtomicBool>,

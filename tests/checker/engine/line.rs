@@ -94,7 +94,7 @@ impl Checkable for Line {
 }
 
 #[test]
-fn each_of_several_violations_is_shortest() {
+fn each_counterexample_is_shortest() {
     for threads_used in [1, 2] {
         let outcome = run(&Line::to(30), &threads(threads_used));
         let length = |name| counterexample(&outcome, name).steps.len();
@@ -109,7 +109,7 @@ fn each_of_several_violations_is_shortest() {
 }
 
 #[test]
-fn correct_run_goes_on_after_a_violation() {
+fn search_of_a_correct_model_continues_after_a_violation() {
     let outcome = run(&Line::to(30), &threads(1));
     assert_eq!((outcome.run.states, outcome.run.depth), (31, 30));
     assert!(outcome.run.complete);
@@ -130,7 +130,7 @@ fn variant_ends_with_the_layer_of_the_last_expected_violation() {
 }
 
 #[test]
-fn variant_whose_space_holds_no_violation_has_escaped() {
+fn variant_without_a_violation_fails_as_not_caught() {
     let outcome = run_variant(&Line::to(2), &["below_three"], &threads(1));
     assert!(outcome.run.complete);
     assert_eq!(outcome.run.judgement(), Judgement::Fail);
@@ -141,7 +141,7 @@ fn variant_whose_space_holds_no_violation_has_escaped() {
 }
 
 #[test]
-fn variant_cut_short_is_inconclusive() {
+fn truncated_variant_run_is_inconclusive() {
     let limits = super::Limits {
         max_states: Some(2),
         ..threads(1)
@@ -151,7 +151,7 @@ fn variant_cut_short_is_inconclusive() {
 }
 
 #[test]
-fn variant_that_must_violate_nothing_is_a_failure() {
+fn variant_without_expected_violations_fails() {
     let outcome = run_variant(&Line::to(2), &[], &threads(1));
     assert_eq!(outcome.run.judgement(), Judgement::Fail);
 }
@@ -171,21 +171,21 @@ fn kind_that_never_fires_fails_a_correct_run_only() {
 }
 
 #[test]
-fn unreached_sometimes_fails() {
+fn unreached_sometimes_property_fails_the_run() {
     let outcome = run(&Line::to(1), &threads(1));
     assert_eq!(verdict(&outcome, "two"), Verdict::Unreached);
     assert_eq!(outcome.run.failures(), ["two is never reached"]);
 }
 
 #[test]
-fn step_across_the_boundary_is_no_step() {
+fn transition_across_the_boundary_is_not_counted() {
     let outcome = run(&Line::to(2), &threads(1));
     assert_eq!((outcome.run.states, outcome.run.transitions), (3, 2));
     assert_eq!(outcome.run.judgement(), Judgement::Pass);
 }
 
 #[test]
-fn model_without_states_is_covered() {
+fn model_without_initial_states_has_zero_states() {
     let graph = super::graph::Graph {
         initial: Vec::new(),
         ..super::graph::Graph::eventually(&[], &[])

@@ -89,7 +89,7 @@ proptest! {
     #![proptest_config(cases(soak(300, 3000)))]
 
     #[test]
-    fn several_processes_find_the_same_lassos(graph in graphs(), count in 2_usize..4, table in 0_usize..8) {
+    fn distributed_search_finds_the_same_lassos(graph in graphs(), count in 2_usize..4, table in 0_usize..8) {
         let expected = stable(&run(&graph, &threads(1)));
         let processes = match table {
             0..4 => spilling(count, &Disk::temporary().spill_at(table)),
@@ -127,7 +127,7 @@ proptest! {
     }
 
     #[test]
-    fn violation_found_in_part_of_the_space_is_one(graph in graphs(), most in 0_usize..8) {
+    fn truncated_search_gives_only_sound_verdicts(graph in graphs(), most in 0_usize..8) {
         let limits = concord_checker::checker::Limits { max_states: Some(most), ..threads(1) };
         let outcome = run(&graph, &limits);
         match verdict(&outcome, "live") {

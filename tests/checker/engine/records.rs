@@ -24,14 +24,14 @@ fn assert_differs(rerun: Rerun, step: Option<usize>, message: &str) {
 }
 
 #[test]
-fn step_that_is_not_enabled_any_more_is_named() {
+fn rerun_reports_a_disabled_step() {
     let (mut graph, found) = lasso();
     graph.arrows.remove(1);
     assert_differs(rerun(&graph, &found), Some(1), "`c 1->1` is not enabled");
 }
 
 #[test]
-fn state_that_differs_is_named_and_the_property_judged() {
+fn rerun_reports_a_differing_state_and_checks_the_property() {
     let (graph, mut found) = lasso();
     found.steps[0].state = "0".repeat(16);
     let rerun = rerun(&graph, &found);
@@ -43,7 +43,7 @@ fn state_that_differs_is_named_and_the_property_judged() {
 }
 
 #[test]
-fn initial_state_that_differs_is_begun_with() {
+fn rerun_starts_from_a_changed_initial_state() {
     let (mut graph, mut found) = lasso();
     graph.initial = vec![3];
     assert_differs(rerun(&graph, &found), Some(0), "`c 0->1` is not enabled");
@@ -59,7 +59,7 @@ fn initial_state_that_differs_is_begun_with() {
 }
 
 #[test]
-fn goal_that_is_met_is_named() {
+fn rerun_reports_a_goal_that_is_now_met() {
     let (mut graph, found) = lasso();
     graph.q.push(1);
     let message = "the goal is met in state 1 of the path";
@@ -67,7 +67,7 @@ fn goal_that_is_met_is_named() {
 }
 
 #[test]
-fn cycle_that_does_not_close_is_named() {
+fn rerun_reports_a_cycle_that_does_not_close() {
     let (graph, mut found) = lasso();
     found.cycle_start = Some(0);
     let message = "the cycle from step 0 does not close";
@@ -75,7 +75,7 @@ fn cycle_that_does_not_close_is_named() {
 }
 
 #[test]
-fn cycle_that_is_not_fair_is_named() {
+fn rerun_reports_an_unfair_cycle() {
     let (graph, found) = lasso();
     // Replay uses the model's current fairness.
     let graph = graph.weak(&["a"]);
@@ -84,7 +84,7 @@ fn cycle_that_is_not_fair_is_named() {
 }
 
 #[test]
-fn path_that_could_go_on_does_not_end_for_good() {
+fn rerun_reports_a_final_state_that_is_not_terminal() {
     let (graph, mut found) = lasso();
     found.cycle_start = None;
     let message = "an action is enabled after the last step";
@@ -92,7 +92,7 @@ fn path_that_could_go_on_does_not_end_for_good() {
 }
 
 #[test]
-fn property_that_holds_at_the_end_is_named() {
+fn rerun_reports_a_property_that_holds_in_the_final_state() {
     let mut found = counterexample(&run(&Line::to(30), &threads(1)), "below_three").clone();
     found.steps.pop();
     let message = "the property holds after the last step";
@@ -100,7 +100,7 @@ fn property_that_holds_at_the_end_is_named() {
 }
 
 #[test]
-fn what_the_model_does_not_know_is_unusable() {
+fn rerun_with_unknown_schema_property_or_action_is_unusable() {
     let (graph, found) = lasso();
     let mut schema = found.clone();
     schema.schema = "concord.counterexample/2".to_owned();
@@ -116,7 +116,7 @@ fn what_the_model_does_not_know_is_unusable() {
 }
 
 #[test]
-fn unfair_cycle_is_harmless_where_fairness_is_owed() {
+fn trial_accepts_a_cycle_that_fairness_excludes() {
     let (graph, found) = lasso();
     let actions = found.actions();
     let violated = vec!["live"];
@@ -127,7 +127,7 @@ fn unfair_cycle_is_harmless_where_fairness_is_owed() {
 }
 
 #[test]
-fn trial_tells_the_step_that_is_not_enabled() {
+fn trial_reports_the_disabled_step() {
     let (mut graph, found) = lasso();
     graph.arrows.remove(1);
     let trial = trial(&graph, &found.actions());
@@ -136,7 +136,7 @@ fn trial_tells_the_step_that_is_not_enabled() {
 }
 
 #[test]
-fn trial_judges_every_state_of_the_path() {
+fn trial_checks_every_state_of_the_path() {
     let four = vec![json!(null); 4];
     let violated = vec!["below_three"];
     assert_eq!(trial(&Line::to(30), &four), Trial::Executed { violated });

@@ -8,7 +8,7 @@ use super::line::Line;
 use super::{counterexample, run, run_variant, threads};
 
 #[test]
-fn report_has_the_agreed_form() {
+fn report_json_matches_the_schema() {
     let mut outcome = run_variant(&Line::to(30), &["below_three"], &threads(1));
     outcome.run.seconds = 0.5;
     outcome.run.states_per_second = 8;
@@ -30,7 +30,7 @@ fn report_has_the_agreed_form() {
 }
 
 #[test]
-fn counterexample_has_the_agreed_form() {
+fn counterexample_json_matches_the_schema() {
     let arrows = [plain(0, 1), arrow(1, 1, "a", 7)];
     let graph = Graph::leads_to(&arrows, &[0], &[]).weak(&["a"]);
     let outcome = run(&graph, &threads(1));
@@ -56,7 +56,7 @@ fn counterexample_has_the_agreed_form() {
 }
 
 #[test]
-fn rerun_has_the_agreed_form() {
+fn rerun_json_matches_the_schema() {
     let document = serde_json::to_string(&Rerun::unusable("why").document("x.json")).unwrap();
     let expected =
         r#"{"schema":"concord.rerun/1","file":"x.json","verdict":"unusable","step":null}"#;
@@ -64,7 +64,7 @@ fn rerun_has_the_agreed_form() {
 }
 
 #[test]
-fn one_failure_outranks_one_doubt() {
+fn failure_takes_precedence_over_inconclusive() {
     let pass = run(&Line::to(2), &threads(1)).run;
     let fail = run(&Line::to(30), &threads(1)).run;
     let limits = super::Limits {

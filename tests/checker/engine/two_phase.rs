@@ -6,7 +6,7 @@ use super::{assert_same_for_any_threads, run, stable, threads};
 use crate::fixtures::two_phase::of_managers;
 
 #[test]
-fn three_managers_have_the_published_space() {
+fn three_managers_match_the_published_state_count() {
     let model = of_managers(3);
     let outcome = run(&model, &threads(1));
     let peer = peer(model);
@@ -18,7 +18,7 @@ fn three_managers_have_the_published_space() {
 }
 
 #[test]
-fn five_managers_have_the_published_space_for_any_number_of_threads() {
+fn five_managers_match_the_published_count_on_any_thread_count() {
     let model = of_managers(5);
     let one = run(&model, &threads(1));
     assert_eq!((one.run.states, one.run.transitions), (8832, 58_145));
@@ -27,7 +27,7 @@ fn five_managers_have_the_published_space_for_any_number_of_threads() {
 }
 
 #[test]
-fn wide_layers_are_the_same_for_any_number_of_threads() {
+fn wide_layers_are_independent_of_thread_count() {
     let model = of_managers(6);
     assert_same_for_any_threads(&model, &[None, Some(10_000), Some(20_001)]);
 }

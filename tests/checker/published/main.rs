@@ -54,7 +54,7 @@ fn assert_space<M: Checkable>(model: M, states: usize, depth: usize) {
 }
 
 #[test]
-fn two_phase_commit() {
+fn two_phase_commit_matches_published_state_counts() {
     let spaces = [(3, 288), (5, 8_832), (7, 296_448), (9, 10_340_352)];
     let sizes = soak(3, 4) as usize;
     for (managers, states) in spaces.into_iter().take(sizes) {
@@ -65,7 +65,7 @@ fn two_phase_commit() {
 }
 
 #[test]
-fn three_managers_take_the_published_number_of_steps() {
+fn three_managers_match_the_published_transition_count() {
     assert_eq!(peer(TwoPhase::new(3)).generated, 1_146);
 }
 
@@ -74,7 +74,7 @@ fn paxos_with(clients: usize) -> paxos::System {
 }
 
 #[test]
-fn paxos() {
+fn paxos_state_space_matches_stateright() {
     let spaces = [(2, 16_668, 20), (3, 1_194_428, 27)];
     let sizes = soak(1, 2) as usize;
     for (clients, states, depth) in spaces.into_iter().take(sizes) {
@@ -94,12 +94,12 @@ fn paxos() {
 }
 
 #[test]
-fn gossip() {
+fn gossip_has_the_expected_state_space() {
     assert_space(Gossip { most: 3 }, 25_000, 15);
 }
 
 #[test]
-fn grid() {
+fn grid_has_the_expected_state_space() {
     let side = soak(100, 1_000) as usize;
     let model = Grid { side: side as u32 };
     assert_space(model, side * side, 2 * (side - 1));
@@ -118,7 +118,7 @@ where
 }
 
 #[test]
-fn one_expression_finds_the_same_spaces() {
+fn check_builder_finds_the_published_state_counts() {
     assert_holds(TwoPhase::new(3), 288);
     assert_holds(TwoPhase::new(5), 8_832);
     assert_holds(TwoPhase::new(7), 296_448);
@@ -138,7 +138,7 @@ fn gossip_converges_only_under_weak_fairness() {
 }
 
 #[test]
-fn symmetry_leaves_fewer_states_and_the_same_verdicts_and_lengths() {
+fn symmetry_reduces_states_and_keeps_verdicts_and_lengths() {
     let model = TwoPhase::new(7);
     let check = || Check::new(model.clone());
     let (full, reduced) = (check().run(), check().symmetry().run());

@@ -84,8 +84,8 @@ fn alone(test: &str, body: fn(&Path)) {
 }
 
 #[test]
-fn search_on_disk_starts_again_without_tables() {
-    alone("search_on_disk_starts_again_without_tables", |_| {
+fn disk_search_restarts_without_memoization() {
+    alone("disk_search_restarts_without_memoization", |_| {
         let checked = check().run_on_disk(&Disk::temporary()).unwrap();
         assert_gave_up(&checked);
         assert_covered(&checked);
@@ -103,15 +103,15 @@ fn assert_resumes(run: impl Fn(Check<Tree>) -> Checked<Tree>) {
 }
 
 #[test]
-fn checkpoint_resumes_without_tables() {
-    alone("checkpoint_resumes_without_tables", |folder| {
+fn checkpoint_resumes_without_memoization() {
+    alone("checkpoint_resumes_without_memoization", |folder| {
         assert_resumes(|check| check.run_on_disk(&Disk::checkpoint(folder)).unwrap());
     });
 }
 
 #[test]
-fn workers_start_again_and_resume_together() {
-    alone("workers_start_again_and_resume_together", |folder| {
+fn workers_restart_without_memoization_and_resume() {
+    alone("workers_restart_without_memoization_and_resume", |folder| {
         thread::scope(|scope| {
             for worker in Process::workers(2) {
                 let worker = worker.checkpoint(folder);

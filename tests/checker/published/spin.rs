@@ -5,7 +5,7 @@ use classics::promela::{INSTALL, Pan};
 use classics::two_phase::TwoPhase;
 
 #[test]
-fn two_phase_commit_is_as_large_for_spin() {
+fn two_phase_commit_state_count_matches_spin() {
     let is_long = soak(0, 1) == 1;
     let published = [(3, 288), (5, 8_832)];
     for managers in if is_long {

@@ -33,7 +33,7 @@ impl Project {
         let mut command = command(&Vec::from_iter(arguments.split(' ')));
         if let Some(variant) = variant {
             // `exit` keeps the shell between concord and the node, as a launcher would be.
-            let node = r#"sh -c '"$NODE" --exact foreign::a_node_has_the_states_of_its_rust_twin --nocapture 3>&1 >/dev/null; exit $?'"#;
+            let node = r#"sh -c '"$NODE" --exact foreign::node_has_the_same_states_as_its_rust_twin --nocapture 3>&1 >/dev/null; exit $?'"#;
             command.args(["--node", node]).env("NODE_VARIANT", variant);
             command.env("NODE", env::current_exe().unwrap());
         }
@@ -70,7 +70,7 @@ fn assert_ran(ran: &Ran, code: i32, parts: &[&str]) {
 }
 
 #[test]
-fn a_node_has_the_states_of_its_rust_twin() {
+fn node_has_the_same_states_as_its_rust_twin() {
     if let Ok(variant) = env::var("NODE_VARIANT") {
         node::serve(&variant);
     }
@@ -93,7 +93,7 @@ fn a_node_has_the_states_of_its_rust_twin() {
 }
 
 #[test]
-fn each_distinct_step_is_requested_once_and_as_the_schema_says() {
+fn each_distinct_step_is_requested_once_and_matches_the_schema() {
     let project = Project::new(format!("{SMALL}crashes = 1\naudit = false"));
     let steps = project.check("recorded", "--format json").document()["audit"]["steps"].take();
     let lines = fs::read_to_string(project.0.path().join("lines")).unwrap();
@@ -111,7 +111,7 @@ fn each_distinct_step_is_requested_once_and_as_the_schema_says() {
 
 #[test]
 #[rustfmt::skip]
-fn properties_hold_or_state_their_values() {
+fn scenario_properties_hold_or_report_their_values() {
     let register = r#"{"calls":[[{"type":"write","value":"$fresh"}],[{"type":"read"},{"type":"write","value":7},{"type":"read"}]],"linearizable":"register"}"#;
     let (three, crdt) = ("calls = [[1], [], []]", "[crdt]\nmerges = 2\nspecification = 'counter'");
     let cases: &[(_, _, _, _, &[_])] = &[
@@ -205,7 +205,7 @@ fn a_silent_node_times_out() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn a_hanging_node_ends_with_the_command() {
+fn hanging_node_is_killed_when_the_command_exits() {
     use std::process::Stdio;
     use std::time::Duration;
 
@@ -242,7 +242,7 @@ fn a_hanging_node_ends_with_the_command() {
 }
 
 #[test]
-fn a_saved_counterexample_needs_the_command_again() {
+fn rerun_of_a_node_counterexample_requires_the_node_flag() {
     let project = Project::new(SMALL);
     assert_ran(
         &project.check("by_value", "--out found"),
@@ -277,7 +277,7 @@ fn a_saved_counterexample_needs_the_command_again() {
 }
 
 #[test]
-fn a_checkpoint_needs_the_command_again() {
+fn resume_of_a_node_checkpoint_requires_the_node_flag() {
     let project = Project::new(SMALL);
     assert_ran(&project.check("snapshot", "--checkpoint run"), 0, &[]);
     assert_ran(&project.run("resume run", None), 2, &["pass its --node"]);
@@ -288,7 +288,7 @@ fn a_checkpoint_needs_the_command_again() {
 
 #[test]
 #[rustfmt::skip]
-fn a_scenario_is_read_as_saved_or_refused_with_the_cause() {
+fn scenario_encodings_are_accepted_and_errors_explained() {
     let utf16 = Vec::from_iter(format!("\u{feff}{}", SMALL.replace('\n', "\r\n")).encode_utf16().flat_map(u16::to_le_bytes));
     assert_ran(&Project::new(utf16).check("snapshot", ""), 0, &[]);
     for (scenario, why) in [
@@ -362,7 +362,7 @@ fn init_names_the_rust_package_after_its_folder() {
 }
 
 #[test]
-fn a_project_on_an_unpacked_package_finds_the_packages_beside_it() {
+fn init_on_an_unpacked_package_uses_its_sibling_packages() {
     let project = Project::new("");
     let path = |name: &str| project.0.path().join(name);
     let manifest = |folder: &str| {

@@ -241,7 +241,7 @@ fn w1_next_takes_the_old_message_or_the_new_one() {
 }
 
 #[test]
-fn w2_a_receive_drops_what_the_other_received() {
+fn w2_receive_can_drop_a_concurrently_received_message() {
     let sights: [Sight; 3] = [
         ("two dropped", |ran| dropped(ran) == 2),
         ("one dropped", |ran| dropped(ran) == 1),
@@ -251,7 +251,7 @@ fn w2_a_receive_drops_what_the_other_received() {
 }
 
 #[test]
-fn w2_is_bounded_at_any_time() {
+fn w2_queue_is_always_bounded() {
     let sights: [Sight; 1] = [("removed, not yet appended", |ran| {
         let mut looks = ran.looks.iter();
         looks.any(|look| look.locked && look.pending.is_empty())
@@ -271,7 +271,7 @@ fn w3_queue_drained_under_the_mutex_takes_the_message_and_drops_none() {
 }
 
 #[test]
-fn w4_reference_drops_with_room_and_the_remedied_one_appends() {
+fn w4_upstream_drops_despite_room_and_the_fix_appends() {
     let watched = Exploration::of(W4, [1_200, 1_100]).watched();
     watched.holds_on_reference(&[("dropped with room (B-3)", |ran| {
         left_before_removal(ran, 1) && took(ran, Some(1)) && ran.end().pending == [3]
@@ -282,7 +282,7 @@ fn w4_reference_drops_with_room_and_the_remedied_one_appends() {
 }
 
 #[test]
-fn w5_receive_is_done_before_a_close_or_finds_it() {
+fn w5_receive_precedes_close_or_is_rejected() {
     let sights: [Sight; 4] = [
         ("rejected, and closed", |ran| {
             received(ran, Receipt::Rejected) && closed(ran) == 1
@@ -334,7 +334,7 @@ fn w6_message_is_queued_or_rejected() {
 }
 
 #[test]
-fn w7_two_nexts_close_once() {
+fn w7_two_concurrent_next_calls_close_once() {
     let watched = Exploration::of(W7, [1_180, 1_180]).watched();
     let both: Sight = ("both close", |ran| closed(ran) == 2);
     watched.holds_on_reference(&[
@@ -387,7 +387,7 @@ fn w8_waiting_next_is_woken_while_another_closes() {
 }
 
 #[test]
-fn each_message_reaches_one_of_two_that_wait() {
+fn each_message_reaches_one_of_two_waiting_consumers() {
     let sights: [Sight; 2] = [
         ("the first takes 1", |ran| taken_by(ran, 0) == Some(1)),
         ("the second takes 1", |ran| taken_by(ran, 1) == Some(1)),
@@ -397,7 +397,7 @@ fn each_message_reaches_one_of_two_that_wait() {
 }
 
 #[test]
-fn w9_publication_that_does_not_end_holds_up_nobody() {
+fn w9_blocked_publication_blocks_no_other_call() {
     let sights: [Sight; 3] = [
         ("closed meanwhile", |ran| ran.publishing && closed(ran) == 1),
         ("received meanwhile", |ran| {

@@ -22,7 +22,7 @@ fn assert_both_ways(
 }
 
 #[test]
-fn dropped_future_takes_nothing() {
+fn dropped_future_consumes_no_message() {
     assert_both_ways("dropped", 5, |inbox| {
         let other = Arc::clone(&inbox);
         let task = thread::spawn(move || poll_once(other.next(None)));
@@ -40,7 +40,7 @@ fn dropped_future_takes_nothing() {
 }
 
 #[test]
-fn dropped_future_takes_no_wake_up_from_another() {
+fn dropped_future_does_not_steal_a_wakeup() {
     assert_both_ways("dropped beside another", 7_200, |inbox| {
         let waits = Arc::clone(&inbox);
         let waiting = thread::spawn(move || finish(waits.next(None)));
@@ -65,7 +65,7 @@ fn dropped_future_takes_no_wake_up_from_another() {
 }
 
 #[test]
-fn future_that_another_task_goes_on_with_wakes_that_one() {
+fn future_polled_by_another_task_wakes_that_task() {
     assert_both_ways("handed on", 7, |inbox| {
         let other = Arc::clone(&inbox);
         let task = thread::spawn(move || {

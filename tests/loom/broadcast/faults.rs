@@ -95,7 +95,7 @@ fn dropping_the_new_message_is_found_by_w2() {
 
 /// Seeded bug B-H3.
 #[test]
-fn closing_bare_is_found_by_w7_and_w6() {
+fn unsynchronized_close_is_found_by_w7_and_w6() {
     let bare = close(Close::Bare);
     assert_killed(bare, W7, Choice::Parent, CLOSE);
     assert_killed(bare, W6, Choice::Parent, APPEND);
@@ -128,7 +128,7 @@ fn publishing_under_the_mutex_is_found_by_w9() {
 
 /// Shows that the deadlock in W9 is caused by the publication that never ends.
 #[test]
-fn publication_under_the_mutex_gives_it_back() {
+fn publication_under_the_mutex_releases_it() {
     explore("publication that ends", 12, None, || {
         let broadcaster = Arc::new(prepared(&W9, LOCKED));
         broadcaster.publisher().open();
@@ -156,7 +156,7 @@ fn dropping_without_the_mutex_is_found_by_w2() {
 }
 
 #[test]
-fn waiting_without_another_look_is_found_by_w8() {
+fn waiting_without_a_recheck_is_found_by_w8() {
     let unchecked = Strategies {
         waiting: Waiting::Unchecked,
         ..CORRECT
@@ -169,7 +169,7 @@ fn waiting_without_another_look_is_found_by_w8() {
 }
 
 #[test]
-fn sleeping_after_a_spin_without_another_look_is_found_by_w8() {
+fn sleeping_after_a_spin_without_a_recheck_is_found_by_w8() {
     let unchecked = Strategies {
         waiting: Waiting::SpunUnchecked,
         ..CORRECT
@@ -180,7 +180,7 @@ fn sleeping_after_a_spin_without_another_look_is_found_by_w8() {
 }
 
 #[test]
-fn waking_only_threads_that_spin_is_found_by_two_that_wait() {
+fn waking_only_spinning_threads_deadlocks_two_waiters() {
     let spinners = Strategies {
         waiting: Waiting::SpinnersOnly,
         ..CORRECT
@@ -201,7 +201,7 @@ fn empty_message_after_close_is_found_by_w7() {
 /// Upstream defect B-3. Observing both before and after the removal needs more preemptions than most failures.
 #[test]
 #[should_panic(expected = "BRC-S7 drop-only-when-full")]
-fn dropping_with_room_is_found_by_w4() {
+fn dropping_despite_free_capacity_is_found_by_w4() {
     let oldest = overflow(Overflow::Oldest);
     let case = asserting(Drive::Thread, oldest, W4, Choice::Data);
     explore("W4 that drops with room", 1, None, case);

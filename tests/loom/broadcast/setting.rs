@@ -100,7 +100,7 @@ pub(super) fn publishes(calls: &[Call]) -> bool {
 }
 
 #[test]
-fn every_choice_is_made() {
+fn choices_enumerate_every_combination() {
     use concord::models::broadcast::cases::{W5, W8C};
 
     let made = choices(&options(&W5, Drive::Thread));

@@ -24,14 +24,14 @@ fn counted(stripes: usize, counting: Counting) -> bool {
 }
 
 #[test]
-fn threads_that_share_a_lane_lose_nothing() {
+fn shared_stripe_loses_no_accesses() {
     reach("catalog: one stripe", 1_100, Some(3), || {
         counted(0, Counting::Add)
     });
 }
 
 #[test]
-fn threads_with_lanes_of_their_own_lose_nothing() {
+fn separate_stripes_lose_no_accesses() {
     for stripes in [1, 2] {
         reach("catalog: own stripes", 1_100, Some(3), move || {
             counted(stripes, Counting::Add)
@@ -41,7 +41,7 @@ fn threads_with_lanes_of_their_own_lose_nothing() {
 
 /// An accessor may exit before the other starts, which then reuses its stripe. Both orders must occur.
 #[test]
-fn who_takes_a_lane_over_goes_on_with_its_counts() {
+fn reused_stripe_keeps_its_counts() {
     both_ways("catalog: stripe handed on", 10, None, || {
         let engine = sound(0, 1);
         install(&engine, 1, None).expect("it is the first");
@@ -58,7 +58,7 @@ fn who_takes_a_lane_over_goes_on_with_its_counts() {
 
 /// Shows that loom detects two threads writing to one stripe.
 #[test]
-fn counting_alone_is_for_one() {
+fn loom_detects_two_writers_on_one_stripe() {
     let message = fails(|| {
         let count = Arc::new(Count::default());
         let its = Arc::clone(&count);
@@ -71,14 +71,14 @@ fn counting_alone_is_for_one() {
 
 /// Defect C1: the load is not updated atomically.
 #[test]
-fn reading_and_writing_back_loses_a_count() {
+fn non_atomic_load_update_loses_a_count() {
     let message = fails(|| counted(0, Counting::ReadAndWrite));
     assert!(message.contains("a count was lost"), "{message}");
 }
 
 /// Registers a route during an access. In some interleaving, the accessor must still use the old table.
 #[test]
-fn what_is_counted_in_an_older_table_counts() {
+fn access_through_an_old_table_is_counted() {
     reach("catalog: registration", 300, None, || {
         let engine = sound(0, 2);
         install(&engine, 1, Some("m")).expect("it is the first");
@@ -99,7 +99,7 @@ fn what_is_counted_in_an_older_table_counts() {
 
 /// A refused split subtracts the load that it saw exactly once.
 #[test]
-fn a_refused_split_takes_each_access_once() {
+fn rejected_split_subtracts_each_access_once() {
     reach("catalog: refused split", 5_000, Some(3), || {
         let engine = sound(2, 2);
         install(&engine, 1, None).expect("it is the first");
@@ -130,20 +130,20 @@ fn looked_at(collect: Collect) -> bool {
 }
 
 #[test]
-fn a_load_is_one_that_was() {
+fn load_reads_are_linearizable() {
     reach("catalog: looked at", 160, Some(3), || {
         looked_at(Collect::Double)
     });
 }
 
 #[test]
-fn a_single_collect_returns_what_never_was() {
+fn single_collect_is_not_linearizable() {
     let message = fails(|| looked_at(Collect::Once));
     assert!(message.contains("never was"), "{message}");
 }
 
 #[test]
-fn timestamps_are_given_once() {
+fn concurrent_timestamps_are_unique() {
     explore("catalog: timestamps", 5, None, || {
         let engine = sound(0, 1);
         let other = routine(&engine, |engine| {

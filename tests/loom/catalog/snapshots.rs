@@ -46,7 +46,7 @@ fn all_at_once() -> bool {
 }
 
 #[test]
-fn lookups_accesses_and_a_snapshot_leave_each_other_whole() {
+fn concurrent_lookups_accesses_and_snapshot_stay_consistent() {
     both_ways("catalog: all at once", 10_000, Some(3), all_at_once);
 }
 
@@ -72,21 +72,21 @@ fn two_snapshots(recheck: Recheck) -> bool {
 }
 
 #[test]
-fn of_two_snapshots_the_highest_wins() {
+fn highest_of_two_concurrent_snapshots_wins() {
     both_ways("catalog: two snapshots", 200, None, || {
         two_snapshots(Recheck::Taken)
     });
 }
 
 #[test]
-fn without_looking_at_the_version_again_it_falls() {
+fn skipped_version_recheck_lowers_the_version() {
     let message = fails(|| two_snapshots(Recheck::Skipped));
     assert!(message.contains("the version fell"), "{message}");
 }
 
 /// Runs two writers and a reader, which must see all three tables in some interleaving.
 #[test]
-fn readers_beside_two_snapshots_never_go_back() {
+fn reader_versions_are_monotonic_under_two_snapshots() {
     reach("catalog: reader of snapshots", 4_500, Some(3), || {
         let engine = sound(0, 1);
         install(&engine, 1, None).expect("it is the first");
@@ -102,7 +102,7 @@ fn readers_beside_two_snapshots_never_go_back() {
 
 /// Replaces the table while a reader caches it. The reader sees both tables in some interleavings.
 #[test]
-fn readers_that_keep_their_table_follow() {
+fn caching_reader_sees_the_new_table() {
     both_ways("catalog: kept table", 300, None, || {
         let engine = sound(0, 1);
         install(&engine, 1, None).expect("it is the first");
@@ -127,7 +127,7 @@ fn readers_that_keep_their_table_follow() {
 
 /// A thread that is notified of a new table sees that table.
 #[test]
-fn what_one_is_told_of_one_sees() {
+fn notified_thread_sees_the_new_table() {
     both_ways("catalog: told", 79, None, || {
         let engine = sound(0, 1);
         install(&engine, 1, None).expect("it is the first");
@@ -147,7 +147,7 @@ fn what_one_is_told_of_one_sees() {
 
 /// Crossing the threshold in the old table must not split a route of the new one.
 #[test]
-fn a_new_table_is_not_split_for_what_came_before() {
+fn accesses_to_an_old_table_do_not_split_the_new_one() {
     explore("catalog: access and snapshot", 57, None, || {
         let engine = sound(2, 1);
         install(&engine, 1, None).expect("it is the first");

@@ -24,7 +24,7 @@ fn accessors(threads: usize, threshold: u64, second_look: SecondLook) -> (usize,
 }
 
 #[test]
-fn two_that_reach_the_threshold_together_split_once() {
+fn two_accessors_crossing_the_threshold_split_once() {
     explore("catalog: two accessors", 139, None, || {
         assert_eq!(accessors(2, 2, SecondLook::Taken), (2, 0));
     });
@@ -32,7 +32,7 @@ fn two_that_reach_the_threshold_together_split_once() {
 
 /// The third access counts for one half, or is lost with the split route.
 #[test]
-fn of_three_accessors_one_splits() {
+fn three_accessors_crossing_the_threshold_split_once() {
     both_ways("catalog: three accessors", 7_500, Some(3), || {
         let (routes, load) = accessors(3, 2, SecondLook::Taken);
         assert_eq!(routes, 2, "one split for each crossing");
@@ -43,7 +43,7 @@ fn of_three_accessors_one_splits() {
 
 /// With a threshold of 1, each access crosses it unless its route was already split.
 #[test]
-fn each_crossing_has_a_split_of_its_own() {
+fn each_threshold_crossing_splits_once() {
     both_ways("catalog: two crossings", 500, None, || {
         let (routes, load) = accessors(2, 1, SecondLook::Taken);
         assert!(
@@ -55,13 +55,13 @@ fn each_crossing_has_a_split_of_its_own() {
 }
 
 #[test]
-fn without_a_second_look_one_crossing_splits_twice() {
+fn skipped_recheck_splits_twice_for_one_crossing() {
     let message = fails(|| assert_eq!(accessors(2, 2, SecondLook::Skipped), (2, 0), "split twice"));
     assert!(message.contains("split twice"), "{message}");
 }
 
 #[test]
-fn without_a_total_order_a_crossing_is_missed() {
+fn weak_ordering_misses_a_threshold_crossing() {
     let message = fails(|| {
         weakened(|| assert_eq!(accessors(2, 2, SecondLook::Taken), (2, 0), "missed"));
     });
@@ -73,7 +73,7 @@ fn without_a_total_order_a_crossing_is_missed() {
 
 /// A neighbour is accessed while a route is split.
 #[test]
-fn a_split_costs_its_neighbour_nothing() {
+fn split_loses_no_accesses_of_a_neighbouring_route() {
     both_ways("catalog: neighbour", 2_000, None, || {
         let engine = sound(3, 2);
         install(&engine, 1, Some("c")).expect("it is the first");

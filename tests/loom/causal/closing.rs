@@ -24,7 +24,7 @@ fn close_among_waiting(closing: Closing) {
 }
 
 #[test]
-fn everyone_ends_when_the_node_is_closed() {
+fn close_terminates_all_routines() {
     explore("causal: a close among waiting", 6_600, Some(2), || {
         close_among_waiting(Closing::Wakes);
     });
@@ -32,13 +32,13 @@ fn everyone_ends_when_the_node_is_closed() {
 
 /// Reproduces defect D24.
 #[test]
-fn silent_close_wakes_nobody_is_found() {
+fn close_without_wakeups_deadlocks() {
     let found = fails(|| close_among_waiting(Closing::Silent));
     assert!(found.contains(DEADLOCK), "{found}");
 }
 
 #[test]
-fn everyone_ends_when_the_owner_does() {
+fn dropping_the_owner_terminates_all_routines() {
     explore("causal: an end among waiting", 6_500, Some(3), || {
         let (shell, owner) = node(1, Strategies::CORRECT);
         let applier = routine(&shell, |shell| apply(shell, u64::MAX));

@@ -28,7 +28,7 @@ fn operations_and_a_delivery(handover: Handover) {
 }
 
 #[test]
-fn operations_and_a_delivery_all_end() {
+fn concurrent_operations_and_delivery_terminate() {
     explore("causal: handing over", 6_300, Some(2), || {
         operations_and_a_delivery(Handover::Queued);
     });
@@ -36,7 +36,7 @@ fn operations_and_a_delivery_all_end() {
 
 /// Reproduces defect D14 (`lock_cycle`).
 #[test]
-fn lock_cycle_of_handing_over_under_the_state_lock_is_found() {
+fn handover_under_the_state_lock_deadlocks() {
     let found = fails(|| operations_and_a_delivery(Handover::UnderLock));
     assert!(found.contains(DEADLOCK), "{found}");
 }
@@ -70,7 +70,7 @@ fn a_slow_client(handover: Handover) {
 }
 
 #[test]
-fn a_slow_client_holds_nobody_up() {
+fn slow_client_does_not_block_others() {
     for handover in [Handover::Queued, Handover::UnderLock] {
         explore("causal: a slow client", 3_400, Some(2), move || {
             a_slow_client(handover);
@@ -80,7 +80,7 @@ fn a_slow_client_holds_nobody_up() {
 
 /// Reproduces defect D15.
 #[test]
-fn silent_client_under_the_state_lock_is_found() {
+fn silent_client_under_the_state_lock_deadlocks() {
     let found = fails(|| a_slow_client(Handover::LockedWhileBuilt));
     assert!(found.contains(DEADLOCK), "{found}");
 }

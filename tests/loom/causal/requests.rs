@@ -12,7 +12,7 @@ use super::{joined, node, routine};
 const CORRECT: Strategies = Strategies::CORRECT;
 
 #[test]
-fn two_callers_get_an_answer_of_their_own_each() {
+fn two_callers_each_get_their_own_answer() {
     reach("causal: two callers", 5_500, Some(2), || {
         let (shell, owner) = node(1, CORRECT);
         let callers = [(); 2].map(|()| routine(&shell, |shell| shell.submit(Request::Submit)));
@@ -45,7 +45,7 @@ fn requests_of_one_caller_stay_in_order() {
 }
 
 #[test]
-fn a_request_is_refused_or_answered_whenever_the_node_is_closed() {
+fn request_racing_with_close_is_rejected_or_answered() {
     let refused = Arc::new(AtomicBool::new(false));
     let seen = Arc::clone(&refused);
     reach(
@@ -74,7 +74,7 @@ fn a_request_is_refused_or_answered_whenever_the_node_is_closed() {
 
 /// A full request queue blocks callers only until the node closes.
 #[test]
-fn who_waits_for_room_is_refused_by_the_close() {
+fn close_rejects_a_caller_blocked_on_a_full_queue() {
     explore("causal: a full queue and the close", 190, Some(3), || {
         let (shell, owner) = node(1, CORRECT);
         let (answer, first) = super::shell::answer();
@@ -91,7 +91,7 @@ fn who_waits_for_room_is_refused_by_the_close() {
 
 /// The failing step sends no answer, as after a failed write.
 #[test]
-fn everyone_returns_when_the_owner_fails() {
+fn owner_failure_unblocks_all_callers() {
     reach("causal: the owner's end", 9_900, Some(3), || {
         let (shell, owner) = node(1, CORRECT);
         let callers = [(); 2].map(|()| routine(&shell, |shell| shell.submit(Request::Submit)));
@@ -107,7 +107,7 @@ fn everyone_returns_when_the_owner_fails() {
 }
 
 #[test]
-fn an_answer_that_nobody_waits_for_is_lost() {
+fn request_with_a_dropped_ticket_is_still_served() {
     explore("causal: a dropped ticket", 6_000, None, || {
         let (shell, owner) = node(1, CORRECT);
         let caller = routine(&shell, |shell| {

@@ -72,7 +72,7 @@ fn waking_oneself(strategies: Strategies) {
 }
 
 #[test]
-fn a_routine_may_wake_itself() {
+fn routine_can_wake_itself_without_deadlock() {
     explore("causal: waking oneself", 170, None, || {
         waking_oneself(CORRECT)
     });
@@ -80,14 +80,14 @@ fn a_routine_may_wake_itself() {
 
 /// Reproduces defect D13 (`self_signal`).
 #[test]
-fn self_signal_through_a_full_channel_is_found() {
+fn self_signal_through_a_full_channel_deadlocks() {
     let found = fails(|| waking_oneself(CHECK_THEN_SEND));
     assert!(found.contains(DEADLOCK), "{found}");
 }
 
 /// Runs a receiver, an applier that delivers one message per run, and the owner, with the production strategies.
 #[test]
-fn all_that_is_stored_is_delivered() {
+fn all_stored_messages_are_delivered() {
     explore("causal: receive and apply", 6_500, Some(2), || {
         let (shell, owner) = node(1, CORRECT);
         let receive = |answer| Request::Receive(2, answer);
@@ -103,7 +103,7 @@ fn all_that_is_stored_is_delivered() {
 
 /// Runs a caller, a peer's sender and the owner, with the production strategies.
 #[test]
-fn all_that_is_submitted_is_confirmed() {
+fn all_submitted_messages_are_confirmed() {
     explore("causal: submit and send", 6_500, Some(2), || {
         let (shell, owner) = node(1, CORRECT);
         let caller = routine(&shell, |shell| shell.submit(Request::Submit));
@@ -118,7 +118,7 @@ fn all_that_is_submitted_is_confirmed() {
 
 /// The routine ends regardless of other wake-ups.
 #[test]
-fn a_closed_wake_up_ends_its_routine() {
+fn close_terminates_a_routine_waiting_for_a_wakeup() {
     explore("causal: a wake-up and the close", 270, None, || {
         let (shell, owner) = node(1, CORRECT);
         let waiting = routine(&shell, |shell| {

@@ -82,7 +82,7 @@ fn callers(others: usize, join: Join, failing_write: u64) -> Met {
 }
 
 #[test]
-fn who_returns_is_durable_and_everyone_returns() {
+fn returned_increments_are_durable() {
     let grouped = Arc::new(AtomicU64::new(0));
     let seen = Arc::clone(&grouped);
     explore("counter: two callers", 9000, None, move || {
@@ -94,14 +94,14 @@ fn who_returns_is_durable_and_everyone_returns() {
 }
 
 #[test]
-fn joining_a_round_that_runs_acknowledges_too_early() {
+fn joining_a_running_commit_acknowledges_too_early() {
     let message = fails(|| _ = callers(1, Join::Running, 0));
     assert!(message.contains("acknowledged"), "{message}");
 }
 
 /// The exception is a caller whose commit failed but who wakes after another has made its increment durable.
 #[test]
-fn an_error_reaches_the_one_who_wrote_and_nobody_else() {
+fn write_error_reaches_only_the_affected_caller() {
     reach("counter: a failing write of two", 9_000, None, || {
         let met = callers(1, Join::Next, 1);
         assert!(met.writes == 2 && met.failed <= 1);
@@ -110,7 +110,7 @@ fn an_error_reaches_the_one_who_wrote_and_nobody_else() {
 }
 
 #[test]
-fn an_error_reaches_those_it_covers() {
+fn write_error_reaches_the_callers_in_its_commit() {
     let failed = Arc::new(AtomicU64::new(0));
     let seen = Arc::clone(&failed);
     explore(

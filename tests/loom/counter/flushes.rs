@@ -76,7 +76,7 @@ fn two_flushes(flush: fn(&Case)) -> Vec<u64> {
 }
 
 #[test]
-fn flushed_totals_never_fall_nor_exceed_what_was_counted() {
+fn flushed_totals_are_monotonic_and_bounded_by_the_count() {
     let longest = Arc::new(AtomicU64::new(0));
     let seen = Arc::clone(&longest);
     explore("counter: two flushes", 4000, None, move || {
@@ -91,7 +91,7 @@ fn flushed_totals_never_fall_nor_exceed_what_was_counted() {
 }
 
 #[test]
-fn totals_taken_outside_of_a_flush_fall() {
+fn unguarded_flush_lets_durable_totals_decrease() {
     let message = fails(|| drop(two_flushes(Case::unguarded)));
     assert!(message.contains("durable totals fell"), "{message}");
 }
@@ -124,12 +124,12 @@ fn all_at_once() -> bool {
 }
 
 #[test]
-fn counts_reads_flushes_and_merges_leave_each_other_whole() {
+fn concurrent_counts_reads_flushes_and_merges_stay_consistent() {
     reach("counter: all at once", 10_000, Some(3), all_at_once);
 }
 
 #[test]
-fn what_a_failed_flush_took_is_taken_again() {
+fn totals_of_a_failed_flush_are_flushed_again() {
     explore("counter: failed flush", 6, None, || {
         let live = Live::new();
         let handle = live.handle(&key(), Direction::Incr);

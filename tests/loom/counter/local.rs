@@ -11,7 +11,7 @@ use crate::sync::{Arc, SingleWriterU64, weakened};
 use Direction::Incr;
 
 #[test]
-fn of_two_who_count_alone_and_read_one_sees_both() {
+fn local_handle_add_and_read_are_sequentially_consistent() {
     let both = add_then_read::<LocalHandle, LocalHandle>;
     reach("counter: alone, then read", 15, None, both);
     reach(
@@ -23,7 +23,7 @@ fn of_two_who_count_alone_and_read_one_sees_both() {
 }
 
 #[test]
-fn without_a_fence_both_miss_the_other() {
+fn local_handles_without_a_fence_miss_each_other() {
     let message = fails(|| weakened(|| _ = add_then_read::<LocalHandle, LocalHandle>()));
     assert!(
         message.contains("[Add(Incr), Read(1)] [Add(Incr), Read(1)]"),
@@ -32,20 +32,20 @@ fn without_a_fence_both_miss_the_other() {
 }
 
 #[test]
-fn who_counts_alone_and_who_shares_see_each_other() {
+fn local_and_shared_handles_see_each_other() {
     let both = add_then_read::<LocalHandle, Handle>;
     reach("counter: alone and shared", 15, None, both);
 }
 
 #[test]
-fn readers_agree_on_the_order_of_who_counts_alone() {
+fn readers_agree_on_the_order_of_local_increments() {
     let readers = two_readers::<LocalHandle>;
     reach("counter: alone, two readers", 600, Some(3), readers);
 }
 
 /// A thread may exit before another starts, which then reuses its count.
 #[test]
-fn who_takes_a_count_over_goes_on_with_it() {
+fn reused_local_slot_keeps_its_count() {
     both_ways("counter: handed on", 10, None, || {
         let live = Live::new();
         let other = live.clone();
@@ -61,7 +61,7 @@ fn who_takes_a_count_over_goes_on_with_it() {
 
 /// A new writer, which counts by key name, continues the counts of the previous one.
 #[test]
-fn who_takes_over_from_a_writer_goes_on_with_its_counts() {
+fn new_writer_continues_the_counts_of_the_previous_one() {
     both_ways("counter: writers", 10, Some(2), || {
         let live = Live::new();
         let other = live.clone();
@@ -76,7 +76,7 @@ fn who_takes_over_from_a_writer_goes_on_with_its_counts() {
 
 /// Shows that loom detects two threads writing to one count.
 #[test]
-fn counting_alone_is_for_one() {
+fn loom_detects_two_writers_on_a_single_writer_count() {
     let message = fails(|| {
         let count = Arc::new(SingleWriterU64::default());
         let its = Arc::clone(&count);
@@ -89,7 +89,7 @@ fn counting_alone_is_for_one() {
 
 /// A flush includes all single-writer increments that preceded it.
 #[test]
-fn flushes_find_what_was_counted_alone() {
+fn flush_includes_earlier_local_increments() {
     both_ways("counter: alone, flushed", 15, None, || {
         let live = Live::new();
         let mut mine = live.local_handle(&key(), Incr);

@@ -36,7 +36,7 @@ fn two_adders() -> bool {
 }
 
 #[test]
-fn nothing_is_lost_and_reads_never_go_back() {
+fn no_increment_is_lost_and_reads_are_monotonic() {
     reach("counter: two adders", 900, None, two_adders);
 }
 
@@ -54,7 +54,7 @@ pub(super) fn add_then_read<Mine: Counts, Theirs: Counts>() -> bool {
 }
 
 #[test]
-fn of_two_who_add_and_read_one_sees_both() {
+fn add_and_read_are_sequentially_consistent() {
     reach(
         "counter: add then read",
         15,
@@ -64,7 +64,7 @@ fn of_two_who_add_and_read_one_sees_both() {
 }
 
 #[test]
-fn without_a_total_order_both_miss_the_other() {
+fn weak_ordering_lets_two_adders_miss_each_other() {
     let message = fails(|| weakened(|| _ = add_then_read::<Handle, Handle>()));
     assert!(
         message.contains("[Add(Incr), Read(1)] [Add(Incr), Read(1)]"),
@@ -87,14 +87,14 @@ fn down_and_up(collect: Collect) -> bool {
 }
 
 #[test]
-fn a_read_is_a_value_that_was() {
+fn reads_are_linearizable() {
     reach("counter: down and up", 70, None, || {
         down_and_up(Collect::Double)
     });
 }
 
 #[test]
-fn a_single_collect_returns_what_never_was() {
+fn single_collect_is_not_linearizable() {
     let message = fails(|| _ = down_and_up(Collect::Once));
     assert!(message.contains("[Read(2)]"), "{message}");
 }
@@ -112,12 +112,12 @@ pub(super) fn up_or_down<H: Counts>() -> bool {
 }
 
 #[test]
-fn of_two_who_count_up_or_down_one_sees_both() {
+fn increment_and_decrement_are_sequentially_consistent() {
     reach("counter: up or down", 28, None, up_or_down::<Handle>);
 }
 
 #[test]
-fn without_a_total_order_up_and_down_miss_each_other() {
+fn weak_ordering_lets_increment_and_decrement_miss_each_other() {
     let message = fails(|| weakened(|| _ = up_or_down::<Handle>()));
     assert!(
         message.contains("Read(2)] [Add(Decr), Read(0)"),
@@ -149,7 +149,7 @@ fn two_readers_agree_on_the_order() {
 }
 
 #[test]
-fn without_a_total_order_readers_disagree() {
+fn weak_ordering_lets_readers_disagree() {
     let message = fails(|| weakened(|| _ = two_readers::<Handle>()));
     assert!(
         message.contains("Read(2)") && message.contains("Read(0)"),
@@ -180,7 +180,7 @@ fn merges_are_seen_in_order_with_increments() {
 }
 
 #[test]
-fn a_single_collect_splits_a_merge_from_what_follows() {
+fn single_collect_sees_an_increment_without_the_earlier_merge() {
     let message = fails(|| _ = merge_then_add(Collect::Once));
     assert!(message.contains("Read(1)"), "{message}");
 }
@@ -202,7 +202,7 @@ fn new_handles() -> bool {
 }
 
 #[test]
-fn slots_of_new_handles_are_read() {
+fn reads_include_slots_of_new_handles() {
     reach("counter: new handles", 1400, None, new_handles);
 }
 
@@ -224,7 +224,7 @@ fn two_merges(tell: fn(&Live, &DataKey, u32)) -> bool {
 }
 
 #[test]
-fn merges_of_two_peers_add_up() {
+fn concurrent_merges_of_two_peers_add_up() {
     reach("counter: two merges", 25_000, None, || {
         two_merges(|live, key, peer| live.apply(key, Incr, peer, 1))
     });

@@ -15,7 +15,7 @@ use super::{
 
 /// Closes the node while a handler's reader and writer are waiting.
 #[test]
-fn a_close_ends_a_handler_that_waits() {
+fn close_terminates_a_waiting_handler() {
     explore("pullsync: a close among waiting", 510, Some(2), || {
         let shell = server(1, 0, CORE, SHELL);
         let (mut reader, mut writer) = accepted(&shell, PEER, 0);
@@ -59,7 +59,7 @@ fn close_and_open(how: shell::Strategies) -> bool {
 }
 
 #[test]
-fn nobody_joins_once_the_end_is_awaited() {
+fn no_routine_joins_after_shutdown_is_awaited() {
     both_ways("pullsync: close, open", 190, Some(3), || {
         close_and_open(SHELL)
     });
@@ -67,7 +67,7 @@ fn nobody_joins_once_the_end_is_awaited() {
 
 /// Reproduces defect D33.
 #[test]
-fn joining_after_the_end_is_found() {
+fn joining_after_shutdown_is_detected() {
     let how = shell::Strategies {
         joining: Joining::Always,
         ..SHELL
@@ -96,7 +96,7 @@ fn close_and_accept(how: shell::Strategies) -> bool {
 }
 
 #[test]
-fn a_stream_on_which_nothing_is_said_ends_with_the_node() {
+fn idle_stream_ends_when_the_node_closes() {
     both_ways("pullsync: close, accept", 65, Some(3), || {
         close_and_accept(SHELL)
     });
@@ -104,7 +104,7 @@ fn a_stream_on_which_nothing_is_said_ends_with_the_node() {
 
 /// Detects a seeded bug.
 #[test]
-fn a_stream_that_is_enrolled_late_is_found() {
+fn late_stream_enrollment_deadlocks() {
     let how = shell::Strategies {
         enrolling: Enrolling::AfterStep,
         ..SHELL

@@ -38,7 +38,7 @@ fn open_and_cancel(core: Strategies, how: shell::Strategies) -> bool {
 }
 
 #[test]
-fn a_handler_ends_whether_it_or_its_cancel_comes_first() {
+fn handler_ends_in_either_order_of_open_and_cancel() {
     both_ways("pullsync: open, cancel", 140, Some(3), || {
         open_and_cancel(CORE, SHELL)
     });
@@ -89,7 +89,7 @@ fn finish_and_cancel() -> bool {
 }
 
 #[test]
-fn a_handler_delivers_all_or_is_reset() {
+fn handler_delivers_all_chunks_or_is_reset() {
     both_ways("pullsync: finish, cancel", 140, Some(3), finish_and_cancel);
 }
 
@@ -149,7 +149,7 @@ fn finish_and_replace(core: Strategies) -> bool {
 }
 
 #[test]
-fn a_handler_that_ends_leaves_the_registration_of_another() {
+fn finished_handler_does_not_unregister_its_successor() {
     both_ways("pullsync: finish, open", 270, Some(3), || {
         finish_and_replace(CORE)
     });
@@ -157,7 +157,7 @@ fn a_handler_that_ends_leaves_the_registration_of_another() {
 
 /// Reproduces defect D25.
 #[test]
-fn unregistering_another_is_found() {
+fn unregistering_a_successor_deadlocks() {
     let core = Strategies {
         unregister: Unregister::Key,
         ..CORE
@@ -183,13 +183,13 @@ fn two_peers(core: Strategies) {
 }
 
 #[test]
-fn a_cancel_ends_handlers_of_its_own_peer_only() {
+fn cancel_affects_only_handlers_of_the_same_peer() {
     explore("pullsync: two peers", 380, Some(2), || two_peers(CORE));
 }
 
 /// Reproduces defect D24.
 #[test]
-fn ruids_that_peers_share_are_found() {
+fn ruids_shared_across_peers_are_detected() {
     let core = Strategies {
         keys: Keys::Shared,
         ..CORE
@@ -254,7 +254,7 @@ fn put_and_cancel_of_a_longer_page() -> bool {
 }
 
 #[test]
-fn an_idle_timer_and_a_cancel_are_both_heeded() {
+fn idle_timer_racing_with_cancel_is_handled() {
     both_ways(
         "pullsync: put, idle, cancel",
         1_800,
@@ -283,7 +283,7 @@ fn finish_and_disconnect() -> bool {
 }
 
 #[test]
-fn a_peer_that_goes_ends_its_handler() {
+fn peer_disconnect_ends_its_handler() {
     both_ways(
         "pullsync: finish, disconnect",
         17,
@@ -340,7 +340,7 @@ fn a_cancel_ends_a_reader_whose_writer_is_busy() {
 
 /// Detects a seeded bug.
 #[test]
-fn a_reader_that_is_not_stopped_is_found() {
+fn unstopped_reader_deadlocks() {
     let how = shell::Strategies {
         stopping: Stopping::WriterOnly,
         ..SHELL
@@ -351,7 +351,7 @@ fn a_reader_that_is_not_stopped_is_found() {
 
 /// Detects a seeded bug.
 #[test]
-fn a_wake_up_between_looking_and_waiting_is_found() {
+fn lost_wakeup_between_check_and_wait_deadlocks() {
     let how = shell::Strategies {
         waiting: Waiting::CheckThenEnlist,
         ..SHELL

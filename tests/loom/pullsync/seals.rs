@@ -103,7 +103,7 @@ fn hist_and_live(core: strategy::Strategies, how: shell::Strategies) -> bool {
 }
 
 #[test]
-fn seals_of_both_workers_survive() {
+fn concurrent_seals_of_both_workers_are_kept() {
     both_ways("pullsync: seal, seal", 7, None, || {
         hist_and_live(CORE, SHELL)
     });
@@ -111,7 +111,7 @@ fn seals_of_both_workers_survive() {
 
 /// Reproduces defect D35 in the shell.
 #[test]
-fn a_set_read_in_an_earlier_step_is_found() {
+fn non_atomic_seal_loses_an_update() {
     let how = shell::Strategies {
         sealing: Sealing::ReadThenWrite,
         ..SHELL
@@ -122,7 +122,7 @@ fn a_set_read_in_an_earlier_step_is_found() {
 
 /// Reproduces defect D35 in the core.
 #[test]
-fn a_set_read_when_the_exchange_began_is_found() {
+fn seal_from_a_set_read_at_exchange_start_loses_an_update() {
     let core = strategy::Strategies {
         sealing: strategy::Sealing::ReadEarly,
         ..CORE
@@ -157,7 +157,7 @@ fn no_seal_outlives_a_reset() {
 
 /// Reproduces defect D35 in the shell.
 #[test]
-fn a_set_read_before_a_reset_is_found() {
+fn seal_from_a_set_read_before_a_reset_is_detected() {
     let how = shell::Strategies {
         sealing: Sealing::ReadThenWrite,
         ..SHELL

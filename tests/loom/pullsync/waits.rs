@@ -23,7 +23,7 @@ fn a_reader_ahead(how: shell::Strategies) {
 }
 
 #[test]
-fn a_reader_goes_on_once_its_writer_has_nothing_to_do() {
+fn reader_resumes_once_its_writer_is_idle() {
     explore("pullsync: a reader ahead", 330, Some(3), || {
         a_reader_ahead(SHELL)
     });

@@ -75,7 +75,7 @@ impl Cluster {
 /// Also checks that the traces conform separately and together, that altered traces do not, and that a shutdown leaves
 /// nothing to recover.
 #[test]
-fn what_was_answered_is_everywhere_exactly_once_whatever_nodes_and_links_do() {
+fn acknowledged_operations_apply_exactly_once_under_faults() {
     let seed = seed();
     let cluster = Cluster::new(seed);
     let plan = Plan {
@@ -182,7 +182,7 @@ fn start_at(home: &Home, addresses: &[String; 3], name: &'static str) -> Node {
 
 /// The nodes connect directly, as in the command's help.
 #[test]
-fn a_dead_peer_delays_nobody_and_gets_everything_later() {
+fn dead_peer_blocks_no_node_and_catches_up_later() {
     let home = Home::new();
     let addresses = free_addresses();
     let start = |name| start_at(&home, &addresses, name);
@@ -250,7 +250,7 @@ fn a_dead_peer_delays_nobody_and_gets_everything_later() {
 
 /// A node loses its directory while it is down, then continues with the same name and trace.
 #[test]
-fn a_node_that_lost_its_directory_gets_back_what_others_hold() {
+fn node_recovers_a_lost_directory_from_its_peers() {
     let home = Home::new();
     let addresses = free_addresses();
     let start = |name| start_at(&home, &addresses, name);
@@ -382,7 +382,7 @@ fn a_restored_backup_forks_and_merges() {
 }
 
 #[test]
-fn a_node_with_the_certificate_of_another_is_refused() {
+fn certificate_of_another_node_is_rejected() {
     let home = Home::new();
     let [_, certificate, key] = home.certificates("b").map(|path| text(&path).to_owned());
     let [root, ..] = home.certificates("a").map(|path| text(&path).to_owned());
@@ -414,7 +414,7 @@ fn a_node_with_the_certificate_of_another_is_refused() {
 }
 
 #[test]
-fn metrics_say_how_far_each_peer_is() {
+fn metrics_report_peer_lag() {
     let home = Home::new();
     let [_, b, c] = free_addresses();
     let peers = [format!("b={b}"), format!("c={c}")];

@@ -267,7 +267,7 @@ impl Cluster {
 }
 
 #[test]
-fn every_answered_increment_is_in_every_sum_once() {
+fn acknowledged_increments_are_counted_exactly_once() {
     let seed = seed();
     println!("seed {seed}");
     let counts = [

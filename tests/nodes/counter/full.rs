@@ -41,7 +41,7 @@ fn fill(node: &mut Node, op: &str) -> (usize, Value) {
 }
 
 #[test]
-fn a_node_ends_when_its_disk_is_full_and_goes_on_when_there_is_room() {
+fn node_exits_on_a_full_disk_and_recovers_with_space() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut node = confined(folder.path(), &[]);
     let (counted, failure) = fill(&mut node, "increment");
@@ -60,7 +60,7 @@ fn a_node_ends_when_its_disk_is_full_and_goes_on_when_there_is_room() {
 }
 
 #[test]
-fn a_node_ends_when_its_disk_is_full_also_if_nobody_waits_for_commits() {
+fn node_exits_on_a_full_disk_with_background_commits() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut node = confined(folder.path(), &["--durability", "every=1"]);
     for number in 0..100 {
@@ -70,7 +70,7 @@ fn a_node_ends_when_its_disk_is_full_also_if_nobody_waits_for_commits() {
 }
 
 #[test]
-fn a_node_ends_when_there_is_no_room_for_its_trace() {
+fn node_exits_when_its_trace_cannot_be_written() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut node = confined(folder.path(), &["--trace", "a.jsonl"]);
     let (_, failure) = fill(&mut node, "read");

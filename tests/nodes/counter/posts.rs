@@ -49,7 +49,7 @@ fn stats(likes: u64, replies: u64, retweets: u64, views: u64) -> Value {
 }
 
 #[test]
-fn a_post_has_the_statistics_that_all_nodes_count() {
+fn post_statistics_include_counts_of_all_nodes() {
     let mut pair = Pair::new();
     let like = |user: &str| json!({"tweet": "t1", "user": user});
     assert_eq!(pair.ask(0, "like", like("u1")), 1);
@@ -90,7 +90,7 @@ fn a_post_has_the_statistics_that_all_nodes_count() {
 }
 
 #[test]
-fn a_file_that_is_no_trace_of_the_node_stays_as_it_is() {
+fn foreign_trace_file_is_rejected_unmodified() {
     let folder = TempDir::new().unwrap();
     let file = folder.path().join("notes.txt");
     for text in ["my notes", "my notes\n", "{\"trace\":\"concord/1\"}\n"] {

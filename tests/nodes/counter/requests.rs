@@ -130,7 +130,7 @@ fn waiting_requests_share_a_commit_and_are_answered_in_order() {
 }
 
 #[test]
-fn metrics_say_what_a_node_did() {
+fn metrics_report_node_activity() {
     let folder = TempDir::new().unwrap();
     let (mut node, ready) = start(
         folder.path(),

@@ -83,7 +83,7 @@ fn signal_during_a_flood_of_requests_loses_nothing() {
 }
 
 #[test]
-fn failing_input_loses_nothing() {
+fn input_error_loses_no_increments() {
     let (mut client, input) = UnixStream::pair().unwrap();
     client.write_all(INCREMENT.repeat(100).as_bytes()).unwrap();
     input

@@ -65,7 +65,7 @@ impl Home {
 }
 
 #[test]
-fn metrics_say_what_a_node_has() {
+fn metrics_report_chunks_and_exchanges() {
     let home = Home::new();
     let mut node = home.start("source", SOURCE, &["--metrics", "127.0.0.1:0"]);
     let ready = node.ready();
@@ -84,7 +84,7 @@ fn metrics_say_what_a_node_has() {
 }
 
 #[test]
-fn nodes_with_certificates_replicate_and_a_stranger_gets_nothing() {
+fn tls_nodes_replicate_and_reject_an_uncertified_peer() {
     let home = Home::new();
     let folder = home.0.path();
     let names = ["source", "puller"].map(str::to_owned);
@@ -197,7 +197,7 @@ fn failed(node: &mut Node) -> u64 {
 }
 
 #[test]
-fn everything_arrives_once_whatever_is_cut_killed_and_cancelled() {
+fn chunks_arrive_exactly_once_under_cuts_kills_and_cancels() {
     let seed = seed();
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let kills = 20;
@@ -301,7 +301,7 @@ fn memory_does_not_grow_with_the_number_of_chunks() {
 }
 
 #[test]
-fn an_upload_in_parts_is_read_back_and_nonsense_is_refused() {
+fn multipart_upload_round_trips_and_bad_requests_fail() {
     let home = Home::new();
     let file = home.0.path().join("file");
     let content: Vec<u8> = (0..10_000_u32).map(|at| (at / 100) as u8).collect();

@@ -39,7 +39,7 @@ fn left(home: &Home, name: &str, overlay: Address) -> Vec<Address> {
 }
 
 #[test]
-fn a_store_that_was_lost_or_set_back_and_filled_again_reaches_its_peer() {
+fn lost_or_restored_store_replicates_new_chunks_to_its_peer() {
     let home = Home::new();
     let (store, backup) = (home.store("source"), home.store("backup"));
     pull(&home, 1, 6, 6);
@@ -88,7 +88,7 @@ fn a_node_pulls_from_a_peer_and_its_clone_and_warns() {
 }
 
 #[test]
-fn chunks_that_were_left_out_for_their_batch_come_once_it_is_accepted() {
+fn chunks_of_a_rejected_batch_arrive_once_it_is_accepted() {
     let home = Home::new();
     let (mut source, listen) = home.source();
     generate(&mut source, 5, 1);
@@ -118,7 +118,7 @@ fn chunks_that_were_left_out_for_their_batch_come_once_it_is_accepted() {
 }
 
 #[test]
-fn a_status_says_what_nobody_pulls() {
+fn status_reports_chunks_that_are_not_pulled() {
     let home = Home::new();
     let (mut source, listen) = home.source();
     source.ask("generate", &json!({"count": 12, "seed": 1}));
@@ -149,7 +149,7 @@ fn confined(home: &Home, name: &'static str, overlay: Address, arguments: &[&str
 
 #[cfg(unix)]
 #[test]
-fn a_node_ends_when_its_disk_is_full_and_goes_on_when_there_is_room() {
+fn node_exits_on_a_full_disk_and_recovers_with_space() {
     let home = Home::new();
     let file = home.0.path().join("file");
     let content: Vec<u8> = (0..1_u32 << 19).flat_map(u32::to_le_bytes).collect();

@@ -16,7 +16,7 @@ use rand_chacha::ChaCha8Rng;
 /// The environment variable that gives the child process the sender's address and the burst size.
 const BURST: &str = "CONCORD_BURST";
 /// The name of the test that the child process runs as the slow consumer.
-const TEST: &str = "burst::a_burst_costs_a_slow_consumer_messages_and_no_memory";
+const TEST: &str = "burst::burst_drops_messages_of_a_slow_consumer_in_bounded_memory";
 /// The number of messages published after the consumer reports its cancellation.
 const LATE: u64 = 10;
 /// A timeout that only a hang reaches.
@@ -170,7 +170,7 @@ fn burst(size: u64) -> Figures {
 }
 
 #[test]
-fn a_burst_costs_a_slow_consumer_messages_and_no_memory() {
+fn burst_drops_messages_of_a_slow_consumer_in_bounded_memory() {
     if let Ok(burst) = env::var(BURST) {
         return slow_side(&burst);
     }

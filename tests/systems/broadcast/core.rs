@@ -79,7 +79,7 @@ fn inputs_for_calls_that_are_not_in_progress_are_ignored() {
 }
 
 #[test]
-fn channel_is_ordinary_only_while_nothing_interferes() {
+fn is_ordinary_is_false_if_cancelled_locked_or_dropping_newest() {
     let channel = |overflow| {
         Channel::<u8>::new(
             NonZeroU64::MIN,
@@ -190,7 +190,7 @@ fn inputs_for_calls_of_another_kind_are_ignored() {
 }
 
 #[test]
-fn a_call_that_changed_something_is_not_withdrawn() {
+fn withdraw_is_ignored_after_a_call_takes_effect() {
     let call = 0;
     let mut locked = after(Strategies::CORRECT, &[receive(call, 1), advance(call)]);
     is_ignored(&locked, Input::Withdraw { call });
@@ -254,7 +254,7 @@ fn after_an_abort_every_input_is_ignored() {
 
 /// A discarded message is never kept beyond the end of its call.
 #[test]
-fn a_rejected_message_goes_with_its_call() {
+fn rejected_message_is_dropped_when_its_call_ends() {
     let message = std::sync::Arc::new(());
     let mut state = state(1, Strategies::CORRECT);
     step(&mut state, Input::Cancel);

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::traces::{SAMPLE, trace, unusable, verdict};
 
 #[test]
-fn each_cut_line_is_unusable() {
+fn each_truncated_line_is_unusable() {
     let ends = SAMPLE.match_indices('\n').map(|(at, _)| at);
     let starts: Vec<usize> = [0].into_iter().chain(ends.map(|at| at + 1)).collect();
     for (line, bounds) in (1..).zip(starts.windows(2)) {
@@ -29,7 +29,7 @@ fn each_cut_line_is_unusable() {
 }
 
 #[test]
-fn form_does_not_matter() {
+fn trace_formatting_does_not_affect_the_verdict() {
     let windows = SAMPLE.replace('\n', "\r\n");
     let open_end = SAMPLE.trim_end();
     let surplus = SAMPLE
@@ -58,7 +58,7 @@ fn form_does_not_matter() {
 }
 
 #[test]
-fn wrong_headers_are_named() {
+fn invalid_header_field_is_reported() {
     let header = r#"{"trace":"concord/1","system":"broadcast","config":{"capacity":2}}"#;
     assert_eq!(verdict(header), "conforms 0");
     assert_eq!(verdict(""), "unusable 1 trace");
@@ -91,7 +91,7 @@ fn wrong_headers_are_named() {
 }
 
 #[test]
-fn wrong_steps_are_named_before_any_divergence() {
+fn malformed_step_is_reported_before_any_divergence() {
     let table = [
         ("fly -> null", "op"),
         ("Receive data=01 -> queued", "op"),
@@ -155,7 +155,7 @@ fn wrong_steps_are_named_before_any_divergence() {
 }
 
 #[test]
-fn the_first_wrong_form_counts_and_outranks_what_only_running_shows() {
+fn first_format_error_takes_precedence_over_runtime_errors() {
     let wrong = "fly -> null\nnext ctx=dead -> null";
     assert_eq!(verdict(&trace(1, wrong)), "unusable 2 op");
     let impossible = "receive data=01 choice=reject -> queued\nnext ctx=dead -> null";

@@ -63,7 +63,7 @@ fn messages_pass_both_ways_in_order() {
 }
 
 #[test]
-fn a_subscriber_hears_its_topic_and_none_that_begins_like_it() {
+fn subscriber_receives_only_its_exact_topic() {
     let [one, other] = pair();
     let hears = hear(&other, &one);
     for topic in ["/warpnet/stats/1.0.0/x", "/warpnet", "", TOPIC] {
@@ -78,7 +78,7 @@ fn a_subscriber_hears_its_topic_and_none_that_begins_like_it() {
 }
 
 #[test]
-fn a_publication_nobody_waits_for_succeeds_and_one_after_close_fails() {
+fn publish_succeeds_without_subscribers_and_fails_after_close() {
     let [one, other] = pair();
     let one = Broadcaster::subscribe(one, CAPACITY).expect("its peer listens");
     one.broadcast(vec![1]).expect("it is open");
@@ -97,7 +97,7 @@ fn closed(gossip: Gossip) -> Gossip {
 }
 
 #[test]
-fn what_was_published_before_close_arrives() {
+fn messages_published_before_close_are_delivered() {
     let [one, other] = pair();
     let hears = hear(&other, &one);
     let messages: Vec<_> = (0..=u8::MAX).map(|byte| vec![byte; 1 << 10]).collect();
@@ -112,7 +112,7 @@ fn what_was_published_before_close_arrives() {
 }
 
 #[test]
-fn a_publisher_that_comes_back_is_heard_and_a_subscriber_that_left_is_forgotten() {
+fn restarted_publisher_reconnects_and_closed_subscriber_is_removed() {
     let (one, other) = (listener(), listener());
     let subscriber = open(other.0, one.1);
     let publisher = open(one.0, other.1);
@@ -135,7 +135,7 @@ fn a_publisher_that_comes_back_is_heard_and_a_subscriber_that_left_is_forgotten(
 
 /// Checks spec requirement BRC-3.
 #[test]
-fn a_failed_subscription_fails_the_construction() {
+fn subscribe_fails_if_the_peer_does_not_answer() {
     let (_silent, peer) = listener();
     let (here, _) = listener();
     let gossip = Gossip::open(here, [peer], Duration::from_millis(50)).expect("it listens");
@@ -147,7 +147,7 @@ fn a_failed_subscription_fails_the_construction() {
 }
 
 #[test]
-fn close_ends_a_publication_that_waits_for_a_subscriber() {
+fn close_unblocks_a_publication_waiting_for_a_subscriber() {
     let [one, other] = pair();
     // A handler that blocks, unlike the handler of a real broadcaster.
     let (stuck, release) = mpsc::sync_channel(0);
@@ -176,7 +176,7 @@ fn close_ends_a_publication_that_waits_for_a_subscriber() {
 }
 
 #[test]
-fn a_peer_is_reached_that_closes_the_first_connections() {
+fn subscriber_retries_when_the_peer_closes_early_connections() {
     let (late, peer) = listener();
     let (here, _) = listener();
     let here = open(here, peer);
@@ -217,7 +217,7 @@ fn pass(mut from: TcpStream, mut to: TcpStream, frozen: Option<Instant>) {
 }
 
 #[test]
-fn a_publisher_that_vanished_without_a_word_is_subscribed_to_again() {
+fn subscriber_reconnects_to_a_silently_lost_publisher() {
     let (there, at_there) = listener();
     let (way, entry) = listener();
     thread::spawn(move || {
@@ -253,7 +253,7 @@ fn a_publisher_that_vanished_without_a_word_is_subscribed_to_again() {
 }
 
 #[test]
-fn a_subscriber_that_reads_nothing_delays_others_once() {
+fn stalled_subscriber_delays_others_only_once() {
     let runtime = tokio::runtime::Runtime::new().expect("threads");
     let _entered = runtime.enter();
     let [one, other] = pair();
@@ -282,7 +282,7 @@ fn a_subscriber_that_reads_nothing_delays_others_once() {
 
 /// Earlier releases used ZeroMQ sockets as their transport.
 #[test]
-fn sockets_of_zeromq_hear_and_are_heard() {
+fn gossip_interoperates_with_zeromq_sockets() {
     let runtime = tokio::runtime::Runtime::new().expect("threads");
     let _entered = runtime.enter();
     let mut publisher = PubSocket::new();

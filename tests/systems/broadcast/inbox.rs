@@ -19,7 +19,7 @@ fn inbox(capacity: u64) -> Inbox<u32> {
 }
 
 #[test]
-fn a_full_inbox_drops_its_oldest_message_and_says_so() {
+fn full_inbox_drops_the_oldest_message_and_reports_it() {
     let inbox = inbox(2);
     let receipts = [1, 2, 3].map(|message| inbox.receive(message));
     assert_eq!(
@@ -36,7 +36,7 @@ fn a_full_inbox_drops_its_oldest_message_and_says_so() {
 }
 
 #[test]
-fn what_is_pending_at_the_end_is_delivered_before_consumers_learn_of_it() {
+fn pending_messages_are_delivered_before_end_of_stream() {
     let inbox = inbox(2);
     inbox.receive(1);
     inbox.cancel();
@@ -50,7 +50,7 @@ fn what_is_pending_at_the_end_is_delivered_before_consumers_learn_of_it() {
 }
 
 #[test]
-fn a_waiting_thread_is_woken_by_a_message_its_signal_and_the_end() {
+fn blocked_consumer_wakes_on_message_signal_or_cancellation() {
     for wake in 0..3 {
         let inbox = inbox(1);
         let signal = inbox.signal();
@@ -73,7 +73,7 @@ fn a_waiting_thread_is_woken_by_a_message_its_signal_and_the_end() {
 }
 
 #[test]
-fn the_largest_inbox_takes_no_memory_in_advance() {
+fn maximum_capacity_inbox_does_not_preallocate() {
     let inbox = inbox(u64::MAX);
     for message in 0..1000 {
         assert_eq!(inbox.receive(message), Receipt::Queued);
@@ -87,7 +87,7 @@ fn the_largest_inbox_takes_no_memory_in_advance() {
 }
 
 #[test]
-fn a_signal_keeps_its_first_reason_and_serves_every_call() {
+fn signal_keeps_its_first_reason_across_calls() {
     let inbox = inbox(1);
     let signal = inbox.signal();
     assert_eq!(signal.reason(), None);
@@ -106,7 +106,7 @@ fn a_signal_keeps_its_first_reason_and_serves_every_call() {
 
 /// Polling a completed future starts a new call instead of resuming the previous one.
 #[test]
-fn a_future_may_be_polled_again() {
+fn polling_a_completed_future_starts_a_new_call() {
     let inbox = Inbox::<u32>::new(NonZeroU64::MIN, Strategies::UPSTREAM);
     let mut context = Context::from_waker(Waker::noop());
     let mut next = pin!(inbox.next(None));

@@ -201,7 +201,7 @@ const SPOILS: &[Spoil] = &[
 
 /// Checks that the random traces cover every result with every number of enabled cases.
 #[test]
-fn every_answer_is_drawn() {
+fn random_traces_cover_every_result() {
     let mut runner = TestRunner::deterministic();
     let mut kinds = BTreeMap::<String, BTreeSet<usize>>::new();
     for capacity in [1, 2, 3].repeat(30) {
@@ -248,7 +248,7 @@ proptest! {
     #![proptest_config(cases(48))]
 
     #[test]
-    fn traces_of_the_oracle_conform_and_a_spoilt_line_is_named(
+    fn oracle_traces_conform_and_a_corrupted_line_is_reported(
         capacity in 1..5_usize,
         ops in steps(1..2500),
         at in any::<prop::sample::Index>(),

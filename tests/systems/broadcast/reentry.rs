@@ -71,7 +71,7 @@ impl Wake for Taker {
 }
 
 #[test]
-fn a_waker_may_call_the_inbox() {
+fn waker_can_reenter_the_inbox() {
     let inbox = inbox_of(1);
     let taker = Arc::new(Taker(inbox.clone(), Mutex::default()));
     let waker = Waker::from(Arc::clone(&taker));

@@ -320,7 +320,7 @@ proptest! {
     #![proptest_config(cases(256))]
 
     #[test]
-    fn the_shell_does_what_the_core_does(
+    fn shell_refines_the_core(
         capacity in 1..4_u64,
         remedied: bool,
         ops in prop::collection::vec(op(), 1..120),

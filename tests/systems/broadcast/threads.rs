@@ -54,7 +54,7 @@ fn drain<M>(mut next: impl FnMut() -> Result<Taken<M>, Stop>) -> (Vec<M>, u64) {
 
 /// Checks BRC-S4, S5, S6 and L2 with two consumers, one of which is a task.
 #[test]
-fn every_message_is_taken_once_and_in_order_or_counted() {
+fn every_message_is_received_once_in_order_or_counted_as_dropped() {
     const SENDERS: u64 = 4;
     let each = soak(20_000, 2_000_000);
     for capacity in [1, 3, 100] {
@@ -132,7 +132,7 @@ fn slow() -> (Broadcaster<Slow, u32>, Receiver<()>, Sender<()>) {
 
 /// Checks spec requirement BRC-L3.
 #[test]
-fn a_publication_that_does_not_return_holds_up_nobody() {
+fn blocked_publication_does_not_block_the_inbox() {
     let (broadcaster, begins, leaves) = slow();
     thread::scope(|scope| {
         let publication = scope.spawn(|| broadcaster.broadcast(1));
@@ -221,7 +221,7 @@ fn pending<P>(broadcaster: &Broadcaster<P, Arc<str>>) -> Vec<String> {
 
 /// Checks spec requirements BRC-1, BRC-3 and BRC-4.
 #[test]
-fn members_of_a_hub_hear_each_other_on_the_topic() {
+fn hub_members_receive_messages_on_their_topic() {
     for echo in [false, true] {
         let hub = Arc::new(Hub::default());
         let [a, b, c] = [0, 1, 2].map(|number| {

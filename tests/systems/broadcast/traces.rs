@@ -95,7 +95,7 @@ fn each_number_and_flag_of_the_state_is_compared() {
 }
 
 #[test]
-fn a_divergence_outranks_a_later_choice_and_no_earlier_one() {
+fn earlier_of_divergence_and_invalid_choice_is_reported() {
     let choice = "receive data=01 choice=reject -> rejected";
     let divergence = "cancel -> 1";
     let before = trace(1, &format!("{divergence}\n{choice}"));
@@ -115,7 +115,7 @@ type Situation = (
 );
 
 #[test]
-fn choices_are_required_where_several_cases_are_possible_and_optional_where_one_is() {
+fn choice_is_required_only_if_several_cases_are_enabled() {
     const FULL: &str = "receive data=aa -> queued";
     const OPEN: &str = "receive data=aa -> queued
         receive_begin id=p data=bb -> full";
@@ -225,7 +225,7 @@ fn choices_are_required_where_several_cases_are_possible_and_optional_where_one_
 }
 
 #[test]
-fn an_unusable_choice_is_explained() {
+fn invalid_choice_error_lists_the_enabled_cases() {
     let explained = |steps: &str| {
         let document = run(&trace(1, steps)).to_json("broadcast", "x");
         assert_eq!(document["steps"], 0);
@@ -246,7 +246,7 @@ fn an_unusable_choice_is_explained() {
 }
 
 #[test]
-fn an_open_receive_goes_through_its_steps_once_and_in_order() {
+fn split_receive_runs_each_step_once_and_in_order() {
     conforms(
         1,
         r#"
@@ -280,7 +280,7 @@ fn an_open_receive_goes_through_its_steps_once_and_in_order() {
 }
 
 #[test]
-fn a_queue_drained_under_an_open_receive_loses_nothing() {
+fn draining_during_a_split_receive_drops_no_message() {
     conforms(
         2,
         r#"
@@ -299,7 +299,7 @@ fn a_queue_drained_under_an_open_receive_loses_nothing() {
 
 /// A Receive that was decided before the cancellation still appends.
 #[test]
-fn a_parent_case_waits_for_the_open_receive_and_changes_nothing() {
+fn cancellation_waits_for_a_split_receive_to_finish() {
     conforms(
         1,
         r#"
@@ -328,7 +328,7 @@ fn a_parent_case_waits_for_the_open_receive_and_changes_nothing() {
 }
 
 #[test]
-fn an_empty_message_is_no_null() {
+fn empty_message_differs_from_null() {
     conforms(
         1,
         r#"
@@ -347,7 +347,7 @@ fn an_empty_message_is_no_null() {
 }
 
 #[test]
-fn withdrawn_calls_leave_nothing_behind() {
+fn withdrawn_calls_have_no_effect() {
     conforms(
         1,
         r#"
@@ -368,7 +368,7 @@ fn withdrawn_calls_leave_nothing_behind() {
 }
 
 #[test]
-fn the_largest_capacity_takes_no_memory_in_advance() {
+fn maximum_capacity_does_not_preallocate() {
     let receives: Vec<String> = (0..1000)
         .map(|n| format!("receive data={n:04} -> queued"))
         .collect();
@@ -379,7 +379,7 @@ fn the_largest_capacity_takes_no_memory_in_advance() {
 }
 
 #[test]
-fn results_of_another_shape_diverge() {
+fn results_of_the_wrong_type_diverge() {
     let table = [
         ("receive data=01 -> Queued", "receive"),
         ("receive data=01 -> null", "receive"),

@@ -79,7 +79,7 @@ fn run(seeds: u64, flush: Flush) -> (Figures, Vec<String>) {
 }
 
 #[test]
-fn after_a_crash_of_the_machine_the_catalog_is_the_acknowledged_one_or_the_one_in_flight() {
+fn power_loss_leaves_the_acknowledged_or_in_flight_catalog() {
     let (figures, losses) = run(soak(60, 2_000), Flush::Kept);
     assert!(losses.is_empty(), "{losses:#?}");
     // The run covered the hard cases.

@@ -97,32 +97,32 @@ proptest! {
     #![proptest_config(cases(150))]
 
     #[test]
-    fn the_last_key_at_or_before_is_found(keys in keys(), asked in prop::collection::vec(prop_oneof![narrow(), long(), zeros()], 0..40)) {
+    fn predecessor_is_the_last_key_at_or_before_the_query(keys in keys(), asked in prop::collection::vec(prop_oneof![narrow(), long(), zeros()], 0..40)) {
         assert_found(keys.clone(), nearby(&keys).chain(asked));
     }
 }
 
 quickcheck! {
-    fn keys_without_any_pattern_are_found(keys: Vec<Key>, asked: Vec<Key>) -> bool {
+    fn random_keys_are_found(keys: Vec<Key>, asked: Vec<Key>) -> bool {
         assert_found(keys.clone(), keys.into_iter().chain(asked));
         true
     }
 }
 
 #[test]
-fn no_keys_have_no_predecessor() {
+fn empty_index_has_no_predecessor() {
     assert_found(vec![], [vec![], vec![0], vec![0xff]]);
     assert!(index(&[]).is_empty());
 }
 
 #[test]
-fn the_empty_key_is_before_all() {
+fn empty_key_sorts_before_all_keys() {
     assert_found_nearby(&[vec![], b"/tenant/1".to_vec(), b"/tenant/2".to_vec()]);
     assert_found_nearby(&[vec![], vec![]]);
 }
 
 #[test]
-fn of_equal_keys_the_last_is_found() {
+fn predecessor_is_the_last_of_equal_keys() {
     let keys = [b"a", b"b", b"b", b"b", b"c"].map(|key| key.to_vec());
     assert_eq!(index(&keys).predecessor(b"b"), Some(3));
     assert_eq!(index(&keys).predecessor(b"bb"), Some(3));
@@ -131,7 +131,7 @@ fn of_equal_keys_the_last_is_found() {
 
 /// In a catalog, the first route starts at the empty key, which shares no prefix with the other keys.
 #[test]
-fn one_key_that_is_unlike_all_others_does_no_harm() {
+fn search_handles_an_outlier_key_without_the_common_prefix() {
     let numbered = |at: u32| format!("/tenant/00042/user/{at:09}").into_bytes();
     for strange in [&[][..], b"!dist|", b"/tenant/00042/user/", &[0xff; 60]] {
         let mut keys: Vec<Key> = (0..300).map(|at| numbered(at * 7)).collect();
@@ -142,7 +142,7 @@ fn one_key_that_is_unlike_all_others_does_no_harm() {
 
 /// Nested ties continue past the last level that stores key heads.
 #[test]
-fn keys_that_agree_for_long_are_told_apart() {
+fn keys_with_long_common_prefixes_are_distinguished() {
     let mut keys: Vec<Key> = Vec::new();
     for at in 0..12_u8 {
         for length in 0..70 {
@@ -156,7 +156,7 @@ fn keys_that_agree_for_long_are_told_apart() {
 }
 
 #[test]
-fn sizes_around_those_of_nodes_are_searched_alike() {
+fn search_is_correct_at_node_size_boundaries() {
     for size in (0..70).chain([511, 512, 513, 585, 4096, 4097]) {
         let keys: Vec<Key> = (0..size)
             .map(|at: u32| (at * 3 + 1).to_be_bytes().to_vec())
@@ -168,7 +168,7 @@ fn sizes_around_those_of_nodes_are_searched_alike() {
 
 /// A head of eight 0xff bytes equals the padding of nodes.
 #[test]
-fn the_largest_heads_are_found() {
+fn keys_whose_head_equals_the_padding_are_found() {
     for size in [1_usize, 3, 8, 9, 64, 65] {
         let keys: Vec<Key> = (0..size)
             .map(|at| [&vec![at as u8; 8][..], &[0xff; 8]].concat())
@@ -180,12 +180,12 @@ fn the_largest_heads_are_found() {
 
 #[test]
 #[should_panic(expected = "ascending")]
-fn keys_out_of_order_are_refused() {
+fn unsorted_keys_panic() {
     index(&[b"b".to_vec(), b"a".to_vec()]);
 }
 
 #[test]
-fn large_tables_of_both_shapes_are_searched_right() {
+fn search_is_correct_on_large_binary_and_tenant_tables() {
     let mut random = ChaCha8Rng::seed_from_u64(seed());
     for round in 0..soak(2, 200) {
         let size = if round % 2 == 0 { 10_000 } else { 3_333 };

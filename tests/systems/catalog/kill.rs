@@ -74,14 +74,14 @@ impl Said {
 }
 
 #[test]
-fn a_killed_process_leaves_the_acknowledged_catalog_or_the_one_in_flight() {
-    let test = "kill::a_killed_process_leaves_the_acknowledged_catalog_or_the_one_in_flight";
+fn killed_process_leaves_the_acknowledged_or_in_flight_catalog() {
+    let test = "kill::killed_process_leaves_the_acknowledged_or_in_flight_catalog";
     kill_again_and_again(test, Level::One);
 }
 
 #[test]
-fn a_killed_process_leaves_deltas_with_their_catalog() {
-    let test = "kill::a_killed_process_leaves_deltas_with_their_catalog";
+fn killed_process_leaves_deltas_consistent_with_the_catalog() {
+    let test = "kill::killed_process_leaves_deltas_consistent_with_the_catalog";
     kill_again_and_again(test, Level::Two);
 }
 

@@ -128,7 +128,7 @@ fn late_adoption_does_not_replace_a_newer_table() {
 }
 
 #[test]
-fn adoptions_are_equal_exactly_if_they_lead_to_one_table() {
+fn adoptions_are_equal_iff_they_yield_the_same_table() {
     let adoption = |ids: &[u8], change: fn(&mut Engine)| {
         let mut node = Node::new();
         change(&mut node.engine);
@@ -141,7 +141,7 @@ fn adoptions_are_equal_exactly_if_they_lead_to_one_table() {
 }
 
 #[test]
-fn summary_begins_with_the_33rd_key() {
+fn summary_is_built_from_the_33rd_key() {
     let mut store = Memory::default();
     for count in 1..=33 {
         assert!(info(&store).is_none(), "{count}");
@@ -151,7 +151,7 @@ fn summary_begins_with_the_33rd_key() {
 }
 
 #[test]
-fn summary_says_nothing_about_compacted_or_earlier_tables() {
+fn summary_is_unavailable_for_compacted_or_earlier_tables() {
     let Node { mut store, .. } = Node::new();
     let split_at = store.last_commit_ts().unwrap();
     store.delete_at(keys::route(1), split_at + 1).unwrap();
@@ -183,7 +183,7 @@ fn summary_recovers_once_a_damaged_record_is_compacted() {
 }
 
 #[test]
-fn half_of_a_later_level_is_noticed_on_either_side() {
+fn summary_is_unavailable_if_split_halves_differ_in_level() {
     for levels in [[Level::Two, Level::One], [Level::One, Level::Two]] {
         let Node { mut store, .. } = Node::new();
         let halves = [50, 51].into_iter().zip(levels).map(|(id, level)| {

@@ -60,7 +60,7 @@ fn equivalent_samples() -> [String; 2] {
 }
 
 #[test]
-fn the_header_alone_conforms() {
+fn header_only_trace_conforms() {
     let header = SAMPLE.lines().next().expect("a header");
     assert_eq!(verdict(header), "conforms 0");
 }

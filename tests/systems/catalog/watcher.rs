@@ -55,7 +55,7 @@ fn an_engine_follows_the_catalog_until_the_watcher_is_dropped() {
 }
 
 #[test]
-fn a_sync_that_fails_is_reported_and_tried_again() {
+fn failed_sync_is_reported_and_retried() {
     let settings = Settings::strict(Level::One);
     let folder = tempfile::tempdir().unwrap();
     let mut store = MvccStore::open(folder.path().join("catalog.redb"), CACHE).unwrap();

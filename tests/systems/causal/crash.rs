@@ -72,7 +72,7 @@ fn submits(profile: Profile) -> [Input; 3] {
 }
 
 #[test]
-fn a_torn_submit_never_happened() {
+fn torn_submit_is_discarded_on_recovery() {
     for profile in PROFILES {
         let node = &busy(profile)[1];
         for input in submits(profile) {
@@ -91,7 +91,7 @@ fn a_torn_submit_never_happened() {
 }
 
 #[test]
-fn a_logged_submit_is_redone() {
+fn logged_submit_is_redone_on_recovery() {
     for profile in PROFILES {
         let node = &busy(profile)[1];
         for input in submits(profile) {
@@ -112,7 +112,7 @@ fn a_logged_submit_is_redone() {
 }
 
 #[test]
-fn what_a_submit_has_logged_is_all_that_a_crash_leaves_of_it() {
+fn crash_during_submit_keeps_only_completed_writes() {
     for profile in PROFILES {
         let node = &busy(profile)[1];
         let [input, ..] = submits(profile);
@@ -168,7 +168,7 @@ fn a_torn_transfer_leaves_its_complete_records() {
 }
 
 #[test]
-fn a_transfer_repeated_after_a_crash_consists_of_duplicates() {
+fn transfer_repeated_after_a_crash_is_deduplicated() {
     for profile in PROFILES {
         let mut nodes = busy(profile);
         let wires = nodes[0].flush(1).expect("b is a peer").wire;
@@ -197,7 +197,7 @@ fn full(profile: Profile) -> Replica {
 }
 
 #[test]
-fn a_crash_before_a_delivery_leaves_those_before_it_and_their_removals() {
+fn crash_before_a_delivery_keeps_earlier_deliveries() {
     for profile in PROFILES {
         let node = full(profile);
         let run = node.clone().apply();
@@ -233,7 +233,7 @@ fn is_delivery(output: &Output) -> bool {
 }
 
 #[test]
-fn a_crash_after_a_delivery_leaves_its_entry_a_duplicate() {
+fn crash_after_a_delivery_leaves_a_duplicate_log_entry() {
     for profile in PROFILES {
         let node = full(profile);
         let run = node.clone().apply();
@@ -262,7 +262,7 @@ fn a_crash_after_a_delivery_leaves_its_entry_a_duplicate() {
 }
 
 #[test]
-fn an_operation_that_ends_before_its_point_is_durable() {
+fn operation_that_never_reaches_the_crash_point_is_durable() {
     for profile in PROFILES {
         let node = full(profile);
         let all = Input::Apply { limit: None };
@@ -299,7 +299,7 @@ fn an_operation_that_ends_before_its_point_is_durable() {
 }
 
 #[test]
-fn an_ack_is_finished_by_recovery() {
+fn recovery_completes_an_interrupted_ack() {
     for profile in PROFILES {
         let mut node = abc(profile).swap_remove(0);
         for mailbox in ["L", "M", "N"] {
@@ -336,7 +336,7 @@ fn recovery_delivers_nothing() {
 }
 
 #[test]
-fn a_foreign_disk_is_refused_and_left_alone() {
+fn foreign_disk_is_rejected_unmodified() {
     let text = settings(Profile::Text, &["a", "b"], 0);
     let framed = settings(Profile::Framed, &["a", "b"], 0);
     let rows: [(_, &'static [u8], &'static [u8], &str); 6] = [
@@ -427,7 +427,7 @@ proptest! {
     #![proptest_config(cases(100))]
 
     #[test]
-    fn whatever_crashes_all_nodes_deliver_everything_once_and_agree(acts in acts()) {
+    fn nodes_deliver_exactly_once_and_converge_under_crashes(acts in acts()) {
         for profile in PROFILES {
             let mut history = History::run(profile, PLAIN, &acts);
             history.settle();
@@ -435,7 +435,7 @@ proptest! {
     }
 
     #[test]
-    fn equal_inputs_give_equal_outputs(acts in acts()) {
+    fn core_is_deterministic(acts in acts()) {
         for profile in PROFILES {
             let first = History::run(profile, PLAIN, &acts);
             let second = History::run(profile, PLAIN, &acts);
@@ -444,7 +444,7 @@ proptest! {
     }
 
     #[test]
-    fn a_renaming_that_keeps_the_order_commutes_with_every_step(acts in acts()) {
+    fn order_preserving_renaming_commutes_with_step(acts in acts()) {
         for profile in PROFILES {
             let words = Words { counts_bytes: false, ..PLAIN };
             let plain = History::run(profile, words, &acts);

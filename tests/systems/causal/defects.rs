@@ -49,7 +49,7 @@ fn wires(node: &mut Replica, peer: u16) -> Vec<Bytes> {
 const APPLY: Input = Input::Apply { limit: None };
 
 #[test]
-fn d1_a_duplicate_below_the_clock_stays() {
+fn d1_duplicate_below_the_clock_is_never_purged() {
     for profile in PROFILES {
         let strategies = Strategies {
             duplicates: Duplicates::EqualOnly,
@@ -85,7 +85,7 @@ fn a_plain_fifo_check_delivers_an_effect_before_its_cause() {
 }
 
 #[test]
-fn d2_a_crash_after_the_clock_skips_a_number() {
+fn d2_crash_after_the_clock_update_skips_a_sequence_number() {
     for profile in PROFILES {
         let strategies = Strategies {
             submit_order: SubmitOrder::ClockFirst,
@@ -106,7 +106,7 @@ fn d2_a_crash_after_the_clock_skips_a_number() {
 }
 
 #[test]
-fn d31_a_crash_after_the_effect_keeps_it_to_the_node() {
+fn d31_crash_after_the_effect_leaves_it_unreplicated() {
     for profile in PROFILES {
         let strategies = Strategies {
             submit_order: SubmitOrder::StateFirst,
@@ -120,7 +120,7 @@ fn d31_a_crash_after_the_effect_keeps_it_to_the_node() {
 }
 
 #[test]
-fn d3_a_message_sent_again_after_a_crash_has_another_number() {
+fn d3_resend_after_a_crash_gets_a_new_sequence_number() {
     let strategies = Strategies {
         stamping: Stamping::AtSend,
         ..CORRECT
@@ -144,7 +144,7 @@ fn d3_a_message_sent_again_after_a_crash_has_another_number() {
 }
 
 #[test]
-fn late_stamps_leave_the_log_when_they_are_confirmed() {
+fn late_stamped_entries_are_removed_once_confirmed() {
     let strategies = Strategies {
         stamping: Stamping::AtSend,
         ..CORRECT
@@ -164,7 +164,7 @@ fn late_stamps_leave_the_log_when_they_are_confirmed() {
 }
 
 #[test]
-fn d4_what_was_written_counts_as_stored() {
+fn d4_confirming_on_write_loses_messages() {
     for profile in PROFILES {
         let strategies = Strategies {
             confirmation: Confirmation::OnWrite,
@@ -220,7 +220,7 @@ fn d5_a_crash_between_effect_and_clock_repeats_the_delivery() {
 }
 
 #[test]
-fn d6_what_cannot_be_decoded_is_stored_and_kills_again_at_every_start() {
+fn d6_undecodable_record_halts_the_node_on_every_start() {
     let strategies = Strategies {
         malformed: Malformed::Fatal,
         ..CORRECT
@@ -250,7 +250,7 @@ fn d6_what_cannot_be_decoded_is_stored_and_kills_again_at_every_start() {
 }
 
 #[test]
-fn d6_bytes_that_begin_no_frame_kill_until_they_are_cut() {
+fn d6_invalid_frame_bytes_halt_the_node_until_truncated() {
     let strategies = Strategies {
         malformed: Malformed::Fatal,
         torn_tail: TornTail::Kept,
@@ -265,7 +265,7 @@ fn d6_bytes_that_begin_no_frame_kill_until_they_are_cut() {
 }
 
 #[test]
-fn d6_an_opaque_payload_kills_its_receiver() {
+fn d6_opaque_payload_halts_its_receiver() {
     for profile in PROFILES {
         let strategies = Strategies {
             malformed: Malformed::Fatal,
@@ -282,7 +282,7 @@ fn d6_an_opaque_payload_kills_its_receiver() {
 }
 
 #[test]
-fn d7_the_next_line_is_glued_to_a_torn_one() {
+fn d7_next_line_is_concatenated_to_a_torn_line() {
     let strategies = Strategies {
         torn_tail: TornTail::Kept,
         ..CORRECT
@@ -304,7 +304,7 @@ fn d7_the_next_line_is_glued_to_a_torn_one() {
 }
 
 #[test]
-fn d7_a_torn_submit_is_sent_glued() {
+fn d7_torn_submit_is_sent_concatenated_with_the_next() {
     let strategies = Strategies {
         torn_tail: TornTail::Kept,
         ..CORRECT
@@ -321,7 +321,7 @@ fn d7_a_torn_submit_is_sent_glued() {
 }
 
 #[test]
-fn d8_a_short_frame_swallows_the_next_one() {
+fn d8_torn_frame_consumes_the_next_frame() {
     let strategies = Strategies {
         torn_tail: TornTail::Kept,
         ..CORRECT
@@ -340,7 +340,7 @@ fn d8_a_short_frame_swallows_the_next_one() {
 }
 
 #[test]
-fn d9_a_crash_before_the_cut_leaves_the_rest_twice() {
+fn d9_crash_before_truncation_duplicates_the_log_tail() {
     for profile in PROFILES {
         let strategies = Strategies {
             removal: Removal::InPlace,
@@ -378,7 +378,7 @@ fn d9_a_crash_before_the_cut_leaves_the_rest_twice() {
 }
 
 #[test]
-fn d9_the_send_log_is_shortened_in_place_as_well() {
+fn d9_in_place_truncation_also_corrupts_the_send_log() {
     let strategies = Strategies {
         removal: Removal::InPlace,
         ..CORRECT
@@ -396,7 +396,7 @@ fn d9_the_send_log_is_shortened_in_place_as_well() {
 }
 
 #[test]
-fn d10_a_cut_clock_file_sets_the_clock_back_or_cannot_be_parsed() {
+fn d10_truncated_clock_file_regresses_or_fails_to_parse() {
     for profile in PROFILES {
         let strategies = Strategies {
             clock_save: ClockSave::InPlace,
@@ -417,7 +417,7 @@ fn d10_a_cut_clock_file_sets_the_clock_back_or_cannot_be_parsed() {
 }
 
 #[test]
-fn d11_two_receivers_on_one_socket_each_miss_what_the_other_got() {
+fn d11_receivers_sharing_a_socket_miss_messages() {
     let strategies = Strategies {
         receivers: Receivers::PerPeer,
         ..CORRECT
@@ -435,7 +435,7 @@ fn d11_two_receivers_on_one_socket_each_miss_what_the_other_got() {
 }
 
 #[test]
-fn d12_a_peer_that_confirms_nothing_stops_those_behind_it() {
+fn d12_unresponsive_peer_blocks_later_peers() {
     for profile in PROFILES {
         let strategies = Strategies {
             sending: Sending::InTurn,
@@ -452,7 +452,7 @@ fn d12_a_peer_that_confirms_nothing_stops_those_behind_it() {
 }
 
 #[test]
-fn d16_the_first_entry_that_waits_is_looked_at_for_ever() {
+fn d16_first_waiting_entry_causes_a_livelock() {
     let strategies = Strategies {
         waiting_entry: WaitingEntry::LookedAtForever,
         ..CORRECT
@@ -491,7 +491,7 @@ fn d17_the_receive_log_is_never_shortened() {
 }
 
 #[test]
-fn d18_the_number_after_the_largest_is_0_and_is_delivered_again_and_again() {
+fn d18_sequence_number_wraps_to_0_and_is_redelivered() {
     for profile in PROFILES {
         let strategies = Strategies {
             overflow: Overflow::Wraps,
@@ -519,7 +519,7 @@ fn d18_the_number_after_the_largest_is_0_and_is_delivered_again_and_again() {
 }
 
 #[test]
-fn d19_a_well_formed_rename_kills_its_receiver() {
+fn d19_valid_rename_halts_its_receiver() {
     let strategies = Strategies {
         rename: RenameContents::WrongList,
         ..CORRECT
@@ -568,7 +568,7 @@ fn d20_a_payload_with_a_line_feed_becomes_two_entries() {
 }
 
 #[test]
-fn d33_strangers_are_stored_and_a_missing_own_entry_vanishes() {
+fn d33_unchecked_membership_accepts_unknown_senders() {
     let strategies = Strategies {
         membership: Membership::Unchecked,
         ..CORRECT
@@ -598,7 +598,7 @@ fn d33_strangers_are_stored_and_a_missing_own_entry_vanishes() {
 }
 
 #[test]
-fn upstream_works_while_nothing_goes_wrong() {
+fn upstream_variant_works_without_faults() {
     let upstream = [
         (Profile::Text, Strategies::UPSTREAM_TEXT),
         (Profile::Framed, Strategies::UPSTREAM_FRAMED),

@@ -231,7 +231,7 @@ impl Both {
 }
 
 #[test]
-fn the_two_scans_deliver_in_the_orders_of_the_spec() {
+fn scan_orders_match_the_specification() {
     let log = [
         stamped(1, &[1, 1]),
         stamped(0, &[1, 0]),
@@ -251,7 +251,7 @@ fn the_two_scans_deliver_in_the_orders_of_the_spec() {
 }
 
 #[test]
-fn a_limited_run_leaves_the_duplicates_behind_its_last_delivery() {
+fn limited_run_keeps_duplicates_after_its_last_delivery() {
     for scan in SCANS {
         let mut both = Both::new(reference(scan), 2);
         let message = stamped(0, &[1, 0]);
@@ -266,7 +266,7 @@ fn a_limited_run_leaves_the_duplicates_behind_its_last_delivery() {
 }
 
 #[test]
-fn a_message_that_waits_is_purged_once_a_twin_with_another_stamp_is_delivered() {
+fn waiting_message_is_purged_once_its_number_is_delivered() {
     for scan in SCANS {
         let mut both = Both::new(reference(scan), 3);
         both.receive(&stamped(0, &[1, 5, 0]));
@@ -281,7 +281,7 @@ fn a_message_that_waits_is_purged_once_a_twin_with_another_stamp_is_delivered() 
 }
 
 #[test]
-fn a_duplicate_below_the_clock_stays_for_ever_if_only_equal_ones_are_purged() {
+fn equal_only_purge_keeps_duplicates_below_the_clock() {
     for scan in SCANS {
         let rules = Rules {
             duplicates: Duplicates::EqualOnly,
@@ -310,7 +310,7 @@ fn small_messages() -> Vec<Stamped> {
 }
 
 #[test]
-fn every_small_log_gives_what_the_scan_gives() {
+fn index_matches_linear_scan_on_all_small_logs() {
     let messages = small_messages();
     let length = soak(4, 5) as u32;
     let mut runs = 0_u64;
@@ -410,7 +410,7 @@ proptest! {
     #![proptest_config(cases(512))]
 
     #[test]
-    fn any_log_gives_what_the_scan_gives(
+    fn index_matches_linear_scan_on_random_logs(
         (members, ops) in (2..5_usize).prop_flat_map(|members| (Just(members), ops(members))),
         rules in select(all_rules()),
     ) {
@@ -426,7 +426,7 @@ proptest! {
     }
 
     #[test]
-    fn any_order_of_arrival_delivers_everything_once_and_in_causal_order(
+    fn delivery_is_exactly_once_and_causal_for_any_arrival_order(
         (sent, arrivals) in arrivals(),
         scan in select(&SCANS[..]),
     ) {
@@ -453,7 +453,7 @@ proptest! {
     }
 
     #[test]
-    fn indexes_of_equal_items_are_equal_whatever_went_before(
+    fn index_equality_is_independent_of_history(
         messages in prop::collection::vec((0..2_usize, 0..3_u64, 2..4_u64), 0..12),
     ) {
         let messages = messages.iter().map(|(sender, other, own)| {
@@ -478,7 +478,7 @@ proptest! {
     }
 
     #[test]
-    fn deliverability_is_that_of_rule_4(
+    fn deliverability_matches_rule_4(
         entries in prop::collection::vec((entry(), 0..2_u64), 1..70),
         missing in prop::option::of(any::<prop::sample::Index>()),
         sender in any::<prop::sample::Index>(),
@@ -594,14 +594,14 @@ quickcheck! {
             && join(a, a) == *a
     }
 
-    fn a_merge_is_the_least_that_is_above_both(three: Three) -> bool {
+    fn clock_merge_is_the_least_upper_bound(three: Three) -> bool {
         let Three([a, b, c]) = &three;
         let joined = join(a, b);
         let is_above = |clock: &Clock| a <= clock && b <= clock;
         is_above(&joined) && (!is_above(c) || joined <= *c)
     }
 
-    fn comparing_is_pointwise(three: Three) -> bool {
+    fn clock_comparison_is_pointwise(three: Three) -> bool {
         let Three([a, b, _]) = &three;
         let pairs = || a.entries().iter().zip(b.entries());
         let expected = match (pairs().all(|(a, b)| a <= b), pairs().all(|(a, b)| a >= b)) {

@@ -210,7 +210,7 @@ fn run() -> (Sim, Vec<Span>) {
 }
 
 #[test]
-fn whatever_a_crash_leaves_opens_as_a_state_of_the_spec() {
+fn every_crash_image_recovers_to_a_specified_state() {
     let settings = settings("a");
     let (sim, spans) = run();
     let operations = sim.operations();
@@ -257,7 +257,7 @@ fn assert_told_is_durable(sim: &Sim, what: &str) {
 }
 
 #[test]
-fn what_a_killed_process_had_only_written_is_made_durable_before_anybody_hears_of_it() {
+fn recovery_syncs_unsynced_writes_before_exposing_them() {
     let operations = run().0.operations();
     for at in 0..=operations.len() {
         for image in sim::killed(&operations, at) {
@@ -267,7 +267,7 @@ fn what_a_killed_process_had_only_written_is_made_durable_before_anybody_hears_o
 }
 
 #[test]
-fn what_a_failed_sync_left_is_written_anew() {
+fn writes_of_a_failed_sync_are_rewritten_on_recovery() {
     let mut failures = 0;
     loop {
         let sim = Sim::default();
@@ -307,7 +307,7 @@ pub(crate) fn assert_conforms(path: &Path, what: &str) {
 
 /// Restarts a node from each directory, trace and intent file that a kill can leave.
 #[test]
-fn a_trace_conforms_wherever_the_process_was_killed() {
+fn trace_conforms_after_a_kill_at_any_point() {
     let settings = settings("a");
     let folder = tempfile::tempdir().expect("a directory");
     let path = folder.path().join("a.jsonl");
@@ -439,7 +439,7 @@ fn refusal(sim: &Sim, me: &str) -> String {
 }
 
 #[test]
-fn files_that_no_crash_leaves_are_refused_and_left_alone() {
+fn corrupt_files_are_rejected_unmodified() {
     let content = |file| used().content(file).expect("it is there");
     let flipped = |file, at: usize| {
         let mut bytes = content(file);
@@ -500,7 +500,7 @@ fn files_that_no_crash_leaves_are_refused_and_left_alone() {
 }
 
 #[test]
-fn a_start_clock_that_no_node_can_have_is_refused_before_anything_is_made() {
+fn invalid_initial_clock_is_rejected_before_creating_files() {
     for entries in [vec![u64::MAX, 0, 0], vec![1 << 32, 0, 0], vec![0, 0]] {
         let settings = Settings {
             initial: Clock::from_entries(entries),
@@ -529,7 +529,7 @@ fn a_stamp_beyond_32_bits_is_refused() {
 }
 
 #[test]
-fn a_state_that_was_set_back_is_refused() {
+fn rolled_back_state_is_rejected() {
     // Combines the files of an older checkpoint with the clock file of a newer one.
     let older = used();
     let newer = used();
@@ -546,14 +546,14 @@ fn a_state_that_was_set_back_is_refused() {
 }
 
 #[test]
-fn a_checkpoint_that_is_missing_is_no_new_node() {
+fn missing_checkpoint_is_reported_as_corruption() {
     let sim = used();
     sim.clone().remove("checkpoint").expect("it is there");
     assert!(refusal(&sim, "a").contains("checkpoint: damaged at byte 0: no such file"));
 }
 
 #[test]
-fn what_is_kept_does_not_grow_with_what_was_done() {
+fn storage_size_is_bounded_under_load() {
     let sim = Sim::default();
     let settings = settings("a");
     let peers = ["b", "c"].map(|name| settings.group.node(name).expect("a member"));
@@ -587,7 +587,7 @@ fn what_is_kept_does_not_grow_with_what_was_done() {
 }
 
 #[test]
-fn one_process_at_a_time_uses_a_directory_and_it_lives_on() {
+fn directory_is_locked_and_persists_across_reopening() {
     let folder = tempfile::tempdir().expect("a directory");
     let path = folder.path().join("node");
     let open = || Folder::open(path.clone());

@@ -81,7 +81,7 @@ pub(crate) fn mailboxes(member: &Member) -> Vec<String> {
 }
 
 #[test]
-fn what_a_node_acknowledges_after_it_lost_its_directory_reaches_everybody() {
+fn writes_acknowledged_after_directory_loss_reach_all_peers() {
     let [mut a, mut b, mut c] = [fresh("a", 1), fresh("b", 2), fresh("c", 3)];
     ask(&mut a, create("before"));
     catch_up(&mut a, &mut b);
@@ -103,7 +103,7 @@ fn what_a_node_acknowledges_after_it_lost_its_directory_reaches_everybody() {
 }
 
 #[test]
-fn who_misses_messages_that_only_the_lost_directory_had_is_handed_the_state() {
+fn peer_missing_lost_messages_receives_a_state_transfer() {
     let [mut a, mut b, mut c] = [fresh("a", 1), fresh("b", 2), fresh("c", 3)];
     greet(&mut a, &mut c).expect("nothing is lost yet");
     ask(&mut a, create("before"));
@@ -122,7 +122,7 @@ fn who_misses_messages_that_only_the_lost_directory_had_is_handed_the_state() {
 
 /// Covers nodes of a release without greetings.
 #[test]
-fn a_directory_that_was_lost_before_anybody_greeted_is_noticed_too() {
+fn directory_loss_before_the_first_greeting_is_detected() {
     let [mut a, mut b, mut c] = [fresh("a", 1), fresh("b", 2), fresh("c", 3)];
     a.welcomed(B, None).expect("nothing is lost yet");
     ask(&mut a, create("before"));
@@ -152,7 +152,7 @@ fn a_directory_that_was_lost_before_anybody_greeted_is_noticed_too() {
 }
 
 #[test]
-fn a_node_that_already_gave_old_numbers_again_stops() {
+fn node_that_reused_sequence_numbers_stops() {
     let [mut a, mut b, mut c] = [fresh("a", 1), fresh("b", 2), fresh("c", 3)];
     ask(&mut a, create("before"));
     catch_up(&mut a, &mut c);
@@ -166,7 +166,7 @@ fn a_node_that_already_gave_old_numbers_again_stops() {
 }
 
 #[test]
-fn a_life_that_ended_is_not_heard_once_another_greeted() {
+fn old_incarnation_is_ignored_after_a_newer_one_greets() {
     let [mut a, mut b] = [fresh("a", 1), fresh("b", 2)];
     greet(&mut a, &mut b).expect("nothing is lost yet");
     assert!(b.is_speaking(A, 1) && !b.is_speaking(A, 0));
@@ -187,7 +187,7 @@ fn a_life_that_ended_is_not_heard_once_another_greeted() {
 }
 
 #[test]
-fn a_peer_that_is_away_for_long_is_handed_the_state() {
+fn long_absent_peer_receives_a_state_transfer() {
     let [mut a, mut b] = ["a", "b"].map(|name| {
         let opened = Durable::open(Sim::default(), settings(name), None);
         opened.expect("it is new")
@@ -261,7 +261,7 @@ proptest! {
 
     /// Joining the sets of two nodes gives the sets of a node that delivered the messages of both.
     #[test]
-    fn joined_sets_are_those_of_all_messages(seed in any::<u64>(), steps in prop::collection::vec((0_u16..3, any::<bool>()), 0..60)) {
+    fn joined_sets_equal_delivery_of_all_messages(seed in any::<u64>(), steps in prop::collection::vec((0_u16..3, any::<bool>()), 0..60)) {
         for profile in [Profile::Text, Profile::Framed] {
             let mut cluster = Cluster::new(seed, profile, 3);
             for (node, submits) in &steps {

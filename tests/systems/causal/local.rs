@@ -142,7 +142,7 @@ fn send(payload: &'static [u8]) -> TextRequest {
 }
 
 #[test]
-fn text_requests_become_these_operations() {
+fn text_requests_map_to_the_expected_operations() {
     let sets = text_sets();
     let rows = [
         (
@@ -232,7 +232,7 @@ fn text_requests_become_these_operations() {
 }
 
 #[test]
-fn text_requests_fail_in_the_order_of_checks() {
+fn text_request_errors_follow_the_check_order() {
     let sets = text_sets();
     let rows = [
         (create("u", "M", "t"), "mailbox_exists"),
@@ -296,7 +296,7 @@ fn copy_names_the_first_mailbox_and_value_that_is_missing() {
 }
 
 #[test]
-fn a_user_nobody_mentioned_may_create_and_nothing_else() {
+fn unknown_user_can_only_create() {
     let check = |request: TextRequest| request.payload(None, Representable::Checked);
     assert!(check(create("w", "M", "t")).is_ok());
     for request in [
@@ -309,7 +309,7 @@ fn a_user_nobody_mentioned_may_create_and_nothing_else() {
 }
 
 #[test]
-fn any_payload_is_sent_and_parsed_if_it_can_be() {
+fn send_accepts_any_payload_and_parses_valid_operations() {
     let sent = |payload| send(payload).payload(None, Representable::Checked);
     assert_eq!(sent(b"no bar"), Ok(("no bar".into(), None)));
     assert_eq!(sent(b""), Ok(("".into(), None)));
@@ -324,7 +324,7 @@ fn any_payload_is_sent_and_parsed_if_it_can_be() {
 }
 
 #[test]
-fn unchecked_requests_pass_what_no_peer_can_parse() {
+fn unchecked_requests_allow_unrepresentable_fields() {
     for request in [create("u|", "O", "t;"), send(b"a\nb"), send(b"\xff")] {
         assert!(request.payload(None, Representable::Checked).is_err());
         assert!(request.payload(None, Representable::Unchecked).is_ok());
@@ -337,7 +337,7 @@ fn unchecked_requests_pass_what_no_peer_can_parse() {
 }
 
 #[test]
-fn a_tag_of_a_peer_that_no_payload_can_carry_is_refused_last() {
+fn unrepresentable_peer_tag_is_the_last_error_checked() {
     let add = Pair::new(&name("M"), &name("t\rt"));
     let sets = sets([on("M", Action::Create { add })]);
     let deleted =
@@ -411,7 +411,7 @@ fn framed_store(mailbox: &str, rmv_tag: &str) -> FramedRequest {
 }
 
 #[test]
-fn framed_requests_become_these_messages() {
+fn framed_requests_map_to_the_expected_messages() {
     let sets = framed_sets();
     let (user, mailbox) = (name("u"), name("M"));
     let msg = |operation: &str| framed::Msg {
@@ -492,7 +492,7 @@ fn framed_requests_become_these_messages() {
 }
 
 #[test]
-fn framed_requests_fail_in_the_order_of_checks() {
+fn framed_request_errors_follow_the_check_order() {
     let sets = framed_sets();
     let rows = [
         (framed_create("M"), "mailbox_exists"),
@@ -511,7 +511,7 @@ fn framed_requests_fail_in_the_order_of_checks() {
 }
 
 #[test]
-fn a_request_tells_whose_sets_it_needs() {
+fn request_reports_its_user() {
     let user = |request: Request| request.user().cloned();
     assert_eq!(user(Request::Text(delete("v", "M"))), Some(name("v")));
     assert_eq!(user(Request::Text(send(b""))), None);

@@ -25,7 +25,7 @@ fn delivered(node: u16, seq: u64) -> Delivery {
 }
 
 #[test]
-fn the_worked_sample_of_the_spec_is_what_nodes_do() {
+fn nodes_reproduce_the_worked_example_of_the_spec() {
     let mut nodes = abc(Profile::Text);
     let [a, b, c] = &mut nodes[..] else {
         unreachable!("there are three")
@@ -67,7 +67,7 @@ fn the_worked_sample_of_the_spec_is_what_nodes_do() {
 }
 
 #[test]
-fn a_transfer_of_text_is_refused_for_the_first_thing_wrong_with_it() {
+fn invalid_text_transfer_reports_its_first_error() {
     let rows = [
         // Check 1, the syntax, comes before all others.
         (&b"\r\n"[..], "invalid_sync_message"),
@@ -100,7 +100,7 @@ fn a_transfer_of_text_is_refused_for_the_first_thing_wrong_with_it() {
 }
 
 #[test]
-fn a_bulk_is_unframed_and_decoded_to_its_end_before_the_first_message_is_checked() {
+fn bulk_is_fully_decoded_before_messages_are_checked() {
     let good = msg("b", &[("b", 1)]);
     let stranger = msg("x", &[("x", 0), ("y", 1)]);
     let no_msg = b"1;\x08";
@@ -134,7 +134,7 @@ fn a_bulk_is_unframed_and_decoded_to_its_end_before_the_first_message_is_checked
 }
 
 #[test]
-fn a_refused_message_is_named_by_its_place_in_the_bulk() {
+fn rejection_names_the_message_index_in_the_bulk() {
     let mut node = abc(Profile::Framed).swap_remove(0);
     let wire = bulk(&[msg("b", &[("b", 1)]), msg("c", &[("c", 1), ("y", 0)])]);
     let refused = node.receive(&wire).expect_err("y is no member");
@@ -223,7 +223,7 @@ fn a_failing_submit_changes_nothing() {
 }
 
 #[test]
-fn overflow_is_told_last_and_changes_nothing() {
+fn clock_overflow_is_checked_last_and_changes_nothing() {
     for profile in PROFILES {
         let largest = profile.largest();
         let mut node = Replica::new(Settings {
@@ -254,7 +254,7 @@ fn overflow_is_told_last_and_changes_nothing() {
 }
 
 #[test]
-fn an_opaque_payload_takes_its_number_and_leaves_the_sets_alone() {
+fn opaque_payload_advances_the_clock_but_not_the_sets() {
     for profile in PROFILES {
         let mut nodes = abc(profile);
         nodes[0]
@@ -275,7 +275,7 @@ fn an_opaque_payload_takes_its_number_and_leaves_the_sets_alone() {
 }
 
 #[test]
-fn a_flush_gives_what_is_above_the_cursor_and_changes_nothing() {
+fn flush_returns_entries_above_the_cursor_and_changes_nothing() {
     for profile in PROFILES {
         let mut node = abc(profile).swap_remove(0);
         let nothing = node.flush(1).expect("b is a peer");
@@ -310,7 +310,7 @@ fn a_flush_gives_what_is_above_the_cursor_and_changes_nothing() {
 }
 
 #[test]
-fn the_send_log_is_cut_at_the_smallest_cursor() {
+fn send_log_is_truncated_at_the_smallest_cursor() {
     for profile in PROFILES {
         let mut node = abc(profile).swap_remove(0);
         for mailbox in ["L", "M", "N"] {
@@ -375,7 +375,7 @@ fn crossed(profile: Profile) -> Replica {
 }
 
 #[test]
-fn text_restarts_after_each_delivery_and_framed_sweeps() {
+fn text_profile_rescans_after_each_delivery_and_framed_sweeps() {
     let orders = [
         (
             Profile::Text,
@@ -394,7 +394,7 @@ fn text_restarts_after_each_delivery_and_framed_sweeps() {
 }
 
 #[test]
-fn a_limit_ends_a_run_right_after_that_many_deliveries() {
+fn apply_stops_at_its_delivery_limit() {
     for profile in PROFILES {
         let mut node = crossed(profile);
         // The next run starts at the oldest entry again, so both profiles deliver b1 second.
@@ -432,7 +432,7 @@ fn purges_do_not_count_against_the_limit() {
 }
 
 #[test]
-fn a_run_that_finds_nothing_to_do_writes_nothing() {
+fn idle_apply_writes_nothing() {
     for profile in PROFILES {
         let mut node = abc(profile).swap_remove(0);
         let outputs = node.step(Input::Apply { limit: None });
@@ -444,7 +444,7 @@ fn a_run_that_finds_nothing_to_do_writes_nothing() {
 }
 
 #[test]
-fn a_node_that_is_shut_down_refuses_everything_and_loses_nothing() {
+fn shut_down_node_rejects_inputs_and_keeps_its_data() {
     for profile in PROFILES {
         let mut node = crossed(profile);
         node.submit(create(profile, "P", "t"))
@@ -477,7 +477,7 @@ fn a_node_that_is_shut_down_refuses_everything_and_loses_nothing() {
 }
 
 #[test]
-fn a_payload_that_could_not_be_parsed_back_is_refused() {
+fn unrepresentable_payload_is_rejected() {
     let mut node = abc(Profile::Text).swap_remove(0);
     for payload in [&b"a\nb"[..], b"a\r", b"\xff"] {
         let payload = bytes::Bytes::from_static(payload);

@@ -186,7 +186,7 @@ proptest! {
     #![proptest_config(cases(150))]
 
     #[test]
-    fn every_causal_order_leaves_the_same_sets(
+    fn sets_converge_under_every_causal_order(
         seed: u64, shape in shapes(), orders: [u64; 2],
     ) {
         converges(seed, shape, orders);
@@ -215,7 +215,7 @@ proptest! {
     }
 
     #[test]
-    fn a_message_taken_twice_in_a_row_changes_nothing_the_second_time(seed: u64, shape in shapes()) {
+    fn applying_a_message_is_idempotent(seed: u64, shape in shapes()) {
         let mut sets = Arc::<Sets>::default();
         for message in history(seed, shape) {
             prop_assert!(sets.apply(&message, &CORRECT));
@@ -270,7 +270,7 @@ proptest! {
 }
 
 quickcheck::quickcheck! {
-    fn every_causal_order_leaves_the_same_sets_again(
+    fn sets_converge_under_quickcheck_causal_orders(
         seed: u64, framed: bool, nodes: u8, messages: u8, orders: (u64, u64)
     ) -> bool {
         let shape = Shape {
@@ -295,7 +295,7 @@ fn an_add_survives_a_concurrent_remove() {
 }
 
 #[test]
-fn what_is_empty_is_not_kept() {
+fn empty_sets_are_removed() {
     let orders = [
         vec![create(A, [1, 0], "t"), delete(A, [2, 0], "t")],
         vec![append(A, [1, 0], "x", "t"), expunge(A, [2, 0], "x", "t")],
@@ -316,7 +316,7 @@ fn mails_live_independently_of_their_mailbox() {
 }
 
 #[test]
-fn a_delete_drops_the_mails_it_had_seen() {
+fn delete_removes_only_observed_mails() {
     let created = create(A, [1, 0], "t");
     let seen = append(A, [2, 0], "x", "t");
     let unseen = append(B, [1, 1], "y", "t");
@@ -341,7 +341,7 @@ fn a_rename_onto_the_same_name_removes_before_it_adds() {
 }
 
 #[test]
-fn contents_are_those_of_the_greatest_number_and_then_of_the_last_name() {
+fn contents_tie_break_by_sequence_number_then_node() {
     let mut set = Set::default();
     let adds = [(A, 2, "a2"), (B, 1, "b1"), (B, 2, "b2"), (A, 1, "a1")];
     for ((node, seq, contents), greatest) in adds.into_iter().zip(["a2", "a2", "b2", "b2"]) {
@@ -352,7 +352,7 @@ fn contents_are_those_of_the_greatest_number_and_then_of_the_last_name() {
 }
 
 #[test]
-fn of_one_message_the_later_contents_replace_the_earlier() {
+fn later_contents_in_one_message_replace_earlier_ones() {
     let mails = vec![triple("x", "t", "1"), triple("x", "t", "2")];
     let sets = delivered(&CORRECT, [&text(A, [1, 0], Action::Copy { mails })]);
     let user = sets.user(&"u".into()).expect("it has a mail");
@@ -363,7 +363,7 @@ fn of_one_message_the_later_contents_replace_the_earlier() {
 }
 
 #[test]
-fn an_opaque_message_moves_the_clock_alone() {
+fn opaque_message_advances_only_the_clock() {
     let mut record = Record::new(Clock::from_entries([0, 0]), A);
     let opaque = Arc::new(Message {
         sender: B,
@@ -376,7 +376,7 @@ fn an_opaque_message_moves_the_clock_alone() {
 }
 
 #[test]
-fn a_record_takes_in_each_change() {
+fn record_applies_each_kind_of_change() {
     let mut record = Record::new(Clock::from_entries([5, 2]), A);
     assert_eq!(record.cursors.entries(), [5, 5]);
     for (seq, cursor) in [(7, 7), (6, 7)] {
@@ -440,7 +440,7 @@ const BY_TAG: Strategies = Strategies {
 };
 
 #[test]
-fn a_tag_that_comes_back_diverges_if_tags_are_the_identity() {
+fn reused_tag_diverges_under_tag_identity() {
     let mail = append_file(A, [1, 0], "t");
     let flagged = store_flags(A, [2, 0], "t", "tS");
     let cleared = store_flags(A, [3, 0], "tS", "t");
@@ -454,7 +454,7 @@ fn a_tag_that_comes_back_diverges_if_tags_are_the_identity() {
 }
 
 #[test]
-fn a_tag_made_twice_diverges_if_tags_are_the_identity() {
+fn concurrently_created_tag_diverges_under_tag_identity() {
     let mail = append_file(A, [1, 0], "t");
     let ours = store_flags(A, [2, 0], "t", "tS");
     let theirs = store_flags(B, [1, 1], "t", "tS");
@@ -468,7 +468,7 @@ fn a_tag_made_twice_diverges_if_tags_are_the_identity() {
 }
 
 #[test]
-fn removing_what_is_absent_ends_a_faulty_node() {
+fn removing_an_absent_element_halts_the_faulty_variant() {
     let faulty = Strategies {
         absent: Absent::Fatal,
         ..CORRECT
@@ -492,7 +492,7 @@ fn removing_what_is_absent_ends_a_faulty_node() {
 }
 
 #[test]
-fn a_rename_ends_a_node_whose_parser_panics() {
+fn rename_halts_the_wrong_list_variant() {
     let faulty = Strategies {
         rename: RenameContents::WrongList,
         ..CORRECT

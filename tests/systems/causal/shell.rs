@@ -32,7 +32,7 @@ fn served<R>(owner: Owner<R>) -> Vec<R> {
 }
 
 #[test]
-fn every_request_is_served_once_and_those_of_a_caller_in_order() {
+fn requests_are_served_once_and_in_per_caller_order() {
     let each = soak(2_000, 200_000);
     for limit in [1, 2, 100] {
         let (shell, owner) = node::<Request>(limit, 0);
@@ -70,7 +70,7 @@ fn every_request_is_served_once_and_those_of_a_caller_in_order() {
 
 /// The number of posted requests never exceeds the number taken plus the limit.
 #[test]
-fn a_full_desk_holds_callers_up() {
+fn full_queue_blocks_callers() {
     const LIMIT: usize = 3;
     let each = soak(2_000, 200_000);
     let (shell, owner) = node(LIMIT, 0);
@@ -103,7 +103,7 @@ fn a_full_desk_holds_callers_up() {
 }
 
 #[test]
-fn what_is_posted_before_the_close_is_served_and_what_comes_after_comes_back() {
+fn close_drains_posted_requests_and_returns_later_ones() {
     let (shell, owner) = node(4, 0);
     assert_eq!(shell.post(1), Ok(()));
     assert_eq!(shell.post(2), Ok(()));
@@ -123,7 +123,7 @@ fn a_shell_that_is_dropped_is_closed() {
 }
 
 #[test]
-fn a_step_that_fails_is_the_last() {
+fn failed_step_stops_the_owner_and_abandons_requests() {
     let (shell, owner) = node(4, 0);
     let tickets = [(); 3].map(|()| {
         let (answer, ticket) = answer();
@@ -147,7 +147,7 @@ fn a_step_that_fails_is_the_last() {
 
 /// Covers defect D24 for an owner that ends by panicking.
 #[test]
-fn everyone_is_told_when_the_owner_panics() {
+fn owner_panic_unblocks_all_callers_and_waiters() {
     let (shell, owner) = node::<Answer<()>>(1, 1);
     thread::scope(|scope| {
         let shell = &shell;
@@ -166,7 +166,7 @@ fn everyone_is_told_when_the_owner_panics() {
 }
 
 #[test]
-fn a_wake_up_is_one_however_often_it_is_set() {
+fn repeated_wakeups_coalesce() {
     let (shell, owner) = node::<()>(1, 2);
     for _ in 0..3 {
         owner.senders()[1].set();

@@ -54,7 +54,7 @@ fn transfer(from: &mut Member, b: &mut Member) {
 }
 
 #[test]
-fn take_over_delivers_the_logs_of_all_peers_as_far_as_it_can() {
+fn take_over_delivers_all_deliverable_peer_messages() {
     let (own, of_c) = (records("a"), records("c"));
     let peers = vec![
         (B, holding(&[&own[1], &of_c[1]])),
@@ -122,7 +122,7 @@ fn member_that_is_behind_stores_but_does_not_deliver() {
 }
 
 #[test]
-fn undelivered_message_of_a_former_life_shows_that_its_sender_is_behind() {
+fn undelivered_message_of_an_old_incarnation_marks_its_sender_behind() {
     let (mut a, mut b) = (fresh("a", 1), fresh("b", 2));
     ask(&mut a, create("one"));
     transfer(&mut a, &mut b);
@@ -134,7 +134,7 @@ fn undelivered_message_of_a_former_life_shows_that_its_sender_is_behind() {
 }
 
 #[test]
-fn only_the_first_member_begins_anew_if_all_are_behind() {
+fn only_the_first_member_starts_fresh_if_all_are_behind() {
     let empty_handed = Welcome {
         empty_handed: true,
         ..Welcome::default()
@@ -164,7 +164,7 @@ fn older_release_counts_as_a_welcome_but_cannot_hand_over() {
 }
 
 #[test]
-fn news_are_a_first_greeting_an_unconfirmed_message_or_owed_state() {
+fn has_news_covers_greetings_unconfirmed_messages_and_owed_state() {
     let (mut a, mut b) = (fresh("a", 1), fresh("b", 2));
     let changes: [fn(&mut Member); 3] = [
         |_| {},
@@ -206,7 +206,7 @@ fn every_peer_is_greeted_again_after_a_take_over() {
 }
 
 #[test]
-fn common_advances_only_after_a_life_that_a_peer_welcomed() {
+fn common_advances_only_after_a_welcomed_incarnation() {
     let mut a = fresh("a", 1);
     let restart = |a: &Member, incarnations| Member::new(a.state().clone(), incarnations, 2);
     ask(&mut a, create("one"));
@@ -246,7 +246,7 @@ fn last_64_incarnations_are_remembered() {
 }
 
 #[test]
-fn incarnations_of_another_group_do_not_fit() {
+fn incarnations_of_another_group_size_are_invalid() {
     let mut all = [(); 3].map(|()| Incarnations::new(3));
     all[1].met.pop();
     all[2].owed.pop();

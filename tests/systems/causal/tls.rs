@@ -254,7 +254,7 @@ fn peers_exchange_what_they_submit_and_confirm_it() {
 }
 
 #[test]
-fn whoever_has_no_certificate_of_the_group_is_refused_and_peers_are_served() {
+fn client_without_a_group_certificate_is_rejected() {
     let mut bench = Bench::new();
     bench.limits.timeouts.handshake = Duration::from_secs(2);
     let b = bench.start("b");
@@ -314,7 +314,7 @@ fn nobody(bench: &Bench, address: SocketAddr) -> std::io::Result<()> {
 }
 
 #[test]
-fn a_bulk_that_is_none_is_refused_and_the_connection_goes_on() {
+fn invalid_bulk_is_rejected_without_closing_the_connection() {
     let mut bench = Bench::new();
     let b = bench.start("b");
     let mut link = bench.dial("c", "b").expect("c is a peer");
@@ -355,7 +355,7 @@ fn a_peer_with_another_name_is_never_acked() {
 }
 
 #[test]
-fn a_dead_and_a_hanging_peer_delay_nobody() {
+fn dead_or_hanging_peer_does_not_block_others() {
     let mut bench = Bench::new();
     // b hangs: the kernel accepts its connections but nothing replies. c runs at first and then dies.
     let hanging = bench.listeners.remove("b").expect("a listener");
@@ -375,7 +375,7 @@ fn a_dead_and_a_hanging_peer_delay_nobody() {
 }
 
 #[test]
-fn a_node_that_comes_back_gets_what_it_missed() {
+fn restarted_node_catches_up() {
     let mut bench = Bench::new();
     let (a, b) = (bench.start("a"), bench.start("b"));
     a.submit(create("K"));
@@ -470,7 +470,7 @@ fn large_updates_are_split_into_fragments() {
 
 /// The peer confirms everything and knows no greetings, like the first release.
 #[test]
-fn large_bulks_are_split_at_the_borders_of_frames() {
+fn large_bulks_are_split_at_frame_boundaries() {
     let mut bench = Bench::new();
     bench.limits.bulk = 400;
     let listener = bench.listeners.remove("b").expect("a listener");
@@ -509,9 +509,9 @@ fn sockets() -> usize {
 /// Runs in its own process, because other tests open sockets too.
 #[cfg(target_os = "linux")]
 #[test]
-fn connections_that_come_and_go_leave_no_descriptor() {
+fn closed_connections_leak_no_file_descriptors() {
     const ROLE: &str = "CONCORD_CAUSAL_DESCRIPTORS";
-    const TEST: &str = "tls::connections_that_come_and_go_leave_no_descriptor";
+    const TEST: &str = "tls::closed_connections_leak_no_file_descriptors";
     if std::env::var_os(ROLE).is_none() {
         let (mut child, _said) = common::process::again(TEST, ROLE, "1");
         assert!(child.wait().expect("it ends").success());

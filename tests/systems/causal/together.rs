@@ -118,7 +118,7 @@ fn a_message_must_be_received_as_it_was_submitted() {
 }
 
 #[test]
-fn sets_are_compared_without_the_log_of_the_sender() {
+fn sets_are_compared_without_the_sender_log() {
     let [mut a, mut b, mut c] = group();
     b.deliver(a.create("real"));
     c.deliver(Member::new("a").create("forged"));
@@ -138,7 +138,7 @@ fn an_ack_needs_the_receipt_of_every_message_up_to_it() {
 }
 
 #[test]
-fn an_ack_follows_the_receipt() {
+fn ack_before_receipt_is_a_causality_cycle() {
     let [mut a, mut b, _] = group();
     let (of_a, of_b) = (a.create("of a"), b.create("of b"));
     a.ack(&b, 1);
@@ -149,7 +149,7 @@ fn an_ack_follows_the_receipt() {
 }
 
 #[test]
-fn stamps_show_a_cycle_through_a_node_without_log() {
+fn stamps_reveal_a_cycle_through_a_node_without_a_log() {
     let [mut a, mut b, _] = group();
     b.deliver(Member::new("a").create("question"));
     a.receive(b.create("answer"));
@@ -158,7 +158,7 @@ fn stamps_show_a_cycle_through_a_node_without_log() {
 }
 
 #[test]
-fn numbers_that_are_given_twice_without_a_take_over_are_found() {
+fn sequence_number_reuse_without_take_over_is_detected() {
     let [mut a, mut b, _] = group();
     a.create("before");
     a.transfer(&mut b);
@@ -198,7 +198,7 @@ fn a_take_over_conforms_whether_the_log_was_lost_too_or_not() {
 }
 
 #[test]
-fn a_log_that_is_cut_anywhere_is_at_worst_incomplete() {
+fn truncated_log_is_at_worst_incomplete() {
     let whole = take_over(Member::lose_directory);
     let mut incomplete = 0;
     for (at, log) in whole.iter().enumerate() {
@@ -220,7 +220,7 @@ fn a_log_that_is_cut_anywhere_is_at_worst_incomplete() {
 }
 
 #[test]
-fn a_backlog_is_given_up_without_receipts() {
+fn dropping_a_backlog_needs_no_receipts() {
     // Runs only in a soak, because the log needs 256 MiB.
     if soak(0, 1) == 0 {
         return;

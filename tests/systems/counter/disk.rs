@@ -136,7 +136,7 @@ where
 }
 
 #[test]
-fn no_acknowledged_bump_is_lost_by_a_crash_of_the_machine() {
+fn acknowledged_increments_survive_power_loss() {
     let seeds = soak(100, 2_000);
     let (figures, losses) = run(seeds, Flush::Kept, |database| database);
     assert!(losses.is_empty(), "{losses:#?}");

@@ -104,8 +104,8 @@ fn a_killed_process_loses_nothing_acknowledged() {
 
 /// Also covers increments that share a commit.
 #[test]
-fn a_killed_process_loses_nothing_that_its_threads_were_told_is_durable() {
-    let test = "kill::a_killed_process_loses_nothing_that_its_threads_were_told_is_durable";
+fn killed_process_keeps_durable_increments_of_all_threads() {
+    let test = "kill::killed_process_keeps_durable_increments_of_all_threads";
     kill_again_and_again(test, 3);
 }
 

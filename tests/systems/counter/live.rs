@@ -153,7 +153,7 @@ proptest! {
 
 /// Uses more threads than slots; some threads end before others begin.
 #[test]
-fn threads_lose_nothing() {
+fn concurrent_increments_are_not_lost() {
     const THREADS: u64 = 8;
     let times = soak(20_000, 2_000_000);
     let live = Live::new();
@@ -196,7 +196,7 @@ fn threads_lose_nothing() {
 }
 
 #[test]
-fn who_leads_a_round_and_panics_leaves_it_to_the_next() {
+fn group_commit_recovers_from_a_leader_panic() {
     let live = Live::new();
     let panics = std::sync::atomic::AtomicBool::new(true);
     let commit = GroupCommit::new(live.clone(), |_: &[Counted]| {

@@ -118,7 +118,7 @@ fn peer(address: SocketAddr) -> Peer {
 }
 
 #[test]
-fn all_nodes_learn_what_each_counted() {
+fn all_nodes_converge_on_the_total() {
     let cluster = Cluster::new();
     for node in 0..3 {
         cluster.count(node, 5);
@@ -128,7 +128,7 @@ fn all_nodes_learn_what_each_counted() {
 }
 
 #[test]
-fn a_node_that_lost_its_store_gets_back_what_it_counted() {
+fn node_recovers_its_counts_after_losing_its_store() {
     let mut cluster = Cluster::new();
     cluster.count(0, 20);
     cluster.agrees_on(20);
@@ -188,7 +188,7 @@ fn a_node_that_was_away_catches_up() {
 }
 
 #[test]
-fn nodes_that_count_apart_agree_once_they_meet() {
+fn partitioned_nodes_converge_after_reconnecting() {
     let mut cluster = Cluster::new();
     cluster.stop(1);
     cluster.stop(2);
@@ -203,7 +203,7 @@ fn nodes_that_count_apart_agree_once_they_meet() {
 
 /// The last node learns the first node's counts through the middle one, regardless of start order.
 #[test]
-fn nodes_that_are_not_connected_learn_of_each_other() {
+fn counts_propagate_through_an_intermediate_node() {
     let folder = TempDir::new().unwrap();
     let first = start(folder.path(), "a", &[]);
     let between = start(folder.path(), "b", &[("a", first.address())]);
@@ -219,7 +219,7 @@ fn nodes_that_are_not_connected_learn_of_each_other() {
 
 /// The peer reads its first message and then stops reading.
 #[test]
-fn a_peer_that_does_not_read_delays_nobody() {
+fn stalled_peer_does_not_block_others() {
     let cluster = Cluster::new();
     let mut deaf = TcpStream::connect(cluster.addresses[0]).unwrap();
     let hello = b"concord-peers/1 listen /warpnet/stats/1.0.0";
@@ -232,7 +232,7 @@ fn a_peer_that_does_not_read_delays_nobody() {
 }
 
 #[test]
-fn a_peer_that_vanished_without_a_word_is_dialled_again() {
+fn silent_peer_is_redialled() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let folder = TempDir::new().unwrap();
     let node = start(folder.path(), "a", &[("b", listener.local_addr().unwrap())]);

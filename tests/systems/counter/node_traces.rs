@@ -52,7 +52,7 @@ fn verdict(steps: impl IntoIterator<Item = String>) -> String {
 }
 
 #[test]
-fn a_life_counts_on_what_its_store_holds_and_what_others_counted() {
+fn incarnation_starts_from_stored_and_merged_counts() {
     let mut steps = vec![start(A, true, &[entry("b", B, 3, 9)])];
     steps.extend(count(2));
     steps.push(read(5));
@@ -84,7 +84,7 @@ fn after_a_crash(durable: bool, held: u64) -> String {
 }
 
 #[test]
-fn a_store_holds_what_was_durable_and_no_more_than_was_counted() {
+fn recovered_count_lies_between_durable_and_counted() {
     let conforms = "conforms after 5 steps";
     assert!(after_a_crash(true, 1).contains("counts_lost"));
     assert_eq!(after_a_crash(true, 2), conforms);
@@ -117,7 +117,7 @@ fn deferred_amounts_are_durable_only_after_a_commit() {
 }
 
 #[test]
-fn a_commit_and_an_orderly_end_make_counts_durable() {
+fn commit_and_graceful_shutdown_make_counts_durable() {
     for ending in ["commit", "close"] {
         let mut steps = vec![start(A, false, &[])];
         steps.extend(count(2));
@@ -136,7 +136,7 @@ fn a_commit_and_an_orderly_end_make_counts_durable() {
 }
 
 #[test]
-fn what_others_counted_is_lost_with_the_store_only() {
+fn remote_counts_are_lost_only_with_the_store() {
     let told = [
         start(A, true, &[entry("b", B, 3, 9)]),
         step("crash", "", NULL),
@@ -153,7 +153,7 @@ fn what_others_counted_is_lost_with_the_store_only() {
 }
 
 #[test]
-fn requests_need_a_node_that_runs() {
+fn requests_require_a_running_node() {
     let stopped = r#""fails":"not_running""#;
     let steps = ["commit", "merge", "crash"].map(|op| {
         let args = if op == "merge" { r#""entries":[]"# } else { "" };

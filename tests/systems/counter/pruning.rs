@@ -174,7 +174,7 @@ fn a_program_that_exchanges_blocks_keeps_them_across_restarts() {
 }
 
 #[test]
-fn only_a_newer_block_of_its_generation_stops_a_counter_that_resumes() {
+fn only_a_newer_own_block_stops_a_resumed_counter() {
     let folder = TempDir::new().unwrap();
     let mut counter = Counter::resume(folder.path().join("a"), "a").unwrap();
     (0..2).for_each(|_| counter.increment(KEY, &mut Offline).unwrap());

@@ -34,7 +34,7 @@ impl Network for Broken {
 }
 
 #[test]
-fn two_counters_exchange_blocks_and_outlive_their_processes() {
+fn counters_exchange_blocks_and_persist_across_reopening() {
     let folder = tempfile::tempdir().expect("a folder");
     let [a_file, b_file] = ["a", "b"].map(|name| folder.path().join(name));
     let mut a = Counter::open(&a_file, "a").expect("a new file");
@@ -69,7 +69,7 @@ fn two_counters_exchange_blocks_and_outlive_their_processes() {
 
 /// A lost disk is restored as far as peers have its blocks, and the new generation adds to it (CTR-14).
 #[test]
-fn what_a_peer_fetched_survives_a_total_loss() {
+fn blocks_fetched_by_a_peer_survive_total_disk_loss() {
     let folder = tempfile::tempdir().expect("a folder");
     let [a_file, b_file] = ["a", "b"].map(|name| folder.path().join(name));
     let mut a = Counter::open(&a_file, "a").expect("a new file");
@@ -125,7 +125,7 @@ fn a_missing_block_is_fetched_by_the_repair() {
 }
 
 #[test]
-fn a_failed_announcement_says_that_the_bump_was_applied() {
+fn failed_announcement_reports_the_increment_as_applied() {
     let mut counter = Counter::on(Memory::default(), "a", Generation([1; 16])).expect("a node id");
     for expected in 1..3 {
         let failed = counter.increment("/k", &mut Broken);
@@ -191,7 +191,7 @@ impl Backend<Disk<Ids>, Write<Ids>> for Failing {
 }
 
 #[test]
-fn a_database_error_stops_the_counter_and_says_what_was_applied() {
+fn database_error_stops_the_counter_and_reports_the_write_outcome() {
     // The first operation is the combined write, and the second is the flush.
     for (at, expected) in [(1, Applied::No), (2, Applied::Unknown)] {
         let disk = Failing(Memory::default(), at);

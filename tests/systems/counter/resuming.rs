@@ -54,7 +54,7 @@ fn graceful_restarts_keep_the_generation() {
 }
 
 #[test]
-fn restored_copies_lose_nothing_that_a_peer_has() {
+fn restored_copy_recovers_counts_held_by_a_peer() {
     for copies_while_running in [true, false] {
         let folder = TempDir::new().unwrap();
         let [store, copy] = ["a", "copy"].map(|name| folder.path().join(name));
@@ -125,7 +125,7 @@ fn only_one_of_two_copies_resumes() {
 
 /// A program may hold the counter of a node that has shut down.
 #[test]
-fn counting_after_a_shutdown_takes_the_generation_back() {
+fn increment_after_shutdown_invalidates_the_resumable_generation() {
     for copy_is_first in [false, true] {
         let folder = TempDir::new().unwrap();
         let (node, _) = resume(folder.path(), &[]);

@@ -47,7 +47,7 @@ fn values(counter: &Counter, keys: usize) -> Vec<u64> {
 }
 
 #[test]
-fn large_and_small_commits_are_read_by_later_lives_and_by_peers() {
+fn commits_of_any_size_are_read_after_restart_and_by_peers() {
     const KEYS: usize = 200;
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     let folder = tempfile::tempdir().expect("a folder");
@@ -80,7 +80,7 @@ fn large_and_small_commits_are_read_by_later_lives_and_by_peers() {
 }
 
 #[test]
-fn a_crash_of_the_machine_leaves_each_commit_whole_or_not_at_all() {
+fn commits_are_atomic_under_power_loss() {
     const KEYS: usize = 100;
     let mut inside = 0;
     for seed in seed()..seed() + soak(15, 500) {
@@ -140,7 +140,7 @@ impl StorageBackend for Metered {
 }
 
 #[test]
-fn what_commits_write_does_not_grow_with_the_keys_of_the_file() {
+fn commit_write_volume_is_independent_of_stored_keys() {
     let [few, many] = [300, soak(30_000, 1_000_000) as usize].map(|keys| {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed());
         let disk = Metered::default();
@@ -163,7 +163,7 @@ fn what_commits_write_does_not_grow_with_the_keys_of_the_file() {
 
 /// A release without runs would silently miss the counts stored in them.
 #[test]
-fn the_format_says_when_a_file_has_runs() {
+fn format_string_marks_files_with_runs() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("a");
     let format_after = |keys| -> Result<String, redb::Error> {

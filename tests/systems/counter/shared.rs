@@ -72,7 +72,7 @@ impl Watched {
 }
 
 #[test]
-fn an_increment_that_returned_is_durable_and_threads_share_syncs() {
+fn returned_increments_are_durable_and_threads_share_syncs() {
     let disk = Watched::default();
     let counter = disk.open(1, Durability::EachIncrement);
     let acknowledged = Mutex::new(0);
@@ -95,7 +95,7 @@ fn an_increment_that_returned_is_durable_and_threads_share_syncs() {
 }
 
 #[test]
-fn nothing_is_durable_on_demand_before_it_is_asked_for() {
+fn on_demand_durability_syncs_only_on_commit() {
     let disk = Watched::default();
     let counter = disk.open(1, Durability::OnDemand);
     let mut writer = counter.writer();
@@ -113,7 +113,7 @@ fn nothing_is_durable_on_demand_before_it_is_asked_for() {
 }
 
 #[test]
-fn a_timer_commits_what_was_counted() {
+fn periodic_durability_commits_increments() {
     let disk = Watched::default();
     let counter = disk.open(1, Durability::Every(Duration::from_millis(1)));
     counter
@@ -128,7 +128,7 @@ fn a_timer_commits_what_was_counted() {
 
 /// A new incarnation starts from the synced state and adds its own sub-counter (CTR-13).
 #[test]
-fn a_new_life_reads_what_the_former_committed() {
+fn new_incarnation_reads_committed_counts() {
     let disk = Watched::default();
     let counter = disk.open(1, Durability::OnDemand);
     let handle = counter.handle(KEY, Direction::Incr);
@@ -152,7 +152,7 @@ fn a_new_life_reads_what_the_former_committed() {
 }
 
 #[test]
-fn dropping_commits() {
+fn drop_commits_pending_increments() {
     let disk = Watched::default();
     let counter = disk.open(1, Durability::OnDemand);
     counter.handle(KEY, Direction::Incr).add_one();
@@ -175,7 +175,7 @@ impl Network for Peer {
 
 /// Merged counts are immediately readable along with local ones. A failed announcement does not affect durability.
 #[test]
-fn what_a_peer_counted_is_read_once_it_is_merged() {
+fn peer_counts_are_readable_after_merging() {
     let disk = Watched::default();
     let a = disk.open(1, Durability::OnDemand);
     let mut writer = a.writer();
@@ -211,7 +211,7 @@ fn what_a_peer_counted_is_read_once_it_is_merged() {
 }
 
 #[test]
-fn a_file_is_opened_again_by_a_new_life() {
+fn reopened_file_has_a_new_generation_and_keeps_counts() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("shared.redb");
     let open = || SharedCounter::open(&file, "a", Offline, Durability::EachIncrement);

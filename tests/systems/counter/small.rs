@@ -24,7 +24,7 @@ fn key(direction: Direction, key: u8, node: u8, generation: u8) -> SmallKey {
 }
 
 #[test]
-fn an_address_says_what_its_block_holds() {
+fn small_address_debug_shows_the_block_contents() {
     let blocks = [
         (key(Direction::Incr, 1, 0, 0), 2, 3, "a0+k1=2@3"),
         (key(Direction::Decr, 0, 1, 7), 1, 1, "b7-k0=1@1"),
@@ -70,7 +70,7 @@ fn disks_that_differ_in_one_part_have_different_hashes() {
 
 /// Saved counterexamples and traces contain these names.
 #[test]
-fn events_have_stable_names_and_keys_know_their_node() {
+fn event_names_are_stable_and_keys_identify_their_node() {
     use concord_systems::counter::{Generation, Space, Text};
 
     assert_eq!(

@@ -38,7 +38,7 @@ fn increment(call: CallId) -> Input<Small> {
 }
 
 #[test]
-fn live_value_is_the_value_if_every_bump_commits() {
+fn live_value_equals_stored_value_if_every_increment_commits() {
     let mut state = open(CORRECT);
     step(&mut state, increment(0));
     assert_eq!((state.live_value(&0), state.value(&0)), (Ok(1), Ok(1)));
@@ -56,7 +56,7 @@ fn renamed_node_equals_one_that_was_opened_with_that_name() {
 }
 
 #[test]
-fn mutex_that_is_held_across_a_publication_passes_on_when_it_ends() {
+fn mutex_held_across_a_publication_is_handed_to_the_next_call() {
     let lock = Lock::AcrossPublication;
     let mut state = open(Strategies { lock, ..CORRECT });
     step(&mut state, increment(0));
@@ -73,7 +73,7 @@ fn mutex_that_is_held_across_a_publication_passes_on_when_it_ends() {
 }
 
 #[test]
-fn read_fails_only_for_a_key_without_entries_if_that_is_an_error() {
+fn empty_read_error_variant_fails_only_for_absent_keys() {
     let empty_read = EmptyRead::Error;
     let mut state = open(Strategies {
         empty_read,
@@ -87,7 +87,7 @@ fn read_fails_only_for_a_key_without_entries_if_that_is_an_error() {
 }
 
 #[test]
-fn query_that_is_cut_short_is_refused_unless_reads_are_truncated() {
+fn interrupted_query_fails_unless_reads_are_truncated() {
     for (closed_reads, result) in [
         (ClosedReads::Refused, Err(Failure::Closed)),
         (Strategies::UPSTREAM.closed_reads, Ok(Some(0))),

@@ -23,7 +23,7 @@ fn through_the_database(trace: &str) -> Replayed {
 }
 
 #[test]
-fn every_trace_ends_as_in_memory() {
+fn database_replay_matches_in_memory_replay() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../counter/traces");
     let mut traces = 0;
     for file in fs::read_dir(folder).expect("the folder of traces is there") {
@@ -78,7 +78,7 @@ fn after_fault(fault: &str, code: &str, read: u64, heads: &str, last_read: u64) 
 }
 
 #[test]
-fn each_step_of_a_write_leaves_what_the_table_says() {
+fn each_write_fault_leaves_the_specified_state() {
     after_fault("write", "write_failed", 1, "B1", 2);
     after_fault("crash_block", "crashed", 1, "B1", 2);
     after_fault("crash_merge", "crashed", 2, "B1", 3);
@@ -98,7 +98,7 @@ const HOLE: &str = r#"{"trace":"concord/1","system":"counter","config":{"nodes":
 "#;
 
 #[test]
-fn a_crash_while_waiting_leaves_the_hole_of_c_5() {
+fn c5_crash_while_waiting_leaves_a_hole() {
     conforms(&format!(
         r#"{HOLE}{{"op":"deliver","args":{{"node":"c","blocks":["B3"],"from":["a"],"withhold":["B2"],"fault":"crash_waiting"}},"fails":"crashed"}}
 {{"op":"start","args":{{"node":"c","generation":"202122232425262728292a2b2c2d2e2f"}},"returns":null}}
@@ -159,7 +159,7 @@ proptest! {
     #![proptest_config(cases(24))]
 
     #[test]
-    fn holds_what_memory_holds(writes in writes(), wipe_after in 0_usize..80) {
+    fn database_matches_in_memory_backend(writes in writes(), wipe_after in 0_usize..80) {
         let folder = tempfile::tempdir().expect("a folder");
         let mut node = Node::new(folder.path(), "a");
         let mut memory = Memory::<Disk<Ids>>::default();

@@ -54,7 +54,7 @@ fn refusal(file: &Path) -> String {
 }
 
 #[test]
-fn what_is_no_database_is_refused() {
+fn non_database_file_is_rejected() {
     let (folder, file, content, _) = sample(true);
     let text = "a text, long enough to be read as something else\n".repeat(200);
     for (other, found) in [
@@ -91,7 +91,7 @@ fn a_file_in_use_is_refused() {
 }
 
 #[test]
-fn another_format_is_refused_by_name() {
+fn format_mismatch_error_names_both_formats() {
     let (_folder, file, ..) = sample(true);
     let before = fs::read(&file).expect("the file is there");
     let error = Database::<MerkleTables<trace::Ids>>::open(&file).expect_err("other addresses");
@@ -104,7 +104,7 @@ fn another_format_is_refused_by_name() {
 }
 
 #[test]
-fn a_foreign_redb_file_is_left_alone() {
+fn foreign_redb_file_is_rejected() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("foreign.redb");
     let foreign = redb::Database::create(&file).expect("a new file");

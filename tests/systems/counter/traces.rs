@@ -80,7 +80,7 @@ fn a_changed_number_diverges_at_its_line() {
 }
 
 #[test]
-fn a_failed_publication_loses_the_next_unit() {
+fn failed_publication_loses_the_next_increment() {
     conforms(&format!(
         r#"{}
         a increment {{"key":"k","block":"B1","fault":"publish"}} !publish_failed
@@ -111,7 +111,7 @@ fn a_crash_after_the_merge_leaves_an_orphan() {
 }
 
 #[test]
-fn each_crash_point_leaves_what_the_table_says() {
+fn each_crash_point_leaves_the_specified_state() {
     for (fault, read, heads) in [
         ("crash_block", 0, "[]"),
         ("crash_merge", 1, "[]"),
@@ -149,7 +149,7 @@ fn a_missing_ancestor_becomes_a_permanent_hole() {
 
 /// Runs the scenario of C-4 without the intervening repair: the flag stays set, and the repair after B4 fills the hole.
 #[test]
-fn a_repair_after_contact_heals() {
+fn repair_after_contact_fills_the_hole() {
     conforms(&format!(
         r#"{}
         c deliver {{"blocks":["B3"],"from":["a"],"withhold":["B2"]}} {{"dirty":true,"merged":["B3"],"missing":["B2"]}}
@@ -163,7 +163,7 @@ fn a_repair_after_contact_heals() {
 
 /// Reproduces upstream defect C-5.
 #[test]
-fn a_crash_while_waiting_sets_no_flag() {
+fn crash_while_waiting_does_not_set_the_dirty_flag() {
     conforms(&format!(
         r#"{}
         c deliver {{"blocks":["B3"],"from":["a"],"withhold":["B2"],"fault":"crash_waiting"}} !crashed
@@ -176,7 +176,7 @@ fn a_crash_while_waiting_sets_no_flag() {
 }
 
 #[test]
-fn nested_keys_leak_into_the_reads_above() {
+fn nested_keys_leak_into_parent_reads() {
     conforms(&format!(
         r#"{}
         a increment {{"key":"/LIKES/INCR/t1/x","block":"B1"}} null
@@ -195,7 +195,7 @@ fn nested_keys_leak_into_the_reads_above() {
 }
 
 #[test]
-fn foreign_values_wrap_the_sum_and_go_with_the_next_bump() {
+fn foreign_values_wrap_the_sum_until_the_next_increment() {
     conforms(&format!(
         r#"{}
         a increment {{"key":"x","block":"B1"}} null
@@ -211,7 +211,7 @@ fn foreign_values_wrap_the_sum_and_go_with_the_next_bump() {
 }
 
 #[test]
-fn equal_content_is_the_same_block_under_its_first_name() {
+fn identical_block_keeps_its_first_name() {
     conforms(&format!(
         r#"a start {{{G1}}} null
         a increment {{"key":"x","block":"B1"}} null
@@ -231,7 +231,7 @@ fn equal_content_is_the_same_block_under_its_first_name() {
 }
 
 #[test]
-fn an_announced_block_nobody_has_leaves_no_trace() {
+fn unavailable_announced_block_changes_nothing() {
     conforms(&format!(
         r#"{}
         a increment {{"key":"x","block":"B1"}} null
@@ -245,7 +245,7 @@ fn an_announced_block_nobody_has_leaves_no_trace() {
 }
 
 #[test]
-fn an_unused_block_name_is_unusable_at_its_step_unless_a_divergence_comes_first() {
+fn unknown_block_name_is_unusable_unless_a_divergence_precedes_it() {
     let steps = format!(
         r#"{}
         a increment {{"key":"x","block":"B1","fault":"write"}} !write_failed

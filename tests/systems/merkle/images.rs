@@ -135,7 +135,7 @@ fn hash_covers_every_part_of_an_image() {
 }
 
 #[test]
-fn memory_hands_a_stopped_image_to_the_next_process_unless_it_is_stale() {
+fn memory_backend_reuses_a_stopped_image_unless_it_is_stale() {
     fn exercise(mut memory: impl Backend<Disk<Bytes>, Write<Bytes>, Error = Infallible>) {
         assert!(memory.stopped(image(&[block(1)])));
         assert_eq!(memory.load(), Ok(image(&[block(1)])));
@@ -182,7 +182,7 @@ fn exchange(
 }
 
 #[test]
-fn exchange_marks_the_image_before_its_first_write_and_clears_it_once() {
+fn exchange_sets_dirty_before_writing_and_clears_it_once() {
     for (writes, input) in [
         (vec![], Input::Announced(vec![1])),
         (vec![block(1)], Input::Announced(vec![1])),

@@ -178,7 +178,7 @@ proptest! {
     #![proptest_config(cases(2_000))]
 
     #[test]
-    fn heads_marks_and_announcements_follow_from_the_blocks(steps in steps()) {
+    fn heads_marks_and_announcements_match_the_oracle(steps in steps()) {
         let mut all = Blocks::new();
         let mut stores = vec![Store::new(Disk::default()); REPLICAS];
         let mut expected = vec![Expected::default(); REPLICAS];

@@ -137,13 +137,13 @@ proptest! {
     #![proptest_config(cases(2_000))]
 
     #[test]
-    fn it_says_the_same_and_writes_the_same(steps in steps()) {
+    fn working_set_store_matches_the_full_store(steps in steps()) {
         prop_assert!(run(steps, true));
     }
 }
 
 #[test]
-fn without_its_records_it_goes_wrong() {
+fn working_set_store_diverges_without_loading_records() {
     let mut runner = TestRunner::deterministic();
     let mut drawn = || steps().new_tree(&mut runner).expect("steps").current();
     assert!((0..100).any(|_| !run(drawn(), false)));

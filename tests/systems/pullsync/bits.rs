@@ -19,7 +19,7 @@ fn a_new_vector_has_a_surplus_byte_at_multiples_of_eight() {
 }
 
 #[test]
-fn no_vector_is_empty() {
+fn zero_length_vector_is_rejected() {
     let most = usize::MAX;
     let refused = InvalidLength { length: 0, most };
     assert_eq!(BitVector::new(0), Err(refused));
@@ -35,7 +35,7 @@ fn no_vector_is_empty() {
 }
 
 #[test]
-fn bytes_hold_at_most_eight_bits_each() {
+fn length_beyond_the_byte_count_is_rejected() {
     assert!(BitVector::from_bytes(&[0xff], 8).is_ok());
     let refused = InvalidLength { length: 9, most: 8 };
     assert_eq!(BitVector::from_bytes(&[0xff], 9), Err(refused));
@@ -76,7 +76,7 @@ fn surplus_bits_are_out_of_range() {
 }
 
 #[test]
-fn surplus_bits_are_kept_and_not_looked_at() {
+fn surplus_bits_are_preserved_and_ignored() {
     let mut bits = BitVector::from_bytes(&[0xff, 0xff, 0xa5], 9).expect("24 bits hold 9");
     assert!(bits.ones().eq(0..9));
     (0..9).for_each(|index| bits.unset(index).expect("a bit of it"));
@@ -92,7 +92,7 @@ proptest! {
     #![proptest_config(cases(256))]
 
     #[test]
-    fn it_is_a_list_of_bits(
+    fn bit_vector_matches_a_vec_of_bools(
         length in lengths(),
         changes in prop::collection::vec((0..400_usize, any::<bool>()), 0..80),
     ) {

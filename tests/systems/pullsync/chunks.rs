@@ -32,7 +32,7 @@ fn filled(length: usize) -> Vec<u8> {
 }
 
 #[test]
-fn check_values_of_content_addresses() {
+fn content_addresses_match_test_vectors() {
     let foo = "2387e8e7d8a48c2a9339c97c1dc3461a9a7aa07e994c5cb8b38fd7c1b3e6ea48";
     let (address, data) = chunk::new(b"foo").expect("a payload");
     assert_eq!(address.0, hex(foo));
@@ -48,14 +48,14 @@ fn check_values_of_content_addresses() {
 }
 
 #[test]
-fn check_value_of_a_single_owner_address() {
+fn single_owner_address_matches_its_test_vector() {
     let owner = hex("8d3766440f0d7b949a5e32995d09619a7f86e632");
     let address = "9d453ebb73b2fedaaf44ceddcf7a0aa37f3e3d6453fea5841c31f0ea6d61dc85";
     assert_eq!(soc_address(&[0; 32], &owner).0, hex(address));
 }
 
 #[test]
-fn the_hash_is_the_one_of_before_the_standard() {
+fn hash_is_keccak_not_sha3() {
     let empty = "c5d2460186f7233c927e7db2dcc703c0e500b653ca82273b7bfad8045d85a470";
     assert_eq!(tree::keccak(&[]), hex(empty));
 }
@@ -83,7 +83,7 @@ fn a_payload_has_1_to_4096_bytes() {
 }
 
 #[test]
-fn data_have_8_to_4104_bytes() {
+fn chunk_data_has_8_to_4104_bytes() {
     let short = SizeError::TooShort {
         length: 7,
         least: 8,
@@ -117,7 +117,7 @@ fn the_span_is_not_compared_with_the_payload() {
 
 /// Covers every number of blocks, and thus every size of zero-filled subtree.
 #[test]
-fn addresses_are_those_of_the_whole_tree() {
+fn addresses_match_the_full_tree_hash() {
     for block in 0..=64 {
         for length in [64 * block, 64 * block + 1, 64 * block + 33] {
             let data = with_span(7, &filled(length.min(4096)));
@@ -128,7 +128,7 @@ fn addresses_are_those_of_the_whole_tree() {
 }
 
 #[test]
-fn zeros_at_the_end_keep_the_address() {
+fn trailing_zeros_do_not_change_the_address() {
     for length in [0, 1, 63, 64, 65, 2048, 4095] {
         let mut data = with_span(length as u64, &filled(length));
         let address = chunk::address(&data).expect("data");
@@ -143,7 +143,7 @@ fn zeros_at_the_end_keep_the_address() {
 }
 
 #[test]
-fn every_byte_of_content_counts() {
+fn changing_any_content_byte_changes_the_address() {
     for (length, step) in [(0, 1), (3, 1), (100, 1), (4096, soak(37, 1))] {
         let mut data = with_span(length as u64, &filled(length));
         let address = chunk::address(&data).expect("data").0;
@@ -159,7 +159,7 @@ fn every_byte_of_content_counts() {
 }
 
 #[test]
-fn no_other_address_fits() {
+fn chunk_is_invalid_under_any_other_address() {
     let (address, data) = chunk::new(b"foo").expect("a payload");
     for at in 0..32 {
         let mut other = address.0;
@@ -174,14 +174,14 @@ fn no_other_address_fits() {
 }
 
 #[test]
-fn an_owner_is_known_by_the_usual_name_of_its_key() {
+fn owner_is_the_ethereum_address_of_the_key() {
     let key = hex("4c0883a69102937d6231471b5dbb6204fe5129617082792ae468d01a3f362318");
     let soc = Soc::parse(&Owner::new(key).sign([1; 32], &filled(8))).expect("it was signed");
     assert_eq!(soc.owner, hex("2c7536e3605d9c16a7a3d7b1898e529396a65c23"));
 }
 
 #[test]
-fn what_an_owner_signed_is_valid_also_mirrored() {
+fn signature_is_valid_with_low_and_high_s() {
     let owner = Owner::new([7; 32]);
     for id in 0..8 {
         let wrapped = with_span(11, &filled(11 * usize::from(id)));
@@ -202,7 +202,7 @@ fn what_an_owner_signed_is_valid_also_mirrored() {
 }
 
 #[test]
-fn every_byte_of_a_single_owner_chunk_counts() {
+fn changing_any_byte_invalidates_a_single_owner_chunk() {
     let data = Owner::new([9; 32]).sign([3; 32], &with_span(5, b"hello"));
     let address = Soc::parse(&data).expect("it was signed").address;
     for data in [owned::mirrored(&data), data] {
@@ -237,7 +237,7 @@ fn v_is_27_to_34_and_its_flag_for_compressed_keys_is_ignored() {
 }
 
 #[test]
-fn scalars_lie_between_0_and_the_order() {
+fn signature_scalars_must_be_nonzero_and_below_the_order() {
     let data = Owner::new([9; 32]).sign([3; 32], &with_span(5, b"hello"));
     let order = hex("fffffffffffffffffffffffffffffffebaaedce6af48a03bbfd25e8cd0364141");
     let mut last = order;
@@ -264,7 +264,7 @@ fn scalars_lie_between_0_and_the_order() {
 }
 
 #[test]
-fn a_reduced_x_is_restored() {
+fn signature_with_a_reduced_x_recovers_its_owner() {
     let wrapped = with_span(5, b"hello");
     let (data, owner) = owned::with_reduced_x([3; 32], &wrapped);
     let soc = Soc::parse(&data).expect("it was made so");
@@ -276,7 +276,7 @@ fn a_reduced_x_is_restored() {
 }
 
 #[test]
-fn the_point_at_infinity_is_no_key() {
+fn point_at_infinity_is_an_invalid_signature() {
     let data = owned::without_key([3; 32], &with_span(5, b"hello"));
     assert_eq!(Soc::parse(&data), Err(SocError::InvalidSignature));
 }
@@ -309,14 +309,14 @@ fn a_single_owner_chunk_has_105_to_4201_bytes() {
 }
 
 #[test]
-fn zeros_at_the_end_keep_the_owner() {
+fn trailing_zeros_do_not_change_the_owner() {
     let data = Owner::new([7; 32]).sign([1; 32], &with_span(5, b"hello"));
     let longer = [&data[..], &[0; 100]].concat();
     assert_eq!(Soc::parse(&longer), Soc::parse(&data));
 }
 
 #[test]
-fn the_same_bytes_are_a_chunk_of_either_kind() {
+fn same_bytes_can_be_valid_as_either_chunk_kind() {
     let data = Owner::new([7; 32]).sign([1; 32], &with_span(5, b"hello"));
     let soc = Soc::parse(&data).expect("it was signed").address;
     let cac = chunk::address(&data).expect("data");
@@ -327,7 +327,7 @@ fn the_same_bytes_are_a_chunk_of_either_kind() {
 }
 
 #[test]
-fn proximity_ends_at_31() {
+fn proximity_is_capped_at_31() {
     let zero = Address::default();
     for bit in 0..256 {
         let mut other = zero;
@@ -389,7 +389,7 @@ proptest! {
     #![proptest_config(cases(64))]
 
     #[test]
-    fn addresses_are_those_of_the_whole_tree_for_any_payload(
+    fn addresses_match_the_full_tree_hash_for_any_payload(
         span in any::<u64>(),
         payload in payloads(),
     ) {
@@ -398,12 +398,12 @@ proptest! {
     }
 
     #[test]
-    fn noise_is_no_chunk(address in any::<[u8; 32]>(), data in prop::collection::vec(any::<u8>(), 0..300)) {
+    fn random_bytes_are_an_invalid_chunk(address in any::<[u8; 32]>(), data in prop::collection::vec(any::<u8>(), 0..300)) {
         prop_assert_eq!(kind(&address, &data), Kind::Invalid);
     }
 
     #[test]
-    fn proximity_counts_equal_bits(one in any::<[u8; 32]>(), flipped in any::<[u8; 6]>(), from in 0..27_usize) {
+    fn proximity_counts_equal_leading_bits(one in any::<[u8; 32]>(), flipped in any::<[u8; 6]>(), from in 0..27_usize) {
         let mut other = one;
         std::iter::zip(&mut other[from..], flipped).for_each(|(byte, flips)| *byte ^= flips);
         let bits = |bytes: [u8; 32]| {
@@ -421,7 +421,7 @@ proptest! {
     #![proptest_config(cases(16))]
 
     #[test]
-    fn what_anybody_signs_is_theirs(seed in 1..=u64::MAX, id in any::<[u8; 32]>(), payload in payloads()) {
+    fn signed_chunk_is_valid_for_any_key(seed in 1..=u64::MAX, id in any::<[u8; 32]>(), payload in payloads()) {
         let mut key = [0; 32];
         key[..8].copy_from_slice(&seed.to_be_bytes());
         let owner = Owner::new(key);

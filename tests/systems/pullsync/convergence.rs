@@ -99,7 +99,7 @@ fn faulty_nodes_do_not_converge() {
 }
 
 #[test]
-fn a_cached_copy_does_not_stop_a_chunk_on_its_way() {
+fn cached_copy_does_not_block_propagation() {
     let acts = [
         Act::Put(1, Mode::Cache, 0x21),
         Act::Put(0, Mode::Upload, 0x21),

@@ -348,7 +348,7 @@ fn d19_the_hook_is_called_for_a_page_that_is_discarded() {
 }
 
 #[test]
-fn d20_a_cached_chunk_stops_the_chain() {
+fn d20_cached_chunk_blocks_propagation() {
     // B holds the chunk in its cache and is offered it by A; C pulls from B.
     let chain = |how: Strategies| {
         let mut disk = Disk::new(1, how);
@@ -511,7 +511,7 @@ fn d28_ruid_0_is_cancelled_when_none_was_sent() {
 }
 
 #[test]
-fn d29_one_collected_chunk_keeps_back_the_others() {
+fn d29_one_collected_chunk_suppresses_all_deliveries() {
     let mut disk = holding(&[0x11, 0x12], CORRECT);
     disk.delete(&0x11).unwrap();
     let run = |how| process_want(&disk, &[0x11, 0x12], &[3], &how).unwrap();
@@ -525,7 +525,7 @@ fn d29_one_collected_chunk_keeps_back_the_others() {
 }
 
 #[test]
-fn d30_the_cursor_follows_what_survives() {
+fn d30_cursor_regresses_after_a_deletion() {
     let deleted = |how| {
         let mut disk = holding(&[0x11, 0x12, 0x13], how);
         disk.delete(&0x13).unwrap();
@@ -580,7 +580,7 @@ fn d31_a_failing_iteration_completes_the_page() {
 }
 
 #[test]
-fn d33_a_second_close_ends_the_node() {
+fn d33_second_close_halts_the_node() {
     let run = |how| {
         let mut node = Pulling::known(how);
         node.step(Input::Close);
@@ -597,7 +597,7 @@ fn d33_a_second_close_ends_the_node() {
 }
 
 #[test]
-fn d43_a_page_is_sealed_of_which_a_part_arrived() {
+fn d43_partially_received_page_is_sealed() {
     let run = |how| {
         let (mut node, _) = Pulling::halfway(how);
         let outputs = node.ended(Reason::Eof);
@@ -616,7 +616,7 @@ fn d43_a_page_is_sealed_of_which_a_part_arrived() {
 }
 
 #[test]
-fn d45_the_prefix_of_bin_1_also_meets_10_to_19() {
+fn d45_bin_1_prefix_also_matches_bins_10_to_19() {
     let full = |how| {
         let mut disk: Disk<Small> = Disk::new(1, how);
         for bin in [1, 2, 10, 19, 20, 31] {

@@ -168,7 +168,7 @@ proptest! {
     #![proptest_config(cases(2_000))]
 
     #[test]
-    fn no_number_counts_as_dealt_with_that_stands_for_another_chunk(
+    fn sealed_ids_never_refer_to_a_different_chunk(
         acts in prop::collection::vec(act(), 1..40)
     ) {
         runs(&acts, Strategies::CORRECT)?;
@@ -176,7 +176,7 @@ proptest! {
 }
 
 #[test]
-fn without_epochs_a_store_that_was_filled_again_hides_its_chunks() {
+fn without_epochs_a_refilled_store_hides_its_chunks() {
     let acts = [
         Act::Put,
         Act::Connect(1),
@@ -215,7 +215,7 @@ fn resets(met: Option<u64>, epochs: &[Epoch]) -> bool {
 }
 
 #[test]
-fn the_epoch_that_followed_says_what_is_the_same() {
+fn following_epoch_determines_whether_intervals_reset() {
     let all = [epoch(7, 0), epoch(8, 5), epoch(9, 4)];
     assert!(!resets(Some(9), &all), "it goes on");
     assert!(resets(Some(8), &all), "only four of its numbers are there");
@@ -251,7 +251,7 @@ fn a_store_keeps_its_latest_epochs() {
 
 /// Checks the exact bytes that an earlier release sends and reads.
 #[test]
-fn an_earlier_release_skips_epochs_and_names_none() {
+fn ack_with_epochs_is_compatible_with_the_earlier_release() {
     let cursors = vec![3, 0, 300];
     let epochs = vec![epoch(300, 2), epoch(1, 0)];
     let earlier: &[u8] = b"\x0a\x04\x03\x00\xac\x02";

@@ -75,7 +75,7 @@ fn an_exchange_begins_with_ruid_and_range() {
 }
 
 #[test]
-fn the_topmost_lies_in_the_range_and_is_not_the_largest() {
+fn topmost_must_be_in_range_and_below_the_maximum() {
     for (from, to) in [(10, 20), (1, MAX), (MAX, MAX), (0, 3)] {
         for topmost in [0, 1, 3, 9, 10, 15, 20, 21, 1000, MAX - 1, MAX] {
             let refused = ExchangeError::TopmostOutOfRange { topmost, from, to };
@@ -104,7 +104,7 @@ fn an_empty_offer_completes_the_exchange_without_a_want() {
 }
 
 #[test]
-fn a_zero_hash_is_refused_before_the_store_is_asked() {
+fn zero_hash_is_rejected_before_the_store_lookup() {
     let mut exchange = open(1, 9);
     let hashes = [0x11, 0x12, 0, 0x13, 0];
     let answer = exchange.offer(9, &hashes, |_| unreachable!(), &CORRECT);
@@ -113,7 +113,7 @@ fn a_zero_hash_is_refused_before_the_store_is_asked() {
 }
 
 #[test]
-fn what_is_in_the_pull_index_is_not_wanted() {
+fn indexed_chunks_are_not_wanted() {
     let mut disk = holding(&[0x12], CORRECT);
     disk.put(Mode::Cache, &[chunk(0x13)]).unwrap();
     let mut exchange = open(1, 9);
@@ -126,7 +126,7 @@ fn what_is_in_the_pull_index_is_not_wanted() {
 }
 
 #[test]
-fn the_bits_are_as_many_as_the_hashes() {
+fn want_has_one_bit_per_offered_hash() {
     for length in 1u8..20 {
         let hashes: Vec<u8> = (1..=length).collect();
         let answer = open(1, 99).offer(50, &hashes, has_none, &CORRECT);
@@ -137,7 +137,7 @@ fn the_bits_are_as_many_as_the_hashes() {
 }
 
 #[test]
-fn a_want_without_bits_is_sent_and_completes_the_exchange() {
+fn all_zero_want_is_sent_and_completes_the_exchange() {
     let mut exchange = open(1, 9);
     let answer = exchange.offer(9, &[0x11, 0x12], |_| Ok(true), &CORRECT);
     let answer = answer.unwrap();
@@ -147,7 +147,7 @@ fn a_want_without_bits_is_sent_and_completes_the_exchange() {
 }
 
 #[test]
-fn a_hash_that_occurs_again_is_wanted_once() {
+fn duplicate_hash_is_wanted_once() {
     let mut exchange = open(1, 9);
     let hashes = [0x11, 0x12, 0x11, 0x13, 0x12];
     let answer = exchange.offer(9, &hashes, has_none, &CORRECT).unwrap();
@@ -185,7 +185,7 @@ fn deliveries_complete_the_exchange_in_any_order() {
 }
 
 #[test]
-fn what_was_not_asked_for_is_fatal() {
+fn unsolicited_chunk_is_fatal() {
     for strange in [chunk(0x12), chunk(0), unstamped(0x12), invalid(0x12)] {
         let mut exchange = offered(&[0x11]);
         let taken = take(&mut exchange, strange);
@@ -223,7 +223,7 @@ fn an_invalid_chunk_is_fatal_and_nothing_is_kept() {
 }
 
 #[test]
-fn a_chunk_with_a_bad_stamp_is_left_out_wherever_it_stands() {
+fn chunk_with_a_bad_stamp_is_skipped_at_any_position() {
     let hashes = [0x11, 0x12, 0x13];
     for bad in hashes {
         let mut exchange = offered(&hashes);
@@ -250,7 +250,7 @@ fn a_chunk_with_a_bad_stamp_is_left_out_wherever_it_stands() {
 }
 
 #[test]
-fn a_page_of_which_everything_is_rejected_succeeds() {
+fn page_with_only_rejected_chunks_succeeds() {
     let mut exchange = offered(&[0x11]);
     let taken = take(&mut exchange, unstamped(0x11)).unwrap();
     let complete = Complete {
@@ -262,7 +262,7 @@ fn a_page_of_which_everything_is_rejected_succeeds() {
 }
 
 #[test]
-fn the_stamp_is_looked_at_before_the_content() {
+fn stamp_is_checked_before_content() {
     let mut exchange = offered(&[0x11, 0x12]);
     let both = Chunk {
         stamp: false,
@@ -273,7 +273,7 @@ fn the_stamp_is_looked_at_before_the_content() {
 }
 
 #[test]
-fn a_broken_exchange_leaves_what_arrived() {
+fn broken_exchange_returns_received_chunks() {
     let mut exchange = offered(&[0x11, 0x12, 0x13, 0x14]);
     take(&mut exchange, chunk(0x13)).unwrap();
     take(&mut exchange, unstamped(0x11)).unwrap();
@@ -290,7 +290,7 @@ fn a_broken_exchange_leaves_what_arrived() {
 }
 
 #[test]
-fn an_exchange_that_breaks_early_leaves_nothing() {
+fn exchange_broken_before_an_offer_returns_nothing() {
     let nothing = Broken {
         kept: vec![],
         rejected: vec![],
@@ -322,7 +322,7 @@ fn a_message_out_of_turn_ends_the_exchange() {
 }
 
 #[test]
-fn real_chunks_are_known_by_their_bytes() {
+fn exchange_validates_real_chunks_and_stamps() {
     let batch = [5; 32];
     let verifier = Batches(std::sync::Arc::new([batch].into()));
     let stamp = |first: u8| Bytes::from([&[first; 32][..], &[0; 65]].concat());
@@ -440,7 +440,7 @@ proptest! {
     }
 
     #[test]
-    fn an_exchange_comes_to_what_the_rules_say(
+    fn exchange_outcome_matches_the_oracle(
         hashes in some_hashes(), order in select(vec![false, true]), coming in some_coming()
     ) {
         let mut exchange = open(1, 9);
@@ -459,7 +459,7 @@ proptest! {
     }
 
     #[test]
-    fn arbitrary_deliveries_come_to_what_the_rules_say(hashes in some_hashes(), coming in some_coming()) {
+    fn arbitrary_deliveries_match_the_oracle(hashes in some_hashes(), coming in some_coming()) {
         let mut exchange = open(1, 9);
         exchange.offer(9, &hashes, has_none, &CORRECT).unwrap();
         let wanted = hashes.iter().copied().collect();

@@ -238,7 +238,7 @@ fn sealed(outputs: &[Output<Net>]) -> Vec<String> {
 }
 
 #[test]
-fn cursors_are_fetched_and_ranges_asked_for() {
+fn node_fetches_cursors_then_requests_ranges() {
     let mut rig = Rig::new(CORRECT);
     assert_eq!(rig.change(2, &[1]), [open(1, Purpose::Fetch)]);
     assert_eq!(rig.change(2, &[1]), [], "the fetch is under way");
@@ -259,7 +259,7 @@ fn cursors_are_fetched_and_ranges_asked_for() {
 }
 
 #[test]
-fn a_page_is_stored_then_sealed_then_the_worker_goes_on() {
+fn page_is_stored_then_sealed_before_the_next_request() {
     let (mut rig, stream) = Rig::pulling(CORRECT);
     let outputs = rig.message(stream, offer(2, &[0x21, 0x22]));
     assert_eq!(outputs, [send(stream, want(0b11))]);
@@ -340,7 +340,7 @@ fn a_put_is_durable_before_it_is_offered() {
 }
 
 #[test]
-fn the_idle_timer_offers_what_is_there() {
+fn idle_timer_offers_a_partial_page() {
     let (mut rig, stream) = Rig::waiting(CORRECT);
     assert_eq!(rig.step(Input::Idle { stream }), []);
     rig.put(0x21);
@@ -357,7 +357,7 @@ fn the_idle_timer_offers_what_is_there() {
 }
 
 #[test]
-fn a_want_that_came_early_is_answered_after_the_offer() {
+fn early_want_is_answered_after_the_offer() {
     let (mut rig, stream) = Rig::waiting(CORRECT);
     assert_eq!(rig.message(stream, want(0b11)), []);
     assert_eq!(rig.state.node().expects(&stream), None);
@@ -370,7 +370,7 @@ fn a_want_that_came_early_is_answered_after_the_offer() {
 }
 
 #[test]
-fn what_is_pulled_is_offered_to_who_waits_for_it() {
+fn pulled_chunks_are_synced_then_offered_to_waiting_handlers() {
     let (mut rig, waiter) = Rig::waiting(CORRECT);
     rig.change(2, &[3]);
     rig.cursor(3, 2);
@@ -386,7 +386,7 @@ fn what_is_pulled_is_offered_to_who_waits_for_it() {
 }
 
 #[test]
-fn a_broken_stream_leaves_its_part_unsealed() {
+fn broken_stream_stores_its_partial_page_unsealed() {
     for reason in [
         Reason::Eof,
         Reason::Timeout,
@@ -454,7 +454,7 @@ fn a_message_that_is_not_expected_ends_its_stream() {
 }
 
 #[test]
-fn handlers_that_cannot_go_on_reset_their_streams() {
+fn invalid_request_resets_the_handler_stream() {
     let mut rig = Rig::new(CORRECT);
     rig.put(0x21);
     for (bin, from, to) in [(32, 1, 2), (2, 3, 2), (2, 0, 0)] {
@@ -560,7 +560,7 @@ fn request_that_finds_part_of_a_page_arms_the_idle_timer() {
 }
 
 #[test]
-fn waiting_handler_outlives_only_an_orderly_end_after_its_want() {
+fn waiting_handler_survives_only_eof_after_its_want() {
     for (has_want, reason, outlives) in [
         (true, Reason::Eof, true),
         (true, Reason::Reset, false),
@@ -590,7 +590,7 @@ fn finished_streams_and_consumed_cancels_leave_no_state() {
 }
 
 #[test]
-fn cancels_end_handlers_whichever_comes_first() {
+fn cancel_ends_a_handler_in_either_arrival_order() {
     let (mut rig, stream) = Rig::waiting(CORRECT);
     let cancel = rig.accepted(Protocol::Cancel);
     let expected = [Output::Reset { stream }, Output::Finish { stream: cancel }];
@@ -615,7 +615,7 @@ fn a_handler_is_replaced_by_another_with_its_ruid() {
 }
 
 #[test]
-fn a_stopped_worker_leaves_its_part_and_is_not_started_again() {
+fn stopped_worker_stores_its_partial_page_and_is_not_restarted() {
     let (mut rig, stream) = Rig::delivering(CORRECT);
     let outputs = rig.change(3, &[1]);
     let stopped = exchanged(hist(1, 3), &[0x22], Err(Failure::Stopped));
@@ -633,7 +633,7 @@ fn a_stopped_worker_leaves_its_part_and_is_not_started_again() {
 }
 
 #[test]
-fn a_dropped_peer_takes_its_fetch_along() {
+fn dropping_a_peer_cancels_its_cursor_fetch() {
     let mut rig = Rig::new(CORRECT);
     rig.change(2, &[1]);
     let (stream, _) = rig.opened(1, Purpose::Fetch);
@@ -645,7 +645,7 @@ fn a_dropped_peer_takes_its_fetch_along() {
 }
 
 #[test]
-fn a_fetch_that_fails_is_tried_again_at_the_next_change() {
+fn failed_fetch_is_retried_at_the_next_change() {
     let mut rig = Rig::new(CORRECT);
     let again = |rig: &mut Rig| {
         assert!(rig.state.node().has_retries());
@@ -668,7 +668,7 @@ fn a_fetch_that_fails_is_tried_again_at_the_next_change() {
 }
 
 #[test]
-fn nothing_is_said_to_a_peer_that_is_gone() {
+fn nothing_is_sent_to_a_disconnected_peer() {
     let (mut rig, stream) = Rig::delivering(CORRECT);
     let waiter = rig.accepted(Protocol::Pullsync);
     rig.message(waiter, Message::Ruid { ruid: 4 });
@@ -699,7 +699,7 @@ fn nothing_is_said_to_a_peer_that_is_gone() {
 }
 
 #[test]
-fn a_closed_node_only_tells_its_cursors() {
+fn closed_node_serves_only_cursors() {
     let (mut rig, stream) = Rig::delivering(CORRECT);
     let waiter = rig.accepted(Protocol::Pullsync);
     rig.message(waiter, Message::Ruid { ruid: 4 });
@@ -736,7 +736,7 @@ fn a_fetch_of_cursors_ends_when_the_node_closes() {
 }
 
 #[test]
-fn d18_a_put_that_fails_is_the_error_of_the_exchange() {
+fn d18_failed_put_is_the_exchange_error() {
     for put_error in [PutError::Reported, PutError::Hidden] {
         let (mut rig, stream) = Rig::delivering(Strategies {
             put_error,
@@ -759,7 +759,7 @@ fn d18_a_put_that_fails_is_the_error_of_the_exchange() {
 }
 
 #[test]
-fn d19_the_hook_is_called_for_what_was_stored() {
+fn d19_hook_is_called_only_for_stored_chunks() {
     for hook in [Hook::AfterPut, Hook::BeforePut] {
         let (mut rig, stream) = Rig::pulling(Strategies { hook, ..CORRECT });
         rig.message(stream, offer(3, &[0x21, 0x22]));
@@ -897,7 +897,7 @@ fn d39_a_silent_peer_does_not_stall_the_fetches_of_others() {
 }
 
 #[test]
-fn d41_eviction_deletes_the_sets_that_vouch_for_it() {
+fn d41_eviction_deletes_the_covering_interval_sets() {
     for eviction in [Eviction::Reset, Eviction::Kept] {
         let mut rig = Rig::new(Strategies {
             eviction,
@@ -947,7 +947,7 @@ fn d41_a_smaller_depth_deletes_the_sets_of_lower_bins() {
 }
 
 #[test]
-fn d43_a_part_of_a_page_is_not_sealed() {
+fn d43_partial_page_is_not_sealed() {
     for (partial, seals) in [
         (Partial::Unsealed, vec![]),
         (Partial::Sealed, vec!["1;1,3"]),
@@ -962,7 +962,7 @@ fn d43_a_part_of_a_page_is_not_sealed() {
 }
 
 #[test]
-fn an_eviction_keeps_the_part_that_came_but_not_what_is_evicted() {
+fn eviction_keeps_received_chunks_except_evicted_ones() {
     let (mut rig, _) = Rig::delivering(CORRECT);
     rig.message((0, 2), delivery(0x21));
     let addresses = vec![0x21];

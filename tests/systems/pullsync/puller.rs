@@ -107,7 +107,7 @@ fn near_peers_are_tracked_and_their_cursors_fetched_in_order() {
 }
 
 #[test]
-fn bins_from_the_depth_on_are_started_but_never_the_first() {
+fn workers_start_for_bins_from_the_depth_except_bin_0() {
     let (_, starts) = Rig::tracking(CORRECT);
     let bin_2 = [start(2, Hist, 1, 5), start(2, Live, 6, MAX)];
     let bin_3 = [start(3, Hist, 1, 9), start(3, Live, 10, MAX)];
@@ -128,7 +128,7 @@ fn bins_from_the_depth_on_are_started_but_never_the_first() {
 }
 
 #[test]
-fn a_worker_with_nothing_to_ask_for_counts_as_finished() {
+fn worker_with_an_empty_range_is_finished() {
     let mut rig = Rig::new(CORRECT);
     rig.change(2, &[(7, 2)]);
     rig.sealed(7, 3, &[(1, 9)]);
@@ -142,7 +142,7 @@ fn a_worker_with_nothing_to_ask_for_counts_as_finished() {
 }
 
 #[test]
-fn a_cursor_that_is_the_largest_number_leaves_nothing_above_it() {
+fn maximum_cursor_starts_no_live_worker() {
     let mut rig = Rig::new(CORRECT);
     rig.change(3, &[(7, 3)]);
     assert_eq!(rig.cursors(7, &[0, 0, 0, MAX]), [start(3, Hist, 1, MAX)]);
@@ -150,7 +150,7 @@ fn a_cursor_that_is_the_largest_number_leaves_nothing_above_it() {
 }
 
 #[test]
-fn d42_workers_start_at_what_is_missing() {
+fn d42_workers_start_at_the_first_missing_id() {
     let missing = [start(3, Hist, 4, 5), start(3, Live, 12, MAX)];
     let by_cursor = [start(3, Hist, 4, 9), start(3, Live, 10, MAX)];
     for (ranges, expected) in [(Ranges::Missing, missing), (Ranges::ByCursor, by_cursor)] {
@@ -165,7 +165,7 @@ fn d42_workers_start_at_what_is_missing() {
 }
 
 #[test]
-fn a_greater_depth_stops_bins_and_a_smaller_one_starts_them_anew() {
+fn depth_increase_stops_bins_and_decrease_restarts_them() {
     let (mut rig, _) = Rig::tracking(CORRECT);
     let changed = rig.change(3, &[(7, 3)]);
     assert_eq!((changed.stop, changed.start), (vec![(7, 2)], vec![]));
@@ -231,7 +231,7 @@ fn d38_a_list_of_the_wrong_length_is_fetched_again() {
 }
 
 #[test]
-fn cursors_that_nobody_waits_for_lead_to_nothing() {
+fn unexpected_cursors_are_ignored() {
     let (mut rig, _) = Rig::tracking(CORRECT);
     let lists: [(u8, Option<&[u64]>); 4] = [
         (7, Some(&[50; 4])),
@@ -256,7 +256,7 @@ fn cursors_that_nobody_waits_for_lead_to_nothing() {
 }
 
 #[test]
-fn d36_a_worker_that_failed_is_started_again_by_any_change() {
+fn d36_failed_worker_restarts_on_any_change() {
     for failed_worker in [FailedWorker::StartedAgain, FailedWorker::LeftAlone] {
         let (mut rig, _) = Rig::tracking(Strategies {
             failed_worker,
@@ -280,7 +280,7 @@ fn d36_a_worker_that_failed_is_started_again_by_any_change() {
 }
 
 #[test]
-fn d44_a_live_worker_that_failed_goes_on_where_it_was() {
+fn d44_failed_live_worker_resumes_at_its_position() {
     for (live_retry, from) in [(LiveRetry::Missing, 10), (LiveRetry::One, 1)] {
         let (mut rig, _) = Rig::tracking(Strategies {
             live_retry,
@@ -292,7 +292,7 @@ fn d44_a_live_worker_that_failed_goes_on_where_it_was() {
 }
 
 #[test]
-fn the_outcome_of_a_worker_is_recorded_whatever_its_state_was() {
+fn worker_outcome_is_recorded_in_any_state() {
     let (mut rig, _) = Rig::tracking(CORRECT);
     for (outcome, state) in [
         (Outcome::Finished, WorkerState::Finished),
@@ -349,7 +349,7 @@ fn d40_sets_of_a_peer_that_lost_its_database_are_deleted() {
 }
 
 #[test]
-fn d45_a_bin_is_not_taken_for_those_whose_number_begins_like_it() {
+fn d45_bin_reset_does_not_match_bins_by_prefix() {
     for (keys_of_bins, stays) in [(KeysOfBins::Whole, true), (KeysOfBins::Prefix, false)] {
         let how = Strategies {
             keys_of_bins,
@@ -424,7 +424,7 @@ fn ranges_follow_the_gaps_of_the_set() {
 }
 
 #[test]
-fn a_seal_adds_up_to_the_topmost() {
+fn seal_adds_the_range_up_to_topmost() {
     let mut rig = Rig::new(CORRECT);
     let mut seal = |from, topmost| {
         let sealed = seal(&mut rig.disk, &7, 2, from, topmost, &CORRECT);
@@ -441,7 +441,7 @@ fn a_seal_adds_up_to_the_topmost() {
 }
 
 #[test]
-fn d16_the_largest_number_is_sealed_by_the_ancestor() {
+fn d16_max_allowed_variant_seals_the_maximum_id() {
     let topmost = Topmost::MaxAllowed;
     let how = Strategies { topmost, ..CORRECT };
     let mut rig = Rig::new(how);
@@ -450,7 +450,7 @@ fn d16_the_largest_number_is_sealed_by_the_ancestor() {
 }
 
 #[test]
-fn a_worker_goes_on_behind_what_it_sealed() {
+fn worker_continues_after_its_sealed_range() {
     for (ranges, live) in [
         (Ranges::Missing, range(15, MAX)),
         (Ranges::ByCursor, range(13, MAX)),
@@ -465,7 +465,7 @@ fn a_worker_goes_on_behind_what_it_sealed() {
 }
 
 #[test]
-fn a_restart_begins_all_active_bins_anew() {
+fn restart_restarts_all_active_bins() {
     let (mut rig, started) = Rig::tracking(CORRECT);
     rig.puller.worker_done(7, 2, Hist, Outcome::Finished);
     rig.puller.worker_done(7, 3, Live, Outcome::Failed);

@@ -94,7 +94,7 @@ fn a_handler_offers_delivers_and_unregisters() {
 }
 
 #[test]
-fn a_page_is_limited() {
+fn offer_is_limited_to_the_page_size() {
     let disk = holding(&[0x11, 0x12, 0x13], CORRECT);
     let mut server = server();
     server.open(A, 7, 5).unwrap();
@@ -117,7 +117,7 @@ fn an_empty_page_finishes_the_handler() {
 }
 
 #[test]
-fn a_waiting_handler_looks_again() {
+fn waiting_handler_rescans_on_poll() {
     let mut disk = two();
     let mut server = server();
     server.open(A, 7, 5).unwrap();
@@ -190,7 +190,7 @@ fn a_want_for_no_hashes_is_refused() {
 }
 
 #[test]
-fn what_vanished_since_the_offer_is_left_out() {
+fn chunks_deleted_since_the_offer_are_reported_missing() {
     let mut disk = two();
     disk.put(Mode::Cache, &[chunk(0x13)]).unwrap();
     disk.delete(&0x11).unwrap();
@@ -302,7 +302,7 @@ fn a_handler_whose_stream_broke_is_finished() {
 }
 
 #[test]
-fn a_cancelled_handler_fails_canceled_until_it_is_forgotten() {
+fn cancelled_handler_returns_canceled_until_forgotten() {
     let disk = two();
     let mut server = busy(&disk);
     assert_eq!(server.cancel(7, 1), ended(A));
@@ -345,7 +345,7 @@ fn a_handler_of_the_same_key_is_cancelled_and_replaced() {
 }
 
 #[test]
-fn equal_ruids_of_two_peers_do_not_meet() {
+fn equal_ruids_of_two_peers_do_not_collide() {
     let mut server = server();
     assert_eq!(server.open(A, 7, 5), Ok(OPENED));
     assert_eq!(server.open(C, 8, 5), Ok(OPENED));
@@ -374,7 +374,7 @@ fn a_cancel_that_overtook_its_handler_cancels_it() {
 }
 
 #[test]
-fn the_oldest_pending_cancel_gives_way() {
+fn oldest_pending_cancel_is_evicted() {
     let mut server = server();
     for ruid in [1, 2, 1, 3, 3] {
         assert_eq!(server.cancel(7, ruid), NOTED);
@@ -386,7 +386,7 @@ fn the_oldest_pending_cancel_gives_way() {
 }
 
 #[test]
-fn without_room_no_cancel_is_pending() {
+fn zero_capacity_keeps_no_pending_cancels() {
     let mut server: Server<Small> = Server::new(2, 0, CORRECT);
     assert!(!server.cancel(7, 1).pending);
     assert!(server.pending(&7).is_empty());
@@ -394,7 +394,7 @@ fn without_room_no_cancel_is_pending() {
 }
 
 #[test]
-fn a_peer_that_is_gone_leaves_nothing() {
+fn peer_disconnect_clears_its_handlers_and_cancels() {
     let disk = two();
     let mut server = busy(&disk);
     server.open((7, 3), 7, 0).unwrap();
@@ -427,7 +427,7 @@ fn a_close_cancels_everything_and_refuses_handlers() {
 }
 
 #[test]
-fn a_cancel_after_the_close_is_noted_to_no_effect() {
+fn cancel_after_close_has_no_effect() {
     let mut server = server();
     server.close();
     assert_eq!(server.cancel(7, 5), NOTED);
@@ -451,7 +451,7 @@ fn a_want_that_comes_early_is_kept() {
 }
 
 #[test]
-fn a_want_is_early_while_waiting_too() {
+fn want_is_kept_as_early_while_the_handler_waits() {
     let disk = two();
     let mut server = busy(&disk);
     for name in [B, C, (9, 9)] {
@@ -660,7 +660,7 @@ proptest! {
     #![proptest_config(cases(500))]
 
     #[test]
-    fn exactly_running_handlers_are_registered_and_cancels_stay_with_their_peer(
+    fn only_running_handlers_are_registered_and_cancels_are_per_peer(
         acts in prop::collection::vec(some_act(), 0..60)
     ) {
         let mut watched = Watched::new();

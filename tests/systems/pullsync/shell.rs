@@ -45,7 +45,7 @@ fn serve(
 }
 
 #[test]
-fn every_handler_ends_that_is_cancelled_once() {
+fn every_cancelled_handler_terminates() {
     let rounds = u32::try_from(soak(60, 100)).expect("fewer than may be pending");
     let (shell, driver) = node(2, 0, CORE, SHELL);
     drop(driver);
@@ -78,7 +78,7 @@ fn every_handler_ends_that_is_cancelled_once() {
 }
 
 #[test]
-fn a_close_ends_all_routines_and_lets_none_in() {
+fn close_ends_all_routines_and_rejects_new_ones() {
     let (shell, mut driver) = node(1, 0, CORE, SHELL);
     let each = u32::try_from(soak(8, 100)).expect("not many");
     thread::scope(|scope| {
@@ -129,7 +129,7 @@ fn a_close_ends_all_routines_and_lets_none_in() {
 
 /// The stream's writer is done, and its reader only waits for the peer to close.
 #[test]
-fn an_end_stops_the_reader_of_a_finished_stream() {
+fn shutdown_stops_the_reader_of_a_finished_stream() {
     let (shell, _driver) = node(1, 0, CORE, SHELL);
     let stream = shell.accepted(1, (1, 0), Protocol::Cursors);
     let (mut reader, mut writer) = stream.expect("the node is open");
@@ -197,7 +197,7 @@ fn drive(
 }
 
 #[test]
-fn a_puller_gets_all_chunks_that_come_meanwhile() {
+fn puller_receives_chunks_added_concurrently() {
     const SERVER: u8 = 1;
     let (server, _) = node(2, 5, CORE, SHELL);
     let (puller, driver) = node(2, 0, CORE, SHELL);

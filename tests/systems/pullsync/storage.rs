@@ -146,7 +146,7 @@ proptest! {
     #![proptest_config(cases(24))]
 
     #[test]
-    fn the_database_answers_as_the_disk_of_models_does(calls in vec(call(), 1..60)) {
+    fn database_matches_the_model_disk(calls in vec(call(), 1..60)) {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("chunks.redb");
         let mut database = open(&file);
@@ -192,7 +192,7 @@ fn small(last: u8) -> Chunk<Real> {
 }
 
 #[test]
-fn a_crash_takes_no_put_and_at_most_the_seals_after_the_last_one() {
+fn crash_keeps_puts_and_loses_at_most_later_seals() {
     let folder = tempfile::tempdir().expect("a folder");
     let (file, left) = (folder.path().join("one"), folder.path().join("other"));
     let mut store = open(&file);
@@ -230,7 +230,7 @@ fn a_crash_takes_no_put_and_at_most_the_seals_after_the_last_one() {
 
 /// Removing the tables that were added later gives a file of the first release.
 #[test]
-fn a_store_of_the_first_release_is_opened_whole_and_has_epochs_from_then_on() {
+fn first_release_store_opens_and_gains_epochs() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("chunks.redb");
     let peer = Address([1; 32]);
@@ -300,7 +300,7 @@ fn sets_are_deleted_when_more_batches_are_accepted() {
 }
 
 #[test]
-fn a_store_is_that_of_one_node_and_of_one_process() {
+fn store_rejects_a_second_process_and_another_overlay() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("chunks.redb");
     let mut store = open(&file);
@@ -315,7 +315,7 @@ fn a_store_is_that_of_one_node_and_of_one_process() {
 }
 
 #[test]
-fn a_storage_that_failed_to_write_does_nothing_more_and_says_why() {
+fn write_failure_stops_the_store_and_is_reported() {
     let storage = failing::Memory::default();
     let mut store = ChunkStore::with_backend("memory", storage.clone(), OVERLAY, CACHE)
         .expect("nothing fails yet");

@@ -118,7 +118,7 @@ fn a_cached_chunk_is_held_and_not_in_the_pull_index() {
 }
 
 #[test]
-fn a_cached_chunk_is_promoted_with_the_data_given_then() {
+fn promoting_a_cached_chunk_stores_the_new_data() {
     for mode in [Mode::Upload, Mode::Sync] {
         let mut disk = Disk::new(1, CORRECT);
         disk.put(Mode::Cache, &[invalid(0x11)]).unwrap();
@@ -144,7 +144,7 @@ fn a_deleted_chunk_leaves_a_hole() {
 }
 
 #[test]
-fn a_delete_says_whether_there_was_anything() {
+fn delete_reports_whether_the_chunk_existed() {
     let mut disk = Disk::new(1, CORRECT);
     assert!(!disk.delete(&0x11).unwrap());
     disk.put(Mode::Cache, &[chunk(0x11)]).unwrap();
@@ -199,7 +199,7 @@ fn interval_sets_are_kept_by_peer_and_bin() {
 }
 
 #[test]
-fn a_reset_deletes_what_peer_and_bound_say() {
+fn reset_deletes_sets_by_peer_and_bin_bound() {
     let mut full = Disk::<Small>::new(1, CORRECT);
     for (peer, bin) in [(7, 1), (7, 2), (7, 10), (8, 1), (8, 31)] {
         full.set_intervals(&peer, bin, &IntervalSet::new(1))
@@ -221,7 +221,7 @@ fn a_reset_deletes_what_peer_and_bound_say() {
 }
 
 #[test]
-fn a_key_is_the_overlay_in_hex_and_the_bin() {
+fn interval_key_is_hex_overlay_and_bin() {
     let mut peer = [0xa0; 32];
     peer[31] = 0x0f;
     let hex = format!("{}0f", "a0".repeat(31));
@@ -257,7 +257,7 @@ fn the_bin_is_checked_before_the_range() {
 }
 
 #[test]
-fn from_0_is_from_1() {
+fn range_from_0_equals_range_from_1() {
     let disk = holding(&[0x11, 0x12], CORRECT);
     for idle in [false, true] {
         assert_eq!(page(&disk, (0, 2), 9, idle), complete(2, &[0x11, 0x12]));
@@ -276,7 +276,7 @@ fn a_full_page_ends_at_its_last_entry() {
 }
 
 #[test]
-fn a_closed_range_is_complete_however_few_survive() {
+fn closed_range_is_complete_despite_deleted_chunks() {
     let mut disk = holding(&[0x11, 0x12, 0x13], CORRECT);
     for address in [0x12, 0x13] {
         disk.delete(&address).unwrap();
@@ -335,7 +335,7 @@ impl Recorder {
 }
 
 #[test]
-fn what_changes_nothing_is_not_noted() {
+fn no_op_calls_record_no_writes() {
     let mut recorder = Recorder::new();
     let both = [chunk(0x11), chunk(0x12)];
     let sizes = [
@@ -361,7 +361,7 @@ fn what_changes_nothing_is_not_noted() {
 }
 
 #[test]
-fn a_failure_on_demand_comes_once_and_changes_nothing() {
+fn injected_failure_occurs_once_and_changes_nothing() {
     let mut recorder = Recorder::new();
     recorder.failing.set(Some(Failing::Put));
     recorder.act(|to| assert!(to.scan(1, 1, 9, 9).is_ok()));
@@ -525,7 +525,7 @@ proptest! {
     #![proptest_config(cases(300))]
 
     #[test]
-    fn a_recorded_disk_agrees_with_the_definition(acts in prop::collection::vec(some_act(), 0..40)) {
+    fn recorded_disk_matches_the_oracle(acts in prop::collection::vec(some_act(), 0..40)) {
         agrees_with_the_definition(&acts);
     }
 
@@ -561,7 +561,7 @@ proptest! {
     }
 
     #[test]
-    fn a_page_holds_what_survives_up_to_its_topmost(
+    fn page_contains_surviving_chunks_up_to_topmost(
         acts in prop::collection::vec(some_act(), 0..30),
         from in 0u64..8, length in prop_oneof![0u64..6, Just(MAX - 8)],
         limit in 1usize..4, idle: bool,

@@ -78,7 +78,7 @@ fn both_sides_open_streams_of_every_kind_and_messages_pass() {
 }
 
 #[test]
-fn a_reset_is_told_from_a_close_and_what_came_before_is_read_first() {
+fn reset_differs_from_close_and_earlier_data_is_read_first() {
     run(async {
         let (one, mut other) = connected(Bounds::default()).await;
         for is_reset in [false, true] {
@@ -125,7 +125,7 @@ fn a_reset_is_told_from_a_close_and_what_came_before_is_read_first() {
 }
 
 #[test]
-fn messages_end_with_what_ended_the_stream() {
+fn receive_reports_why_the_stream_ended() {
     let whole = frame(&Message::Ruid { ruid: 300 }).expect("it is small");
     let cases: [(&[u8], bool, Reason); 5] = [
         (&[], false, Reason::Eof),
@@ -184,7 +184,7 @@ fn a_lost_connection_resets_its_streams_and_opens_no_more() {
 
 /// The peer writes more than the buffers hold.
 #[test]
-fn a_stream_that_is_dropped_holds_nobody_up() {
+fn dropped_stream_does_not_block_the_peer() {
     run(async {
         for is_shut in [false, true] {
             let (mut one, mut other) = connected(Bounds::default()).await;
@@ -213,7 +213,7 @@ fn a_stream_that_is_dropped_holds_nobody_up() {
 }
 
 #[test]
-fn a_connection_that_the_own_side_ends_resets_its_streams() {
+fn locally_closed_connection_resets_its_streams() {
     run(async {
         let (one, mut other) = connected(Bounds::default()).await;
         let (mut reading, _held) = stream(&one, &mut other, Protocol::Pullsync).await;
@@ -238,7 +238,7 @@ fn a_connection_that_the_own_side_ends_resets_its_streams() {
 }
 
 #[test]
-fn every_address_has_its_turn() {
+fn connect_tries_every_address() {
     // A listener with a full backlog does not answer connections.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let silent = (silent.local_addr().expect("it is bound"), silent);
@@ -271,7 +271,7 @@ fn every_address_has_its_turn() {
 }
 
 #[test]
-fn streams_of_a_peer_beyond_the_bound_are_reset_and_own_ones_wait() {
+fn stream_limit_resets_remote_opens_and_blocks_local_ones() {
     run(async {
         let few = Bounds {
             streams: 2,
@@ -333,7 +333,7 @@ fn a_writer_waits_for_a_slow_reader() {
 }
 
 #[test]
-fn strangers_are_turned_away() {
+fn invalid_greeting_or_protocol_is_rejected() {
     run(async {
         let bounds = Bounds {
             patience: Duration::from_millis(50),

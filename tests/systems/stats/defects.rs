@@ -21,7 +21,7 @@ fn t_1_shipped_keys_are_never_found() {
 }
 
 #[test]
-fn t_2_a_failed_read_is_zero() {
+fn t_2_failed_read_returns_zero() {
     conforms(
         "a start crdt=true -> null
          a like tweet=t1 user=u1 -> 1
@@ -60,7 +60,7 @@ fn t_3_before_resynchronisation_a_new_like_is_invisible() {
 }
 
 #[test]
-fn t_4_reordered_puts_leave_the_counter_short() {
+fn t_4_reordered_puts_undercount() {
     conforms(
         "a start crdt=true -> null
          a like tweet=t user=u1 defer=x -> 1
@@ -102,7 +102,7 @@ fn t_6_retweets_are_counted_in_the_reference() {
 }
 
 #[test]
-fn t_7_repeats_count_again() {
+fn t_7_repeated_actions_are_counted_twice() {
     conforms(
         r#"
         a start crdt=true -> null
@@ -147,7 +147,7 @@ fn t_9_delete_reply_trusts_the_given_parent() {
 }
 
 #[test]
-fn t_10_a_retweet_of_an_own_tweet_cannot_be_taken_back_by_its_id() {
+fn t_10_own_retweet_cannot_be_undone_by_its_id() {
     conforms(
         "a start crdt=true -> null
          a retweet tweet=t author=u by=u -> RT:t
@@ -169,7 +169,7 @@ fn t_13_a_put_that_fails_after_the_commit_cannot_be_retried() {
 }
 
 #[test]
-fn t_18_nested_ids_leak() {
+fn t_18_nested_ids_leak_into_counts() {
     conforms(
         "a start crdt=true -> null
          a like tweet=t1 user=u -> 1

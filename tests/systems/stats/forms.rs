@@ -4,7 +4,7 @@ use super::notation::{run, unusable};
 use concord_systems::replay::Outcome;
 
 #[test]
-fn a_wrong_step_is_named() {
+fn malformed_step_is_reported_with_its_field() {
     let table = [
         ("a fly -> null", Some("op")),
         ("d start crdt=true -> null", Some("args.node")),
@@ -67,7 +67,7 @@ fn a_wrong_step_is_named() {
 }
 
 #[test]
-fn a_token_is_given_once_in_a_file() {
+fn token_must_be_unique_in_a_trace() {
     unusable(
         "a view tweet=t defer=x -> null
          b view tweet=t defer=x -> null",
@@ -76,7 +76,7 @@ fn a_token_is_given_once_in_a_file() {
 }
 
 #[test]
-fn a_wrong_header_is_named() {
+fn invalid_header_field_is_reported() {
     let table = [
         ("", "trace"),
         (

@@ -84,7 +84,7 @@ fn t_2_a_failed_read_takes_the_fallback() {
 }
 
 #[test]
-fn t_4_calls_one_at_a_time_keep_their_order() {
+fn t_4_serialized_calls_keep_their_order() {
     let actions = [
         like(0, DEFERRED),
         like(2, Fate::GOOD),
@@ -96,7 +96,7 @@ fn t_4_calls_one_at_a_time_keep_their_order() {
 }
 
 #[test]
-fn t_4_read_modify_write_never_catches_up() {
+fn t_4_read_modify_write_undercounts_permanently() {
     let rmw = |s: &mut Strategies| s.put_value = PutValue::ReadModifyWrite;
     let overlap = [
         like(0, DEFERRED),
@@ -126,7 +126,7 @@ fn t_5_local_history_is_added_until_it_is_published() {
 }
 
 #[test]
-fn t_6_retweet_counters_went_wrong_in_two_ways() {
+fn t_6_retweet_variants_undercount_or_double_count() {
     let actions = [
         retweet(0, 2),
         retweet(0, 3),
@@ -163,28 +163,28 @@ fn t_8_a_like_returns_the_sum() {
 }
 
 #[test]
-fn t_9_the_stored_parent_is_lowered() {
+fn t_9_delete_reply_decrements_the_stored_parent() {
     let stored = |s: &mut Strategies| s.reply_parent = ReplyParent::Stored;
     let actions = [reply(1, 1, 2), delete_reply(1, 3, 2), count(Stat::Replies)];
     differs(stored, &actions, 1, 0);
 }
 
 #[test]
-fn t_10_an_own_retweet_is_taken_back() {
+fn t_10_own_retweet_can_be_undone() {
     let actions = [retweet(2, 2), unretweet(2), count(Stat::Retweets)];
     let plain = |s: &mut Strategies| s.own_retweet = OwnRetweet::Plain;
     differs(plain, &actions, 1, 0);
 }
 
 #[test]
-fn t_12_deleting_a_tweet_takes_the_like_back() {
+fn t_12_deleting_a_tweet_removes_its_like() {
     let actions = [like(2, Fate::GOOD), delete_tweet(2), count(Stat::Likes)];
     let straight = |s: &mut Strategies| s.deletion = Deletion::Straight;
     differs(straight, &actions, 1, 0);
 }
 
 #[test]
-fn t_13_a_repeated_like_puts_what_failed() {
+fn t_13_repeated_like_retries_a_failed_put() {
     let repeatable = |s: &mut Strategies| s.put_failure = PutFailure::Repeatable;
     differs(repeatable, &[like(0, UNSTORED), like(0, Fate::GOOD)], 0, 1);
     let mut logged = Strategies::UPSTREAM;
@@ -196,14 +196,14 @@ fn t_13_a_repeated_like_puts_what_failed() {
 }
 
 #[test]
-fn t_14_every_like_raised_the_entry() {
+fn t_14_repeated_like_variant_increments_the_entry() {
     let raises = |s: &mut Strategies| s.repeated_like = RepeatedLike::RaisesEntry;
     let actions = [like(0, Fate::GOOD), like(0, Fate::GOOD), count(Stat::Likes)];
     differs(raises, &actions, 1, 2);
 }
 
 #[test]
-fn t_17_replies_were_counted_under_the_root() {
+fn t_17_root_variant_counts_replies_under_the_root() {
     let root = |s: &mut Strategies| s.replies_under = RepliesUnder::Root;
     differs(root, &[reply(3, 1, 2), count(Stat::Replies)], 1, 0);
 }
@@ -216,7 +216,7 @@ fn t_18_own_entries_do_not_leak() {
 }
 
 #[test]
-fn t_19_likers_are_those_of_the_very_tweet() {
+fn t_19_exact_listing_excludes_likers_of_other_tweets() {
     let likers = |listing| {
         let mut strategies = Strategies::UPSTREAM;
         strategies.listing = listing;
@@ -230,14 +230,14 @@ fn t_19_likers_are_those_of_the_very_tweet() {
 }
 
 #[test]
-fn a_counter_that_wraps_goes_below_zero() {
+fn wrapping_subtraction_underflows() {
     let wraps = |s: &mut Strategies| s.subtraction = Subtraction::Wraps;
     let actions = [reply(1, 3, 2), delete_reply(1, 1, 2), count(Stat::Replies)];
     differs(wraps, &actions, 0, u64::MAX);
 }
 
 #[test]
-fn a_commit_is_durable_before_anything_is_told() {
+fn commit_is_synced_before_it_is_reported() {
     let mut state = State::<Small>::open(
         0,
         Layout::Documented,

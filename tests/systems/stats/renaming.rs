@@ -33,7 +33,7 @@ fn text_of(format: Format, key: &SmallKey) -> String {
 const IDS: [u8; 7] = [0, 1, 9, 12, 0x11, 0x21, 0x2c];
 
 #[test]
-fn small_ids_begin_as_their_texts_do() {
+fn small_id_prefixes_match_text_prefixes() {
     for (id, start) in (0..16).flat_map(|id| (0..16).map(move |start| (id, start))) {
         let expected = name(id).starts_with(&name(start));
         assert_eq!(Small::begins_with(&id, &start), expected, "{id} {start}");
@@ -41,7 +41,7 @@ fn small_ids_begin_as_their_texts_do() {
 }
 
 #[test]
-fn small_keys_lie_below_prefixes_as_their_texts_do() {
+fn small_key_depth_matches_text_key_depth() {
     let format = Format {
         layout: Layout::Documented,
         isolation: Isolation::AnyDepth,

@@ -11,7 +11,7 @@ fn the_sample_conforms() {
 }
 
 #[test]
-fn a_stopped_node_answers_before_any_other_check() {
+fn not_running_error_takes_precedence() {
     conforms(
         r#"
         a like tweet= user= ! not_running
@@ -111,7 +111,7 @@ fn unretweet_publishes_only_a_counter_that_exists() {
 }
 
 #[test]
-fn a_fault_that_meets_nothing_has_no_effect() {
+fn inapplicable_fault_has_no_effect() {
     conforms(
         "a start crdt=true -> null
          a like tweet=t user=u fault=read -> 1
@@ -160,7 +160,7 @@ fn a_token_is_used_up_by_its_flush_even_if_the_put_fails() {
 }
 
 #[test]
-fn nothing_waits_without_a_put() {
+fn defer_without_a_put_creates_no_token() {
     conforms(
         "a start crdt=true -> null
          b start crdt=false -> null
@@ -191,7 +191,7 @@ fn a_crash_forgets_waiting_puts_and_keeps_commits() {
 }
 
 #[test]
-fn a_store_stays_on_disk_while_the_node_runs_without() {
+fn store_persists_while_the_node_runs_without_it() {
     conforms(
         "a start crdt=true -> null
          a view tweet=t -> null
@@ -206,7 +206,7 @@ fn a_store_stays_on_disk_while_the_node_runs_without() {
 }
 
 #[test]
-fn retweets_are_taken_back_by_stored_id() {
+fn unretweet_uses_the_stored_id() {
     conforms(
         "a start crdt=true -> null
          a retweet tweet=t author=u by=u -> RT:t

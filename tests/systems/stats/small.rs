@@ -3,7 +3,7 @@
 use concord_systems::stats::{Disk, Format, Isolation, Layout, Small, Space as _, Stat, State};
 
 #[test]
-fn ids_begin_as_their_decimal_texts_do() {
+fn id_prefix_matches_decimal_text_prefix() {
     for (id, start) in (0..=u8::MAX).flat_map(|id| (0..=u8::MAX).map(move |start| (id, start))) {
         let expected = id.to_string().starts_with(&start.to_string());
         assert_eq!(Small::begins_with(&id, &start), expected, "{id}, {start}");

@@ -17,7 +17,7 @@ use proptest::test_runner::RngSeed;
 type Tables = StatsTables<Ids>;
 
 #[test]
-fn every_trace_ends_as_in_memory() {
+fn database_replay_matches_in_memory_replay() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../stats/traces");
     let mut traces = 0;
     for file in fs::read_dir(folder).expect("the folder of traces is there") {
@@ -66,7 +66,7 @@ proptest! {
     })]
 
     #[test]
-    fn holds_what_memory_holds(writes in writes(), wipe_after in 0_usize..80) {
+    fn database_matches_in_memory_backend(writes in writes(), wipe_after in 0_usize..80) {
         let folder = tempfile::tempdir().expect("a folder");
         let mut node = Reopening::<Tables>::new(folder.path(), "a");
         let mut memory = Memory::<Disk<Ids>>::default();

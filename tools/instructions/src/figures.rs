@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn figures_round_trip_through_text() {
         let kept = figures(&[("counter/read", 12.5), ("catalog/lookup", 1234.0)]);
         assert_eq!(Figures::parse(&kept.to_string()).ok(), Some(kept));
         assert!(Figures::parse("rustc 1\ncounter/read\n").is_err());
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_told_in_both_directions() {
+    fn increases_and_decreases_are_reported() {
         let before = [("add", 100.0), ("get", 100.0), ("put", 100.0)];
         let now = [("add", 110.0), ("get", 101.9), ("put", 90.0)];
         assert_eq!(
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_function_has_to_be_accepted() {
+    fn new_function_is_reported_until_accepted() {
         let new = [("add", 7.0)];
         assert_eq!(
             told(&[], &new),

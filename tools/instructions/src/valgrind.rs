@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_program_counts_and_each_call_once() {
+    fn profile_counts_own_instructions_once_and_skips_libraries() {
         const PROFILE: &str = "\
             version: 1\npositions: line\nevents: Ir\nsummary: 1111\n\n\
             ob=/lib/libc.so.6\nfl=memcmp.S\nfn=memcmp\n7 1000\n\n\

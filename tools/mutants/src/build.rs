@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_is_blamed_on_the_nearest_mutant() {
+    fn compile_error_is_blamed_on_the_nearest_mutant() {
         assert_eq!(blamed(&[(22, 25)]), Some(1), "the innermost around it");
         assert_eq!(
             blamed(&[(80, 85), (12, 14)]),

@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_has_a_reason() {
+    fn equivalent_mutant_notes_require_a_reason_and_unique_id() {
         let notes = parse("# why\n\n0a1b2c3d  the same set\n").expect("it is well-formed");
         assert_eq!(notes["0a1b2c3d"], "the same set");
         for (text, error) in [

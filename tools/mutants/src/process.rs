@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn an_end_is_told() {
+    fn process_exit_status_and_output_are_captured() {
         let ended = ended("echo $CONCORD_MUTANT; echo 3 >> $CONCORD_REACHED; echo no >&2; exit 5");
         assert_eq!(ended.end, End::Code(5));
         assert_eq!((&*ended.output, &*ended.errors), ("7\n", "no\n"));
@@ -177,13 +177,13 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_end_is_ended() {
+    fn hanging_process_is_killed() {
         assert_eq!(ended("while :; do :; done").end, End::Timeout);
         assert_eq!(ended("echo FAILED; sleep 60").end, End::Stopped);
     }
 
     #[test]
-    fn nothing_outlives_a_program() {
+    fn child_processes_are_killed_when_the_program_exits() {
         let ended = ended("sleep 60 & echo $!");
         assert_eq!(ended.end, End::Code(0));
         let left = Pid::from_raw(ended.output.trim().parse().expect("it is a number"));

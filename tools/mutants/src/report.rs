@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn both_goals_must_be_met() {
+    fn report_goal_requires_both_thresholds() {
         use Evidence::{
             ChangedCount, FailedTest, Panic, Timeout, UnreachedWitness, ViolatedProperty,
         };

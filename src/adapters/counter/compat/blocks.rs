@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_announcement_comes_back_and_nothing_else_is_one() {
+    fn announcement_round_trips_and_malformed_input_is_rejected() {
         let blocks = [[1; 32], [2; 32]];
         let message = announcement("node a", &blocks);
         assert_eq!(announced(&message), Some(("node a", blocks.to_vec())));
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_is_cut_gives_the_blocks_before() {
+    fn truncated_response_yields_its_complete_blocks() {
         let answer = [0, 0, 0, 2, 7, 8, 0, 0, 0, 9, 1];
         assert_eq!(blocks(&answer).collect::<Vec<_>>(), [[7, 8]]);
         assert_eq!(blocks(&[]).count(), 0);

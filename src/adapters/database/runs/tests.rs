@@ -60,7 +60,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
-    fn it_has_what_a_map_has(writes in prop::collection::vec((writes(), keys()), 1..80)) {
+    fn table_matches_btree_map(writes in prop::collection::vec((writes(), keys()), 1..80)) {
         let (database, mut map) = (database(), BTreeMap::new());
         for (records, key) in writes {
             map.extend(records.clone());
@@ -73,7 +73,7 @@ proptest! {
 }
 
 #[test]
-fn every_key_is_found_amid_a_merge() {
+fn every_key_is_found_during_a_merge() {
     let (database, mut map) = (database(), BTreeMap::new());
     let mut amid = 0;
     for write in 0..100 {
@@ -91,7 +91,7 @@ fn every_key_is_found_amid_a_merge() {
 }
 
 #[test]
-fn runs_stay_few_and_what_is_replaced_goes() {
+fn compaction_bounds_runs_and_chunks() {
     for keys in [1_000, 32_000] {
         let database = database();
         for write in 0..1_000 {
@@ -107,7 +107,7 @@ fn runs_stay_few_and_what_is_replaced_goes() {
 }
 
 #[test]
-fn renewed_it_has_no_runs() {
+fn renewed_table_is_empty() {
     let database = database();
     change(&database, |to| TABLE.write(to, scattered(0, 100)));
     change(&database, |to| TABLE.renew(to));
@@ -115,7 +115,7 @@ fn renewed_it_has_no_runs() {
 }
 
 #[test]
-fn what_no_write_makes_is_an_error() {
+fn corrupt_manifest_or_chunk_is_an_error() {
     let manifest_without_inputs = [0, 1, 1].map(u64::to_be_bytes).concat();
     let cases: [(&[u8], &[u8]); 4] = [
         (b"", b"short"),

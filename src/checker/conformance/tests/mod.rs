@@ -126,7 +126,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 500, failure_persistence: None, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
-    fn verdicts_and_ways_are_those_of_the_oracle(nodes in vec(lines(), 1..4), most in 0..3_u16) {
+    fn verdicts_and_path_counts_match_the_oracle(nodes in vec(lines(), 1..4), most in 0..3_u16) {
         let log = log(json!(nodes)).hidden(["Tick"], most);
         let (first, found) = (judged(depth_first(log.clone())), judged(log));
         prop_assert_eq!((first.verdict, first.lines), (found.verdict, found.lines));
@@ -138,7 +138,7 @@ proptest! {
 }
 
 #[test]
-fn a_refusal_says_how_each_allowed_step_differs() {
+fn refusal_shows_how_each_enabled_step_differs() {
     let refused = judged(log(
         json!([[{ "kind": "Tick" }, { "ignore": true }, { "kind": "Set", "args": { "to": 2 }, "after": 3 }]]),
     ));
@@ -167,7 +167,7 @@ a: refused after 1 line explained in 1 way; 1 ignored
 }
 
 #[test]
-fn clocks_rule_out_the_order_that_would_explain_it() {
+fn vector_clocks_exclude_causally_impossible_orders() {
     let verdict = |read: Value| {
         judged(log(
             json!([[{ "kind": "Tick", "clock": [1, 0] }], [{ "state": 0, "clock": read }]]),
@@ -183,7 +183,7 @@ fn clocks_rule_out_the_order_that_would_explain_it() {
 }
 
 #[test]
-fn a_torn_line_excuses_only_what_it_could_explain() {
+fn torn_line_gives_incomplete_only_if_it_could_explain_the_log() {
     let torn =
         |whole: &str| log(json!([[{ "state": 2 }]])).text("b", format!("{whole}\n{{\"kind\":\"Ti"));
     assert_eq!(
@@ -194,7 +194,7 @@ fn a_torn_line_excuses_only_what_it_could_explain() {
 }
 
 #[test]
-fn a_long_log_is_judged_across_what_is_forgotten() {
+fn long_log_is_refused_at_the_right_line_after_pruning() {
     let mut lines = Vec::from_iter(
         (1..20_000).map(|at| json!({ "kind": "Tick", "after": at, "sends": ["a", at] })),
     );
@@ -214,7 +214,7 @@ fn a_long_log_is_judged_across_what_is_forgotten() {
 }
 
 #[test]
-fn a_limit_proves_nothing() {
+fn state_limit_makes_validation_inconclusive() {
     let log = log(json!([[{ "state": 3 }]])).hidden(["*"], 3);
     assert_eq!(
         Check::new(Dial(3))
@@ -227,7 +227,7 @@ fn a_limit_proves_nothing() {
 }
 
 #[test]
-fn a_pattern_says_part_of_a_value() {
+fn pattern_matches_a_value_partially() {
     let value = json!({ "n": 1, "list": [{ "x": 1 }, 2], "big": u64::MAX });
     let said = json!([{ "n": "1" }, { "n": 1.0 }, { "list": { "1": 2, "len": 2, "has": { "x": 1 } } }, { "gone": [] }, { "gone": "none" }]);
     let wrong = json!([{ "n": 1.5 }, { "list": [{}] }, { "list": { "has": 3 } }, { "gone": 0 }, { "big": u64::MAX - 1 }, 1]);
@@ -266,7 +266,7 @@ fn lines_of_tracing_and_slog_are_mapped() {
 }
 
 #[test]
-fn spans_follow_their_parents_whatever_the_clocks_of_their_services_say() {
+fn spans_are_ordered_after_parents_despite_clock_skew() {
     let span = |id, parent, start, to| {
         let attributes = json!([{ "key": "dial.at", "value": { "intValue": to } }]);
         json!({ "traceId": "ab", "spanId": id, "parentSpanId": parent, "name": "tick", "startTimeUnixNano": start, "attributes": attributes })
@@ -298,7 +298,7 @@ fn spans_follow_their_parents_whatever_the_clocks_of_their_services_say() {
 }
 
 #[test]
-fn a_function_translates_lines_and_its_typos_are_refused() {
+fn line_translator_is_applied_and_unknown_fields_are_rejected() {
     let by = |field: &'static str| {
         dial().validate(
             &log(json!([[{ "n": 1 }]]))
@@ -310,7 +310,7 @@ fn a_function_translates_lines_and_its_typos_are_refused() {
 }
 
 #[test]
-fn coverage_names_what_no_run_did() {
+fn coverage_lists_unvisited_actions() {
     let runs = [
         log(json!([[{ "state": 2 }]])).hidden(["*"], 3),
         log(json!([[{ "kind": "Tick" }, { "kind": "Tick" }]])),
@@ -324,7 +324,7 @@ fn coverage_names_what_no_run_did() {
 }
 
 #[test]
-fn cases_take_every_pair_and_conform() {
+fn generated_cases_cover_every_action_pair_and_conform() {
     let dial = dial();
     let cases: Vec<_> = dial.cases(Cover::ActionPairs).0.collect();
     assert!(cases.is_sorted_by_key(Vec::len));

@@ -215,7 +215,7 @@ fn by_node(lines: impl Iterator<Item = Value>) -> Log {
 }
 
 #[test]
-fn equivalent_orders_are_skipped_in_a_refusal() {
+fn refusal_skips_equivalent_orders() {
     let last = || json!({ "node": "last", "state": 99 });
     // Each has 2^40 cuts.
     let reads = (0..80).map(|line| json!({ "node": line % 40, "state": 0 }));
@@ -233,7 +233,7 @@ fn equivalent_orders_are_skipped_in_a_refusal() {
 }
 
 #[test]
-fn one_explanation_is_enough() {
+fn validation_stops_at_the_first_matching_path() {
     let log = by_node((0..3_000).map(|line| json!({ "node": line / 100, "kind": "Tick" })));
     let specification = || Check::new(Dial(u32::MAX)).max_states(5_000);
     let found = specification().observed_by(log.clone()).unwrap();
@@ -263,7 +263,7 @@ impl Model for Bits {
 }
 
 #[test]
-fn a_wrong_first_choice_is_abandoned() {
+fn depth_first_validation_backtracks_from_a_wrong_choice() {
     // Either all steps make progress or none does, and only the last line tells.
     for last in [0, u32::MAX] {
         let lines = (0..32)
@@ -321,7 +321,7 @@ fn symmetry_reduces_logs_that_give_only_kinds() {
 }
 
 #[test]
-fn a_refusal_names_its_key() {
+fn refusal_names_its_partition_key() {
     let lines = [("x", 1), ("y", 1), ("y", 3), ("x", 2)]
         .map(|(key, after)| json!({ "k": key, "kind": "Tick", "after": after }));
     let log = Log::default()

@@ -94,7 +94,7 @@ fn sets_compare_as_sets_and_lists_as_lists() {
 }
 
 #[test]
-fn a_path_that_no_state_has_is_an_error() {
+fn unknown_state_path_is_an_error() {
     for (line, path) in [
         (
             json!({ "state": { "sett": [] } }),
@@ -150,7 +150,7 @@ impl Model for Bounded {
 }
 
 #[test]
-fn an_exhausted_boundary_is_inconclusive_only_if_it_matters() {
+fn exhausted_boundary_is_inconclusive_only_if_it_blocks_a_line() {
     let verdict = |lines, most| {
         let found = Check::new(Bounded)
             .observed_by(log(json!([lines])).hidden(["Tick"], most))
@@ -175,7 +175,7 @@ fn an_exhausted_boundary_is_inconclusive_only_if_it_matters() {
 }
 
 #[test]
-fn an_exhausted_parameter_is_inconclusive_only_if_it_matters() {
+fn exhausted_parameter_is_inconclusive_only_if_it_blocks_a_line() {
     let verdict = |last| {
         let check = Check::new(Dial(1)).parameter("top", |dial| &mut dial.0);
         let found = check
@@ -258,7 +258,7 @@ fn parameters_are_raised_as_far_as_a_line_needs() {
 }
 
 #[test]
-fn a_refusal_says_how_many_hidden_steps_would_do() {
+fn refusal_reports_the_number_of_hidden_steps_needed() {
     let needed = |state| {
         judged(log(json!([[{ "state": state }]])).hidden(["Tick"], 1))
             .refusal
@@ -306,7 +306,7 @@ fn lines_construct_actions_and_predicates_constrain_them() {
 }
 
 #[test]
-fn what_was_not_used_is_reported() {
+fn unused_rules_and_unmatched_lines_are_reported() {
     let mapping = "node = '$n'\n[[line]]\nwhen.op = 'tick'\nkind = 'Tick'\n[[line]]\nwhen.op = 'Set'\nkind = 'Set'\n[[line]]\nignore = true";
     let lines =
         json!([[{ "n": 1, "op": "tick" }, { "n": 2, "op": "set" }, { "n": 2, "op": "tick" }], []]);
@@ -342,7 +342,7 @@ fn a_duplicate_key_has_its_last_value_and_is_reported() {
 }
 
 #[test]
-fn a_debug_field_of_tracing_matches_by_value_and_by_text() {
+fn tracing_debug_field_matches_by_value_and_by_text() {
     for when in ["1", "'Some(1)'"] {
         let mapping = format!(
             "format = 'tracing'\n[[line]]\nwhen = {{ level = 'INFO', to = {when} }}\nkind = 'Tick'\nafter = '$to'"
@@ -353,7 +353,7 @@ fn a_debug_field_of_tracing_matches_by_value_and_by_text() {
 }
 
 #[test]
-fn keys_that_coincide_both_hold() {
+fn coinciding_mapping_keys_are_merged_or_rejected() {
     let validate = |after: &str, other| {
         let mapping = format!("[[line]]\nkind = 'Add'\n{after}");
         let line = json!({ "one": "set", "other": "set", "value": other });
@@ -381,7 +381,7 @@ fn an_itf_trace_needs_no_mapping() {
 }
 
 #[test]
-fn clocks_are_on_all_lines_or_on_none() {
+fn mixing_lines_with_and_without_clocks_is_an_error() {
     let (with, without) = (
         json!({ "kind": "Tick", "clock": [1] }),
         json!({ "kind": "Tick" }),

@@ -100,7 +100,7 @@ fn measure(svg: &str) -> (Vec<Bounds>, Vec<Bounds>) {
 }
 
 #[test]
-fn labels_overlap_nothing() {
+fn diagram_labels_do_not_overlap() {
     let seed = fuzzer::seed();
     println!("seed {seed}");
     let mut state = seed;

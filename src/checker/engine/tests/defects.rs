@@ -77,35 +77,35 @@ fn assert_noticed<M: Checkable>(defect: Defect, model: fn() -> M) {
 }
 
 #[test]
-fn skipped_successor_is_noticed() {
+fn differential_test_detects_a_skipped_successor() {
     assert_noticed(Defect::SkippedSuccessor, cluster);
     assert_noticed(Defect::SkippedSuccessor, values);
 }
 
 #[test]
-fn dropped_layer_is_noticed() {
+fn differential_test_detects_a_dropped_layer() {
     assert_noticed(Defect::DroppedLayer, cluster);
     assert_noticed(Defect::DroppedLayer, values);
 }
 
 #[test]
-fn stale_answer_is_noticed() {
+fn differential_test_detects_a_stale_memoized_answer() {
     assert_noticed(Defect::StaleAnswer, cluster);
 }
 
 #[test]
-fn forgotten_read_is_noticed() {
+fn differential_test_detects_an_untracked_read() {
     assert_noticed(Defect::ForgottenRead, cluster);
 }
 
 #[test]
-fn merged_states_are_noticed() {
+fn differential_test_detects_merged_states() {
     assert_noticed(Defect::MergedStates, cluster);
     assert_noticed(Defect::MergedStates, values);
 }
 
 #[test]
-fn ignored_fairness_is_noticed() {
+fn differential_test_detects_ignored_fairness() {
     assert_noticed(Defect::IgnoredFairness, cluster);
     assert_noticed(Defect::IgnoredFairness, gossip::fair);
 }

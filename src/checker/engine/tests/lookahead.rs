@@ -90,7 +90,7 @@ fn breadth_first(check: Check<Maze>) -> Checked<Maze> {
 }
 
 #[test]
-fn counts_depth_and_paths_are_those_of_the_breadth_first_frontier() {
+fn lookahead_matches_breadth_first_counts_depth_and_paths() {
     for seed in 0..soak(40, 2000) {
         println!("seed {seed}");
         let expected = breadth_first(check(seed, seed % 4 == 0));
@@ -161,7 +161,7 @@ fn deep_states_are_expanded_early() {
 }
 
 #[test]
-fn predicate_may_panic_beyond_the_state_that_settles_it() {
+fn predicate_panic_after_the_property_is_decided_is_ignored() {
     static PANICS: AtomicUsize = AtomicUsize::new(0);
     let checked = check(1, false).sometimes("early", |_, room| {
         if room.path.len() > 6 {

@@ -61,7 +61,7 @@ fn assert_cases(model: Model, cases: &[Case<'_>]) {
 
 #[test]
 #[rustfmt::skip]
-fn counter_scenarios() {
+fn counter_histories_get_the_expected_verdicts() {
     assert_cases(Model::Counter, &[
         ("", "0 add 2; 1 add -3; 0 read -3; 0 read 0; 0 read -1", None),
         ("", "0 read 1; 0 add 1", Some(("add at most 0", 1))),
@@ -94,7 +94,7 @@ fn counter_scenarios() {
 
 #[test]
 #[rustfmt::skip]
-fn set_scenarios() {
+fn set_histories_get_the_expected_verdicts() {
     assert_cases(Model::Set, &[
         ("", "0 add 1; 0 add 2 info; 1 read []; 1 read [2,1]", None),
         ("", "0 add 1 fail; 1 read [1]", Some(("no add of it", 1))),
@@ -133,7 +133,7 @@ fn unchecked_convergence_is_reported() {
 }
 
 #[test]
-fn foreign_operations_and_models_are_errors() {
+fn unsupported_operations_and_models_are_errors() {
     for (model, text, why) in [
         (Model::Counter, "0 write 1", "unknown function \"write\""),
         (Model::Counter, "0 read 1.5", "expected an integer"),

@@ -189,7 +189,7 @@ fn an_unknown_write_takes_effect_at_most_once() {
 }
 
 #[test]
-fn a_lost_element_is_shown_alone() {
+fn lost_element_is_reported_without_unrelated_operations() {
     let adds = (0..500).map(|element| ("add", json!(element), json!(null)));
     let read = (
         "read",
@@ -201,7 +201,7 @@ fn a_lost_element_is_shown_alone() {
 }
 
 #[test]
-fn maps_append_to_lists() {
+fn kv_append_preserves_list_order() {
     for (list, verdict) in [
         (json!(["a", 2]), Conformance::Conforms),
         (json!([2, "a"]), Conformance::Refused),
@@ -217,7 +217,7 @@ fn maps_append_to_lists() {
 }
 
 #[test]
-fn each_limit_is_inconclusive_and_named() {
+fn each_limit_is_named_in_an_inconclusive_report() {
     let none = Limits::default;
     let interrupt = Some(Arc::new(AtomicBool::new(true)));
     for (limits, name, text) in [
@@ -262,7 +262,7 @@ fn each_limit_is_inconclusive_and_named() {
 }
 
 #[test]
-fn a_hard_key_does_not_hide_a_violation() {
+fn expensive_key_does_not_hide_a_violation_on_another_key() {
     let mut history = subset_sum();
     history.push(Operation::new(0, "read", ()).key("easy").during(5, 6).ok(1));
     let report = check(&history, Model::Counter);

@@ -135,7 +135,7 @@ fn errors_name_file_line_and_cause() {
 }
 
 #[test]
-fn other_formats_are_named_without_advice_on_mappings() {
+fn unsupported_format_error_does_not_mention_mappings() {
     let why = parse("Once upon a time\nthere was a log.\n")
         .unwrap_err()
         .why;

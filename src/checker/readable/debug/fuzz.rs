@@ -46,7 +46,7 @@ fn fuzz_quoted_strings() {
 }
 
 #[test]
-fn text_is_taken_apart_up_to_the_maximum_depth() {
+fn debug_text_is_parsed_up_to_the_maximum_depth() {
     let nested = |depth| "A { a: ".repeat(depth) + "1" + &" }".repeat(depth);
     for parse in [read, data] {
         assert!(parse(&nested(MAX_DEPTH)).is_object());

@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durability_is_one_of_three() {
+    fn durability_argument_parses_three_modes() {
         assert_eq!(parse_durability("each"), Ok(Durability::EachIncrement));
         assert_eq!(parse_durability("on-demand"), Ok(Durability::OnDemand));
         let every = Durability::Every(Duration::from_millis(20));

@@ -108,7 +108,7 @@ mod tests {
     use crate::systems::pullsync::Address;
 
     #[test]
-    fn a_peer_is_ahead_by_what_no_set_has() {
+    fn peer_lag_counts_ids_missing_from_the_interval_sets() {
         let overlay = Address([7; 32]);
         let peer = Peer {
             overlay,

@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn costs_stand_by_how_many_times_the_smallest_size_they_are_of() {
+    fn growth_table_has_a_column_for_each_size_factor() {
         let mut groups = BTreeMap::from([
             measured("counter/growth", "10000", 4_000.0),
             measured("counter/growth", "100", 1_000.0),
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn the_picture_has_a_line_for_each_operation() {
+    fn growth_plot_has_a_line_for_each_operation() {
         let sizes = [("1", 10.0), ("10", 10.0), ("100", 100.0), ("1000", 1e9)];
         let groups = sizes.map(|(size, median)| measured("a & b/growth", size, median));
         let svg = plot::svg(&Growth::take(&mut groups.into()));

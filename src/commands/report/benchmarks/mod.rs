@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn peers_are_compared_with_the_function_named_concord() {
+    fn baselines_are_compared_with_the_concord_benchmark() {
         let directory = tempfile::tempdir().unwrap();
         result(directory.path(), "merge", "concord", 1500.0);
         result(directory.path(), "merge", "another", 3000.0);
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn without_results_there_is_nothing_to_write() {
+    fn missing_results_give_no_report() {
         let directory = tempfile::tempdir().unwrap();
         assert!(Benchmarks::read(directory.path()).unwrap().is_none());
         assert!(

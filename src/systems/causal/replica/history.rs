@@ -275,7 +275,7 @@ mod tests {
         /// Checks histories against plain sets. Each step extends an earlier copy by a message, or by a union with
         /// another copy.
         #[test]
-        fn heads_determine_the_set(steps in prop::collection::vec(any::<(u8, u8, u8)>(), 1..30)) {
+        fn history_heads_determine_the_message_set(steps in prop::collection::vec(any::<(u8, u8, u8)>(), 1..30)) {
             let mut copies = vec![Copy(History::empty(2), BTreeSet::new())];
             let mut writer = MessageId::new((Node(0), 1), 0);
             for (number, (kind, one, other)) in (2..).zip(steps) {

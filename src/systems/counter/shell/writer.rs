@@ -124,7 +124,7 @@ pub(super) fn hash(key: &str) -> u64 {
 }
 
 #[test]
-fn keys_that_differ_in_any_byte_or_in_length_are_not_the_same() {
+fn key_comparison_detects_any_byte_or_length_difference() {
     for length in 0..40 {
         let key = "a".repeat(length);
         assert!(is_same(&key, &key) && !is_same(&key, &format!("{key}a")));

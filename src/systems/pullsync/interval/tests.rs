@@ -25,7 +25,7 @@ impl IntervalSet {
 
 proptest! {
     #[test]
-    fn large_sets_are_held_as_they_should_be(
+    fn large_sets_keep_their_representation_invariants(
         // Covers both dense and sparse ranges.
         spread in prop_oneof![Just(1_u64), Just(5), Just(1_000)],
         limits in [0..200_u64, 0..200_u64],
@@ -56,7 +56,7 @@ fn every(step: u64) -> IntervalSet {
 }
 
 #[test]
-fn a_set_changes_its_form_all_ways() {
+fn set_converts_between_all_representations() {
     let mut set = IntervalSet::new(0);
     let mut forms = String::new();
     let mut add = |from, to| {
@@ -76,7 +76,7 @@ fn a_set_changes_its_form_all_ways() {
 }
 
 #[test]
-fn sets_are_equal_however_they_are_held() {
+fn set_equality_is_independent_of_representation() {
     let hash = |set: &IntervalSet| {
         let mut hasher = std::hash::DefaultHasher::new();
         set.hash(&mut hasher);
@@ -161,7 +161,7 @@ fn merge_of_any_two_forms_gives_the_union_in_bounded_memory() {
 }
 
 #[test]
-fn list_takes_another_form_only_beyond_its_capacity() {
+fn list_changes_representation_only_beyond_its_capacity() {
     for (count, forms) in [(64, ['f', 'f']), (65, ['d', 'b'])] {
         let of = |step| IntervalSet {
             start: 0,
@@ -176,7 +176,7 @@ fn list_takes_another_form_only_beyond_its_capacity() {
 }
 
 #[test]
-fn window_begins_at_four_words_for_each_range_and_ends_beyond_eight() {
+fn bitmap_window_starts_at_four_words_per_range_and_ends_past_eight() {
     let around = |words: u64| Bits::around(0, [(1, 1), (64 * words - 1, 64 * words - 1)], 10);
     assert_eq!([40, 41].map(|words| around(words).is_some()), [true, false]);
 
@@ -229,7 +229,7 @@ fn blocks_that_interleave_closely_become_a_window() {
 }
 
 #[test]
-fn ascending_additions_fill_blocks_and_others_halve_them() {
+fn ascending_inserts_fill_blocks_and_other_inserts_split_them() {
     let mut blocked = set(0, singles(0, 1_000, 48 + 2 * 64 + 1));
     assert_eq!(sizes(&blocked), [48, 64, 64, 1]);
     blocked.insert(120_500, 120_500);

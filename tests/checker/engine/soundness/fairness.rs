@@ -30,7 +30,7 @@ fn ring(exit: fn(i64) -> Move) -> Plane {
 }
 
 #[test]
-fn unequal_actions_with_one_text_are_separate_constraints() {
+fn unequal_actions_with_equal_debug_text_are_separate_constraints() {
     let check = || ends(ring(|x| go(x / 192, "exit", at(GOAL)))).weakly_fair(|_| true);
     assert_verdicts(locally(&check), Verdict::Violated);
     for result in shared(&check) {
@@ -42,7 +42,7 @@ fn unequal_actions_with_one_text_are_separate_constraints() {
 }
 
 #[test]
-fn equal_actions_with_several_texts_are_one_constraint() {
+fn equal_actions_with_different_debug_text_are_one_constraint() {
     let exit = |x| go(0, x / 192, at(if x < 192 { GOAL } else { x }));
     let check = || ends(ring(exit)).strongly_fair(|_| true);
     assert_verdicts(locally(&check), Verdict::Violated);
@@ -54,7 +54,7 @@ fn equal_actions_with_several_texts_are_one_constraint() {
 }
 
 #[test]
-fn group_is_enabled_and_taken_if_any_member_is() {
+fn fairness_group_is_enabled_and_taken_if_any_member_is() {
     let exits = || ends(ring(|x| go(x, x, at(GOAL))));
     assert_verdicts(
         everywhere(&|| exits().weakly_fair(|_| true)),
@@ -123,7 +123,7 @@ fn long_strongly_fair_cycle_is_built() {
 }
 
 #[test]
-fn timeout_ends_a_cycle_that_is_costlier_than_the_search() {
+fn timeout_interrupts_cycle_construction() {
     let star = plane(|_| (0..30_000).map(|id| go(id, "", at(0))).collect());
     let check = ends(star).strongly_fair_by(|it| Some(it.id));
     let checked = check.timeout(Duration::from_millis(500)).run();

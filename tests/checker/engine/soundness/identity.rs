@@ -90,7 +90,7 @@ fn timers_of_different_actors_are_different_states() {
 }
 
 #[test]
-fn logs_and_drawings_tell_colliding_states_apart() {
+fn logs_and_drawings_distinguish_colliding_states() {
     let model = plane(|point| match point.2 {
         0 => vec![go(0, "Open", Point(0, 0, 1))],
         _ => vec![go(1, "Close", at(0))],
@@ -110,7 +110,7 @@ fn logs_and_drawings_tell_colliding_states_apart() {
 }
 
 #[test]
-fn coverage_counts_unequal_actions_with_one_text() {
+fn coverage_counts_unequal_actions_with_equal_debug_text() {
     let model = plane(|_| vec![go(0, "Set", at(0)), go(1, "Set", at(1))]);
     let coverage = Check::new(model).specification().covered_by(&[]).unwrap();
     assert_eq!(coverage.actions.all, 2);

@@ -31,7 +31,7 @@ fn rerun(changed: Check<Plane>) -> (Reproduction, String) {
 }
 
 #[test]
-fn unrelated_changes_are_no_repair() {
+fn rerun_confirms_a_violation_after_unrelated_changes() {
     let changes: [&[(&str, i64)]; 4] = [
         &[("give", 1), (TAKE, -1)],
         &[(TAKE, 0), (TAKE, -1)],
@@ -45,19 +45,19 @@ fn unrelated_changes_are_no_repair() {
 }
 
 #[test]
-fn executed_action_is_the_one_that_is_shown() {
+fn rerun_shows_the_action_that_it_executed() {
     assert_says(rerun(account(0, &[("renamed", -1)])).1, "renamed");
 }
 
 #[test]
-fn violation_before_a_disabled_step_is_no_repair() {
+fn rerun_confirms_a_violation_before_a_disabled_step() {
     let once = plane(|point| Vec::from_iter((point.0 == 0).then(|| go(0, TAKE, at(-2)))));
     let check = Check::new(once).always("covered", |_, point| point.0 > -2);
     assert_eq!(rerun(check).0.verdict(), RerunVerdict::Confirmed);
 }
 
 #[test]
-fn other_action_at_the_saved_position_is_not_executed() {
+fn rerun_does_not_execute_another_action_at_the_saved_index() {
     let removed = rerun(account(0, &[("rob", -2)])).0;
     assert!(
         matches!(removed, Reproduction::NotPossible { step: 0, .. }),

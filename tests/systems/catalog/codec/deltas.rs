@@ -14,7 +14,7 @@ use super::{
 };
 
 #[test]
-fn records_are_these() {
+fn delta_records_match_golden_bytes() {
     let two = settings(Level::Two);
     let empty = Delta::new(0, Vec::new());
     let raw = unhex("01000000000000000000000000000000010000000000000000");
@@ -38,7 +38,7 @@ fn records_are_these() {
 
 /// Upstream reports end of input only for a truncated route record, never for a truncated delta.
 #[test]
-fn every_cut_is_an_invalid_record() {
+fn truncated_delta_is_an_invalid_record() {
     let changes = vec![
         Change::delete(3),
         Change::upsert(sample()),
@@ -62,7 +62,7 @@ fn every_cut_is_an_invalid_record() {
 
 /// Decodes a complete delta that contains a truncated route record.
 #[test]
-fn a_payload_too_short_for_its_route_fails_as_the_route_does() {
+fn truncated_route_in_a_delta_is_an_invalid_route_record() {
     let two = settings(Level::Two);
     let record = encode_route(&sample(), &two).unwrap();
     for cut in 0..record.len() {
@@ -80,7 +80,7 @@ fn a_payload_too_short_for_its_route_fails_as_the_route_does() {
 
 /// The count is checked against the input length before any allocation.
 #[test]
-fn a_count_that_lies_takes_no_memory() {
+fn oversized_change_count_is_rejected_before_allocation() {
     let mut raw = unhex("01000000000000000400000000000000050000000000000000");
     raw.resize(25 + 17 * 10, 0);
     for count in [11, 1 << 32, u64::MAX / 17, u64::MAX] {
@@ -101,7 +101,7 @@ fn a_count_that_lies_takes_no_memory() {
 }
 
 #[test]
-fn versions_follow_each_other() {
+fn delta_versions_must_be_consecutive() {
     for (previous, version, is_valid) in [
         (0, 1, true),
         (u64::MAX - 1, u64::MAX, true),
@@ -126,7 +126,7 @@ fn versions_follow_each_other() {
 }
 
 #[test]
-fn changes_do_not_contradict_themselves() {
+fn inconsistent_changes_are_rejected() {
     let invalid = |flaw| format!("change 1 of the delta: {flaw}");
     let sample = || Some(sample());
     let without_group = Route {
@@ -183,7 +183,7 @@ fn changes_do_not_contradict_themselves() {
 
 /// Changes are sorted by id, regardless of the order of the tables (spec 13.3).
 #[test]
-fn a_save_deletes_and_upserts_by_id() {
+fn delta_deletes_and_upserts_in_id_order() {
     let fenced = Route {
         state: 1,
         ..ranging(2, "m", None)
@@ -213,7 +213,7 @@ fn a_save_deletes_and_upserts_by_id() {
 
 /// Every field is compared, including `split_at` (spec 13.1).
 #[test]
-fn a_route_that_differs_in_any_field_is_changed() {
+fn delta_upserts_a_route_that_differs_in_any_field() {
     let same = sample();
     let bytes = |text: &'static [u8]| text.into();
     let others = [
@@ -262,7 +262,7 @@ fn a_route_that_differs_in_any_field_is_changed() {
 
 /// The maximum version has no successor, so a delta from it is invalid.
 #[test]
-fn nothing_follows_the_largest_version() {
+fn delta_from_the_maximum_version_is_invalid() {
     let delta = Delta::between(u64::MAX, &[], &[]);
     assert_eq!(codes(delta.validate()), Err("catalog_delta_version_gap"));
 }
@@ -295,7 +295,7 @@ proptest! {
     #![proptest_config(cases(1_000))]
 
     #[test]
-    fn a_delta_comes_back(
+    fn delta_round_trips(
         (level, delta) in prop::sample::select(&LEVELS[..])
             .prop_flat_map(|level| (Just(level), delta(level)))
     ) {
@@ -305,7 +305,7 @@ proptest! {
     }
 
     #[test]
-    fn deltas_are_judged_like_the_peer_judges_them(delta in unchecked_delta()) {
+    fn delta_validation_matches_the_reference_decoder(delta in unchecked_delta()) {
         let expected = peer::invalid_delta(&delta).map_or(Ok(()), Err);
         prop_assert_eq!(codes(delta.validate()), expected);
         let encoded = codes(encode_delta(&delta, &settings(Level::Two)));
@@ -314,7 +314,7 @@ proptest! {
 
     /// A delta transforms one table into the other, and is valid and minimal.
     #[test]
-    fn a_delta_makes_the_desired_table(
+    fn delta_transforms_the_existing_table_into_the_desired_one(
         existing in prop::collection::btree_map(1..9_u64, route(Level::Two), 0..6),
         changed in prop::collection::btree_map(1..9_u64, prop::option::of(route(Level::Two)), 0..4),
         previous in 0..3_u64,

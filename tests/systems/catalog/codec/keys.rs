@@ -6,7 +6,7 @@ use quickcheck::quickcheck;
 use super::unhex;
 
 #[test]
-fn keys_are_these() {
+fn keys_match_golden_bytes() {
     assert_eq!(keys::VERSION, b"!dist|meta|version");
     assert_eq!(keys::VERSION, unhex("21646973747c6d6574617c76657273696f6e"));
     assert_eq!(keys::NEXT_ROUTE_ID, b"!dist|meta|next_route_id");
@@ -30,7 +30,7 @@ fn keys_are_these() {
 
 /// Any suffix forms a route key, but only an 8-byte suffix is an id. The id may be 0.
 #[test]
-fn suffixes_decide_about_ids() {
+fn route_id_requires_an_8_byte_suffix() {
     let route = |suffix: &[u8]| [keys::ROUTE_PREFIX, suffix].concat();
     for (suffix, id) in [
         (&b""[..], None),
@@ -61,7 +61,7 @@ fn suffixes_decide_about_ids() {
 
 /// Covers the delta keys of spec 13.2.
 #[test]
-fn no_delta_makes_version_0() {
+fn delta_key_requires_a_nonzero_8_byte_version() {
     let delta = |suffix: &[u8]| [keys::DELTA_PREFIX, suffix].concat();
     for (suffix, version) in [
         (&b""[..], None),
@@ -80,7 +80,7 @@ fn no_delta_makes_version_0() {
 }
 
 quickcheck! {
-    fn ids_come_back_in_their_order(one: u64, other: u64) -> bool {
+    fn key_ids_round_trip_and_preserve_order(one: u64, other: u64) -> bool {
         let route = keys::route_id(&keys::route(one)) == Some(one);
         let delta = keys::delta_version(&keys::delta(one)) == Some(one).filter(|one| *one != 0);
         let routes = keys::route(one).cmp(&keys::route(other)) == one.cmp(&other);
@@ -90,7 +90,7 @@ quickcheck! {
 }
 
 #[test]
-fn a_scan_of_routes_ends_where_their_prefix_does() {
+fn route_scan_range_covers_only_route_keys() {
     assert_eq!(keys::ROUTE_END, b"!dist|route}");
     let end = keys::successor(keys::ROUTE_PREFIX).unwrap();
     assert_eq!(end, keys::ROUTE_END);
@@ -103,7 +103,7 @@ fn a_scan_of_routes_ends_where_their_prefix_does() {
 
 /// Checks, for all short prefixes and keys, that a key has a prefix exactly if it is in `[prefix, successor)`.
 #[test]
-fn a_successor_is_the_least_key_above() {
+fn successor_is_the_exclusive_upper_bound_of_a_prefix() {
     let prefixes = strings(3);
     let keys = strings(5);
     let mut endless = 0;

@@ -119,7 +119,7 @@ fn altered_route_records_are_refused() {
 
 /// Structure is checked first, then id, group, state and range, in that order.
 #[test]
-fn the_first_flaw_decides() {
+fn route_errors_follow_the_validation_order() {
     let raw = encode_route(&sample(), &settings(Level::One)).unwrap();
     let raw = altered(&raw, 44, b"a");
     let raw = altered(&raw, 17, b"\x09");
@@ -154,7 +154,7 @@ fn the_first_flaw_decides() {
 
 /// An empty end is a bound below every key (spec 3.2).
 #[test]
-fn an_empty_end_is_no_range() {
+fn empty_end_is_an_invalid_range() {
     let raw = encode_route(&sample(), &settings(Level::One)).unwrap();
     let raw = altered(&raw, 36, b"\0\0\0\0\0\0\0\0");
     route_refused(
@@ -166,7 +166,7 @@ fn an_empty_end_is_no_range() {
 }
 
 #[test]
-fn cut_route_records_say_which_field_is_missing() {
+fn truncated_route_record_names_the_missing_field() {
     let raw = encode_route(&sample(), &settings(Level::Two)).unwrap();
     for (cut, text) in [
         (0, "route record: byte 0, expected a codec version above 0"),
@@ -352,7 +352,7 @@ fn altered_delta_records_are_refused() {
 
 /// The first malformed change determines the error; validation runs after decoding.
 #[test]
-fn a_broken_route_record_decides_before_what_follows() {
+fn first_malformed_change_determines_the_delta_error() {
     let delta = Delta::new(4, vec![Change::upsert(sample()), Change::delete(3)]);
     let raw = encode_delta(&delta, &settings(Level::Two)).unwrap();
     // The versions do not follow each other, the route record is broken, and the end is missing.

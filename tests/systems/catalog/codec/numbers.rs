@@ -17,7 +17,7 @@ const DECODERS: [(Decode, &str); 3] = [
 ];
 
 #[test]
-fn a_number_follows_the_codec_byte() {
+fn number_encodes_as_codec_byte_and_big_endian_value() {
     assert_eq!(encode_number(0), unhex("010000000000000000"));
     assert_eq!(encode_number(2), unhex("010000000000000002"));
     assert_eq!(
@@ -28,7 +28,7 @@ fn a_number_follows_the_codec_byte() {
 }
 
 quickcheck! {
-    fn a_number_comes_back(number: u64) -> bool {
+    fn number_round_trips(number: u64) -> bool {
         let number = number.max(1);
         let raw = encode_number(number);
         raw.len() == 9 && DECODERS.iter().all(|(decode, _)| decode(&raw) == Ok(number))
@@ -37,7 +37,7 @@ quickcheck! {
 
 /// 0 is a valid version, but not a valid id or floor.
 #[test]
-fn only_versions_may_be_0() {
+fn zero_is_valid_only_as_a_version() {
     let zero = encode_number(0);
     assert_eq!(decode_version(&zero), Ok(0));
     for (decode, code) in &DECODERS[1..] {
@@ -46,7 +46,7 @@ fn only_versions_may_be_0() {
 }
 
 #[test]
-fn other_lengths_and_codec_bytes_are_refused() {
+fn wrong_length_or_codec_byte_is_rejected() {
     let sound = encode_number(7);
     let mut broken: Vec<Vec<u8>> = (0..9).map(|cut| sound[..cut].to_vec()).collect();
     broken.push([&sound[..], b"\0"].concat());
@@ -69,7 +69,7 @@ fn other_lengths_and_codec_bytes_are_refused() {
 }
 
 #[test]
-fn errors_name_what_was_expected() {
+fn number_errors_name_the_expected_format() {
     let text = |decode: Decode, raw: &[u8]| decode(raw).unwrap_err().to_string();
     assert_eq!(
         text(decode_version, b"\x01\0"),

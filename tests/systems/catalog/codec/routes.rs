@@ -14,7 +14,7 @@ const ONE: &str =
     "01000000000000000700000000000000030100000000000000020000000000000001610100000000000000016d";
 
 #[test]
-fn records_are_these() {
+fn route_records_match_golden_bytes() {
     for (route, raw) in [
         (sample(), ONE),
         (
@@ -46,7 +46,7 @@ fn records_are_these() {
 
 /// The split timestamp is the last field (spec 13.1).
 #[test]
-fn records_of_level_2_end_with_the_split() {
+fn level_2_route_record_ends_with_the_split_timestamp() {
     let two = settings(Level::Two);
     for split_at in [0, 5, u64::MAX] {
         for end in [None, Some("m")] {
@@ -66,7 +66,7 @@ fn records_of_level_2_end_with_the_split() {
 
 /// Level 1 cannot read the records of level 2 (hazard H18).
 #[test]
-fn level_1_knows_codec_version_1_only() {
+fn level_1_rejects_later_codec_versions() {
     let raw = encode_route(&sample(), &settings(Level::Two)).unwrap();
     let error = decode_route(&raw, &settings(Level::One)).unwrap_err();
     assert_eq!(
@@ -77,7 +77,7 @@ fn level_1_knows_codec_version_1_only() {
 
 /// Covers forward compatibility (spec 13.1).
 #[test]
-fn level_2_reads_what_it_can_of_later_versions() {
+fn level_2_reads_known_fields_of_later_codec_versions() {
     let two = settings(Level::Two);
     let expected = Route {
         split_at: 9,
@@ -105,7 +105,7 @@ fn level_2_reads_what_it_can_of_later_versions() {
 /// Truncation at any offset is an invalid record (spec 3.2, rule 2). Upstream reports truncation inside a fixed-size
 /// field, including the end flag, as end of input (defect D1).
 #[test]
-fn every_cut_is_an_invalid_record() {
+fn truncated_route_is_an_invalid_record() {
     for level in LEVELS {
         for route in [
             Route {
@@ -154,7 +154,7 @@ proptest! {
     #![proptest_config(cases(2_000))]
 
     #[test]
-    fn a_route_comes_back(
+    fn route_round_trips(
         (level, route) in prop::sample::select(&LEVELS[..])
             .prop_flat_map(|level| (Just(level), route(level)))
     ) {
@@ -164,7 +164,7 @@ proptest! {
     }
 
     #[test]
-    fn what_is_not_valid_is_neither_written_nor_read(route in unchecked()) {
+    fn invalid_route_is_neither_encoded_nor_decoded(route in unchecked()) {
         for level in LEVELS {
             let expected = peer::invalid(&route).map_or(Ok(()), Err);
             prop_assert_eq!(codes(route.validate()), expected);
@@ -181,7 +181,7 @@ proptest! {
 
     /// Builds a record from arbitrary field values.
     #[test]
-    fn records_are_judged_like_the_peer_judges_them(
+    fn route_decoding_matches_the_reference_decoder(
         codec in 0..4_u8,
         head in prop::collection::vec(0..5_u8, 25),
         lengths in [0..4_u64, 0..4_u64],

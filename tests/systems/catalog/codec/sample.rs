@@ -36,7 +36,7 @@ fn described(value: &Value) -> Route {
 }
 
 #[test]
-fn operations_on_records_return_what_the_sample_says() {
+fn record_operations_match_the_sample_trace() {
     let one = settings(Level::One);
     let mut seen = BTreeMap::new();
     for step in steps() {
@@ -62,7 +62,7 @@ fn operations_on_records_return_what_the_sample_says() {
 
 /// Checks the mutations that the sample's `save_prepare` step plans.
 #[test]
-fn mutations_of_the_sample_hold_these_records() {
+fn sample_mutations_contain_the_expected_records() {
     let plan = steps().find(|step| step["op"] == "save_prepare").unwrap();
     let mutations = plan["returns"]["mutations"].as_array().unwrap();
     let [

@@ -25,7 +25,7 @@ fn universe() -> Vec<Route> {
 }
 
 #[test]
-fn the_order_is_total() {
+fn catalog_order_is_total() {
     let routes = universe();
     for one in &routes {
         for other in &routes {
@@ -61,7 +61,7 @@ fn a_table_is_ordered_by_start_then_end_then_id() {
 
 /// Each route is validated, then checked for a duplicate id among its predecessors.
 #[test]
-fn the_first_failing_route_decides() {
+fn first_invalid_route_determines_the_error() {
     let sound = |id| ranging(id, "a", None);
     let inverted = |id| ranging(id, "b", Some("b"));
     let groupless = Route {
@@ -92,7 +92,7 @@ fn the_first_failing_route_decides() {
 
 /// Engines reject a duplicate id with their own error code (spec 8).
 #[test]
-fn the_caller_says_what_a_repeated_id_is() {
+fn caller_chooses_the_duplicate_id_error() {
     let routes = [ranging(1, "a", None), ranging(1, "b", None)];
     let own = |route_id| Error::SnapshotDuplicateId { route_id };
     let outcome = codes(validate_each(&routes, own));
@@ -101,7 +101,7 @@ fn the_caller_says_what_a_repeated_id_is() {
 }
 
 #[test]
-fn neighbours_may_touch_but_not_overlap() {
+fn adjacent_routes_may_touch_but_not_overlap() {
     let ids = |routes: &[Route]| overlap(routes).map(|(left, right)| (left.id, right.id));
     for (table, pair) in [
         (vec![], None),
@@ -137,7 +137,7 @@ fn neighbours_may_touch_but_not_overlap() {
 }
 
 #[test]
-fn the_floor_is_above_every_id() {
+fn id_floor_exceeds_every_route_id() {
     let of = |ids: &[u64]| {
         let routes: Vec<Route> = ids.iter().map(|id| ranging(*id, "", None)).collect();
         codes(floor(&routes))
@@ -155,13 +155,13 @@ proptest! {
     #![proptest_config(cases(2_000))]
 
     #[test]
-    fn lists_are_normalised_like_the_peer_does_it(routes in prop::collection::vec(unchecked(), 0..6)) {
+    fn normalisation_matches_the_reference(routes in prop::collection::vec(unchecked(), 0..6)) {
         let expected = peer::normalised(&routes);
         prop_assert_eq!(codes(normalise(routes)), expected);
     }
 
     #[test]
-    fn the_table_does_not_depend_on_the_order_given(
+    fn normalised_table_is_independent_of_input_order(
         (routes, shuffled) in prop::collection::btree_map(1..99_u64, route(Level::One), 0..12)
             .prop_map(|routes| {
                 let numbered = |(id, route)| Route { id, ..route };

@@ -25,7 +25,7 @@ fn the_first_node_seeds_the_catalog() {
 }
 
 #[test]
-fn ids_follow_the_list_of_the_engine() {
+fn seeded_ids_follow_the_engine_route_order() {
     let mut world = World::new(level_1(|_| ()));
     let mut engine = Engine::new(world.settings, false, 1);
     engine.update_route("m".into(), None, 3);
@@ -36,7 +36,7 @@ fn ids_follow_the_list_of_the_engine() {
 }
 
 #[test]
-fn states_and_gaps_are_seeded_too() {
+fn seeding_preserves_route_states_and_gaps() {
     let mut world = World::new(level_1(|_| ()));
     let mut engine = Engine::new(world.settings, false, 1);
     // The engine is at version 1 and the store is empty.
@@ -88,7 +88,7 @@ fn race(choice: LateBootstrap, steps_of_b: usize) -> (World, Result<Snapshot, Er
 }
 
 #[test]
-fn whoever_is_late_adopts_what_the_other_saved() {
+fn late_bootstrap_adopts_the_saved_catalog() {
     // B is overtaken before it reads the version, between its reads, before it prepares and before it commits.
     for steps in 0..4 {
         let (world, late) = race(LateBootstrap::Adopts, steps);
@@ -104,7 +104,7 @@ fn whoever_is_late_adopts_what_the_other_saved() {
 }
 
 #[test]
-fn in_the_original_whoever_is_late_fails() {
+fn late_bootstrap_fails_in_the_upstream_variant() {
     let mismatch = || Err(Error::VersionMismatch { expected: 0 });
     assert_eq!(race(LateBootstrap::Fails, 2).1, mismatch());
     assert_eq!(race(LateBootstrap::Fails, 3).1, mismatch());
@@ -112,7 +112,7 @@ fn in_the_original_whoever_is_late_fails() {
 }
 
 #[test]
-fn a_mismatch_with_nothing_to_adopt_is_returned() {
+fn version_mismatch_without_a_catalog_is_returned() {
     let mut world = World::new(level_1(|_| ()));
     let settings = world.settings;
     let mut bootstrap = Bootstrapping::from_snapshot(world.snapshot().unwrap());
@@ -129,7 +129,7 @@ fn a_mismatch_with_nothing_to_adopt_is_returned() {
 }
 
 #[test]
-fn other_failures_are_returned() {
+fn bootstrap_returns_store_and_engine_errors() {
     // An error in the first snapshot.
     let mut world = World::new(level_1(|_| ()));
     world.put(keys::VERSION, "broken");

@@ -129,7 +129,7 @@ fn bare(routes: &[Route]) -> String {
 }
 
 #[test]
-fn a_watermark_that_falls_back_hides_what_was_committed() {
+fn regressed_watermark_hides_committed_data() {
     let durable = |world: &mut World| {
         world.save(0, "1:[,~)->1").unwrap();
         world.save(1, "1:[,~)->2").unwrap();
@@ -151,7 +151,7 @@ fn a_watermark_that_falls_back_hides_what_was_committed() {
 }
 
 #[test]
-fn a_watermark_before_its_write_lets_others_read_half_a_commit() {
+fn early_watermark_exposes_a_partial_commit() {
     let call = || Call::Save {
         expected: 1,
         routes: routes("1:[,~)->2"),
@@ -206,7 +206,7 @@ fn a_watermark_before_its_write_lets_others_read_half_a_commit() {
 }
 
 #[test]
-fn tasks_end_with_their_node_and_names_are_free_again() {
+fn crash_ends_tasks_and_frees_their_ids() {
     let mut state = State::new(level_1(|_| ()), 1);
     let begin = || Input::Begin {
         node: 0,
@@ -254,7 +254,7 @@ fn tasks_end_with_their_node_and_names_are_free_again() {
 }
 
 #[test]
-fn a_rollback_takes_back_the_store_and_nothing_else() {
+fn rollback_restores_only_the_store() {
     let mut state = State::new(level_1(|_| ()), 1);
     start(&mut state, 0);
     let mut outputs = Vec::new();

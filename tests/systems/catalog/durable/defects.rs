@@ -127,7 +127,7 @@ fn d4_an_overlapping_table_never_reaches_the_engines() {
 }
 
 #[test]
-fn d4_an_overlapping_engine_does_not_spoil_the_catalog() {
+fn d4_overlapping_engine_routes_are_not_saved_to_the_catalog() {
     for (neighbours, expected, durable) in [
         (Neighbours::Checked, "catalog_route_overlap", 0),
         (Neighbours::Unchecked, "engine_snapshot_route_overlap", 1),
@@ -144,7 +144,7 @@ fn d4_an_overlapping_engine_does_not_spoil_the_catalog() {
 }
 
 #[test]
-fn d5_an_id_that_left_does_not_come_back() {
+fn d5_retired_route_id_is_not_reused() {
     for (choice, expected) in [
         (
             Retired::Refused,
@@ -163,7 +163,7 @@ fn d5_an_id_that_left_does_not_come_back() {
 }
 
 #[test]
-fn d6_a_batch_with_an_unknown_mutation_is_written_whole_or_not_at_all() {
+fn d6_batch_with_an_unknown_mutation_is_atomic() {
     for (batch, half) in [(Batch::Whole, false), (Batch::Half, true)] {
         let mut world = World::new(level_1(|how| how.batch = batch));
         let unknown = Mutation::new("b".into(), Op::Unknown);
@@ -178,7 +178,7 @@ fn d6_a_batch_with_an_unknown_mutation_is_written_whole_or_not_at_all() {
 }
 
 #[test]
-fn d7_a_scan_leaves_out_its_end() {
+fn d7_scan_excludes_its_end_key() {
     for (scan_end, expected) in [(ScanEnd::Excluded, 2), (ScanEnd::Included, 3)] {
         let mut world = World::saved(level_1(|how| how.scan_end = scan_end), "1:[,~)->1");
         for key in ["a", "b", "c"] {
@@ -232,7 +232,7 @@ fn d9_a_split_is_not_reported_as_failed_because_the_node_is_ahead() {
 }
 
 #[test]
-fn d10_of_equal_starts_the_one_registered_last_owns() {
+fn d10_last_registered_route_wins_on_equal_starts() {
     for (choice, owner) in [(EqualStarts::Stable, 20), (EqualStarts::Reversed, 1)] {
         let mut engine = Engine::new(level_1(|how| how.equal_starts = choice), false, 0);
         for group in 1..=20 {
@@ -243,7 +243,7 @@ fn d10_of_equal_starts_the_one_registered_last_owns() {
 }
 
 #[test]
-fn d11_a_jump_of_the_version_deletes_no_more_than_a_bound() {
+fn d11_version_jump_deletes_a_bounded_number_of_deltas() {
     let deletions = |clean_up| {
         let mut world = World::saved(level_2(|how| how.clean_up = clean_up), "1:[,~)->1");
         world.put_number(keys::VERSION, 9_000);
@@ -308,14 +308,14 @@ fn savers(settings: Settings) -> usize {
 }
 
 #[test]
-fn c3_a_check_outside_the_write_lets_two_savers_pass() {
+fn c3_non_atomic_conflict_check_lets_two_saves_commit() {
     assert_eq!(savers(level_1(|_| ())), 1);
     let early = |how: &mut Strategies| how.conflict_check = ConflictCheck::BeforeWrite;
     assert_eq!(savers(level_1(early)), 2);
 }
 
 #[test]
-fn c5_a_conflict_is_reported_as_one() {
+fn c5_lost_split_race_reports_a_catalog_conflict() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     let plan = world.plan(1, 1, "g").unwrap();
     world.save(1, "1:[,~)->1").unwrap();
@@ -323,7 +323,7 @@ fn c5_a_conflict_is_reported_as_one() {
 }
 
 #[test]
-fn what_admission_switches_is_no_defect() {
+fn permissive_admission_accepts_d4_and_d5_tables() {
     // Permissive admission accepts the tables of D4 and D5 under every strategy.
     let settings = Settings::correct(Level::One, Admission::Permissive);
     let mut world = World::saved(settings, "1:[,n)->1 2:[m,~)->2");

@@ -72,7 +72,7 @@ fn a_delta_holds_deletions_and_changed_routes_by_id() {
 }
 
 #[test]
-fn the_floor_is_where_the_log_begins() {
+fn delta_floor_tracks_the_oldest_retained_delta() {
     // Each case is the version before the delta, the old floor and the new floor.
     let window = DELTA_WINDOW;
     let cases = [
@@ -100,7 +100,7 @@ fn the_floor_is_where_the_log_begins() {
 }
 
 #[test]
-fn what_leaves_the_window_is_deleted() {
+fn deltas_outside_the_window_are_deleted() {
     let window = DELTA_WINDOW;
     let of = |version, floor| {
         let world = at_version(version, Some(floor));
@@ -120,7 +120,7 @@ fn what_leaves_the_window_is_deleted() {
 }
 
 #[test]
-fn one_change_deletes_no_more_than_a_bound() {
+fn commit_deletes_a_bounded_number_of_deltas() {
     let world = at_version(MAX - 2, Some(4));
     let ts = world.store.last_commit_ts().unwrap();
     let delta = delta(MAX - 1, Vec::new());
@@ -139,7 +139,7 @@ fn one_change_deletes_no_more_than_a_bound() {
 }
 
 #[test]
-fn the_window_holds_its_deltas_and_no_more() {
+fn log_retains_exactly_the_delta_window() {
     let mut world = World::new(level_2(|_| ()));
     let last = DELTA_WINDOW + 3;
     for version in 0..last {
@@ -157,7 +157,7 @@ fn the_window_holds_its_deltas_and_no_more() {
 }
 
 #[test]
-fn the_first_failing_check_of_delta_mutations_decides() {
+fn delta_mutation_errors_follow_the_check_order() {
     let mut world = at_version(0, None);
     world.put(keys::VERSION, "broken");
     world.put(keys::DELTA_FLOOR, "broken");
@@ -197,7 +197,7 @@ fn the_first_failing_check_of_delta_mutations_decides() {
 }
 
 #[test]
-fn changes_follow_the_cursor_up_to_the_limit() {
+fn changes_since_returns_deltas_after_the_cursor_up_to_the_limit() {
     let mut world = World::new(level_2(|_| ()));
     assert_eq!(since(&world, 0, 1), Ok(Changes::Deltas(Vec::new())));
     for version in 0..4 {
@@ -213,7 +213,7 @@ fn changes_follow_the_cursor_up_to_the_limit() {
 }
 
 #[test]
-fn the_first_failing_check_of_changes_decides() {
+fn changes_since_errors_follow_the_check_order() {
     let mut world = at_version(7, None);
     world.put(keys::VERSION, "broken");
     world.put(keys::DELTA_FLOOR, "broken");
@@ -255,7 +255,7 @@ fn the_first_failing_check_of_changes_decides() {
 }
 
 #[test]
-fn a_delta_must_fit_its_key() {
+fn delta_version_must_match_its_key() {
     let mut world = at_version(7, Some(6));
     let encoded = |version| encode_delta(&delta(version, Vec::new()), &world.settings).unwrap();
     let (fifth, sixth, seventh) = (encoded(5), encoded(6), encoded(7));

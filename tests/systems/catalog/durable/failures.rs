@@ -55,7 +55,7 @@ fn calls() -> Vec<(bool, Call)> {
 }
 
 #[test]
-fn whichever_call_fails_the_operation_ends_with_it() {
+fn any_store_failure_fails_the_operation_atomically() {
     for level in [Level::One, Level::Two] {
         let settings = Settings::strict(level);
         for (is_saved, call) in calls() {

@@ -73,7 +73,7 @@ fn read_by_splits<S: Store>(store: S, count: u64, level: Level) -> Vec<usize> {
 }
 
 #[test]
-fn a_split_reads_as_much_of_a_large_table_as_of_a_small_one() {
+fn split_reads_are_independent_of_table_size() {
     let folder = tempfile::tempdir().unwrap();
     for level in [Level::One, Level::Two] {
         let in_memory = [50, 500].map(|count| read_by_splits(Memory::default(), count, level));
@@ -367,7 +367,7 @@ proptest! {
     #![proptest_config(cases(300))]
 
     #[test]
-    fn splits_do_the_same_whether_or_not_they_read_all(steps in steps()) {
+    fn incremental_split_matches_full_table_split(steps in steps()) {
         for settings in references() {
             compare(settings, &steps)?;
         }
@@ -375,7 +375,7 @@ proptest! {
 }
 
 #[test]
-fn the_steps_put_halves_in_place() {
+fn generated_steps_cover_in_place_splits() {
     let mut runner = TestRunner::deterministic();
     let mut in_place = 0;
     for _ in 0..300 {

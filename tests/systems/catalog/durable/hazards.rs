@@ -37,7 +37,7 @@ fn h2_hotspot_splits_vanish_with_the_next_snapshot() {
 }
 
 #[test]
-fn h3_a_hot_key_stays_in_a_route_that_is_hot() {
+fn h3_hot_key_is_split_repeatedly() {
     let mut engine = Engine::new(level_1(|_| ()), false, 1);
     engine.apply_snapshot(1, &routes("1:[a,z)->1")).unwrap();
     for routes in 2..6 {
@@ -56,7 +56,7 @@ fn h3_a_hot_key_stays_in_a_route_that_is_hot() {
 }
 
 #[test]
-fn h4_loads_are_lossy() {
+fn h4_accesses_during_a_split_are_not_counted() {
     let mut engine = Engine::new(level_1(|_| ()), false, 2);
     engine.apply_snapshot(1, &routes("1:[a,c)->1")).unwrap();
     let begun: Vec<_> = (0..3).map(|_| engine.access_begin(b"b").unwrap()).collect();
@@ -70,7 +70,7 @@ fn h4_loads_are_lossy() {
 }
 
 #[test]
-fn h5_an_empty_node_wipes_the_table() {
+fn h5_bootstrap_from_an_empty_engine_clears_the_table() {
     let mut world = World::new(level_1(|_| ()));
     world.engines[A] = Engine::new(world.settings, false, 0);
     assert_eq!(world.bootstrap(A).unwrap().version, 1);
@@ -91,7 +91,7 @@ fn h6_routes_without_a_version_are_invisible() {
 }
 
 #[test]
-fn h7_a_bootstrap_writes_before_it_finds_the_engine_ahead() {
+fn h7_stale_bootstrap_writes_before_it_fails() {
     let mut world = World::new(level_1(|_| ()));
     world.engines[A]
         .apply_snapshot(5, &routes("3:[,~)->2"))
@@ -119,7 +119,7 @@ fn h8_tables_of_equal_versions_are_not_compared() {
 }
 
 #[test]
-fn h9_engine_timestamps_begin_again_with_each_engine() {
+fn h9_timestamps_restart_with_each_engine() {
     let mut world = World::new(level_1(|_| ()));
     assert_eq!(world.engines[A].next_timestamp(), 1);
     assert_eq!(world.engines[A].next_timestamp(), 2);
@@ -205,7 +205,7 @@ fn h15_a_durable_split_may_be_reported_as_failed() {
 }
 
 #[test]
-fn h16_permanent_errors_come_back_with_every_sync() {
+fn h16_permanent_error_recurs_on_every_sync() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     world.put(keys::VERSION, "broken");
     for _ in 0..3 {
@@ -214,7 +214,7 @@ fn h16_permanent_errors_come_back_with_every_sync() {
 }
 
 #[test]
-fn h18_a_level_1_reader_loses_the_catalog_to_a_level_2_writer() {
+fn h18_level_1_reader_fails_after_a_level_2_write() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     world.settings = level_2(|_| ());
     world.save(1, "1:[,~)->2").unwrap();

@@ -217,14 +217,14 @@ proptest! {
     #![proptest_config(cases(200))]
 
     #[test]
-    fn whatever_comes_in_between_the_invariants_hold(events in events(100)) {
+    fn invariants_hold_under_any_interleaving(events in events(100)) {
         for settings in references() {
             let _ = run(settings, &events)?;
         }
     }
 
     #[test]
-    fn once_saves_stop_every_node_that_syncs_arrives(events in events(60)) {
+    fn syncing_nodes_converge_once_saves_stop(events in events(60)) {
         for settings in references().into_iter().filter(|it| it.admission == Admission::Strict) {
             let mut observed = run(settings, &events)?;
             for node in 0..2 {
@@ -258,7 +258,7 @@ fn runs(settings: Settings, count: usize) -> impl Iterator<Item = Result<Observe
 }
 
 #[test]
-fn the_events_reach_every_outcome() {
+fn generated_events_cover_every_outcome() {
     let observed = runs(Settings::strict(Level::Two), 100).map(Result::unwrap);
     let outcomes: BTreeSet<_> = observed.flat_map(|observed| observed.outcomes).collect();
     let expected = [
@@ -281,7 +281,7 @@ fn the_events_reach_every_outcome() {
 }
 
 #[test]
-fn the_invariants_catch_the_variants() {
+fn invariants_catch_each_variant() {
     let variants: [fn(&mut Strategies); 6] = [
         |how| how.timestamp = Timestamp::BeforeWrite,
         |how| how.conflict_check = ConflictCheck::BeforeWrite,

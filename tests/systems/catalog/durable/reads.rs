@@ -22,7 +22,7 @@ fn a_catalog_without_records_is_at_version_0_without_routes() {
 }
 
 #[test]
-fn an_older_timestamp_shows_the_table_of_then() {
+fn snapshot_at_an_old_timestamp_returns_the_old_table() {
     for settings in references() {
         let mut world = World::saved(settings, "1:[,~)->1");
         world.put("user", "x");
@@ -42,7 +42,7 @@ fn an_older_timestamp_shows_the_table_of_then() {
 }
 
 #[test]
-fn routes_come_in_catalog_order() {
+fn routes_are_read_in_catalog_order() {
     let mut world = World::new(level_1(|_| ()));
     world.put_routes("1:[m,~)->1 2:[m,z)->1 3:[m,n)->1 4:[,~)->1 5:[m,~)->1 6:[,a)->1 7:[m,z)->2");
     let expected = "6:[,a)->1 4:[,~)->1 3:[m,n)->1 2:[m,z)->1 7:[m,z)->2 1:[m,~)->1 5:[m,~)->1";
@@ -50,7 +50,7 @@ fn routes_come_in_catalog_order() {
 }
 
 #[test]
-fn as_many_routes_as_there_are_make_one_table() {
+fn snapshot_reads_all_pages_of_routes() {
     // Upstream reads in pages of 256.
     for count in [255, 256, 257, 512, 700] {
         let mut world = World::new(level_2(|_| ()));
@@ -72,7 +72,7 @@ fn as_many_routes_as_there_are_make_one_table() {
 }
 
 #[test]
-fn the_first_bad_record_in_key_order_decides() {
+fn first_bad_record_in_key_order_determines_the_error() {
     let record = |id: u64| encoded(&format!("{id}:[,~)->1"));
     let stray = |suffix: &[u8]| [keys::ROUTE_PREFIX, suffix].concat();
     let numbered = |id: u64| keys::route(id).to_vec();
@@ -114,7 +114,7 @@ fn the_first_bad_record_in_key_order_decides() {
 }
 
 #[test]
-fn what_is_wrong_with_a_record_is_said() {
+fn invalid_record_errors_describe_the_cause() {
     let mut world = World::new(level_1(|_| ()));
     world.put(keys::route(3), encoded("4:[,~)->1"));
     let mismatch = Error::RouteKeyIdMismatch { key: 3, record: 4 };
@@ -125,7 +125,7 @@ fn what_is_wrong_with_a_record_is_said() {
 }
 
 #[test]
-fn deleted_and_expired_records_are_no_records() {
+fn deleted_and_expired_records_are_ignored() {
     let mut world = World::saved(level_1(|_| ()), "1:[,m)->1 2:[m,~)->1");
     world.delete(keys::route(1));
     assert_eq!(world.durable(), (1, "2:[m,~)->1".into()));
@@ -137,7 +137,7 @@ fn deleted_and_expired_records_are_no_records() {
 }
 
 #[test]
-fn the_version_fails_before_the_routes() {
+fn version_error_takes_precedence_over_route_errors() {
     let mut world = World::new(level_1(|_| ()));
     world.put(keys::route(1), "broken");
     world.put(keys::VERSION, "broken");
@@ -152,7 +152,7 @@ fn the_version_fails_before_the_routes() {
 }
 
 #[test]
-fn reads_below_what_is_retained_fail() {
+fn reads_below_the_retained_timestamp_fail() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     world.save(1, "1:[,~)->2").unwrap();
     world.store.compact(2).unwrap();
@@ -165,7 +165,7 @@ fn reads_below_what_is_retained_fail() {
 }
 
 #[test]
-fn the_next_id_is_the_one_stored_else_the_floor() {
+fn next_route_id_falls_back_to_the_floor() {
     let mut world = World::new(level_1(|_| ()));
     world.put_routes("5:[,m)->1 3:[m,~)->1");
     let next = |world: &World| next_route_id(&world.store, &world.settings);
@@ -187,7 +187,7 @@ fn the_next_id_is_the_one_stored_else_the_floor() {
 }
 
 #[test]
-fn a_level_1_reader_rejects_what_a_level_2_writer_wrote() {
+fn level_1_reader_rejects_level_2_records() {
     let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
     world.settings = level_1(|_| ());
     assert_eq!(code(world.snapshot()), "catalog_invalid_route_record");
@@ -198,7 +198,7 @@ fn a_level_1_reader_rejects_what_a_level_2_writer_wrote() {
 }
 
 #[test]
-fn a_scan_that_includes_its_end_does_no_harm() {
+fn inclusive_scan_does_not_affect_catalog_reads() {
     for scan_end in [ScanEnd::Excluded, ScanEnd::Included] {
         let mut world = World::saved(level_1(|how| how.scan_end = scan_end), "1:[,~)->1");
         world.put(keys::ROUTE_END, encode_number(1));

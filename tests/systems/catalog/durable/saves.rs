@@ -20,7 +20,7 @@ fn a_save_commits_the_normalised_table() {
 }
 
 #[test]
-fn the_batch_is_deletions_then_puts_then_version_then_next_id() {
+fn save_batch_orders_deletes_puts_version_and_next_id() {
     let before = "7:[,c)->1 1:[c,f)->1 3:[f,i)->1 2:[i,~)->1";
     let after = "9:[x,~)->1 1:[c,f)->1 8:[,c)->1 3:[f,i)->2";
     let expected = [
@@ -49,7 +49,7 @@ fn the_batch_is_deletions_then_puts_then_version_then_next_id() {
 }
 
 #[test]
-fn every_field_of_a_route_counts_as_a_difference() {
+fn save_detects_a_change_in_any_route_field() {
     let before = "1:[b,m)->1*1^2";
     let fields = [
         "1:[a,m)->1*1^2",
@@ -114,7 +114,7 @@ fn preparing_writes_nothing() {
 
 /// Each error in the table or the store hides all later ones.
 #[test]
-fn the_first_failing_check_of_a_save_decides() {
+fn save_errors_follow_the_check_order() {
     let max = format!("{MAX}:[x,~)->1");
     let retired_max = format!("2:[,m)->1 {max}");
     let overlapping = format!("2:[,n)->1 3:[m,x)->1 {max}");
@@ -174,7 +174,7 @@ fn the_first_failing_check_of_a_save_decides() {
 }
 
 #[test]
-fn the_first_bad_route_of_the_desired_list_decides() {
+fn first_invalid_desired_route_determines_the_error() {
     let world = World::new(level_1(|_| ()));
     let fails = |table| world.prepare(0, table).unwrap_err();
     assert_eq!(
@@ -202,7 +202,7 @@ fn the_first_bad_route_of_the_desired_list_decides() {
 }
 
 #[test]
-fn permissive_admission_takes_overlaps_and_retired_ids() {
+fn permissive_admission_accepts_overlaps_and_retired_ids() {
     for level in [Level::One, Level::Two] {
         let settings = Settings::correct(level, Admission::Permissive);
         let mut world = World::saved(settings, "1:[,n)->1 2:[m,~)->2");
@@ -231,7 +231,7 @@ fn ids_that_were_skipped_are_retired() {
 }
 
 #[test]
-fn the_counter_follows_whichever_is_largest() {
+fn next_id_is_the_maximum_of_stored_and_used_ids() {
     let next = |world: &World, expected, table: &str| {
         let plan = world.prepare(expected, table).unwrap();
         let last = plan.mutations().last().unwrap().clone();
@@ -252,7 +252,7 @@ fn the_counter_follows_whichever_is_largest() {
 }
 
 #[test]
-fn a_recomputed_counter_gives_ids_away_twice() {
+fn recomputed_next_id_reuses_route_ids() {
     let mut world = World::saved(
         level_1(|how| how.counter = Counter::Recomputed),
         "1:[,m)->1 2:[m,~)->1",
@@ -266,7 +266,7 @@ fn a_recomputed_counter_gives_ids_away_twice() {
 }
 
 #[test]
-fn the_timestamp_is_chosen_with_the_write() {
+fn commit_timestamp_is_chosen_at_write_time() {
     for settings in references() {
         let mut world = World::saved(settings, "1:[,~)->1");
         let plan = world.prepare(1, "1:[,~)->2").unwrap();
@@ -276,7 +276,7 @@ fn the_timestamp_is_chosen_with_the_write() {
 }
 
 #[test]
-fn a_save_commits_at_the_largest_of_what_was_picked() {
+fn save_commits_at_or_after_the_largest_picked_timestamp() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     let mut plan = world.prepare(1, "1:[,~)->2").unwrap();
     assert_eq!(plan.pick_ts(&world.store), Ok(2));
@@ -291,7 +291,7 @@ fn a_save_commits_at_the_largest_of_what_was_picked() {
 }
 
 #[test]
-fn without_a_timestamp_left_nothing_is_saved() {
+fn save_fails_on_timestamp_overflow() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     let mut plan = world.prepare(1, "1:[,~)->2").unwrap();
     assert_eq!(plan.pick_ts(&world.store), Ok(2));
@@ -308,7 +308,7 @@ fn without_a_timestamp_left_nothing_is_saved() {
 }
 
 #[test]
-fn of_two_saves_of_one_version_one_commits() {
+fn only_one_of_two_concurrent_saves_commits() {
     for settings in references() {
         let mut world = World::saved(settings, "1:[,~)->1");
         let plans = ["1:[,~)->2", "1:[,~)->3"].map(|table| world.prepare(1, table).unwrap());
@@ -343,7 +343,7 @@ fn a_foreign_write_to_a_key_of_the_batch_is_a_conflict() {
 }
 
 #[test]
-fn what_was_saved_is_read_at_its_commit_timestamp() {
+fn saved_table_is_readable_at_its_commit_timestamp() {
     let mut world = World::new(level_1(|_| ()));
     world.put_at("user", "x", 7);
     let saved = world.save(0, "1:[,~)->1").unwrap();

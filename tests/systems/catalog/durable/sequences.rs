@@ -214,7 +214,7 @@ proptest! {
     #![proptest_config(cases(150))]
 
     #[test]
-    fn saves_and_splits_do_what_the_oracle_says(
+    fn saves_and_splits_match_the_oracle(
         steps in prop::collection::vec((draw(), between(), prop::bool::weighted(0.05)), 1..30),
     ) {
         for settings in references() {
@@ -228,7 +228,7 @@ proptest! {
 }
 
 #[test]
-fn the_draws_reach_every_outcome() {
+fn generated_steps_cover_every_outcome() {
     use proptest::strategy::ValueTree as _;
     use proptest::test_runner::TestRunner;
 

@@ -63,7 +63,7 @@ fn at_level_2_records_and_delta_hold_the_commit_timestamp() {
 }
 
 #[test]
-fn a_split_of_a_split_overwrites_its_timestamp() {
+fn second_split_overwrites_the_split_timestamp() {
     let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
     world.split(1, 1, "g").unwrap();
     let split = world.split(2, 3, "m").unwrap();
@@ -78,7 +78,7 @@ fn a_split_of_a_split_overwrites_its_timestamp() {
 }
 
 #[test]
-fn a_split_without_its_delta_leaves_a_hole() {
+fn split_without_a_delta_leaves_a_version_gap() {
     let gap = Err(Error::DeltaVersionGap { version: 2 });
     for (choice, expected) in [(SplitDelta::Written, Ok(())), (SplitDelta::Omitted, gap)] {
         let mut world = World::saved(level_2(|how| how.split_delta = choice), "1:[,~)->1");
@@ -111,7 +111,7 @@ fn the_split_key_must_be_inside_the_route() {
 }
 
 #[test]
-fn the_first_failing_check_of_a_split_decides() {
+fn split_errors_follow_the_check_order() {
     for settings in references() {
         let mut world = World::saved(settings, "4:[,m)->1");
         world.put_routes(&format!("{MAX}:[m,~)->1"));
@@ -165,7 +165,7 @@ fn the_first_failing_check_of_a_split_decides() {
 }
 
 #[test]
-fn the_last_ids_can_be_used() {
+fn split_can_use_the_largest_route_ids() {
     let mut world = World::saved(level_1(|_| ()), "4:[,~)->1");
     world.put_number(keys::NEXT_ROUTE_ID, MAX - 2);
     let plan = world.plan(1, 4, "g").unwrap();
@@ -183,7 +183,7 @@ fn the_last_ids_can_be_used() {
 }
 
 #[test]
-fn a_lagging_counter_does_not_give_ids_in_use() {
+fn lagging_next_id_does_not_reuse_live_ids() {
     let mut world = World::saved(level_1(|_| ()), "5:[,~)->1");
     world.put_number(keys::NEXT_ROUTE_ID, 2);
     let split = world.split(1, 5, "g").unwrap();
@@ -191,7 +191,7 @@ fn a_lagging_counter_does_not_give_ids_in_use() {
 }
 
 #[test]
-fn a_split_that_lost_is_a_conflict() {
+fn split_after_a_concurrent_save_is_a_conflict() {
     for settings in references() {
         let mut world = World::saved(settings, "1:[,~)->1");
         let plan = world.plan(1, 1, "g").unwrap();
@@ -204,7 +204,7 @@ fn a_split_that_lost_is_a_conflict() {
 }
 
 #[test]
-fn the_first_failing_check_of_a_commit_decides() {
+fn split_commit_errors_follow_the_check_order() {
     let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
     let plan = world.plan(1, 1, "g").unwrap();
     let read_ts = plan.read_ts();
@@ -237,7 +237,7 @@ fn the_first_failing_check_of_a_commit_decides() {
 }
 
 #[test]
-fn without_a_timestamp_left_nothing_is_split() {
+fn split_fails_on_timestamp_overflow() {
     for settings in references() {
         let mut world = World::saved(settings, "1:[,~)->1");
         let plan = world.plan(1, 1, "g").unwrap();
@@ -248,7 +248,7 @@ fn without_a_timestamp_left_nothing_is_split() {
 }
 
 #[test]
-fn a_split_returns_its_own_version_though_the_catalog_moved_on() {
+fn split_returns_its_own_version_after_a_later_save() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     let plan = world.plan(1, 1, "g").unwrap();
     let settings = world.settings;
@@ -327,7 +327,7 @@ proptest! {
     #![proptest_config(cases(300))]
 
     #[test]
-    fn a_split_leaves_the_owner_of_every_key(table in tables(), at: Index, key in "[a-d]{0,3}", which: Index) {
+    fn split_preserves_the_owner_of_every_key(table in tables(), at: Index, key in "[a-d]{0,3}", which: Index) {
         let settings: Settings = references()[which.index(4)];
         let mut world = World::saved(settings, &text(&table));
         let Some(parent) = table.get(at.index(table.len().max(1))) else { return Ok(()) };

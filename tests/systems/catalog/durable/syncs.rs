@@ -8,7 +8,7 @@ use concord_systems::catalog::{Change, Delta, Engine, Error, keys};
 use super::world::{A, B, World, level_1, level_2, references, routes};
 
 #[test]
-fn a_sync_loads_what_is_newer() {
+fn sync_loads_newer_versions() {
     for settings in references() {
         let mut world = World::new(settings);
         world.sync(A).unwrap();
@@ -26,7 +26,7 @@ fn a_sync_loads_what_is_newer() {
 }
 
 #[test]
-fn an_engine_that_is_ahead_is_left_alone_at_level_1() {
+fn level_1_sync_does_not_change_a_newer_engine() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     world.engines[A]
         .apply_snapshot(5, &routes("9:[,~)->9"))
@@ -40,7 +40,7 @@ fn an_engine_that_is_ahead_is_left_alone_at_level_1() {
 }
 
 #[test]
-fn the_first_half_tells_what_it_read() {
+fn sync_reports_the_version_read_in_its_first_phase() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->2");
     let settings = world.settings;
     let half = |world: &mut World, node: usize, steps| {
@@ -94,7 +94,7 @@ fn version_and_routes_are_read_at_one_timestamp() {
 }
 
 #[test]
-fn failures_leave_the_engine_and_the_next_sync_tries_again() {
+fn failed_sync_keeps_the_engine_and_the_next_sync_retries() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     world.sync(A).unwrap();
     world.save(1, "1:[,~)->2").unwrap();
@@ -123,7 +123,7 @@ fn saves(count: u64) -> World {
 }
 
 #[test]
-fn a_sync_moves_at_most_a_batch() {
+fn sync_applies_at_most_one_batch() {
     let mut world = saves(5);
     for (batch, expected) in [(2, 2), (1, 3), (1, 4), (7, 5), (7, 5)] {
         world.sync_by(A, batch).unwrap();
@@ -132,7 +132,7 @@ fn a_sync_moves_at_most_a_batch() {
 }
 
 #[test]
-fn a_non_positive_batch_is_the_default() {
+fn non_positive_batch_size_uses_the_default() {
     let default = DEFAULT_BATCH as u64;
     let world = saves(default + 5);
     for batch in [0, -1, i64::MIN] {
@@ -159,7 +159,7 @@ fn a_cursor_before_the_log_is_reset() {
 }
 
 #[test]
-fn deltas_before_the_bad_one_stay_applied() {
+fn deltas_before_an_invalid_delta_stay_applied() {
     let mut world = saves(3);
     // A delta that decodes but that the engine rejects.
     let overlapping = routes("1:[,m)->1 2:[,~)->1").into_iter();
@@ -190,7 +190,7 @@ fn stale_deltas_are_skipped() {
 }
 
 #[test]
-fn each_delta_is_a_step() {
+fn sync_applies_one_delta_per_step() {
     let mut world = saves(3);
     let settings = world.settings;
     let mut sync = Syncing::begin(0);

@@ -38,7 +38,7 @@ fn the_first_delta_drops_routes_without_id() {
 }
 
 #[test]
-fn later_deltas_leave_the_last_route_without_id() {
+fn later_deltas_keep_only_the_last_route_without_id() {
     let mut engine = at_one("1:[b,c)→1");
     register(&mut engine, "0:[e,f)→2 0:[a,b)→3 0:[e,g)→4");
     engine.apply_delta(&delta(1, "2:[x,∞)→5", &[1])).unwrap();
@@ -65,7 +65,7 @@ fn drift_fails_every_delta_and_heals_with_a_snapshot() {
 }
 
 #[test]
-fn the_first_check_that_fails_decides_and_nothing_changes() {
+fn invalid_delta_reports_the_first_error_and_changes_nothing() {
     let mut engine = empty(Level::Two);
     engine.apply_snapshot(5, &table("1:[a,c)→1")).unwrap();
     let before = engine.clone();
@@ -111,7 +111,7 @@ fn the_first_check_that_fails_decides_and_nothing_changes() {
 
 /// The order of changes does not matter: an overlapping route may be deleted later in the delta.
 #[test]
-fn only_the_final_table_is_checked() {
+fn delta_validates_only_the_resulting_table() {
     let mut engine = at_one("1:[a,c)→1");
     engine.apply_delta(&delta(1, "2:[b,∞)→2", &[1])).unwrap();
     assert_eq!(stats(&engine), "2:[b,∞)→2");
@@ -128,7 +128,7 @@ fn a_put_keeps_the_load_of_its_id() {
 }
 
 #[test]
-fn without_the_check_of_the_base_a_version_is_left_out() {
+fn unchecked_delta_base_skips_a_version() {
     let settings = Settings {
         strategies: Strategies {
             delta_base: DeltaBase::Unchecked,
@@ -145,7 +145,7 @@ fn without_the_check_of_the_base_a_version_is_left_out() {
 }
 
 #[test]
-fn tables_may_have_an_empty_start_and_many_ids() {
+fn delta_accepts_an_empty_start_and_unordered_ids() {
     let mut engine = empty(Level::Two);
     engine
         .apply_delta(&delta(0, "5:[,b)→1 3:[b,∞)→1", &[]))

@@ -53,7 +53,7 @@ fn keys_must_belong_to_the_group_at_the_observed_and_the_current_version() {
 }
 
 #[test]
-fn each_mutant_forgets_one_of_the_two() {
+fn each_guard_mutant_skips_one_version_check() {
     let both = |guard| {
         let engine = moved(guard);
         [(1, 0), (2, 0)].map(|(group, observed)| verdict(&engine, group, Some(observed), &["x"]))
@@ -64,14 +64,14 @@ fn each_mutant_forgets_one_of_the_two() {
 }
 
 #[test]
-fn group_zero_and_transactions_that_are_not_pinned_pass() {
+fn guard_accepts_group_zero_and_unpinned_transactions() {
     let engine = moved(Guard::Both);
     assert_eq!(verdict(&engine, 0, Some(77), &["a", "x"]), Ok(()));
     assert_eq!(verdict(&engine, 3, None, &["a", "x"]), Ok(()));
 }
 
 #[test]
-fn empty_keys_are_not_asked_for() {
+fn guard_skips_empty_keys() {
     let mut engine = empty(Level::Two);
     engine.apply_snapshot(1, &table("1:[b,∞)→1")).unwrap();
     assert_eq!(verdict(&engine, 2, Some(1), &["", ""]), Ok(()));
@@ -80,7 +80,7 @@ fn empty_keys_are_not_asked_for() {
 }
 
 #[test]
-fn keys_of_nobody_violate() {
+fn unowned_keys_violate_the_guard() {
     let mut engine = empty(Level::Two);
     engine.apply_snapshot(1, &table("1:[b,d)→1")).unwrap();
     assert_eq!(verdict(&engine, 1, Some(1), &["d"]), VIOLATION);
@@ -88,7 +88,7 @@ fn keys_of_nobody_violate() {
 }
 
 #[test]
-fn an_unknown_observed_version_comes_before_every_key() {
+fn unknown_version_takes_precedence_over_key_errors() {
     let engine = moved(Guard::Both);
     assert_eq!(verdict(&engine, 1, Some(2), &["x"]), FORGOTTEN);
     assert_eq!(verdict(&engine, 1, Some(2), &[]), FORGOTTEN);
@@ -98,7 +98,7 @@ fn an_unknown_observed_version_comes_before_every_key() {
 }
 
 #[test]
-fn a_version_that_left_the_ring_is_unknown() {
+fn version_evicted_from_the_ring_is_unknown() {
     let mut engine = moved(Guard::Both);
     for version in 2..=31 {
         engine.apply_delta(&delta(version - 1, "", &[])).unwrap();
@@ -111,7 +111,7 @@ fn a_version_that_left_the_ring_is_unknown() {
 
 /// Covers hazard H22 (spec 14.2).
 #[test]
-fn the_guard_judges_by_the_ring_and_routing_by_the_live_table() {
+fn guard_uses_the_ring_and_routing_uses_the_live_table() {
     let mut engine = moved(Guard::Both);
     register(&mut engine, "0:[x,∞)→1");
     assert_eq!(engine.lookup(b"x").map(|route| route.group), Some(1));

@@ -16,7 +16,7 @@ fn current(engine: &Engine) -> Option<u64> {
 }
 
 #[test]
-fn version_zero_is_remembered_with_the_default_route_only() {
+fn history_has_version_zero_only_with_the_default_route() {
     let engine = Engine::new(Settings::strict(Level::Two), true, 0);
     assert_eq!(at(&engine, 0).as_deref(), Some("0:[,∞)→1"));
     assert_eq!(current(&engine), Some(0));
@@ -27,7 +27,7 @@ fn version_zero_is_remembered_with_the_default_route_only() {
 }
 
 #[test]
-fn every_table_that_is_applied_is_remembered() {
+fn history_records_every_applied_table() {
     let mut engine = Engine::new(Settings::strict(Level::Two), true, 0);
     engine.apply_delta(&delta(0, "1:[,∞)→2", &[])).unwrap();
     engine
@@ -49,7 +49,7 @@ fn every_table_that_is_applied_is_remembered() {
 }
 
 #[test]
-fn what_fails_or_changes_nothing_is_not_remembered() {
+fn history_omits_failed_and_no_op_updates() {
     let mut engine = empty(Level::Two);
     engine.apply_snapshot(2, &table("1:[,∞)→1")).unwrap();
     let before = engine.clone();
@@ -62,7 +62,7 @@ fn what_fails_or_changes_nothing_is_not_remembered() {
 }
 
 #[test]
-fn of_more_than_32_versions_the_first_recorded_goes() {
+fn history_evicts_the_oldest_of_33_versions() {
     let mut engine = Engine::new(Settings::strict(Level::Two), true, 0);
     // Skipping every other version, this makes 32 entries including version 0.
     for version in (2..=62).step_by(2) {
@@ -81,7 +81,7 @@ fn of_more_than_32_versions_the_first_recorded_goes() {
 
 /// Covers hazard H22 (spec 14.2).
 #[test]
-fn registrations_are_not_remembered() {
+fn history_omits_registrations() {
     let mut engine = Engine::new(Settings::strict(Level::Two), true, 0);
     register(&mut engine, "0:[m,∞)→2");
     assert_eq!(stats(&engine), "0:[,∞)→1 0:[m,∞)→2");
@@ -91,7 +91,7 @@ fn registrations_are_not_remembered() {
 }
 
 #[test]
-fn the_owner_of_a_key_is_unknown_nobody_or_a_group() {
+fn owner_at_distinguishes_unknown_unowned_and_owned() {
     let mut engine = empty(Level::Two);
     engine
         .apply_snapshot(1, &table("1:[b,d)→5 2:[d,e)→6"))
@@ -104,7 +104,7 @@ fn the_owner_of_a_key_is_unknown_nobody_or_a_group() {
 }
 
 #[test]
-fn level_one_remembers_nothing() {
+fn level_one_keeps_no_history() {
     let mut engine = Engine::new(Settings::strict(Level::One), true, 0);
     engine.apply_snapshot(1, &table("1:[,∞)→1")).unwrap();
     assert_eq!([0, 1].map(|version| at(&engine, version)), [None, None]);
@@ -112,7 +112,7 @@ fn level_one_remembers_nothing() {
 }
 
 #[test]
-fn a_ring_of_replaced_tables_lags_behind() {
+fn ring_variant_that_records_replaced_tables_is_stale() {
     let settings = Settings {
         strategies: Strategies {
             ring: Ring::Replaced,

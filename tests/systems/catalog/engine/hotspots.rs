@@ -17,7 +17,7 @@ const fn access(load: u64, hot: bool) -> Option<Access> {
 }
 
 #[test]
-fn accesses_are_counted_where_the_key_is_owned() {
+fn accesses_are_counted_on_the_owning_route() {
     let mut engine = hot(0, "1:[a,c)→1 2:[c,∞)→2");
     assert_eq!(engine.access_begin(b"b"), access(1, false));
     assert_eq!(engine.access_begin(b"a"), access(2, false));
@@ -27,7 +27,7 @@ fn accesses_are_counted_where_the_key_is_owned() {
 }
 
 #[test]
-fn without_a_threshold_nothing_is_split() {
+fn zero_threshold_disables_splits() {
     let mut engine = hot(0, "1:[a,c)→1");
     for _ in 0..100 {
         engine.record_access(b"b");
@@ -37,7 +37,7 @@ fn without_a_threshold_nothing_is_split() {
 }
 
 #[test]
-fn the_access_that_reaches_the_threshold_splits_behind_the_first_key() {
+fn reaching_the_threshold_splits_after_the_first_key() {
     let mut engine = hot(3, "1:[a,c)→5 2:[c,∞)→6");
     engine.record_access(b"b");
     engine.record_access(b"b");
@@ -48,7 +48,7 @@ fn the_access_that_reaches_the_threshold_splits_behind_the_first_key() {
 }
 
 #[test]
-fn other_routes_keep_their_loads() {
+fn hotspot_split_keeps_the_loads_of_other_routes() {
     let mut engine = hot(2, "1:[a,c)→1 2:[c,e)→2");
     engine.record_access(b"d");
     engine.record_access(b"b");
@@ -57,7 +57,7 @@ fn other_routes_keep_their_loads() {
 }
 
 #[test]
-fn a_route_without_end_or_with_one_key_only_loses_its_load_instead() {
+fn unsplittable_hot_route_resets_its_load() {
     let mut engine = hot(2, "1:[a,a0)→1 2:[b,∞)→2");
     for key in [b"a", b"a", b"b", b"b"] {
         engine.record_access(key);
@@ -78,7 +78,7 @@ fn inverted_routes_are_not_split() {
 
 /// The correct behavior for defect D8.
 #[test]
-fn halves_keep_group_and_state() {
+fn split_halves_keep_group_and_state() {
     let mut engine = hot(2, "1:[a,c)→4/1");
     engine.record_access(b"b");
     engine.record_access(b"b");
@@ -87,7 +87,7 @@ fn halves_keep_group_and_state() {
 
 /// Reproduces upstream defect D8.
 #[test]
-fn with_active_halves_a_fenced_route_is_opened() {
+fn active_halves_variant_unfences_a_fenced_route() {
     let strategies = Strategies {
         halves: Halves::Active,
         ..Strategies::CORRECT
@@ -111,7 +111,7 @@ fn accesses_between_the_phases_are_lost_and_cause_no_second_split() {
 }
 
 #[test]
-fn without_the_second_look_one_crossing_splits_twice() {
+fn skipped_recheck_splits_twice_for_one_threshold_crossing() {
     let strategies = Strategies {
         second_look: SecondLook::Skipped,
         ..Strategies::CORRECT
@@ -125,7 +125,7 @@ fn without_the_second_look_one_crossing_splits_twice() {
 }
 
 #[test]
-fn halves_that_keep_loads_count_accesses_twice() {
+fn kept_loads_variant_counts_accesses_twice() {
     let strategies = Strategies {
         half_loads: HalfLoads::Kept,
         ..Strategies::CORRECT
@@ -137,7 +137,7 @@ fn halves_that_keep_loads_count_accesses_twice() {
 }
 
 #[test]
-fn the_second_look_finds_the_table_that_replaced_the_first() {
+fn recheck_sees_a_replaced_table_and_does_not_split() {
     let mut engine = hot(1, "1:[a,c)→1");
     assert_eq!(engine.access_begin(b"b"), access(1, true));
     engine.apply_snapshot(2, &table("1:[a,c)→1")).unwrap();
@@ -152,7 +152,7 @@ fn the_second_look_finds_the_table_that_replaced_the_first() {
 
 /// An ABA case: the second phase evaluates the threshold on the current route.
 #[test]
-fn the_second_look_splits_a_new_route_that_is_hot_on_its_own() {
+fn recheck_splits_a_replacement_route_that_is_hot() {
     let mut engine = hot(2, "1:[a,c)→1");
     engine.record_access(b"b");
     assert_eq!(engine.access_begin(b"b"), access(2, true));
@@ -196,7 +196,7 @@ fn registered_routes_are_split_as_well() {
 }
 
 #[test]
-fn level_two_counts_and_splits_nothing() {
+fn level_two_neither_counts_nor_splits() {
     let mut engine = Engine::new(Settings::strict(Level::Two), true, 1);
     assert_eq!(engine.threshold(), 0);
     assert_eq!(engine.access_begin(b"b"), None);
@@ -205,7 +205,7 @@ fn level_two_counts_and_splits_nothing() {
 }
 
 #[test]
-fn loads_may_be_counted_elsewhere() {
+fn externally_set_loads_trigger_splits() {
     let mut engine = hot(2, "1:[a,c)→1 2:[c,e)→2 3:[e,∞)→3");
     engine.set_loads([1, 2]);
     assert_eq!(stats(&engine), "1:[a,c)→1*1 2:[c,e)→2*2 3:[e,∞)→3");

@@ -13,7 +13,7 @@ fn intersecting(engine: &Engine, start: &str, end: Option<&str>) -> String {
 }
 
 #[test]
-fn a_new_engine_is_empty_or_owns_every_key_by_the_default_route() {
+fn new_engine_is_empty_or_has_the_default_route() {
     for level in [Level::One, Level::Two] {
         let settings = Settings::strict(level);
         assert_eq!(stats(&Engine::new(settings, false, 0)), "");
@@ -25,7 +25,7 @@ fn a_new_engine_is_empty_or_owns_every_key_by_the_default_route() {
 }
 
 #[test]
-fn starts_are_included_and_ends_are_not() {
+fn route_ranges_are_half_open() {
     let mut engine = empty(Level::One);
     engine
         .apply_snapshot(1, &table("1:[b,d)→1 2:[d,f)→2 3:[h,∞)→3"))
@@ -39,7 +39,7 @@ fn starts_are_included_and_ends_are_not() {
 }
 
 #[test]
-fn an_empty_end_is_below_every_key_and_none_is_above() {
+fn empty_end_is_below_and_absent_end_is_above_every_key() {
     let mut engine = empty(Level::One);
     engine.update_route(key("a"), Some(Bytes::new()), 1);
     assert_eq!(owner(&engine, "a"), None);
@@ -50,7 +50,7 @@ fn an_empty_end_is_below_every_key_and_none_is_above() {
 }
 
 #[test]
-fn intersecting_routes_are_those_between_both_bounds_in_list_order() {
+fn intersecting_returns_overlapping_routes_in_list_order() {
     let mut engine = empty(Level::One);
     engine
         .apply_snapshot(1, &table("1:[a,c)→1 2:[c,e)→2 3:[e,∞)→3"))
@@ -65,7 +65,7 @@ fn intersecting_routes_are_those_between_both_bounds_in_list_order() {
 }
 
 #[test]
-fn empty_and_inverted_queries_are_answered_like_others() {
+fn intersecting_accepts_empty_and_inverted_ranges() {
     let mut engine = empty(Level::One);
     engine.apply_snapshot(1, &table("1:[a,z)→1")).unwrap();
     assert_eq!(intersecting(&engine, "m", Some("m")), "1:[a,z)→1");
@@ -83,13 +83,13 @@ fn timestamps_begin_at_one() {
 
 /// Covers hazard H9 (spec 14.2).
 #[test]
-fn timestamps_start_over_with_a_new_engine() {
+fn timestamps_restart_with_a_new_engine() {
     let [mut before, mut after] = [empty(Level::One), empty(Level::One)];
     assert_eq!(before.next_timestamp(), after.next_timestamp());
 }
 
 #[test]
-fn a_copy_does_not_see_what_becomes_of_the_original() {
+fn engine_clone_is_independent_of_the_original() {
     let mut engine = Engine::new(Settings::strict(Level::One), true, 2);
     let copy = engine.clone();
     let held = engine.shared_routes().clone();

@@ -241,7 +241,7 @@ fn live(life: Life, strategies: Strategies) -> TestCaseResult {
 }
 
 #[test]
-fn the_oracle_tells_every_mutant_from_the_reference() {
+fn oracle_detects_every_mutant() {
     let of = |change: fn(&mut Strategies)| {
         let mut strategies = Strategies::CORRECT;
         change(&mut strategies);
@@ -276,13 +276,13 @@ proptest! {
     #![proptest_config(cases(400))]
 
     #[test]
-    fn engines_answer_like_the_oracle(life in life()) {
+    fn engine_matches_the_oracle(life in life()) {
         live(life, Strategies::CORRECT)?;
     }
 
     /// Applies more catalog updates than the ring holds, without registrations.
     #[test]
-    fn rings_are_as_long_as_they_must_be(tables in prop::collection::vec((sound_table(), 0u64..3), 0..80)) {
+    fn history_ring_matches_the_oracle_beyond_its_capacity(tables in prop::collection::vec((sound_table(), 0u64..3), 0..80)) {
         let mut engine = Engine::new(Settings::strict(Level::Two), true, 0);
         let mut oracle = Oracle::new(true, true, 0);
         for (table, skipped) in tables {
@@ -323,7 +323,7 @@ proptest! {
 
     /// Loads add up to the accesses that found a route, except those of routes that became hot.
     #[test]
-    fn loads_account_for_accesses(
+    fn loads_sum_to_the_counted_accesses(
         table in sound_table(),
         threshold in 0u64..5,
         accesses in prop::collection::vec((key(), any::<bool>()), 0..60),

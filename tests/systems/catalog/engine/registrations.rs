@@ -6,7 +6,7 @@ use concord_systems::catalog::{Level, Strategies};
 use super::{counting, empty, faulty, key, listed, owner, register, stats, table};
 
 #[test]
-fn registrations_are_in_order_of_starts_and_leave_the_version() {
+fn registration_sorts_by_start_and_keeps_the_version() {
     let mut engine = empty(Level::One);
     engine.apply_snapshot(4, &table("7:[c,e)→1")).unwrap();
     register(&mut engine, "0:[f,∞)→2 0:[a,b)→3");
@@ -25,7 +25,7 @@ fn overlaps_inverted_ranges_and_group_zero_are_registered() {
 }
 
 #[test]
-fn a_registration_keeps_the_loads_of_others() {
+fn registration_keeps_the_loads_of_other_routes() {
     let mut engine = counting(0);
     register(&mut engine, "0:[a,∞)→1");
     engine.record_access(b"a");
@@ -35,7 +35,7 @@ fn a_registration_keeps_the_loads_of_others() {
 
 /// Covers hazard H1 (spec 14.2).
 #[test]
-fn a_lookup_finds_nobody_where_a_wider_route_further_left_covers_the_key() {
+fn lookup_misses_a_wider_route_shadowed_by_a_later_start() {
     let mut engine = empty(Level::One);
     register(&mut engine, "0:[a,z)→1 0:[b,c)→2");
     assert_eq!(owner(&engine, "d"), None);
@@ -45,7 +45,7 @@ fn a_lookup_finds_nobody_where_a_wider_route_further_left_covers_the_key() {
 
 /// Covers hazard H1 and defect D10, with more routes than upstream sorts stably.
 #[test]
-fn of_equal_starts_the_newest_is_last_and_wins() {
+fn newest_route_wins_on_equal_starts() {
     let mut engine = empty(Level::One);
     for group in 1..=20 {
         engine.update_route(key("a"), None, group);
@@ -57,7 +57,7 @@ fn of_equal_starts_the_newest_is_last_and_wins() {
 
 /// Reproduces upstream defect D10.
 #[test]
-fn with_equal_starts_reversed_the_oldest_wins() {
+fn reversed_variant_lets_the_oldest_route_win_on_equal_starts() {
     let strategies = Strategies {
         equal_starts: EqualStarts::Reversed,
         ..Strategies::CORRECT
@@ -69,7 +69,7 @@ fn with_equal_starts_reversed_the_oldest_wins() {
 }
 
 #[test]
-fn a_snapshot_of_the_same_version_leaves_registrations_and_a_newer_one_does_not() {
+fn only_a_newer_snapshot_discards_registrations() {
     let mut engine = empty(Level::One);
     engine.apply_snapshot(1, &table("1:[a,c)→1")).unwrap();
     register(&mut engine, "0:[b,c)→2");

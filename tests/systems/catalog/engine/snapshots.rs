@@ -30,7 +30,7 @@ fn an_empty_snapshot_empties_the_table() {
 
 /// Checks which error is reported for a snapshot with several. The engine is at version 5, so version 4 is stale.
 #[test]
-fn the_first_check_that_fails_decides_and_nothing_changes() {
+fn invalid_snapshot_reports_the_first_error_and_changes_nothing() {
     let mut engine = empty(Level::One);
     engine.apply_snapshot(5, &table("1:[a,c)→1")).unwrap();
     register(&mut engine, "0:[b,c)→2");
@@ -102,7 +102,7 @@ fn the_first_check_that_fails_decides_and_nothing_changes() {
 }
 
 #[test]
-fn at_the_same_version_the_routes_are_not_looked_at() {
+fn snapshot_of_the_same_version_is_ignored_unvalidated() {
     let mut engine = empty(Level::One);
     for version in [0, 3] {
         engine.apply_snapshot(version, &table("1:[a,c)→1")).unwrap();
@@ -114,7 +114,7 @@ fn at_the_same_version_the_routes_are_not_looked_at() {
 }
 
 #[test]
-fn gaps_and_touching_routes_are_no_flaw() {
+fn snapshot_accepts_gaps_and_adjacent_routes() {
     let mut engine = empty(Level::One);
     let routes = "9:[,a)→1 8:[a,a0)→1 7:[c,d)→1 6:[dd,∞)→1";
     engine.apply_snapshot(1, &table(routes)).unwrap();
@@ -122,7 +122,7 @@ fn gaps_and_touching_routes_are_no_flaw() {
 }
 
 #[test]
-fn installing_looks_at_the_version_again() {
+fn install_rechecks_the_version() {
     let mut engine = empty(Level::One);
     let prepare = |engine: &super::Engine, version, text| {
         let prepared = engine.prepare_snapshot(version, &table(text));
@@ -143,7 +143,7 @@ fn installing_looks_at_the_version_again() {
 }
 
 #[test]
-fn without_the_second_check_an_older_table_is_installed() {
+fn skipped_recheck_installs_an_older_table() {
     let strategies = Strategies {
         recheck: Recheck::Skipped,
         ..Strategies::CORRECT
@@ -156,7 +156,7 @@ fn without_the_second_check_an_older_table_is_installed() {
 }
 
 #[test]
-fn mutants_install_what_is_refused() {
+fn mutants_install_stale_and_overlapping_snapshots() {
     let stale = Strategies {
         stale: Stale::Installed,
         ..Strategies::CORRECT

@@ -29,11 +29,11 @@ const SUITE: Suite = Suite {
 };
 
 #[test]
-fn files_of_the_corpus_are_judged_as_their_names_say() {
+fn corpus_files_decode_as_their_names_specify() {
     SUITE.judge_corpus();
 }
 
 #[test]
-fn no_input_breaks_a_decoder() {
+fn decoders_handle_generated_inputs() {
     SUITE.judge_inputs((560_000, 10_000_000));
 }

@@ -27,7 +27,7 @@ fn starts(engine: &SharedEngine) -> Vec<Bytes> {
 }
 
 #[test]
-fn what_was_found_stays_while_the_table_is_replaced() {
+fn lookup_result_outlives_a_table_replacement() {
     let engine = engine(0, 1);
     engine
         .apply_snapshot(1, &[route(1, "a", Some("m"), 5)])
@@ -46,7 +46,7 @@ fn what_was_found_stays_while_the_table_is_replaced() {
 }
 
 #[test]
-fn a_reader_follows_the_engine() {
+fn reader_sees_each_new_table() {
     let engine = engine(0, 1);
     let mut reader = engine.reader();
     assert!(reader.lookup(b"b").is_none());
@@ -64,7 +64,7 @@ fn a_reader_follows_the_engine() {
 }
 
 #[test]
-fn nobody_owns_a_key_in_a_gap() {
+fn key_in_a_gap_has_no_owner() {
     let engine = engine(0, 1);
     let table = [route(1, "b", Some("d"), 1), route(2, "f", Some("h"), 2)];
     engine.apply_snapshot(1, &table).unwrap();
@@ -77,7 +77,7 @@ fn nobody_owns_a_key_in_a_gap() {
 }
 
 #[test]
-fn an_older_snapshot_is_refused_and_the_same_ignored() {
+fn stale_snapshot_is_rejected_and_same_version_is_ignored() {
     let engine = engine(0, 1);
     engine.apply_snapshot(2, &[route(1, "", None, 1)]).unwrap();
     let stale = engine.apply_snapshot(1, &[]);
@@ -93,7 +93,7 @@ fn an_older_snapshot_is_refused_and_the_same_ignored() {
 }
 
 #[test]
-fn routes_that_stay_keep_their_loads_and_snapshots_begin_anew() {
+fn unchanged_routes_keep_loads_and_snapshots_reset_them() {
     let engine = engine(3, 2);
     let table = [
         route(1, "a", Some("c"), 1),
@@ -116,7 +116,7 @@ fn routes_that_stay_keep_their_loads_and_snapshots_begin_anew() {
 }
 
 #[test]
-fn a_refused_split_takes_the_load_away() {
+fn rejected_split_resets_the_load() {
     let engine = engine(3, 2);
     engine
         .apply_snapshot(1, &[route(1, "a", Some("a\0"), 1), route(2, "b", None, 2)])
@@ -137,7 +137,7 @@ fn a_refused_split_takes_the_load_away() {
 }
 
 #[test]
-fn an_access_to_what_was_found_counts_if_the_route_stayed() {
+fn record_found_counts_only_if_the_route_is_still_present() {
     let engine = engine(2, 1);
     let table = [route(1, "a", Some("c"), 1), route(2, "c", None, 2)];
     engine.apply_snapshot(1, &table).unwrap();
@@ -153,7 +153,7 @@ fn an_access_to_what_was_found_counts_if_the_route_stayed() {
 }
 
 #[test]
-fn level_2_counts_nothing() {
+fn level_2_does_not_count_accesses() {
     let engine = SharedEngine::new(Settings::strict(Level::Two), true, 1, 4);
     engine.accessor().record(b"a");
     assert_eq!(engine.stats().len(), 1);
@@ -161,7 +161,7 @@ fn level_2_counts_nothing() {
 }
 
 #[test]
-fn accessors_come_and_go() {
+fn loads_survive_adding_and_dropping_accessors() {
     let engine = engine(0, 2);
     engine.apply_snapshot(1, &[route(1, "", None, 1)]).unwrap();
     let mut accessors: Vec<_> = (0..5).map(|_| engine.accessor()).collect();
@@ -179,7 +179,7 @@ fn accessors_come_and_go() {
 
 #[test]
 #[should_panic(expected = "found by its engine")]
-fn what_another_engine_found_is_not_counted() {
+fn record_found_panics_on_a_route_of_another_engine() {
     let [one, other] = [engine(0, 1), engine(0, 1)];
     one.apply_snapshot(1, &[route(1, "", None, 1)]).unwrap();
     let found = one.lookup(b"a").expect("it has no end");
@@ -223,7 +223,7 @@ fn lookups_and_accesses_allocate_nothing() {
 }
 
 #[test]
-fn guarantees_of_sharing_hold_for_the_types() {
+fn shell_types_have_the_documented_send_and_sync_bounds() {
     fn shared<T: Send + Sync + Clone>() {}
     fn sent<T: Send>() {}
     shared::<SharedEngine>();

@@ -176,7 +176,7 @@ proptest! {
     #![proptest_config(cases(150))]
 
     #[test]
-    fn the_shell_answers_as_the_core(
+    fn shell_refines_the_core(
         level in prop::sample::select(&[Level::One, Level::Two][..]),
         default_route in any::<bool>(),
         threshold in 0u64..5,
@@ -194,7 +194,7 @@ proptest! {
     /// Thresholds below 16 times the number of stripes are checked on every access. Larger ones are also exact if only
     /// one stripe counts.
     #[test]
-    fn any_threshold_is_met_by_one_accessor(table in sound(), stripes in 0..=ACCESSORS, threshold in 1u64..3_000, keys in prop::collection::vec(key(), 1..4)) {
+    fn single_accessor_splits_exactly_at_any_threshold(table in sound(), stripes in 0..=ACCESSORS, threshold in 1u64..3_000, keys in prop::collection::vec(key(), 1..4)) {
         let mut both = Both::new(Settings::strict(Level::One), true, threshold, stripes);
         both.step(Op::Snapshot(1, table))?;
         for access in 0..3 * threshold {
@@ -207,7 +207,7 @@ proptest! {
     }
 
     #[test]
-    fn small_thresholds_are_met_by_many_accessors(threshold in 1u64..16 * ACCESSORS as u64, by in prop::collection::vec(0..ACCESSORS, 0..200)) {
+    fn many_accessors_split_exactly_at_small_thresholds(threshold in 1u64..16 * ACCESSORS as u64, by in prop::collection::vec(0..ACCESSORS, 0..200)) {
         let mut both = Both::new(Settings::strict(Level::One), false, threshold, ACCESSORS - 1);
         both.step(Op::UpdateRoute(b"a".to_vec(), Some(b"b".to_vec()), 1))?;
         for by in by {
@@ -218,7 +218,7 @@ proptest! {
 
     /// With several stripes, a split is late by less than an eighth of the threshold.
     #[test]
-    fn large_thresholds_are_noticed_in_time(threshold in 16 * ACCESSORS as u64..500, by in prop::collection::vec((0..ACCESSORS, 1..100_u64), 200)) {
+    fn large_threshold_is_overshot_by_less_than_an_eighth(threshold in 16 * ACCESSORS as u64..500, by in prop::collection::vec((0..ACCESSORS, 1..100_u64), 200)) {
         let shell = SharedEngine::new(Settings::strict(Level::One), false, threshold, ACCESSORS - 1);
         let mut accessors: Vec<_> = (0..ACCESSORS).map(|_| shell.accessor()).collect();
         shell.update_route("a".into(), Some("b".into()), 1);

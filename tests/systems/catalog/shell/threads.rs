@@ -44,7 +44,7 @@ fn read(engine: &SharedEngine, is_over: &AtomicBool) {
 }
 
 #[test]
-fn readers_see_whole_tables_of_rising_versions() {
+fn readers_see_complete_tables_with_increasing_versions() {
     // Odd, so that the writers take turns at a round's highest version, which cannot become stale.
     const ROUND: u64 = 9;
     let rounds = soak(200, 20_000);
@@ -90,7 +90,7 @@ fn readers_see_whole_tables_of_rising_versions() {
 }
 
 #[test]
-fn no_access_is_lost_while_other_routes_come_and_split() {
+fn no_access_is_lost_while_other_routes_are_added() {
     let each = soak(20_000, 2_000_000);
     let engine = &engine(2 * each + 1, 2);
     let table = [route(1, "a", Some("b"), 1), route(2, "m", Some("n"), 2)];
@@ -117,7 +117,7 @@ fn no_access_is_lost_while_other_routes_come_and_split() {
 
 /// Repeatedly splits one route, and checks that its neighbour loses no accesses.
 #[test]
-fn a_split_costs_its_neighbours_nothing() {
+fn split_loses_no_accesses_of_neighbouring_routes() {
     const THRESHOLD: u64 = 40;
     let each = soak(6_000, 600_000);
     let engine = &engine(THRESHOLD, 2);
@@ -151,7 +151,7 @@ fn a_split_costs_its_neighbours_nothing() {
 }
 
 #[test]
-fn a_crossing_by_many_is_noticed_in_time_and_once() {
+fn concurrent_threshold_crossing_splits_once() {
     const THREADS: u64 = 4;
     const THRESHOLD: u64 = 8_000;
     for _ in 0..soak(20, 2_000) {
@@ -174,7 +174,7 @@ fn a_crossing_by_many_is_noticed_in_time_and_once() {
 }
 
 #[test]
-fn timestamps_are_given_once() {
+fn concurrent_timestamps_are_unique() {
     let engine = &engine(0, 1);
     let mut given: Vec<u64> = thread::scope(|scope| {
         let threads = [(); 3].map(|()| {

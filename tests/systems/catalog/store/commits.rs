@@ -41,7 +41,7 @@ fn code(step: CommitStep) -> &'static str {
 }
 
 #[test]
-fn the_reference_commits_in_one_step() {
+fn correct_commit_takes_one_step() {
     let how = Strategies::CORRECT;
     let mut store = store();
     store.put_at(key("user"), key("x"), 9, 0).unwrap();
@@ -56,7 +56,7 @@ fn the_reference_commits_in_one_step() {
 
 /// Reproduces upstream defect D2.
 #[test]
-fn a_timestamp_that_is_fixed_before_is_overtaken() {
+fn early_timestamp_commits_below_a_later_write() {
     let how = strategies(|how| how.timestamp = Timestamp::BeforeWrite);
     let mut store = store();
     let fixed = next(commit(CommitAt::After(2)).advance(&mut store, &how));
@@ -70,7 +70,7 @@ fn a_timestamp_that_is_fixed_before_is_overtaken() {
 }
 
 #[test]
-fn no_timestamp_is_fixed_after_the_largest_one() {
+fn early_timestamp_fails_on_overflow() {
     let how = strategies(|how| how.timestamp = Timestamp::BeforeWrite);
     let mut store = store();
     store.put_at(key("user"), key("x"), u64::MAX, 0).unwrap();
@@ -80,7 +80,7 @@ fn no_timestamp_is_fixed_after_the_largest_one() {
 
 /// Reproduces concurrency defect C3.
 #[test]
-fn a_check_before_the_write_lets_two_pass() {
+fn early_conflict_check_lets_two_commits_pass() {
     let how = strategies(|how| how.conflict_check = ConflictCheck::BeforeWrite);
     let mut store = store();
     let first = next(commit(CommitAt::After(2)).advance(&mut store, &how));
@@ -94,7 +94,7 @@ fn a_check_before_the_write_lets_two_pass() {
 
 /// Reproduces concurrency defect C4.
 #[test]
-fn an_early_watermark_shows_a_commit_that_is_not_written() {
+fn early_watermark_exposes_an_unwritten_commit() {
     let how = strategies(|how| how.watermark = Watermark::BeforeWrite);
     let mut store = store();
     let announced = next(commit(CommitAt::After(2)).advance(&mut store, &how));
@@ -107,7 +107,7 @@ fn an_early_watermark_shows_a_commit_that_is_not_written() {
 }
 
 #[test]
-fn all_parts_of_a_commit_may_be_steps() {
+fn each_commit_phase_can_be_a_separate_step() {
     let how = strategies(|how| {
         how.timestamp = Timestamp::BeforeWrite;
         how.conflict_check = ConflictCheck::BeforeWrite;

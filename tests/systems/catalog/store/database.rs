@@ -18,7 +18,7 @@ fn reason(error: Error) -> String {
 }
 
 #[test]
-fn versions_and_numbers_come_back() {
+fn versions_and_timestamps_survive_reopening() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("versions.redb");
     let mut store = MvccStore::open(&file, CACHE).unwrap();
@@ -32,7 +32,7 @@ fn versions_and_numbers_come_back() {
 }
 
 #[test]
-fn what_is_acknowledged_needs_no_good_order() {
+fn acknowledged_write_survives_a_crash() {
     let disk = Simulated::new(Vec::new(), u64::MAX, Flush::Kept);
     let mut store = MvccStore::with_backend("simulated", disk.clone(), CACHE).unwrap();
     store.put_at(key("a"), key("x"), 7, 0).unwrap();
@@ -68,7 +68,7 @@ fn a_failed_commit_stops_the_store() {
 }
 
 #[test]
-fn what_the_contract_refuses_does_not_stop_the_store() {
+fn conflict_or_missing_key_does_not_stop_the_store() {
     let disk = Simulated::new(Vec::new(), u64::MAX, Flush::Kept);
     let mut store = MvccStore::with_backend("simulated", disk, CACHE).unwrap();
     store.put_at(key("a"), key("x"), 2, 0).unwrap();
@@ -80,7 +80,7 @@ fn what_the_contract_refuses_does_not_stop_the_store() {
 }
 
 #[test]
-fn a_record_that_nobody_writes_is_named() {
+fn corrupt_record_is_reported_by_key() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("versions.redb");
     let mut store = MvccStore::open(&file, CACHE).unwrap();
@@ -110,7 +110,7 @@ fn a_record_that_nobody_writes_is_named() {
 }
 
 #[test]
-fn a_file_of_another_kind_is_refused_and_kept() {
+fn file_of_another_format_is_rejected_unmodified() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("other.redb");
     let raw = redb::Database::create(&file).unwrap();
@@ -128,7 +128,7 @@ fn a_file_of_another_kind_is_refused_and_kept() {
 }
 
 #[test]
-fn only_one_has_the_file_and_the_last_clone_closes_it() {
+fn file_is_locked_until_the_last_clone_closes() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("versions.redb");
     let store = MvccStore::open(&file, CACHE).unwrap();
@@ -142,7 +142,7 @@ fn only_one_has_the_file_and_the_last_clone_closes_it() {
 }
 
 #[test]
-fn a_checkpoint_ends_with_the_process() {
+fn checkpoint_is_invalid_after_reopening() {
     let disk = Simulated::new(Vec::new(), u64::MAX, Flush::Kept);
     let mut store = MvccStore::with_backend("simulated", disk.clone(), CACHE).unwrap();
     store.put_at(key("a"), key("x"), 1, 0).unwrap();

@@ -25,39 +25,39 @@ macro_rules! conformance {
 }
 
 conformance! {
-    both_numbers_begin_at_0,
+    last_commit_and_min_retained_start_at_0,
     the_newest_version_at_or_below_the_timestamp_is_visible,
-    a_tombstone_hides_what_is_below_it,
+    tombstone_hides_older_versions,
     a_version_is_absent_from_its_expiry_on,
     an_expired_version_hides_older_ones,
     a_version_that_expires_before_it_is_written_is_never_visible,
-    the_read_guard_refuses_what_is_below_the_retained_timestamps,
-    the_read_guard_lets_0_and_the_largest_timestamp_pass,
-    the_read_guard_comes_before_anything_else,
+    read_guard_rejects_compacted_timestamps,
+    read_guard_accepts_0_and_the_maximum_timestamp,
+    read_guard_is_checked_first,
     a_scan_is_half_open,
     an_inverted_range_is_empty,
     a_limit_counts_visible_pairs,
-    a_limit_of_a_reverse_scan_counts_from_the_top,
-    the_empty_key_and_empty_values_are_like_others,
-    versions_of_a_key_do_not_stand_among_those_of_longer_keys,
+    reverse_scan_limit_counts_from_the_largest_key,
+    empty_keys_and_values_are_supported,
+    versions_do_not_interleave_with_longer_keys,
     the_latest_commit_counts_tombstones_and_expired_versions,
-    the_latest_commit_and_the_numbers_are_not_guarded,
-    a_write_below_existing_versions_takes_its_place,
+    timestamp_queries_bypass_the_read_guard,
+    older_write_is_inserted_in_timestamp_order,
     a_write_at_the_same_timestamp_replaces,
     the_last_commit_timestamp_is_the_largest,
     a_batch_is_written_at_one_timestamp,
     a_batch_conflicts_with_any_version_after_its_start,
     a_version_at_the_start_is_no_conflict,
     the_first_mutation_in_conflict_is_reported,
-    conflicts_come_before_unknown_kinds,
-    an_unknown_kind_changes_nothing,
+    conflict_takes_precedence_over_unknown_op,
+    batch_with_an_unknown_op_changes_nothing,
     a_conflict_changes_nothing,
     an_empty_batch_raises_the_last_commit_timestamp,
-    of_one_key_in_a_batch_the_later_mutation_wins,
+    last_mutation_of_a_key_in_a_batch_wins,
     a_batch_may_commit_below_its_start_and_below_the_last_commit,
     a_batch_keeps_its_expiry,
     a_timestamp_is_chosen_after_the_last_commit,
-    no_timestamp_follows_the_largest_one,
+    commit_after_the_maximum_timestamp_fails,
     a_batch_may_be_built_for_its_timestamp,
     what_fails_while_a_batch_is_built_changes_nothing,
     compaction_keeps_the_newest_version_at_or_below_its_bound,
@@ -69,7 +69,7 @@ conformance! {
     a_checkpoint_serves_as_often_as_wanted_and_in_any_order,
 }
 
-fn both_numbers_begin_at_0(store: &mut impl Store) {
+fn last_commit_and_min_retained_start_at_0(store: &mut impl Store) {
     assert_eq!(store.last_commit_ts(), Ok(0));
     assert_eq!(store.min_retained_ts(), Ok(0));
     assert_eq!(all(store, u64::MAX), Ok(vec![]));
@@ -88,7 +88,7 @@ fn the_newest_version_at_or_below_the_timestamp_is_visible(store: &mut impl Stor
     assert_eq!(store.exists_at(b"b", 5), Ok(false));
 }
 
-fn a_tombstone_hides_what_is_below_it(store: &mut impl Store) {
+fn tombstone_hides_older_versions(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     store.delete_at(key("a"), 2).unwrap();
     store.put_at(key("a"), key("y"), 3, 0).unwrap();
@@ -123,7 +123,7 @@ fn a_version_that_expires_before_it_is_written_is_never_visible(store: &mut impl
     assert_eq!(store.latest_commit_ts(b"a"), Ok(Some(5)));
 }
 
-fn the_read_guard_refuses_what_is_below_the_retained_timestamps(store: &mut impl Store) {
+fn read_guard_rejects_compacted_timestamps(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     store.set_min_retained_ts(5).unwrap();
     let refused = Error::ReadTsCompacted { ts: 4, retained: 5 };
@@ -135,7 +135,7 @@ fn the_read_guard_refuses_what_is_below_the_retained_timestamps(store: &mut impl
     assert_eq!(store.get_at(b"a", 5), Ok(key("x")));
 }
 
-fn the_read_guard_lets_0_and_the_largest_timestamp_pass(store: &mut impl Store) {
+fn read_guard_accepts_0_and_the_maximum_timestamp(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 0, 0).unwrap();
     store.put_at(key("b"), key("y"), 7, 0).unwrap();
     store.set_min_retained_ts(u64::MAX).unwrap();
@@ -151,7 +151,7 @@ fn the_read_guard_lets_0_and_the_largest_timestamp_pass(store: &mut impl Store) 
     );
 }
 
-fn the_read_guard_comes_before_anything_else(store: &mut impl Store) {
+fn read_guard_is_checked_first(store: &mut impl Store) {
     store.set_min_retained_ts(5).unwrap();
     let refused = Error::ReadTsCompacted { ts: 1, retained: 5 };
     let empty = KeyRange::new(b"b", Some(b"a"));
@@ -208,7 +208,7 @@ fn a_limit_counts_visible_pairs(store: &mut impl Store) {
     assert_eq!(limited(store, 3, false), ["a", "c"]);
 }
 
-fn a_limit_of_a_reverse_scan_counts_from_the_top(store: &mut impl Store) {
+fn reverse_scan_limit_counts_from_the_largest_key(store: &mut impl Store) {
     a_to_d_without_b(store);
     assert_eq!(limited(store, 0, true), [""; 0]);
     assert_eq!(limited(store, 1, true), ["c"]);
@@ -216,7 +216,7 @@ fn a_limit_of_a_reverse_scan_counts_from_the_top(store: &mut impl Store) {
     assert_eq!(limited(store, 3, true), ["c", "a"]);
 }
 
-fn the_empty_key_and_empty_values_are_like_others(store: &mut impl Store) {
+fn empty_keys_and_values_are_supported(store: &mut impl Store) {
     store.put_at(key(""), key(""), 1, 0).unwrap();
     assert_eq!(store.get_at(b"", 1), Ok(key("")));
     assert_eq!(all(store, 1).unwrap(), ["="]);
@@ -225,7 +225,7 @@ fn the_empty_key_and_empty_values_are_like_others(store: &mut impl Store) {
     assert_eq!(store.latest_commit_ts(b""), Ok(Some(2)));
 }
 
-fn versions_of_a_key_do_not_stand_among_those_of_longer_keys(store: &mut impl Store) {
+fn versions_do_not_interleave_with_longer_keys(store: &mut impl Store) {
     // The longer keys look like the shorter key followed by a timestamp.
     let keys = ["a", "a\0", "a\0\0\0\0\0\0\0\x02", "a\x01", "ab", "b"];
     for name in keys {
@@ -248,7 +248,7 @@ fn the_latest_commit_counts_tombstones_and_expired_versions(store: &mut impl Sto
     assert_eq!(store.latest_commit_ts(b"b"), Ok(None));
 }
 
-fn the_latest_commit_and_the_numbers_are_not_guarded(store: &mut impl Store) {
+fn timestamp_queries_bypass_the_read_guard(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     store.set_min_retained_ts(9).unwrap();
     assert_eq!(store.latest_commit_ts(b"a"), Ok(Some(1)));
@@ -256,7 +256,7 @@ fn the_latest_commit_and_the_numbers_are_not_guarded(store: &mut impl Store) {
     assert_eq!(store.min_retained_ts(), Ok(9));
 }
 
-fn a_write_below_existing_versions_takes_its_place(store: &mut impl Store) {
+fn older_write_is_inserted_in_timestamp_order(store: &mut impl Store) {
     store.put_at(key("a"), key("z"), 9, 0).unwrap();
     store.put_at(key("a"), key("x"), 3, 0).unwrap();
     store.delete_at(key("a"), 6).unwrap();
@@ -329,7 +329,7 @@ fn the_first_mutation_in_conflict_is_reported(store: &mut impl Store) {
     assert_eq!(exactly(store, &batch, 1, 9), Err(conflict));
 }
 
-fn conflicts_come_before_unknown_kinds(store: &mut impl Store) {
+fn conflict_takes_precedence_over_unknown_op(store: &mut impl Store) {
     store.put_at(key("b"), key("x"), 4, 0).unwrap();
     let batch = [unknown("a"), put("b", "y")];
     let error = exactly(store, &batch, 1, 9).unwrap_err();
@@ -343,7 +343,7 @@ fn conflicts_come_before_unknown_kinds(store: &mut impl Store) {
     assert_eq!(error.code(), "write_conflict");
 }
 
-fn an_unknown_kind_changes_nothing(store: &mut impl Store) {
+fn batch_with_an_unknown_op_changes_nothing(store: &mut impl Store) {
     store.put_at(key("c"), key("old"), 2, 0).unwrap();
     let before = picture(store, &["a", "b", "c"]);
     let batch = [put("a", "x"), unknown("b"), delete("c")];
@@ -369,7 +369,7 @@ fn an_empty_batch_raises_the_last_commit_timestamp(store: &mut impl Store) {
     assert_eq!(store.last_commit_ts(), Ok(8));
 }
 
-fn of_one_key_in_a_batch_the_later_mutation_wins(store: &mut impl Store) {
+fn last_mutation_of_a_key_in_a_batch_wins(store: &mut impl Store) {
     exactly(store, &[put("a", "x"), put("a", "y")], 0, 1).unwrap();
     exactly(store, &[put("b", "x"), delete("b")], 0, 1).unwrap();
     exactly(store, &[delete("c"), put("c", "z")], 0, 1).unwrap();
@@ -401,7 +401,7 @@ fn a_timestamp_is_chosen_after_the_last_commit(store: &mut impl Store) {
     assert_eq!(store.last_commit_ts(), Ok(8));
 }
 
-fn no_timestamp_follows_the_largest_one(store: &mut impl Store) {
+fn commit_after_the_maximum_timestamp_fails(store: &mut impl Store) {
     let batch = [put("a", "x")];
     store.put_at(key("a"), key("x"), u64::MAX - 1, 0).unwrap();
     let at = CommitAt::After(1);

@@ -227,7 +227,7 @@ proptest! {
     #![proptest_config(cases(500))]
 
     #[test]
-    fn memory_answers_as_its_writes_say(calls in vec(call(), 0..60)) {
+    fn memory_store_matches_the_oracle(calls in vec(call(), 0..60)) {
         agrees::<InMemory>(&calls)?;
     }
 }
@@ -236,7 +236,7 @@ proptest! {
     #![proptest_config(cases(40))]
 
     #[test]
-    fn the_database_on_a_simulated_disk_answers_as_its_writes_say(calls in vec(call(), 0..60)) {
+    fn simulated_disk_store_matches_the_oracle(calls in vec(call(), 0..60)) {
         agrees::<OnSimulated>(&calls)?;
     }
 }
@@ -245,7 +245,7 @@ proptest! {
     #![proptest_config(cases(5))]
 
     #[test]
-    fn the_database_in_a_file_answers_as_its_writes_say(calls in vec(call(), 0..40)) {
+    fn file_store_matches_the_oracle(calls in vec(call(), 0..40)) {
         agrees::<OnFile>(&calls)?;
     }
 }

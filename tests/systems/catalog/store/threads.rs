@@ -47,7 +47,7 @@ fn add(store: &mut MvccStore, times: u64) -> u64 {
 }
 
 #[test]
-fn no_update_of_another_thread_is_lost() {
+fn concurrent_updates_are_not_lost() {
     let mut store = store();
     let threads = 4;
     let each = 25;

@@ -16,7 +16,7 @@ fn memory(change: impl FnOnce(&mut Strategies)) -> Memory {
 
 /// Reproduces upstream defect D6.
 #[test]
-fn half_a_batch_is_written_up_to_its_unknown_kind() {
+fn half_batch_variant_writes_up_to_the_unknown_mutation() {
     let mut store = memory(|how| how.batch = Batch::Half);
     let batch = [put("a", "x"), unknown("b"), put("c", "x")];
     assert_eq!(
@@ -34,7 +34,7 @@ fn half_a_batch_is_written_up_to_its_unknown_kind() {
 
 /// Reproduces upstream defect D7.
 #[test]
-fn an_inclusive_scan_returns_its_end() {
+fn inclusive_scan_variant_returns_its_end_key() {
     let mut store = memory(|how| how.scan_end = ScanEnd::Included);
     for name in ["a", "b", "c"] {
         store.put_at(key(name), key("x"), 1, 0).unwrap();
@@ -46,7 +46,7 @@ fn an_inclusive_scan_returns_its_end() {
 
 /// Reproduces concurrency defect C4.
 #[test]
-fn a_lost_watermark_falls_and_never_rises() {
+fn lose_watermark_only_lowers_the_watermark() {
     let mut store = memory(|_| {});
     store.put_at(key("a"), key("x"), 5, 0).unwrap();
     faulty::lose_watermark(&mut store, 9);
@@ -57,7 +57,7 @@ fn a_lost_watermark_falls_and_never_rises() {
 }
 
 #[test]
-fn compaction_of_all_older_versions_loses_what_is_visible() {
+fn compacting_all_older_versions_loses_visible_data() {
     let mut store = memory(|how| how.compaction = Compaction::Older);
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     store.compact(2).unwrap();
@@ -66,7 +66,7 @@ fn compaction_of_all_older_versions_loses_what_is_visible() {
 }
 
 #[test]
-fn a_conflict_check_that_looks_at_values_overlooks_tombstones() {
+fn value_based_conflict_check_misses_tombstones() {
     let mut store = memory(|how| how.conflicts = Conflicts::Values);
     exactly(&mut store, &[delete("a")], 0, 3).unwrap();
     assert_eq!(exactly(&mut store, &[put("a", "x")], 1, 4), Ok(4));
@@ -75,7 +75,7 @@ fn a_conflict_check_that_looks_at_values_overlooks_tombstones() {
 }
 
 #[test]
-fn without_a_read_guard_old_reads_are_answered() {
+fn missing_read_guard_allows_compacted_reads() {
     let mut store = memory(|how| how.read_guard = ReadGuard::Answers);
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     store.put_at(key("a"), key("y"), 3, 0).unwrap();
@@ -84,7 +84,7 @@ fn without_a_read_guard_old_reads_are_answered() {
 }
 
 #[test]
-fn an_expired_version_may_uncover_older_ones() {
+fn expiry_variant_exposes_older_versions() {
     let mut store = memory(|how| how.expiry = Expiry::Uncovers);
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     store.put_at(key("a"), key("y"), 2, 3).unwrap();
@@ -93,7 +93,7 @@ fn an_expired_version_may_uncover_older_ones() {
 }
 
 #[test]
-fn a_last_commit_that_is_replaced_falls() {
+fn replaced_last_commit_timestamp_can_decrease() {
     let mut store = memory(|how| how.last_commit = LastCommit::Replaced);
     store.put_at(key("a"), key("x"), 5, 0).unwrap();
     store.delete_at(key("b"), 2).unwrap();
@@ -101,7 +101,7 @@ fn a_last_commit_that_is_replaced_falls() {
 }
 
 #[test]
-fn a_rollback_of_versions_keeps_the_numbers() {
+fn versions_only_rollback_keeps_the_timestamps() {
     let mut store = memory(|how| how.rollback = Rollback::Versions);
     let empty = store.checkpoint().unwrap();
     store.put_at(key("a"), key("x"), 5, 0).unwrap();

@@ -162,7 +162,7 @@ const AT_2: &str = r#"
 "#;
 
 #[test]
-fn each_code_is_reached() {
+fn traces_reach_every_error_code() {
     ONE.conforms(AT_1);
     TWO.conforms(AT_2);
     let lines = AT_1.lines().chain(AT_2.lines());
@@ -172,7 +172,7 @@ fn each_code_is_reached() {
 }
 
 #[test]
-fn the_reference_fails_with_these_codes_only() {
+fn core_error_codes_match_the_specified_list() {
     let own = Error::CODES.iter().copied();
     let own = own.filter(|code| !UNHEARD.contains(code));
     let all_told: BTreeSet<&str> = own.chain(OF_HARNESS).collect();

@@ -113,7 +113,7 @@ fn d2_a_save_chooses_its_timestamp_with_the_write() {
 }
 
 #[test]
-fn d2_what_was_read_stays_so() {
+fn d2_snapshot_reads_are_repeatable() {
     let applies = r#"
         b snapshot -> {"read_ts":10,"routes":[<1:..*=1>],"version":1}
         a save_apply plan=p1 -> {"commit_ts":11,"routes":[<1:..*=2>],"version":2}
@@ -152,7 +152,7 @@ fn d4_overlapping_tables_are_not_saved() {
 }
 
 #[test]
-fn d4_permissive_saves_admit_what_engines_refuse() {
+fn d4_permissive_save_accepts_tables_that_engines_reject() {
     let lines = r#"
         a start default_route=true threshold=0 -> null
         a save expected_version=0 routes=[<2:m..*=2>,<1:..n=1>] -> {"commit_ts":1,"routes":[<1:..n=1>,<2:m..*=2>],"version":1}
@@ -170,7 +170,7 @@ const OVERLAPPING_ENGINE: &str = r#"
 "#;
 
 #[test]
-fn d4_an_overlapping_engine_seeds_nothing() {
+fn d4_overlapping_engine_does_not_seed_the_catalog() {
     for config in [ONE, TWO] {
         let lines = r#"
             a bootstrap ! catalog_route_overlap ?? ! engine_snapshot_route_overlap
@@ -224,7 +224,7 @@ fn d5_a_skipped_id_is_retired() {
 }
 
 #[test]
-fn d6_a_batch_is_written_whole_or_not_at_all() {
+fn d6_batch_is_atomic() {
     ONE.variant_conforms(
         D6,
         r#"
@@ -266,7 +266,7 @@ fn d8_a_hotspot_split_keeps_the_state() {
 }
 
 #[test]
-fn d9_a_split_behind_the_engine_succeeds() {
+fn d9_split_succeeds_when_the_engine_is_ahead() {
     for config in [ONE, TWO] {
         let hlc = if config.level == 2 { "#2" } else { "" };
         let lines = r#"
@@ -281,7 +281,7 @@ fn d9_a_split_behind_the_engine_succeeds() {
 }
 
 #[test]
-fn d10_the_newest_of_equal_starts_owns() {
+fn d10_newest_route_wins_on_equal_starts() {
     for config in [ONE, TWO] {
         let mut lines = String::from("a start default_route=false threshold=0 -> null\n");
         for group in 1..=14 {
@@ -320,7 +320,7 @@ fn d11_a_save_deletes_1024_deltas_at_most() {
 }
 
 #[test]
-fn d11_a_far_jump_is_saved() {
+fn d11_save_succeeds_after_a_large_version_jump() {
     let lines = r#"
         put_at key=~v value=~=18446744073709551614 commit_ts=2 expire_at=0 -> null
         a save expected_version=18446744073709551614 routes=[<1:..*=2>] -> {"commit_ts":3,"routes":[<1:..*=2>],"version":18446744073709551615}

@@ -279,7 +279,7 @@ fn check_members(config: Config, op: &str, path: &str, members: &[(&str, &str)],
 }
 
 #[test]
-fn every_argument_has_its_type() {
+fn argument_types_are_checked() {
     for config in [ONE, TWO] {
         for (op, args) in forms(config.level) {
             check_members(config, op, "", &args, "%");
@@ -292,12 +292,12 @@ fn every_argument_has_its_type() {
 }
 
 #[test]
-fn there_are_58_operations_at_level_1_and_65_at_level_2() {
+fn trace_format_has_58_operations_at_level_1_and_65_at_level_2() {
     assert_eq!((forms(1).len(), forms(2).len()), (58, 65));
 }
 
 #[test]
-fn members_of_objects_have_their_types() {
+fn object_member_types_are_checked() {
     for (op, around, path, object) in INNER {
         let path = format!("{path}.");
         check_members(ONE, op, &path, &members(object), around);
@@ -346,7 +346,7 @@ fn operations_of_the_other_level_are_unknown() {
 }
 
 #[test]
-fn unknown_operations_are_named() {
+fn unknown_operation_is_reported() {
     for op in [
         "",
         "Version",
@@ -362,7 +362,7 @@ fn unknown_operations_are_named() {
 }
 
 #[test]
-fn wrong_headers_are_named() {
+fn invalid_header_field_is_reported() {
     let header =
         |config: &str| format!(r#"{{"trace":"concord/1","system":"catalog","config":{config}}}"#);
     assert_eq!(verdict(""), "unusable 1 trace");
@@ -413,7 +413,7 @@ fn wrong_headers_are_named() {
 }
 
 #[test]
-fn results_are_present_once() {
+fn step_needs_exactly_one_result() {
     for (step, field) in [
         (r#"{"op":"last_commit_ts","args":{}}"#, "returns"),
         (
@@ -439,7 +439,7 @@ fn results_are_present_once() {
 }
 
 #[test]
-fn what_is_told_is_no_matter_of_form() {
+fn unexpected_result_value_diverges_instead_of_being_malformed() {
     for result in [
         r#""fails":"""#,
         r#""fails":"no_such_code""#,
@@ -487,7 +487,7 @@ fn numbers_are_compared_exactly() {
 }
 
 #[test]
-fn the_first_form_error_outranks_a_divergence() {
+fn first_format_error_takes_precedence_over_a_divergence() {
     let steps = "last_commit_ts -> 77
         get_at key=6d ts=0 -> 1
         get_at key=\"6D\" ts=0 -> 1

@@ -31,7 +31,7 @@ fn at_level_2(lines: &str) {
 }
 
 #[test]
-fn h1_update_route_never_updates() {
+fn h1_update_route_appends_instead_of_replacing() {
     both(
         r#"
         a apply_snapshot version=1 routes=[] -> null
@@ -73,7 +73,7 @@ fn h3_hotspot_splits_cut_off_one_key() {
 }
 
 #[test]
-fn h4_loads_are_lossy() {
+fn h4_accesses_during_a_split_are_not_counted() {
     let lines = r#"
         a apply_snapshot version=1 routes=[<1:a..c=1>] -> null
         a access_begin plan=p key='b' -> {"hot":false,"load":1}
@@ -104,7 +104,7 @@ fn a_refused_split_discards_the_load() {
 }
 
 #[test]
-fn h5_an_empty_node_wipes_the_table() {
+fn h5_bootstrap_from_an_empty_engine_clears_the_table() {
     for config in [ONE, TWO] {
         let lines = started(
             config,
@@ -135,7 +135,7 @@ fn h6_routes_without_version_are_invisible() {
 }
 
 #[test]
-fn h7_bootstrap_writes_before_it_is_stale() {
+fn h7_stale_bootstrap_writes_before_it_fails() {
     both(
         r#"
         store_checkpoint name=empty -> null
@@ -149,7 +149,7 @@ fn h7_bootstrap_writes_before_it_is_stale() {
 }
 
 #[test]
-fn h8_one_version_two_tables() {
+fn h8_one_version_can_name_two_tables() {
     for config in [ONE, TWO] {
         let batch = if config.level == 2 { " batch=0" } else { "" };
         let lines = r#"
@@ -255,7 +255,7 @@ fn h11_one_bad_record_disables_the_catalog() {
 }
 
 #[test]
-fn h12_compaction_past_the_newest_commit() {
+fn h12_compaction_past_the_newest_commit_fails_reads() {
     both(
         r#"
         a bootstrap -> {"routes":[<1:..*=1>],"version":1}
@@ -299,7 +299,7 @@ fn h14_identity_and_lineage_are_unchecked() {
 }
 
 #[test]
-fn h15_a_split_of_an_overlapping_table_is_durable_and_fails() {
+fn h15_split_of_an_overlapping_table_commits_but_reports_failure() {
     for config in [ONE.permissive(), TWO.permissive()] {
         let hlc = if config.level == 2 { "#2" } else { "" };
         let lines = r#"
@@ -313,7 +313,7 @@ fn h15_a_split_of_an_overlapping_table_is_durable_and_fails() {
 }
 
 #[test]
-fn h15_a_split_that_cannot_be_read_is_durable_and_fails() {
+fn h15_unreadable_split_commits_but_reports_failure() {
     both(
         r#"
         put_at key=~r1 value=%1:..*=1% commit_ts=0 expire_at=0 -> null
@@ -345,7 +345,7 @@ const LATER: &str =
     "\"02000000000000000100000000000000010000000000000000000000000000000000000000000000000007\"";
 
 #[test]
-fn h18_a_seed_reader_rejects_later_records() {
+fn h18_level_1_reader_rejects_level_2_records() {
     let lines = format!(
         "
         put_at key=~r1 value={LATER} commit_ts=1 expire_at=0 -> null
@@ -386,7 +386,7 @@ fn h19_drift_never_heals() {
 }
 
 #[test]
-fn h20_an_engine_ahead_of_the_catalog() {
+fn h20_engine_ahead_of_the_catalog_fails_sync_at_level_2() {
     let lines = r#"
         a apply_snapshot version=7 routes=[<1:..*=7>] -> null
         a sync_onceBATCH RESULT
@@ -402,7 +402,7 @@ fn h20_an_engine_ahead_of_the_catalog() {
 }
 
 #[test]
-fn h21_a_hole_in_the_delta_log() {
+fn h21_gap_in_the_delta_log_fails_sync() {
     at_level_2(
         r#"
         put_at key=~v value=~=2 commit_ts=2 expire_at=0 -> null

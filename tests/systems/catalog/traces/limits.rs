@@ -68,7 +68,7 @@ fn the_log_retains_1024_deltas() {
 }
 
 #[test]
-fn a_log_begins_with_the_first_delta_that_is_written() {
+fn delta_log_starts_at_the_first_written_delta() {
     TWO.conforms(&format!(
         r#"
         a start default_route=true -> null
@@ -91,7 +91,7 @@ fn a_log_begins_with_the_first_delta_that_is_written() {
 }
 
 #[test]
-fn a_sync_takes_128_deltas_unless_told_otherwise() {
+fn sync_applies_128_deltas_by_default() {
     let saves = saves(1, 260, 1);
     TWO.conforms(&format!(
         r#"
@@ -110,7 +110,7 @@ fn a_sync_takes_128_deltas_unless_told_otherwise() {
 }
 
 #[test]
-fn pages_of_a_large_table_do_not_show() {
+fn pagination_does_not_affect_large_snapshots() {
     for config in [ONE, TWO] {
         // Higher ids get lower ranges, so that catalog order differs from the order of the store keys.
         let key = |at: u32| char::from_u32(0x100 + at).expect("a letter");

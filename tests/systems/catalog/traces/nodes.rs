@@ -27,7 +27,7 @@ const SEEDED: &str = r#"
 "#;
 
 #[test]
-fn a_node_that_is_down_does_nothing() {
+fn operations_on_a_stopped_node_fail() {
     let common = r#"
         a version ! node_down
         a next_route_id ! node_down
@@ -87,7 +87,7 @@ fn a_node_that_is_down_does_nothing() {
 }
 
 #[test]
-fn a_node_starts_once_and_keeps_nothing() {
+fn node_cannot_start_twice_and_restart_clears_its_state() {
     both(
         r#"
         a start default_route=true threshold=0 -> null
@@ -129,7 +129,7 @@ fn plans_belong_to_a_node_and_are_used_once() {
 }
 
 #[test]
-fn a_plan_of_another_kind_stays() {
+fn apply_of_the_wrong_kind_keeps_the_plan() {
     ONE.conforms(&format!(
         r#"
         {SEEDED}
@@ -152,7 +152,7 @@ fn a_plan_of_another_kind_stays() {
 }
 
 #[test]
-fn preparing_replaces_whatever_kind_there_was() {
+fn prepare_replaces_a_plan_of_any_kind() {
     ONE.conforms(&format!(
         r#"
         {SEEDED}
@@ -228,7 +228,7 @@ fn an_access_stores_a_plan_only_when_hot() {
 }
 
 #[test]
-fn a_picked_timestamp_binds_the_save() {
+fn picked_timestamp_is_a_lower_bound_for_the_save() {
     both(&format!(
         r#"
         {STARTED}
@@ -295,7 +295,7 @@ fn a_rollback_touches_only_the_store() {
 }
 
 #[test]
-fn faults_hit_version_reads_of_some_operations() {
+fn injected_faults_affect_only_version_reading_operations() {
     both(&format!(
         r#"
         {SEEDED}
@@ -324,7 +324,7 @@ fn faults_hit_version_reads_of_some_operations() {
 }
 
 #[test]
-fn faults_hit_the_first_half_of_a_sync() {
+fn injected_faults_affect_only_the_read_phase_of_a_sync() {
     ONE.conforms(&format!(
         r#"
         {SEEDED}
@@ -340,7 +340,7 @@ fn faults_hit_the_first_half_of_a_sync() {
 }
 
 #[test]
-fn each_attempt_makes_one_read_also_for_a_reset() {
+fn each_watch_attempt_reads_the_version_once_even_on_reset() {
     TWO.conforms(
         r#"
         a start default_route=true -> null
@@ -353,7 +353,7 @@ fn each_attempt_makes_one_read_also_for_a_reset() {
 }
 
 #[test]
-fn a_watcher_installs_what_it_read() {
+fn watcher_installs_the_snapshot_from_its_read_phase() {
     ONE.conforms(&format!(
         r#"
         {SEEDED}
@@ -375,7 +375,7 @@ fn a_watcher_installs_what_it_read() {
 }
 
 #[test]
-fn a_long_watch_ends_once_nothing_can_change() {
+fn long_watch_ends_at_a_fixed_point() {
     both(&format!(
         r#"
         {SEEDED}
@@ -400,7 +400,7 @@ fn a_long_watch_ends_once_nothing_can_change() {
 
 /// Checks errors that do not depend on the admission mode, at both levels.
 #[test]
-fn admission_decides_two_checks_only() {
+fn other_save_errors_are_independent_of_admission() {
     for config in [ONE, TWO] {
         let lines = "a start default_route=true THRESHOLD -> null
             a save expected_version=0 routes=[<1:..n=1>,<1:m..*=2>] ! catalog_duplicate_route_id

@@ -32,7 +32,7 @@ pub(super) fn file(header: &Value, lines: impl IntoIterator<Item = Value>) -> St
 }
 
 #[test]
-fn a_long_trace_of_the_oracle_conforms() {
+fn long_oracle_trace_conforms() {
     for round in 0..soak(1, 50) {
         for config in CONFIGS {
             let seed = seed() + round;
@@ -51,7 +51,7 @@ fn a_long_trace_of_the_oracle_conforms() {
 
 /// The trace is longer than the replay's in-memory buffer.
 #[test]
-fn a_long_file_of_the_oracle_conforms() {
+fn oracle_trace_larger_than_the_buffer_conforms() {
     let steps = soak(2_000, 1_000_000);
     for config in CONFIGS.into_iter().step_by(2) {
         let mut recorder = Recorder::new(seed() + 77, config.0, config.1);
@@ -76,7 +76,7 @@ fn replay_file(file: File) -> (u64, Outcome) {
 
 /// Checks that the random traces cover every result.
 #[test]
-fn every_result_is_drawn() {
+fn random_traces_cover_every_result() {
     let mut results = BTreeMap::<&str, BTreeSet<&str>>::new();
     for config in CONFIGS {
         for line in record(1, config, 12_500).1 {
@@ -96,7 +96,7 @@ fn every_result_is_drawn() {
 }
 
 #[test]
-fn a_spoilt_line_is_named() {
+fn corrupted_line_is_reported() {
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     for config in CONFIGS {
         let (header, lines) = record(seed() + 1000, config, 400);

@@ -25,7 +25,7 @@ fn by_the_rules(text: &str) -> Option<Vec<u8>> {
 }
 
 #[test]
-fn every_short_text_decodes_by_the_rules() {
+fn short_texts_decode_like_the_reference_decoder() {
     const ALPHABET: [char; 5] = ['B', '/', '=', '\n', '!'];
     let longest = soak(8, 9) as u32;
     let mut decoded = 0;
@@ -42,7 +42,7 @@ fn every_short_text_decodes_by_the_rules() {
 }
 
 #[test]
-fn padding_is_mandatory_short_and_last() {
+fn padding_must_be_present_minimal_and_final() {
     let table: &[(&str, Option<&[u8]>)] = &[
         ("", Some(b"")),
         ("\r\n", Some(b"")),
@@ -78,7 +78,7 @@ proptest! {
     #![proptest_config(cases(256))]
 
     #[test]
-    fn what_is_encoded_decodes(raw in any::<Vec<u8>>(), before in ".{0,3}") {
+    fn base64_round_trips(raw in any::<Vec<u8>>(), before in ".{0,3}") {
         let mut text = before.clone();
         encode(&raw, &mut text);
         let encoded = text.strip_prefix(&before).expect("it is appended");
@@ -88,7 +88,7 @@ proptest! {
     }
 
     #[test]
-    fn long_texts_decode_by_the_rules(text in "[A-Za-z0-9+/\r\n]{0,200}[=\r\n]{0,4}.?") {
+    fn long_texts_decode_like_the_reference_decoder(text in "[A-Za-z0-9+/\r\n]{0,200}[=\r\n]{0,4}.?") {
         prop_assert_eq!(decode(&text), by_the_rules(&text));
     }
 }

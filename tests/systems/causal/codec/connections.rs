@@ -6,7 +6,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 #[test]
-fn the_first_whole_line_that_is_no_ping_is_the_message() {
+fn first_complete_non_ping_line_is_the_message() {
     let table: &[(&[u8], Option<&[u8]>)] = &[
         (b"", None),
         (b"> ping <\r\n", None),
@@ -43,7 +43,7 @@ proptest! {
     #![proptest_config(cases(256))]
 
     #[test]
-    fn a_line_is_read_back_only_when_it_is_whole(
+    fn only_a_complete_line_is_read(
         line in vec(prop_oneof![any::<u8>(), Just(b'\r')], 0..40),
         cut in any::<prop::sample::Index>(),
     ) {

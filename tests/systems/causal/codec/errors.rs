@@ -17,7 +17,7 @@ fn code<T: std::fmt::Debug>(result: Result<T, Error>) -> &'static str {
 }
 
 #[test]
-fn messages_fail_by_the_first_check() {
+fn message_errors_follow_the_check_order() {
     let table: &[(&[u8], &str)] = &[
         (b"a|a:1|\xff", "invalid_utf8"),
         (b"\xff", "invalid_utf8"),
@@ -63,7 +63,7 @@ fn messages_fail_by_the_first_check() {
 
 /// `///4` is base64 of bytes that are not UTF-8.
 #[test]
-fn operations_fail_by_the_first_check() {
+fn operation_errors_follow_the_check_order() {
     let table = [
         ("create delete append expunge copy", "", "pipe_count"),
         ("create delete append expunge copy", "u|!", "pipe_count"),
@@ -181,7 +181,7 @@ fn errors_name_the_expected_number_of_parts() {
 }
 
 #[test]
-fn errors_say_where() {
+fn errors_report_their_position() {
     let error = Operation::parse("delete", b"u|TQ==|TQ==;t;!;t").expect("it is known");
     let error = error.expect_err("a value is no base64");
     assert_eq!(error.place(), Place::Piece(2));
@@ -207,7 +207,7 @@ fn errors_say_where() {
 }
 
 #[test]
-fn lines_that_no_peer_could_parse_are_not_formatted() {
+fn unparsable_lines_are_rejected_by_the_formatter() {
     let line = || Line {
         sender: "a".into(),
         clock: clock([("a", 1)]),
@@ -322,7 +322,7 @@ fn empty_lists_are_refused_before_bad_fields() {
 }
 
 #[test]
-fn what_is_formatted_unchecked_may_say_something_else() {
+fn unchecked_formatting_allows_separator_injection() {
     let meant = operation(
         "u",
         "M",

@@ -9,7 +9,7 @@ use super::{clock, operation, pair, triple};
 const SAMPLE: &str = include_str!("../../../causal/traces/causal-sample.jsonl");
 
 #[test]
-fn message_lines_of_the_sample_and_their_parts() {
+fn sample_message_lines_parse_into_their_parts() {
     let append = "append|u|TQ==|bTE=;t2;aGk=";
     let table = [
         ("a|a:1;b:0|x|y", "a", clock([("a", 1), ("b", 0)]), "x|y"),
@@ -47,7 +47,7 @@ fn message_lines_of_the_sample_and_their_parts() {
 }
 
 #[test]
-fn operations_of_the_sample_and_one_of_each_kind() {
+fn each_operation_kind_parses_and_formats() {
     let m = || pair("M", "t1");
     let mail = || triple("m1", "t2", b"hi");
     let table = [
@@ -105,7 +105,7 @@ fn operations_of_the_sample_and_one_of_each_kind() {
 }
 
 #[test]
-fn empty_fields_are_fine() {
+fn empty_fields_are_accepted() {
     let nothing = operation(
         "",
         "",
@@ -121,14 +121,14 @@ fn empty_fields_are_fine() {
 }
 
 #[test]
-fn a_word_that_is_no_operation_is_not_parsed() {
+fn unknown_operation_word_is_not_parsed() {
     for word in ["", "Create", "create ", "move"] {
         assert_eq!(Operation::parse(word, b"\xff"), None, "{word:?}");
     }
 }
 
 #[test]
-fn of_a_message_only_one_final_line_feed_goes() {
+fn parser_strips_only_one_trailing_line_feed() {
     let table = [
         ("a|a:1|x", "x"),
         ("a|a:1|x\n", "x"),

@@ -18,7 +18,7 @@ fn code<T>(result: Result<T, Error>) -> Result<T, &'static str> {
 }
 
 #[test]
-fn clock_files_read_numbers_of_their_profile() {
+fn clock_file_number_range_depends_on_the_profile() {
     let number = Err("invalid_vclock_number");
     let element = Err("invalid_vclock_element");
     let a = |value| Ok(clock([("a", value)]));
@@ -57,7 +57,7 @@ fn clock_files_read_numbers_of_their_profile() {
 }
 
 #[test]
-fn clock_files_are_written_in_order_of_the_names() {
+fn clock_file_is_sorted_by_name() {
     let written = clock_file::format(&clock([("b", 0), ("a", 12), ("B", -1)]));
     assert_eq!(written.as_deref(), Ok("B:-1;a:12;b:0"));
     assert_eq!(clock_file::format(&clock([])).as_deref(), Ok(""));
@@ -190,7 +190,7 @@ proptest! {
     #![proptest_config(cases(256))]
 
     #[test]
-    fn clock_files_are_read_back(entries in btree_map(name(), any::<i64>(), 0..6)) {
+    fn clock_file_round_trips(entries in btree_map(name(), any::<i64>(), 0..6)) {
         let written = clock_file::format(&entries).expect("the names are legal");
         prop_assert_eq!(clock_file::parse(written.as_bytes(), Profile::Text), Ok(entries.clone()));
         let small: BTreeMap<Name, i64> =
@@ -202,13 +202,13 @@ proptest! {
     }
 
     #[test]
-    fn orset_files_are_read_back(elements in btree_map(field(), anything(), 0..6)) {
+    fn orset_file_round_trips(elements in btree_map(field(), anything(), 0..6)) {
         let written = orset_file::format(&elements).expect("the tags are representable");
         prop_assert_eq!(orset_file::parse(written.as_bytes()), Ok(elements));
     }
 
     #[test]
-    fn area_files_are_read_back_merged(steps in vec((0..3_i64, 0..4_i64), 0..8)) {
+    fn area_file_round_trips_with_merged_ranges(steps in vec((0..3_i64, 0..4_i64), 0..8)) {
         let mut end = 0;
         let ranges: Vec<(i64, i64)> = steps
             .iter()

@@ -16,7 +16,7 @@ proptest! {
     #![proptest_config(cases(256))]
 
     #[test]
-    fn messages_are_read_back(line in line()) {
+    fn message_round_trips(line in line()) {
         let raw = format_message(&line).expect("it is representable");
         prop_assert_eq!(parse_message(&raw), Ok(line.clone()));
         prop_assert_eq!(parse_message(&[&raw[..], b"\n"].concat()), Ok(line.clone()));
@@ -25,7 +25,7 @@ proptest! {
     }
 
     #[test]
-    fn messages_are_refused_or_read_back(line in any_line()) {
+    fn arbitrary_message_is_rejected_or_round_trips(line in any_line()) {
         let name = |name: &str| !name.is_empty() && !name.contains(['|', ':', ';', '\r', '\n']);
         let legal = name(&line.sender)
             && !line.clock.is_empty()
@@ -44,7 +44,7 @@ proptest! {
     }
 
     #[test]
-    fn operations_are_read_back(operation in operation(field, 1)) {
+    fn operation_round_trips(operation in operation(field, 1)) {
         let payload = operation.format().expect("it is representable");
         prop_assert_eq!(operation.format_unchecked(), &payload);
         let (word, rest) = parse_op(&payload).expect("it has a word");
@@ -53,7 +53,7 @@ proptest! {
     }
 
     #[test]
-    fn operations_are_refused_or_read_back(operation in operation(anything, 0)) {
+    fn arbitrary_operation_is_rejected_or_round_trips(operation in operation(anything, 0)) {
         match operation.format() {
             Ok(payload) => {
                 let (word, rest) = parse_op(&payload).expect("it has a word");
@@ -66,7 +66,7 @@ proptest! {
     }
 
     #[test]
-    fn other_ways_to_write_a_message_say_the_same(line in line(), mut noise in noise()) {
+    fn equivalent_message_encodings_parse_equal(line in line(), mut noise in noise()) {
         let raw = noise.line(&line);
         let read = parse_message(&raw).expect("it is a message");
         prop_assert_eq!(format_message(&read), format_message(&line));
@@ -74,7 +74,7 @@ proptest! {
     }
 
     #[test]
-    fn other_ways_to_write_an_operation_say_the_same(
+    fn equivalent_operation_encodings_parse_equal(
         operation in operation(field, 1),
         mut noise in noise(),
     ) {
@@ -84,7 +84,7 @@ proptest! {
     }
 
     #[test]
-    fn an_operation_goes_through_a_message(operation in operation(field, 1), line in line()) {
+    fn operation_round_trips_inside_a_message(operation in operation(field, 1), line in line()) {
         let payload = operation.format().expect("it is representable");
         let line = Line { payload, ..line };
         let raw = format_message(&line).expect("a payload holds no line end");
@@ -92,24 +92,24 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_answered(raw in vec(any::<u8>(), 0..60)) {
+    fn parsers_handle_arbitrary_bytes(raw in vec(any::<u8>(), 0..60)) {
         answered(&raw)?;
     }
 
     #[test]
-    fn any_separators_are_answered(raw in "[ab|;:=T0+\r\n-]{0,40}") {
+    fn parsers_handle_arbitrary_separators(raw in "[ab|;:=T0+\r\n-]{0,40}") {
         answered(raw.as_bytes())?;
     }
 
     #[test]
-    fn mutated_messages_are_answered(
+    fn parsers_handle_mutated_messages(
         raw in mutated(line().prop_map(|line| formatted(format_message(&line)))),
     ) {
         answered(&raw)?;
     }
 
     #[test]
-    fn mutated_operations_are_answered(
+    fn parsers_handle_mutated_operations(
         raw in mutated(operation(field, 1).prop_map(|operation| formatted(operation.format()))),
     ) {
         answered(&raw)?;

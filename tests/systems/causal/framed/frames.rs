@@ -17,14 +17,14 @@ proptest! {
     #![proptest_config(cases(500))]
 
     #[test]
-    fn bodies_come_back(bodies in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..20), 0..5)) {
+    fn frame_bodies_round_trip(bodies in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..20), 0..5)) {
         let raw: Vec<u8> = bodies.iter().flat_map(|body| frame(body)).collect();
         prop_assert_eq!(read(&raw).unwrap(), bodies);
     }
 
     /// A torn frame is distinguished from a malformed one.
     #[test]
-    fn what_is_cut_within_a_frame_is_truncated(
+    fn torn_frame_is_reported_as_truncated(
         first in prop::collection::vec(any::<u8>(), 0..20),
         second in prop::collection::vec(any::<u8>(), 0..200),
         cut in any::<prop::sample::Index>(),
@@ -55,7 +55,7 @@ proptest! {
 }
 
 #[test]
-fn the_length_is_written_without_zeros() {
+fn frame_length_has_no_leading_zeros() {
     assert_eq!(frame(b""), &b"0;"[..]);
     assert_eq!(frame(b"hello"), &b"5;hello"[..]);
     assert_eq!(frame(&[7; 100])[..4], b"100;"[..]);
@@ -72,7 +72,7 @@ fn bodies_are_slices_of_the_input() {
 }
 
 #[test]
-fn each_broken_rule_is_named_with_its_place() {
+fn frame_errors_report_reason_and_offset() {
     use Reason::*;
     let short = |expected, left| UnfinishedBody { expected, left };
     let largest = i64::MAX as u64;
@@ -112,6 +112,6 @@ fn each_broken_rule_is_named_with_its_place() {
 }
 
 #[test]
-fn digits_of_other_scripts_are_none() {
+fn non_ascii_digits_are_rejected() {
     assert_eq!(read("٥;hello".as_bytes()), Err((Reason::NoLength, 0)));
 }

@@ -28,14 +28,14 @@ proptest! {
     #![proptest_config(cases(2_000))]
 
     #[test]
-    fn a_message_comes_back(msg in msg()) {
+    fn message_round_trips(msg in msg()) {
         let raw = msg.encode();
         prop_assert_eq!(Msg::decode(&raw), Ok(msg));
     }
 
     /// Prost omits empty and zero fields in map entries; otherwise the encodings are identical.
     #[test]
-    fn prost_reads_and_writes_the_same(msg in msg()) {
+    fn encoding_is_compatible_with_prost(msg in msg()) {
         let raw = msg.encode();
         let peer = peer::Msg::from(&msg);
         prop_assert_eq!(&peer::Msg::decode(raw.clone()).unwrap(), &peer);
@@ -47,7 +47,7 @@ proptest! {
 
     /// The concatenation of two encodings decodes to the merged message.
     #[test]
-    fn messages_after_one_another_merge(first in msg(), second in msg()) {
+    fn concatenated_encodings_decode_to_the_merged_message(first in msg(), second in msg()) {
         let raw = [first.encode(), second.encode()].concat();
         let mut peer = peer::Msg::from(&first);
         peer.merge(second.encode()).unwrap();
@@ -56,7 +56,7 @@ proptest! {
 
     /// Decoding a prefix never reads past its end, and succeeds only at a field boundary.
     #[test]
-    fn prefixes_are_judged_like_prost_judges_them(msg in msg(), cut in any::<prop::sample::Index>()) {
+    fn prefix_decoding_matches_prost(msg in msg(), cut in any::<prop::sample::Index>()) {
         let raw = msg.encode();
         let raw = raw.slice(..cut.index(raw.len() + 1));
         match (Msg::decode(&raw), peer::Msg::decode(raw.clone())) {
@@ -68,13 +68,13 @@ proptest! {
 }
 
 #[test]
-fn nothing_encodes_to_nothing() {
+fn default_message_encodes_to_zero_bytes() {
     assert_eq!(Msg::default().encode(), Bytes::new());
     assert_eq!(Msg::decode(&Bytes::new()), Ok(Msg::default()));
 }
 
 #[test]
-fn canonical_bytes_are_these() {
+fn canonical_encoding_matches_golden_bytes() {
     let clock = |entries: &[(&str, u32)]| {
         let entries = entries.iter();
         entries
@@ -285,7 +285,7 @@ fn contents_are_slices_of_the_input() {
 
 /// Compares with an encoding recorded from another implementation.
 #[test]
-fn the_sample_has_the_same_bytes() {
+fn encoding_matches_the_sample_trace() {
     let sample = include_str!("../../../causal/traces/causal-sample.jsonl");
     let line = sample.lines().find(|line| line.contains("encode_msg"));
     let line: serde_json::Value = serde_json::from_str(line.unwrap()).unwrap();
@@ -317,7 +317,7 @@ fn the_sample_has_the_same_bytes() {
 }
 
 #[test]
-fn the_operation_names_the_part_that_counts() {
+fn operation_field_selects_the_sub_message() {
     let all = Msg {
         create: Some(create("u", "M", "t")),
         delete: Some(Delete::default()),

@@ -8,7 +8,7 @@ type Case = (&'static str, &'static [u8], Reason, Option<u32>, usize);
 
 /// Breaks every rule, and checks the field and offset that the error reports.
 #[test]
-fn each_broken_rule_is_named_with_its_place() {
+fn protobuf_errors_report_reason_field_and_offset() {
     use Reason::*;
     let other = |expected, found| OtherWireType { expected, found };
     let short = |expected, left| UnfinishedValue { expected, left };
@@ -225,7 +225,7 @@ fn each_broken_rule_is_named_with_its_place() {
 }
 
 #[test]
-fn an_error_says_what_where_and_what_was_expected() {
+fn error_text_includes_offset_and_expected_value() {
     let error = Msg::decode(&Bytes::from_static(b"\x22\x03\x0a\x02u")).unwrap_err();
     assert_eq!(
         error.to_string(),
@@ -241,7 +241,7 @@ fn an_error_says_what_where_and_what_was_expected() {
 
 /// Contents are opaque bytes and are not validated.
 #[test]
-fn contents_may_be_anything() {
+fn contents_are_not_validated() {
     let raw = Bytes::from_static(b"\x32\x04\x22\x02\xff\x00");
     let msg = Msg::decode(&raw).unwrap();
     assert_eq!(msg.append.unwrap().add_content, &b"\xff\x00"[..]);

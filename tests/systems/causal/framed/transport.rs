@@ -14,7 +14,7 @@ proptest! {
     #![proptest_config(cases(500))]
 
     #[test]
-    fn a_bulk_comes_back(data in prop::collection::vec(any::<u8>(), 0..300)) {
+    fn bulk_round_trips(data in prop::collection::vec(any::<u8>(), 0..300)) {
         let raw = encode_bulk(&data);
         let data = Bytes::from(data);
         prop_assert_eq!(&decode_bulk(&raw).unwrap(), &data);
@@ -22,7 +22,7 @@ proptest! {
     }
 
     #[test]
-    fn a_status_comes_back(status in prop_oneof![Just(0), 1..300_u32, any::<u32>()]) {
+    fn confirmation_round_trips(status in prop_oneof![Just(0), 1..300_u32, any::<u32>()]) {
         let raw = encode_confirmation(status);
         prop_assert_eq!(decode_confirmation(&raw), Ok(status));
         prop_assert_eq!(raw, peer::Confirmation { status }.encode_to_vec());
@@ -30,7 +30,7 @@ proptest! {
 }
 
 #[test]
-fn empty_data_and_status_0_are_left_out() {
+fn empty_data_and_status_0_are_omitted() {
     assert_eq!(encode_bulk(b""), Bytes::new());
     assert_eq!(encode_confirmation(0), Bytes::new());
     assert_eq!(encode_bulk(b"ab"), &b"\x0a\x02ab"[..]);
@@ -38,7 +38,7 @@ fn empty_data_and_status_0_are_left_out() {
 }
 
 #[test]
-fn the_last_value_counts_and_unknown_fields_are_skipped() {
+fn last_field_value_wins_and_unknown_fields_are_skipped() {
     let bulk = Bytes::from_static(b"\x0a\x01a\x10\x01\x0a\x02bc");
     assert_eq!(decode_bulk(&bulk).unwrap(), &b"bc"[..]);
     assert_eq!(bulk.slice_ref(&decode_bulk(&bulk).unwrap()), &b"bc"[..]);
@@ -47,7 +47,7 @@ fn the_last_value_counts_and_unknown_fields_are_skipped() {
 }
 
 #[test]
-fn what_is_no_message_is_refused() {
+fn invalid_protobuf_is_rejected() {
     for raw in [&b"\x08\x01"[..], b"\x0a\x02a", b"\x0b\x0c", b"\x13\x14"] {
         let error = decode_bulk(&Bytes::copy_from_slice(raw)).unwrap_err();
         assert_eq!(error.code(), "invalid_protobuf", "{raw:?}");

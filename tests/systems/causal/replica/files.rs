@@ -121,7 +121,7 @@ fn a_failed_sync_stops_the_replica_and_is_rewritten() {
 }
 
 #[test]
-fn damage_and_other_members_are_refused_without_changes() {
+fn corrupt_or_foreign_directory_is_rejected_unmodified() {
     let directory = Sim::default();
     let mut node = open(&directory).unwrap();
     for mailbox in ["M", "N"] {

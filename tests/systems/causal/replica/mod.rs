@@ -269,7 +269,7 @@ fn a_defect_changes_behavior_but_not_the_digest_of_a_state() {
 }
 
 #[test]
-fn an_overtaken_request_costs_no_snapshot() {
+fn stale_request_does_not_trigger_a_snapshot() {
     let [mut a, mut b, mut c] = NAMES.map(|name| start(name, None, 1));
     let overtaken = b.offer(Node(0));
     a.submit(&create("M")).unwrap();
@@ -308,7 +308,7 @@ fn a_peer_beyond_the_backlog_gets_a_snapshot() {
 }
 
 #[test]
-fn the_largest_sequence_number_is_the_last() {
+fn submit_after_the_maximum_sequence_number_overflows() {
     let largest = Profile::Framed.largest();
     let settings = Arc::new(Settings {
         initial: Clock::from_entries([largest - 1, 0, 0]),
@@ -325,7 +325,7 @@ fn the_largest_sequence_number_is_the_last() {
 }
 
 #[test]
-fn a_damaged_update_is_applied_whole_or_changes_nothing() {
+fn corrupt_update_is_applied_atomically_or_rejected() {
     let seed = seed();
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let [mut a, mut b, mut c] = NAMES.map(|name| start(name, None, 1));

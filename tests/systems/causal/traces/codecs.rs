@@ -26,7 +26,7 @@ fn raw(bytes: impl AsRef<[u8]>) -> Value {
 }
 
 #[test]
-fn message_lines() {
+fn message_line_codec_conforms() {
     let message = json!({"sender": "b", "vclock": {"b": 1, "a": 2}, "payload": hex("x|\u{e4}")});
     answers("format_message", &message, &raw("b|a:2;b:1|x|\u{e4}"));
     answers("parse_message", &raw("b|b:1;a:2|x|\u{e4}\n"), &message);
@@ -46,7 +46,7 @@ fn message_lines() {
 }
 
 #[test]
-fn operations_of_the_text_format() {
+fn text_operation_codecs_conform() {
     let pair = json!({"value": "M", "tag": "t"});
     let triple = json!({"value": "m", "tag": "s", "contents": "ff00"});
     let forms = [
@@ -99,7 +99,7 @@ fn operations_of_the_text_format() {
 }
 
 #[test]
-fn frames_and_messages() {
+fn frame_and_message_codecs_conform() {
     let items = json!({"items": ["", "00ff", hex("hello, frame")]});
     let frames = [b"0;2;\x00\xff".as_slice(), b"12;hello, frame"].concat();
     answers("frame", &items, &raw(&frames));
@@ -140,7 +140,7 @@ fn frames_and_messages() {
 }
 
 #[test]
-fn files() {
+fn file_codecs_conform() {
     let clock = json!({"vclock": {"b": 10, "a": 0}});
     answers("format_vclock", &clock, &raw("a:0;b:10"));
     answers("parse_vclock", &raw("b:10;a:0"), &clock);
@@ -187,7 +187,7 @@ fn files() {
 }
 
 #[test]
-fn deliverability() {
+fn deliverable_operation_conforms() {
     let least = i64::MIN;
     let most = i64::MAX;
     for (clock, sender, stamp, decision) in [
@@ -235,7 +235,7 @@ fn deliverability() {
 }
 
 #[test]
-fn merging() {
+fn clock_merge_operation_conforms() {
     for (a, b, merged) in [
         (json!({}), json!({}), json!({})),
         (

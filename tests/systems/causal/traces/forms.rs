@@ -27,7 +27,7 @@ fn header(config: &Value) -> String {
 }
 
 #[test]
-fn wrong_headers_are_named() {
+fn invalid_header_field_is_reported() {
     let right = json!({"profile": "text", "nodes": ["b", "a"]});
     assert_eq!(verdict(&header(&right)), "conforms 0");
     assert_eq!(verdict(""), "unusable 1 trace");
@@ -81,7 +81,7 @@ fn wrong_headers_are_named() {
 }
 
 #[test]
-fn wrong_initial_clocks_are_named() {
+fn invalid_initial_clocks_are_reported() {
     let verdict_of = |profile: &str, clocks: &str| {
         let config = format!(r#"{{"profile":"{profile}","nodes":["a","b"],"clocks":{clocks}}}"#);
         verdict(&format!(
@@ -350,7 +350,7 @@ pub(super) fn forms() -> impl Iterator<Item = (&'static str, &'static str, Value
 }
 
 #[test]
-fn required_arguments_are_missed_and_wrong_types_are_named() {
+fn missing_and_mistyped_arguments_are_reported() {
     for (profile, op, args, required) in forms() {
         usable(profile, &step(op, &args));
         for name in required {
@@ -372,7 +372,7 @@ fn required_arguments_are_missed_and_wrong_types_are_named() {
 }
 
 #[test]
-fn the_node_is_named_before_other_arguments() {
+fn missing_node_is_reported_before_other_arguments() {
     for (profile, op, _, required) in forms() {
         if required.contains(&"node") {
             unusable(profile, &step(op, &json!({})), "args.node");
@@ -381,7 +381,7 @@ fn the_node_is_named_before_other_arguments() {
 }
 
 #[test]
-fn hex_is_even_and_lower_case() {
+fn hex_arguments_must_be_lower_case_with_even_length() {
     for (profile, op, args, required) in forms() {
         for name in required {
             let is_hex =
@@ -402,7 +402,7 @@ fn hex_is_even_and_lower_case() {
 }
 
 #[test]
-fn results_are_present_once() {
+fn step_needs_exactly_one_result() {
     let wrong = [
         (r#"{"op":"converged","args":{}}"#, "returns"),
         (
@@ -497,7 +497,7 @@ fn clock_values_of_codecs_have_the_range_of_the_profile() {
 }
 
 #[test]
-fn other_numbers_have_their_ranges() {
+fn numeric_arguments_are_range_checked() {
     let signed = [
         (
             "text framed",
@@ -640,7 +640,7 @@ fn nested_arguments_are_named_by_their_path() {
 }
 
 #[test]
-fn sub_messages_are_null_absent_or_whole() {
+fn sub_messages_must_be_null_absent_or_complete() {
     let subs = [
         ("create", json!({"user": "", "mailbox": "", "add_tag": ""})),
         (
@@ -702,7 +702,7 @@ const POINTS: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn crashes_interrupt_what_their_point_names() {
+fn crash_point_must_match_the_interrupted_operation() {
     let submits = [
         "send", "create", "delete", "append", "expunge", "store", "rename", "copy",
     ];
@@ -728,7 +728,7 @@ fn crashes_interrupt_what_their_point_names() {
 }
 
 #[test]
-fn what_a_crash_interrupts_has_the_form_of_a_step_of_the_same_node() {
+fn interrupted_operation_must_be_a_valid_step_of_the_same_node() {
     let submits = [
         "send", "create", "delete", "append", "expunge", "store", "rename", "copy",
     ];

@@ -7,7 +7,7 @@ use super::forms::{forms, step};
 use super::{conforms, conforms_to, connection, hex, run, trace, verdict};
 
 #[test]
-fn unknown_nodes_and_nodes_that_are_down_answer_before_anything_else() {
+fn unknown_node_and_node_down_errors_take_precedence() {
     for (profile, op, mut args, required) in forms() {
         if !required.contains(&"node") {
             continue;
@@ -30,7 +30,7 @@ fn unknown_nodes_and_nodes_that_are_down_answer_before_anything_else() {
 }
 
 #[test]
-fn a_node_goes_down_and_comes_up() {
+fn node_stops_and_recovers() {
     let nothing = r#"{"clock":{"a":0,"b":0,"c":0},"discarded":0,"log":0,"send_log":0}"#;
     let equal = r#"{"clocks":true,"orset":true,"receive_logs_empty":true,"send_logs_empty":true}"#;
     for profile in ["text", "framed"] {
@@ -57,7 +57,7 @@ fn a_node_goes_down_and_comes_up() {
 }
 
 #[test]
-fn a_directory_is_lost_and_comes_back_as_its_copy() {
+fn lost_directory_is_restored_from_its_backup() {
     let create = hex(CREATE);
     conforms(
         "text",
@@ -86,7 +86,7 @@ fn a_directory_is_lost_and_comes_back_as_its_copy() {
 }
 
 #[test]
-fn peers_are_other_members() {
+fn flush_and_ack_require_another_member_as_peer() {
     for profile in ["text", "framed"] {
         conforms(
             profile,
@@ -106,7 +106,7 @@ fn peers_are_other_members() {
 }
 
 #[test]
-fn initial_clocks_are_where_cursors_start_and_where_entries_end() {
+fn initial_clocks_set_cursors_and_the_overflow_point() {
     for (profile, largest) in [("text", i64::MAX as u64), ("framed", u64::from(u32::MAX))] {
         let before = largest - 1;
         let config = json!({
@@ -154,7 +154,7 @@ fn text_messages() -> String {
 }
 
 #[test]
-fn lines_travel_are_acked_and_leave_the_log() {
+fn text_messages_are_delivered_acked_and_truncated() {
     let (create, append) = (connection(CREATE), connection(APPEND));
     let ping = hex("> ping <\r\n");
     conforms(
@@ -194,7 +194,7 @@ fn lines_travel_are_acked_and_leave_the_log() {
 }
 
 #[test]
-fn sets_of_the_text_profile() {
+fn text_profile_set_operations_conform() {
     let wire = |line: &str| hex(line);
     let send = wire("a|a:3;b:0;c:0|append|u|Tg==|bQ==;s;");
     let opaque = wire("a|a:4;b:0;c:0|append");
@@ -270,7 +270,7 @@ fn framed_messages() -> String {
 }
 
 #[test]
-fn bulks_travel_and_sets_of_the_framed_profile_hold_contents() {
+fn framed_bulks_are_delivered_with_their_contents() {
     let [create, append] = frames();
     let bulk = hex([create.clone(), append].concat());
     let create = hex(create);
@@ -333,7 +333,7 @@ fn recovers(node: &str, clock_of_a: u64, discarded: usize, log: usize, send_log:
 }
 
 #[test]
-fn a_torn_submit_never_happened() {
+fn torn_submit_is_discarded_on_recovery() {
     let text = format!("{CREATE}\n").into_bytes();
     for (profile, record) in [("text", text), ("framed", frames()[0].clone())] {
         let args = json!({"user": "u", "mailbox": "M", "tag": "t"});
@@ -397,7 +397,7 @@ fn a_torn_receive_keeps_whole_records() {
 }
 
 #[test]
-fn a_run_of_apply_is_interrupted_at_each_delivery() {
+fn apply_recovers_from_a_crash_at_each_delivery() {
     let text: Vec<String> = [CREATE, CREATE, APPEND].map(connection).into();
     let [create, append] = frames();
     let framed = [create.clone(), create, append].map(hex).into();
@@ -435,7 +435,7 @@ fn a_run_of_apply_is_interrupted_at_each_delivery() {
 }
 
 #[test]
-fn an_ack_is_interrupted_before_the_log_is_shortened() {
+fn ack_recovers_from_a_crash_before_truncation() {
     for (profile, messages) in [("text", text_messages()), ("framed", framed_messages())] {
         let crash = |seq: u64| {
             let args = json!({"peer": "c", "seq": seq});
@@ -460,7 +460,7 @@ fn an_ack_is_interrupted_before_the_log_is_shortened() {
 }
 
 #[test]
-fn a_crash_during_an_operation_that_fails_follows_it() {
+fn crash_during_a_failing_operation_still_stops_the_node() {
     let missing = json!({"user": "u", "mailbox": "M"});
     let junk = json!({"wire": hex("0;\r\n")});
     let nobody = json!({"peer": "z", "seq": 1});
@@ -488,7 +488,7 @@ fn a_crash_during_an_operation_that_fails_follows_it() {
 }
 
 #[test]
-fn nodes_are_told_by_their_names_in_any_order_of_the_header() {
+fn node_order_in_the_header_is_irrelevant() {
     for nodes in [["c", "a", "b"], ["b", "c", "a"]] {
         let config = json!({"profile": "text", "nodes": nodes});
         conforms_to(&config, &text_messages());
@@ -503,7 +503,7 @@ fn nodes_are_told_by_their_names_in_any_order_of_the_header() {
 }
 
 #[test]
-fn a_divergence_is_told_with_both_results() {
+fn divergence_reports_expected_and_actual_results() {
     let steps = trace("text", "a ack peer=b seq=1 -> {\"send_log\":0}");
     assert_eq!(verdict(&steps), "diverges 2 ack");
     let document = run(&steps).to_json("causal", "x")["divergence"].to_string();

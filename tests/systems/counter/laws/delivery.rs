@@ -123,7 +123,7 @@ proptest! {
 
     /// Also holds without the fixes, because upstream loses data only under faults.
     #[test]
-    fn blocks_may_arrive_in_any_order_late_and_often(
+    fn blocks_converge_under_reordering_delay_and_duplication(
         seed: u64,
         operations in 1usize..50,
         schedules in prop::collection::vec(prop::collection::vec(any::<usize>(), 0..60), 1..4),
@@ -162,7 +162,7 @@ proptest! {
 }
 
 quickcheck::quickcheck! {
-    fn any_two_orders_give_equal_replicas(seed: u64, schedule: Vec<usize>) -> TestResult {
+    fn replicas_converge_under_any_delivery_order(seed: u64, schedule: Vec<usize>) -> TestResult {
         let blocks = blocks(seed, 30);
         let start = empty(Strategies::CORRECT);
         let arrive = |replica: &mut Replica, (number, block): &(u32, Arc<Block<Ids>>)| {

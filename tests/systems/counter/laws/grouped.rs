@@ -328,14 +328,14 @@ proptest! {
 
     /// Each step of [`Replica::after`] is checked.
     #[test]
-    fn what_is_stored_lies_between_flushed_and_counted(operations in operations(), acknowledged in acknowledged()) {
+    fn stored_totals_lie_between_flushed_and_counted(operations in operations(), acknowledged in acknowledged()) {
         let replica = Replica::after(Strategies::grouped(acknowledged), &operations);
         prop_assert!(replica.disk.heads_cover_processed());
         prop_assert!(replica.disk.processed_is_closed());
     }
 
     #[test]
-    fn after_a_last_flush_entries_are_those_of_single_writes(operations in operations(), acknowledged in acknowledged()) {
+    fn grouped_writes_match_single_writes_after_a_final_flush(operations in operations(), acknowledged in acknowledged()) {
         let mut replica = Replica::after(Strategies::grouped(acknowledged), &operations);
         replica.perform(Operation::Flush(Trouble::Nothing));
         replica.perform(Operation::Crash);
@@ -350,7 +350,7 @@ proptest! {
     }
 
     #[test]
-    fn the_same_operations_give_the_same_states_and_outputs(operations in operations(), acknowledged in acknowledged()) {
+    fn grouped_core_is_deterministic(operations in operations(), acknowledged in acknowledged()) {
         let [one, other] = [(); 2].map(|()| Replica::after(Strategies::grouped(acknowledged), &operations));
         prop_assert_eq!(one.log, other.log);
         prop_assert_eq!(one.machine, other.machine);
@@ -375,7 +375,7 @@ fn returned(outputs: &[Output<Ids>]) -> Vec<Returned> {
 
 /// Shows that the checks can fail.
 #[test]
-fn each_wrong_total_is_noticed() {
+fn wrong_flushed_totals_are_detected() {
     let operations = [
         Operation::Bump(UP),
         Operation::Flush(Trouble::Nothing),
@@ -421,7 +421,7 @@ fn a_flush_that_fails_loses_nothing() {
 }
 
 #[test]
-fn a_bump_during_a_flush_waits_for_the_next() {
+fn increment_during_a_flush_waits_for_the_next_flush() {
     let mut machine = open(
         0,
         Disk::default(),
@@ -448,7 +448,7 @@ fn a_bump_during_a_flush_waits_for_the_next() {
 }
 
 #[test]
-fn closing_fails_whoever_waits_and_counts_no_more() {
+fn close_fails_waiters_and_rejects_increments() {
     let mut replica = flushed_replica();
     replica.bump(UP);
     let closed = Err(Failure::Closed);
@@ -475,7 +475,7 @@ fn closing_fails_whoever_waits_and_counts_no_more() {
 
 /// A flush treats no total as a special value (CTR-7).
 #[test]
-fn totals_wrap() {
+fn totals_wrap_on_overflow() {
     let mut replica = flushed_replica();
     let half = u64::MAX / 2;
     for total in [half, half + half, u64::MAX] {

@@ -184,7 +184,7 @@ proptest! {
 
     /// Checks CTR-S3, S5 to S8, S11 and S15, and checks S12 and S13 at every step.
     #[test]
-    fn reads_and_entries_follow_from_the_history(seed: u64, operations in 1usize..120, faults: bool) {
+    fn reads_and_entries_match_the_history_oracle(seed: u64, operations in 1usize..120, faults: bool) {
         let followed = follows_history(Strategies::CORRECT, seed, shape(operations, faults));
         prop_assert_eq!(followed.err(), None);
     }
@@ -192,7 +192,7 @@ proptest! {
     /// Checks CTR-S1, CTR-L1 and CTR-L2 after any faults, provided that some node still holds every block. A repair
     /// stops at the first unavailable block (CTR-20) and never fetches the rest.
     #[test]
-    fn replicas_that_exchange_everything_agree(seed: u64, operations in 1usize..120) {
+    fn replicas_converge_after_a_full_exchange(seed: u64, operations in 1usize..120) {
         let shape = shape(operations, true);
         let followed = follows_history(Strategies::CORRECT, seed, shape);
         let mut watched = followed.map_err(TestCaseError::fail)?;
@@ -212,7 +212,7 @@ proptest! {
     }
 
     #[test]
-    fn the_same_inputs_give_the_same_states_and_outputs(seed: u64, operations in 1usize..120, remedied: bool) {
+    fn core_is_deterministic(seed: u64, operations in 1usize..120, remedied: bool) {
         let strategies = if remedied { Strategies::CORRECT } else { Strategies::UPSTREAM };
         let operations = workload(seed, shape(operations, true));
         let [one, other] = [(); 2].map(|()| {
@@ -229,7 +229,7 @@ proptest! {
     }
 
     #[test]
-    fn a_counted_trace_conforms(seed: u64, steps in 1usize..200) {
+    fn generated_trace_conforms(seed: u64, steps in 1usize..200) {
         let trace = trace(seed, 3, 4, steps);
         let replayed = replay(std::io::Cursor::new(&trace)).expect("memory can be read");
         prop_assert_eq!(replayed.outcome, Outcome::Conforms, "{}", trace);
@@ -237,7 +237,7 @@ proptest! {
 }
 
 quickcheck::quickcheck! {
-    fn history_and_replicas_agree(seed: u64, operations: u8, faults: bool) -> Result<bool, String> {
+    fn replicas_match_the_history_oracle(seed: u64, operations: u8, faults: bool) -> Result<bool, String> {
         let shape = shape(usize::from(operations) % 100, faults);
         follows_history(Strategies::CORRECT, seed, shape)?.settle()?;
         Ok(true)
@@ -246,7 +246,7 @@ quickcheck::quickcheck! {
 
 /// One long run; its seed is `CONCORD_SEED` or 1.
 #[test]
-fn a_long_workload_follows_the_history() {
+fn long_workload_matches_the_history_oracle() {
     let seed = seed();
     println!("seed {seed}");
     let shape = Shape {
@@ -264,7 +264,7 @@ fn a_long_workload_follows_the_history() {
 /// Block 0 is lost with its writer. Because a repair stops at the first unavailable block (CTR-20), node 0 never
 /// fetches block 1, which node 1 holds.
 #[test]
-fn a_block_that_nobody_has_hides_what_stands_beside_it() {
+fn unavailable_block_stops_repair_of_sibling_blocks() {
     let mut watched = Watched::new(3, Strategies::CORRECT);
     let bump = |node| Operation::Bump {
         node,
@@ -301,7 +301,7 @@ fn a_block_that_nobody_has_hides_what_stands_beside_it() {
 
 /// Shows that the oracle can detect bugs.
 #[test]
-fn the_history_contradicts_each_of_these_variants() {
+fn history_oracle_detects_each_variant() {
     let correct = Strategies::CORRECT;
     let with_store = |store| Strategies { store, ..correct };
     let variants = [
@@ -352,7 +352,7 @@ fn the_history_contradicts_each_of_these_variants() {
 
 /// The oracle may depend only on the counter's inputs and results.
 #[test]
-fn the_oracle_shares_nothing_with_the_counter() {
+fn oracle_imports_no_counter_logic() {
     let imports = include_str!("oracle.rs").lines();
     let of_concord: Vec<&str> = imports.filter(|line| line.contains("concord_")).collect();
     assert_eq!(of_concord, ["use concord_systems::counter::Direction;"]);

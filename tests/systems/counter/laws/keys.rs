@@ -48,7 +48,7 @@ proptest! {
     #![proptest_config(cases(256))]
 
     #[test]
-    fn a_normal_form_is_its_own(path in path()) {
+    fn normalization_is_idempotent(path in path()) {
         let normal = norm(&path);
         prop_assert_eq!(norm(&normal), normal.clone());
         prop_assert!(normal.starts_with('/'));
@@ -59,7 +59,7 @@ proptest! {
     }
 
     #[test]
-    fn a_full_key_is_the_normal_form_of_its_parts_and_stays_in_its_namespace(
+    fn full_key_is_normalized_and_stays_in_its_namespace(
         path in path(), direction in direction(), node in segment(), generation: [u8; 16],
     ) {
         let (key, generation) = (DataKey::new(&path), Generation(generation));
@@ -75,7 +75,7 @@ proptest! {
     }
 
     #[test]
-    fn a_full_key_tells_its_parts(
+    fn full_key_parses_into_its_parts(
         path in path(), direction in direction(), node in segment(), generation: [u8; 16],
     ) {
         let (key, generation) = (DataKey::new(&path), Generation(generation));
@@ -91,7 +91,7 @@ proptest! {
 
     /// Compares with the definition by segments: a key is below a prefix if it extends the prefix's segments.
     #[test]
-    fn below_means_more_segments_after_the_same(prefix in normal(), rest in path(), any in normal()) {
+    fn below_matches_the_segment_prefix_definition(prefix in normal(), rest in path(), any in normal()) {
         for key in [norm(&format!("{prefix}/{rest}")), any, prefix.clone()] {
             let (of_prefix, of_key) = (segments(&prefix), segments(&key));
             let is_below = of_key.len() > of_prefix.len() && of_key.starts_with(&of_prefix);
@@ -102,7 +102,7 @@ proptest! {
 
     /// Queries rely on the keys below a prefix being contiguous, starting at its floor.
     #[test]
-    fn keys_below_a_prefix_follow_its_floor_without_a_gap(
+    fn keys_below_a_prefix_are_contiguous_from_its_floor(
         prefix in normal(), rests in prop::collection::vec(path(), 0..6), others in prop::collection::vec(normal(), 0..6),
     ) {
         let rests = rests.iter().map(|rest| norm(&format!("{prefix}/{rest}")));
@@ -134,7 +134,7 @@ proptest! {
     }
 
     #[test]
-    fn escaped_ids_are_one_segment_and_differ_as_the_ids_do(one in path(), other in path()) {
+    fn escaping_is_injective_and_yields_one_segment(one in path(), other in path()) {
         for id in [&one, &other] {
             let escaped = escape(id);
             let expected = if id.is_empty() { "/".to_owned() } else { format!("/{escaped}") };
@@ -144,7 +144,7 @@ proptest! {
     }
 
     #[test]
-    fn values_survive_their_encoding(value: u64, more in prop::collection::vec(any::<u8>(), 0..12)) {
+    fn value_encoding_round_trips(value: u64, more in prop::collection::vec(any::<u8>(), 0..12)) {
         round_trips(&value, |value| encode(*value), |bytes| Ok::<_, ()>(decode(bytes)))?;
         let bytes = encode(value);
         prop_assert_eq!(bytes.as_slice(), value.to_be_bytes());
@@ -156,7 +156,7 @@ proptest! {
 }
 
 #[test]
-fn a_key_of_very_many_segments_is_nested() {
+fn key_with_many_segments_is_classified_as_nested() {
     let view = Ids::view(Direction::Incr, &DataKey::new("/k"));
     for (segments, expected) in [(1, Place::Nested), (2, Place::Own), (258, Place::Nested)] {
         let full = format!("/STATS/incr/k{}", "/x".repeat(segments));
@@ -165,15 +165,15 @@ fn a_key_of_very_many_segments_is_nested() {
 }
 
 quickcheck::quickcheck! {
-    fn a_normal_form_is_its_own_for_any_text(path: String) -> bool {
+    fn normalization_is_idempotent_for_any_text(path: String) -> bool {
         norm(&norm(&path)) == norm(&path)
     }
 
-    fn an_escape_tells_ids_apart(one: String, other: String) -> bool {
+    fn escaping_is_injective_for_any_text(one: String, other: String) -> bool {
         (escape(&one) == escape(&other)) == (one == other) && !escape(&one).contains('/')
     }
 
-    fn values_survive_their_encoding_for_any_value(value: u64) -> bool {
+    fn any_value_round_trips(value: u64) -> bool {
         decode(&encode(value)) == value
     }
 }

@@ -88,7 +88,7 @@ proptest! {
     }
 
     #[test]
-    fn with_the_addresses_renamed_nothing_differs(seed: u64, operations in 1usize..100, remedied: bool) {
+    fn address_renaming_preserves_results(seed: u64, operations in 1usize..100, remedied: bool) {
         let operations = workload(seed, shape(operations, true));
         let (small, text) = agree::<SmallAddress>(strategies(remedied), &operations)?;
         for node in 0..3 {

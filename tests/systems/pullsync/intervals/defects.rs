@@ -59,7 +59,7 @@ fn d1_a_range_strictly_inside_another_is_kept() {
 }
 
 #[test]
-fn d2_the_number_behind_the_largest_is_zero() {
+fn d2_successor_of_the_maximum_wraps_to_zero() {
     let over = [(10, 20), (30, 40), (5, MAX)];
     let behind = [(1, 10), (20, MAX)];
     for how in with(Intervals {
@@ -100,7 +100,7 @@ fn d3_an_inverted_range_is_stored() {
 }
 
 #[test]
-fn d4_what_is_missing_from_a_full_set_begins_at_zero() {
+fn d4_full_set_reports_a_gap_from_zero() {
     let full = set(CORRECT, 1, &[(1, MAX)]);
     for how in with(Intervals {
         full: Full::FromZero,
@@ -137,7 +137,7 @@ fn d6_a_set_can_be_merged_with_itself() {
 }
 
 #[test]
-fn d7_a_parse_leaves_parts_of_the_former_set() {
+fn d7_failed_parse_partially_overwrites_the_set() {
     let former = set(CORRECT, 1, &[(1, 5), (9, 9)]);
     for how in with(Intervals {
         parse: Parse::Piecewise,
@@ -166,7 +166,7 @@ fn d7_a_parse_leaves_parts_of_the_former_set() {
 
 /// The defective code matches the correct code on inputs that trigger no defect.
 #[test]
-fn what_touches_no_defect_is_the_same() {
+fn upstream_matches_correct_code_on_defect_free_inputs() {
     let added = [
         (7, 9),
         (1, 3),

@@ -39,7 +39,7 @@ fn ranges_that_overlap_or_touch_are_merged() {
 }
 
 #[test]
-fn nothing_is_recorded_below_the_limit() {
+fn numbers_below_the_start_are_not_recorded() {
     assert_eq!(ranges(&set(5, &[(0, 4)])), []);
     assert_eq!(ranges(&set(5, &[(0, 5), (3, 8)])), [(5, 8)]);
     let mut merged = set(5, &[]);
@@ -49,7 +49,7 @@ fn nothing_is_recorded_below_the_limit() {
 }
 
 #[test]
-fn the_first_missing_run_ends_at_the_ceiling() {
+fn first_gap_ends_at_the_ceiling() {
     let empty = IntervalSet::new(1);
     assert_eq!(empty.next(None), gap(1, None));
     assert_eq!(empty.next(Some(0)), gap(1, None));
@@ -66,13 +66,13 @@ fn the_first_missing_run_ends_at_the_ceiling() {
 }
 
 #[test]
-fn the_last_number_is_the_end_of_the_last_range() {
+fn last_returns_the_end_of_the_last_range() {
     assert_eq!(IntervalSet::new(7).last(), 0);
     assert_eq!(set(1, &[(4, 9), (1, 2)]).last(), 9);
 }
 
 #[test]
-fn texts_are_in_base_36() {
+fn text_encoding_uses_base_36() {
     for (set, text) in [
         (set(1, &[]), "1"),
         (set(1, &[(1, 100)]), "1;1,2s"),
@@ -103,7 +103,7 @@ fn texts_that_are_not_canonical_are_normalised() {
 }
 
 #[test]
-fn the_first_offending_field_is_named() {
+fn parse_error_names_the_first_invalid_field() {
     use ParseError::{Inverted, RangeEnd, RangeStart, Start, TooShort};
 
     let above = "3w5e11264sgsg";
@@ -137,7 +137,7 @@ fn the_first_offending_field_is_named() {
 }
 
 #[test]
-fn errors_say_what_was_expected_and_what_changed() {
+fn error_text_states_the_cause_and_that_the_set_is_unchanged() {
     let inverted = InvalidRange { from: 2, to: 1 };
     assert_eq!(
         inverted.to_string(),
@@ -154,7 +154,7 @@ fn errors_say_what_was_expected_and_what_changed() {
 }
 
 quickcheck::quickcheck! {
-    fn what_was_encoded_is_decoded(start: u64, added: Vec<(u64, u64)>) -> TestResult {
+    fn interval_set_round_trips(start: u64, added: Vec<(u64, u64)>) -> TestResult {
         let mut set = IntervalSet::new(start % 1_000);
         let refused = added.into_iter().filter(|(from, to)| set.add(*from, *to).is_err()).count();
         let is_same = IntervalSet::decode(set.encode().as_bytes()) == Ok(set.clone());
@@ -164,7 +164,7 @@ quickcheck::quickcheck! {
         TestResult::from_bool(is_same && set.is_canonical())
     }
 
-    fn any_text_is_a_set_or_refused(text: Vec<u8>) -> bool {
+    fn any_text_decodes_canonically_or_is_rejected(text: Vec<u8>) -> bool {
         let alphabet = b"019azAZ;;,,,;0";
         let text: Vec<u8> = text.iter().map(|byte| alphabet[usize::from(*byte) % alphabet.len()]).collect();
         match IntervalSet::decode(&text) {

@@ -83,7 +83,7 @@ proptest! {
     #![proptest_config(cases(24))]
 
     #[test]
-    fn large_sets_are_their_numbers(
+    fn large_sets_match_the_bitmap_oracle(
         is_low in any::<bool>(),
         limits in [0..SIZE, 0..3_usize],
         stretches in prop::collection::vec((0..2_usize, stretch()), 1..10),

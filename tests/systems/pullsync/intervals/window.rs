@@ -138,7 +138,7 @@ proptest! {
     #![proptest_config(cases(200))]
 
     #[test]
-    fn a_set_is_its_numbers(firsts in [0..SPANS, 0..3_usize], ops in ops()) {
+    fn interval_set_matches_the_bitmap_oracle(firsts in [0..SPANS, 0..3_usize], ops in ops()) {
         let mut oracles = firsts.map(Bits::new);
         let mut sets = firsts.map(|first| IntervalSet::new(span(first).0));
         for (at, op) in ops {

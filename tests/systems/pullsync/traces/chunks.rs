@@ -27,7 +27,7 @@ fn chunks_have_the_addresses_of_the_spec() {
 }
 
 #[test]
-fn chunks_have_their_sizes() {
+fn chunk_size_limits_are_enforced() {
     let zeros = |length: usize| "00".repeat(length);
     for (step, code) in [
         ("chunk_new payload=\"\"".to_owned(), "too_short_chunk_data"),

@@ -209,12 +209,12 @@ fn with(args: &[(&str, &str)], at: &str, value: Option<&str>) -> String {
 }
 
 #[test]
-fn there_are_61_operations() {
+fn trace_format_has_61_operations() {
     assert_eq!(forms().len(), 61);
 }
 
 #[test]
-fn every_argument_has_its_type() {
+fn argument_types_are_checked() {
     for (op, args) in forms() {
         usable(op, &with(&args, "", None));
         for (name, kind) in &args {
@@ -342,7 +342,7 @@ fn inner_values(kind: &str) -> (String, String) {
 }
 
 #[test]
-fn members_of_objects_have_their_types() {
+fn object_member_types_are_checked() {
     for (op, args, path, members) in INNER {
         let members = members.split(' ').map(|member| member.split_once(':'));
         let members: Vec<_> = members.map(|member| member.expect("a type")).collect();
@@ -372,7 +372,7 @@ fn members_of_objects_have_their_types() {
 }
 
 #[test]
-fn unknown_operations_are_named() {
+fn unknown_operation_is_reported() {
     for op in ["", "interval", "Cursors", "node_new ", "sync", "bitvector"] {
         let expected = format!("unusable {LINE} op");
         assert_eq!(verdict(&file(op, "{}")), expected, "{op}");
@@ -380,7 +380,7 @@ fn unknown_operations_are_named() {
 }
 
 #[test]
-fn wrong_headers_are_named() {
+fn invalid_header_field_is_reported() {
     let header =
         |config: &str| format!(r#"{{"trace":"concord/1","system":"pullsync","config":{config}}}"#);
     assert_eq!(verdict(""), "unusable 1 trace");
@@ -420,7 +420,7 @@ fn wrong_headers_are_named() {
 }
 
 #[test]
-fn results_are_present_once() {
+fn step_needs_exactly_one_result() {
     for (step, field) in [
         (
             r#"{"op":"interval_new","args":{"set":"s","start":1}}"#,
@@ -445,7 +445,7 @@ fn results_are_present_once() {
 }
 
 #[test]
-fn names_belong_to_their_node_and_their_kind() {
+fn names_are_scoped_by_node_and_kind() {
     let line = |steps: &str| verdict(&trace(&format!("{BEFORE}{steps}")));
     for (step, field) in [
         (r#"b serve_poll handler=h idle=true -> 1"#, "handler"),
@@ -473,7 +473,7 @@ fn names_belong_to_their_node_and_their_kind() {
 }
 
 #[test]
-fn a_name_is_created_once_whatever_came_of_it() {
+fn name_cannot_be_reused_even_if_creation_failed() {
     for (steps, field) in [
         (
             r#"
@@ -498,7 +498,7 @@ fn a_name_is_created_once_whatever_came_of_it() {
 }
 
 #[test]
-fn an_exchange_names_the_handler_of_its_server() {
+fn exchange_creates_an_auto_named_handler_on_its_server() {
     let sync = |bin: i32, ruid: u32| {
         json!({"op": "sync_interval", "returns": 1, "args": {
             "node": "a", "server": "b", "bin": bin, "from": 1, "to": 1, "ruid": ruid, "idle": true,
@@ -526,7 +526,7 @@ fn an_exchange_names_the_handler_of_its_server() {
 }
 
 #[test]
-fn a_form_error_outranks_what_only_running_shows() {
+fn format_error_takes_precedence_over_runtime_errors() {
     let steps = r#"
         interval_decode set=x data="" ! invalid_start
         interval_last set=x -> 0

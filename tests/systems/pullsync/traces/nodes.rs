@@ -15,7 +15,7 @@ fn pair(steps: &str) {
 }
 
 #[test]
-fn stores_number_what_they_index() {
+fn store_numbers_indexed_chunks_per_bin() {
     pair(
         r##"
         s chunk_has address="@0" -> true
@@ -49,7 +49,7 @@ fn stores_number_what_they_index() {
 
 /// The puller accepts only batches 1 and 3, so it rejects chunk 4 but seals its number.
 #[test]
-fn a_chunk_with_a_new_stamp_reaches_who_left_it_out() {
+fn restamped_chunk_reaches_a_puller_that_rejected_it() {
     let pulled =
         |of: &str, topmost: u64| format!(r#"{{"offered":1,"wanted":1,{of},"topmost":{topmost}}}"#);
     let (without, with) = (
@@ -67,7 +67,7 @@ fn a_chunk_with_a_new_stamp_reaches_who_left_it_out() {
 }
 
 #[test]
-fn a_store_that_is_set_back_tells_so_by_its_epochs() {
+fn epochs_reveal_a_restored_store() {
     let bins = |first: u64| format!("[{first}{}]", ",0".repeat(31));
     let epoch = |id: u64, cursor| format!(r#"{{"epoch":{id},"cursors":{}}}"#, bins(cursor));
     let (one, two, three) = (epoch(1, 3), epoch(2, 4), epoch(3, 3));
@@ -92,7 +92,7 @@ fn a_store_that_is_set_back_tells_so_by_its_epochs() {
 }
 
 #[test]
-fn pages_are_complete_or_wait() {
+fn page_is_either_complete_or_waiting() {
     pair(&format!(
         r#"
         s interval_chunks bin=0 from=1 to=3 limit=3 idle=false -> {{"addresses":["@0","@1","@2"],"topmost":3}}
@@ -118,7 +118,7 @@ fn pages_are_complete_or_wait() {
 }
 
 #[test]
-fn wants_are_answered_from_the_data() {
+fn process_want_delivers_stored_chunks() {
     pair(
         r##"
         s process_want hashes="@0@1@3" bit_vector="07" -> {"deliveries":[#0,#1],"missing":["@3"]}
@@ -145,7 +145,7 @@ fn session(steps: &str) {
 }
 
 #[test]
-fn sessions_go_frame_by_frame() {
+fn client_session_processes_one_frame_per_step() {
     session(
         r##"
         c client_offer session=e data="85010809128001@0@1@2@1" -> {"want":"030a0107","count":3,"topmost":null}
@@ -178,7 +178,7 @@ fn sessions_go_frame_by_frame() {
 }
 
 #[test]
-fn offers_are_refused_whole() {
+fn invalid_offer_is_rejected_entirely() {
     for (data, code) in [
         ("", "eof"),
         ("80", "unexpected_eof"),
@@ -202,7 +202,7 @@ fn offers_are_refused_whole() {
 }
 
 #[test]
-fn a_bad_delivery_spoils_the_page() {
+fn invalid_delivery_discards_the_page() {
     for (data, code) in [
         ("^3", "unsolicited_chunk"),
         ("^0", "unsolicited_chunk"),
@@ -226,7 +226,7 @@ fn a_bad_delivery_spoils_the_page() {
 }
 
 #[test]
-fn a_broken_session_keeps_what_came() {
+fn broken_session_keeps_received_chunks() {
     let begun = r#"
         c client_offer session=e data="6408091260@0@1@2" -> {"want":"030a0107","count":3,"topmost":null}
         c client_delivery session=e data="^2" -> {"rejected":false,"remaining":2,"topmost":null}
@@ -276,7 +276,7 @@ fn returns(offered: u8, wanted: u8, stored: &str, rejected: &str, topmost: u64) 
 }
 
 #[test]
-fn exchanges_go_from_end_to_end() {
+fn end_to_end_exchanges_conform() {
     let steps = [
         sync("1..9", 1, false, "null", &returns(2, 2, r#""@0","@1""#, "", 2)),
         sync("1..3", 2, false, "null", &returns(2, 0, "", "", 2)),
@@ -300,7 +300,7 @@ fn exchanges_go_from_end_to_end() {
 }
 
 #[test]
-fn faults_strike_what_the_server_sends() {
+fn injected_faults_affect_server_messages() {
     let index = |index: &str| format!("c bin_index bin=0 -> {index}\ns handlers -> []");
     let both = returns(2, 2, r#""@0","@1""#, "", 2);
     let nothing = "[]".to_owned();

@@ -13,7 +13,7 @@ fn kept(peer: &str, bin: u8, text: Option<&str>) -> String {
 }
 
 #[test]
-fn sets_are_sealed_and_searched() {
+fn interval_sets_are_sealed_queried_and_reset() {
     let steps = [
         r#"node_new node=n overlay="$00" batches=[] -> null"#.to_owned(),
         kept("80", 1, None),
@@ -59,7 +59,7 @@ fn sets_are_sealed_and_searched() {
 }
 
 #[test]
-fn peers_come_and_go() {
+fn puller_tracks_added_and_removed_peers() {
     let live = |peer: &str, bin: u8, from: u64| {
         format!(r#"{{"peer":"${peer}","bin":{bin},"worker":"live","from":{from},"to":{MAX}}}"#)
     };
@@ -146,7 +146,7 @@ fn peers_come_and_go() {
 }
 
 #[test]
-fn one_bin_is_no_bin() {
+fn single_bin_starts_no_workers() {
     let config = json!({"max_page": 1, "bins": 1, "pending_cancels": 0});
     conforms_to(
         &config,

@@ -29,7 +29,7 @@ fn file(lines: impl IntoIterator<Item = Value>) -> String {
 }
 
 #[test]
-fn a_long_trace_of_the_oracle_conforms() {
+fn long_oracle_trace_conforms() {
     for round in 0..soak(1, 100) {
         let lines = record(seed() + round, 12_000);
         let replayed = run(&file(lines.iter().map(Line::json)));
@@ -41,7 +41,7 @@ fn a_long_trace_of_the_oracle_conforms() {
 
 /// Checks that the random traces cover every result.
 #[test]
-fn every_result_is_drawn() {
+fn random_traces_cover_every_result() {
     let mut results = BTreeMap::<&str, Vec<&str>>::new();
     for line in record(1, 12_000) {
         let result = line.result.err().unwrap_or("returns");
@@ -104,7 +104,7 @@ fn every_result_is_drawn() {
 }
 
 #[test]
-fn a_spoilt_line_is_named() {
+fn corrupted_line_is_reported() {
     let lines = record(seed() + 1000, 600);
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     for _ in 0..soak(150, 5_000) {

@@ -71,7 +71,7 @@ fn an_empty_page_and_an_error_finish_a_handler() {
 }
 
 #[test]
-fn the_same_key_replaces_and_others_do_not() {
+fn handler_is_replaced_only_by_the_same_peer_and_ruid() {
     serves(
         r##"
         s serve_open peer="$80" ruid=7 handler=a -> {"canceled":false,"replaced":null}
@@ -111,7 +111,7 @@ fn pending_cancels_are_consumed_and_evicted() {
 }
 
 #[test]
-fn peers_go_and_nodes_close() {
+fn peer_disconnect_and_node_close_cancel_handlers() {
     serves(
         r##"
         s serve_open peer="$80" ruid=9 handler=a -> {"canceled":false,"replaced":null}

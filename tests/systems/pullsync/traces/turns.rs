@@ -26,7 +26,7 @@ fn unusable(steps: &str, field: &str) {
 }
 
 #[test]
-fn a_name_whose_creation_failed_stands_for_nothing() {
+fn name_whose_creation_failed_is_unusable() {
     unusable(
         r#"
         interval_decode set=x data="" ! invalid_start
@@ -84,7 +84,7 @@ fn only_a_timeout_creates_the_handler_of_an_exchange() {
 }
 
 #[test]
-fn handlers_take_what_their_state_expects() {
+fn handler_step_in_the_wrong_state_is_unusable() {
     let range = "s serve_range handler=h bin=0 from=1 to=1 idle=true -> 1";
     let poll = "s serve_poll handler=h idle=true -> 1";
     let want = r#"s serve_want handler=h bit_vector="" -> 1"#;
@@ -99,7 +99,7 @@ fn handlers_take_what_their_state_expects() {
 }
 
 #[test]
-fn sessions_take_what_their_state_expects() {
+fn session_step_in_the_wrong_state_is_unusable() {
     let offer = r#"s client_offer session=e data="" -> 1"#;
     let delivery = r#"s client_delivery session=e data="" -> 1"#;
     let broken = "s client_broken session=e reason=reset -> 1";

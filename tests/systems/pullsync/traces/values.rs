@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{MAX, conforms, hex};
 
 #[test]
-fn sets_add_up() {
+fn interval_add_and_query_operations_conform() {
     conforms(
         r#"
         interval_new set=s start=3 -> null
@@ -41,7 +41,7 @@ fn sets_add_up() {
 }
 
 #[test]
-fn sets_merge_into_the_receiver_only() {
+fn merge_changes_only_the_receiving_set() {
     conforms(
         r#"
         interval_new set=a start=5 -> null
@@ -58,7 +58,7 @@ fn sets_merge_into_the_receiver_only() {
 }
 
 #[test]
-fn decoding_replaces_a_set_or_leaves_it() {
+fn decode_replaces_the_set_or_leaves_it_unchanged() {
     let step = |data: &str, result: &str| {
         format!("interval_decode set=s data=\"{}\" {result}\n", hex(data))
     };
@@ -98,7 +98,7 @@ fn keys_have_bins_in_decimal() {
 }
 
 #[test]
-fn vectors_know_their_length() {
+fn bit_vector_operations_respect_the_length() {
     conforms(&format!(
         r#"
         bitvector_new vec=v len=0 ! invalid_length
@@ -153,7 +153,7 @@ const MESSAGES: &[(&str, &str, &str)] = &[
 ];
 
 #[test]
-fn messages_have_one_body_each() {
+fn each_message_has_one_canonical_encoding() {
     for (message, fields, body) in MESSAGES {
         let length = format!("{:02x}", body.len() / 2);
         conforms(&format!(
@@ -169,7 +169,7 @@ fn messages_have_one_body_each() {
 }
 
 #[test]
-fn frames_that_cannot_be_read_are_told_apart() {
+fn frame_errors_have_distinct_codes() {
     for (data, code) in [
         ("", "eof"),
         ("80", "unexpected_eof"),
@@ -198,7 +198,7 @@ fn frames_that_cannot_be_read_are_told_apart() {
 }
 
 #[test]
-fn streams_have_ids() {
+fn protocol_ids_match_the_spec() {
     for stream in ["pullsync", "cursors", "cancel"] {
         let id = Value::from(format!("/penguin/pullsync/1.0.0/{stream}"));
         conforms(&format!("protocol_id stream={stream} -> {id}"));

@@ -11,14 +11,14 @@ proptest! {
     #![proptest_config(cases(2_000))]
 
     #[test]
-    fn a_message_comes_back(message in any_message()) {
+    fn message_round_trips(message in any_message()) {
         let body = message.encode();
         prop_assert_eq!(body.len(), message.encoded_len());
         prop_assert_eq!(Message::decode(message.kind(), body), Ok(message));
     }
 
     #[test]
-    fn prost_reads_and_writes_the_same(message in any_message()) {
+    fn encoding_is_compatible_with_prost(message in any_message()) {
         let body = message.encode();
         prop_assert_eq!(&peer::decode(message.kind(), &body).unwrap(), &message);
         prop_assert_eq!(peer::encode(message), body);
@@ -27,7 +27,7 @@ proptest! {
     /// Concatenated encodings merge: bytes and numbers present in the second override the first, and cursors are
     /// appended.
     #[test]
-    fn bodies_after_one_another_are_one(
+    fn concatenated_bodies_decode_to_the_merged_message(
         (first, second) in prop::sample::select(&Kind::ALL[..])
             .prop_flat_map(|kind| (super::message(kind), super::message(kind)))
     ) {
@@ -39,7 +39,7 @@ proptest! {
 
     /// Decoding a prefix never reads past its end, and succeeds only at a field boundary.
     #[test]
-    fn prefixes_are_judged_like_prost_judges_them(
+    fn prefix_decoding_matches_prost(
         message in any_message(),
         cut in any::<prop::sample::Index>(),
     ) {
@@ -80,7 +80,7 @@ fn want(bit_vector: &'static [u8]) -> Message {
 }
 
 #[test]
-fn bodies_are_these() {
+fn bodies_match_golden_bytes() {
     let cases: [(Message, &[u8]); 16] = [
         (Message::Syn, b""),
         (ack(&[]), b""),
@@ -127,7 +127,7 @@ fn bodies_are_these() {
 
 /// Decodes non-canonical bodies.
 #[test]
-fn other_bodies_decode() {
+fn non_canonical_bodies_decode() {
     let cases: Vec<(&str, Message, &'static [u8])> = vec![
         (
             "fields out of order",
@@ -256,7 +256,7 @@ fn other_bodies_decode() {
 }
 
 #[test]
-fn groups_may_be_open_without_limit() {
+fn deeply_nested_groups_decode() {
     let depth = 1_000_000;
     let body = [vec![0x13; depth], vec![0x14; depth], b"\x0a\x01a".to_vec()].concat();
     let decoded = Message::decode(Kind::Want, body.into());

@@ -35,7 +35,7 @@ fn a_frame_is_length_and_body() {
 }
 
 #[test]
-fn what_is_behind_a_frame_is_kept() {
+fn bytes_after_a_frame_are_kept() {
     let read = read(Kind::Ruid, b"\x02\x08\x09\x02\x08");
     let ruid = Message::Ruid { ruid: 9 };
     assert_eq!(read, Ok((ruid, b"\x02\x08".to_vec())));
@@ -43,7 +43,7 @@ fn what_is_behind_a_frame_is_kept() {
 
 /// Checks framing rule 1.
 #[test]
-fn no_byte_is_the_end() {
+fn empty_input_is_eof() {
     for kind in Kind::ALL {
         assert_eq!(read(kind, b""), Err(FrameError::Eof));
     }
@@ -51,7 +51,7 @@ fn no_byte_is_the_end() {
 
 /// Checks framing rules 2 and 4 (defect D9).
 #[test]
-fn a_cut_within_a_frame_is_no_end() {
+fn truncated_frame_is_unexpected_eof() {
     let cases: [&[u8]; 8] = [
         b"\x80",
         b"\xff\xff",
@@ -74,7 +74,7 @@ fn a_cut_within_a_frame_is_no_end() {
 
 /// Checks framing rule 2.
 #[test]
-fn a_length_has_64_bits() {
+fn length_prefix_is_limited_to_64_bits() {
     for raw in [
         &b"\x80\x80\x80\x80\x80\x80\x80\x80\x80\x80"[..],
         b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01",
@@ -155,7 +155,7 @@ fn errors_have_the_codes_of_the_spec() {
 
 /// A length prefix alone allocates nothing.
 #[test]
-fn memory_follows_what_arrived() {
+fn length_prefix_alone_does_not_allocate_the_body() {
     let mut reader = Reader::default();
     let read = |reader: &mut Reader| {
         reader.push(b"\x80\x80\x08\x0a");
@@ -182,7 +182,7 @@ proptest! {
 
     /// Also covers messages that directly follow one another (defect D12).
     #[test]
-    fn messages_come_back_however_they_are_cut(
+    fn messages_round_trip_under_any_fragmentation(
         messages in prop::collection::vec(any_message(), 0..5),
         cuts in prop::collection::vec(any::<prop::sample::Index>(), 0..8),
     ) {
@@ -203,7 +203,7 @@ proptest! {
 
     /// A stream that ends inside a frame is never mistaken for a clean end (defect D9).
     #[test]
-    fn a_cut_frame_is_unexpected(message in any_message(), cut in any::<prop::sample::Index>()) {
+    fn any_frame_prefix_is_unexpected_eof(message in any_message(), cut in any::<prop::sample::Index>()) {
         let raw = frame(&message).unwrap();
         let held = cut.index(raw.len());
         let expected = match held {

@@ -64,7 +64,7 @@ fn a_length_beyond_the_message_is_refused() {
 }
 
 #[test]
-fn an_eleventh_byte_is_refused() {
+fn varint_longer_than_ten_bytes_is_rejected() {
     const WHAT: &str = "a varint of more than ten bytes";
     let number = b"\x08\x80\x80\x80\x80\x80\x80\x80\x80\x80\x80\x00";
     refused(Kind::Ruid, number, 1, WHAT);
@@ -139,7 +139,7 @@ fn wire_types_6_and_7_are_refused() {
 }
 
 #[test]
-fn groups_begin_and_end() {
+fn unbalanced_groups_are_rejected() {
     const ALONE: &str = "the end of a group that has no start";
     refused(Kind::Syn, b"\x0c", 0, ALONE);
     refused(Kind::Ruid, b"\x08\x01\x0c", 2, ALONE);
@@ -149,7 +149,7 @@ fn groups_begin_and_end() {
 }
 
 #[test]
-fn the_text_says_what_and_where() {
+fn error_text_includes_offset_and_cause() {
     let decoded = Message::decode(Kind::Ack, Bytes::from_static(b"\x0a\x01\xff\x01"));
     let error = decoded.unwrap_err();
     assert_eq!(error.code(), "malformed");

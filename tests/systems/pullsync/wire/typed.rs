@@ -13,7 +13,7 @@ proptest! {
 
     /// Converting to typed addresses and back preserves a message, except for malformed addresses.
     #[test]
-    fn what_is_told_apart_is_put_together_again(message in any_message()) {
+    fn typed_conversion_round_trips(message in any_message()) {
         match message.clone().typed() {
             Ok(typed) => {
                 let again = Message::untyped(typed.clone());
@@ -36,7 +36,7 @@ proptest! {
 }
 
 #[test]
-fn hashes_are_cut_every_32_bytes() {
+fn offer_hashes_split_into_32_byte_addresses() {
     let hashes: Bytes = [[1; 32], [2; 32]].concat().into();
     let offer = |hashes| Message::Offer { topmost: 2, hashes };
     let typed = core::Message::Offer {
@@ -52,7 +52,7 @@ fn hashes_are_cut_every_32_bytes() {
 }
 
 #[test]
-fn what_is_no_address_is_none() {
+fn wrong_length_address_becomes_none() {
     for length in [0, 31, 33] {
         let message = Message::Delivery {
             address: vec![1; length].into(),
@@ -69,7 +69,7 @@ fn what_is_no_address_is_none() {
 }
 
 #[test]
-fn streams_have_these_ids() {
+fn protocol_ids_match_the_spec() {
     let ids = [Protocol::Pullsync, Protocol::Cursors, Protocol::Cancel].map(protocol_id);
     let expected = [
         "/penguin/pullsync/1.0.0/pullsync",

@@ -28,7 +28,7 @@ fn output(program: &Path, mutant: Option<usize>) -> String {
 }
 
 #[test]
-fn every_kind_of_change_is_made_and_can_be_switched_on() {
+fn every_mutation_kind_is_generated_and_can_be_enabled() {
     let places = places_of(SAMPLE);
     let changes: BTreeSet<_> = places.iter().map(|place| place.change.as_str()).collect();
     for change in [
@@ -98,12 +98,12 @@ fn every_kind_of_change_is_made_and_can_be_switched_on() {
 }
 
 #[test]
-fn what_is_written_without_mutants_is_the_source() {
+fn writing_without_mutants_preserves_the_source() {
     assert_eq!(write(SAMPLE, &[]).text, SAMPLE);
 }
 
 #[test]
-fn capacities_are_not_changed() {
+fn capacity_arguments_are_not_mutated() {
     let places = places_of("fn f() { g(Vec::with_capacity(2 + 3), (h)(7)) }");
     let changes = Vec::from_iter(places.iter().map(|place| place.change.as_str()));
     assert_eq!(changes, ["replace 7 with 6"]);

@@ -45,7 +45,7 @@ const SAMPLES: [(&str, &str, bool); 10] = [
 ];
 
 #[test]
-fn a_log_cut_at_any_byte_gives_a_prefix_and_no_error() {
+fn truncated_log_yields_a_prefix_without_error() {
     for (name, sample, is_delimited) in SAMPLES {
         let (format, whole) = (format(name), outcome(name, sample));
         assert!(whole.fields().as_array().unwrap().len() >= 2, "{name}");

@@ -6,7 +6,7 @@ use super::outcome;
 use crate::counterexample::explanation::Saved;
 
 #[test]
-fn expressions_become_json() {
+fn itf_expressions_convert_to_json() {
     let big = |digits| json!({ "#bigint": digits });
     let state = json!({
         "#meta": { "index": 0 },
@@ -50,7 +50,7 @@ fn written(
 }
 
 #[test]
-fn written_counterexamples_are_read_back() {
+fn itf_counterexamples_round_trip() {
     let changes = [
         json!({ "n": u64::MAX }),
         json!({ "m": { "#set": [0.5] } }),
@@ -77,7 +77,7 @@ fn written_counterexamples_are_read_back() {
 }
 
 #[test]
-fn only_objects_with_identifiers_are_written_as_records() {
+fn only_objects_with_identifier_keys_become_itf_records() {
     let start = json!({ "a": { "x_1": true }, "b": { "0": true }, "c": { "is": "Up" } });
     let (trace, states) = written("always", None, [start.clone(), json!({}), json!({})]);
     let is_map = |name| trace["states"][0][name].get("#map").is_some();

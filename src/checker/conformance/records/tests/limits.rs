@@ -51,7 +51,7 @@ fn records_are_returned_before_the_document_ends() {
 }
 
 #[test]
-fn oversized_records_are_refused_without_reading_on() {
+fn oversized_record_is_rejected_before_reading_further() {
     for start in ["[{},\n{\"a\":\"", "{:a 1}\n{:a \""] {
         Outcome::of(&format("auto"), endless(start, "xxxxxxxx", 17 << 20))
             .assert_error("line 2: a record exceeds the maximum size of 16 MiB");

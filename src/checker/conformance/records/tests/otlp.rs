@@ -27,7 +27,7 @@ fn timings(log: &Outcome) -> Vec<&Span> {
 }
 
 #[test]
-fn clashing_names_remain_reachable() {
+fn clashing_attribute_names_remain_accessible() {
     let resource =
         json!({ "service.name": "s", "host.name": "h", "process.pid": 7, "x": 1, "y": 1, "z": 1 });
     let export = json!({ "resourceSpans": [
@@ -63,7 +63,7 @@ fn clashing_names_remain_reachable() {
 }
 
 #[test]
-fn empty_and_zero_ids_are_no_ids() {
+fn empty_and_zero_span_ids_are_treated_as_absent() {
     let links = json!([{ "traceId": "c", "spanId": "3" }, { "traceId": "", "spanId": "" }]);
     let log = spans(json!([
         { "traceId": "AB", "spanId": "0F", "parentSpanId": "0e", "links": links },
@@ -99,7 +99,7 @@ fn unknown_times_are_unbounded_unless_only_the_end_is_missing() {
 }
 
 #[test]
-fn span_events_follow_their_span() {
+fn span_events_are_ordered_after_their_span() {
     let event =
         json!({ "name": "e", "timeUnixNano": "6", "attributes": attributes(json!({ "n": 1 })) });
     let log = spans(json!([
@@ -121,7 +121,7 @@ fn span_events_follow_their_span() {
 }
 
 #[test]
-fn log_records_have_their_body_and_the_context_that_follows_them() {
+fn log_records_include_body_resource_and_scope() {
     let body = json!({ "kvlistValue": { "values": [
         { "key": "list", "value": { "arrayValue": { "values": [{ "intValue": 1 }, { "boolValue": true }, {}] } } },
     ] } });
@@ -147,7 +147,7 @@ fn log_records_have_their_body_and_the_context_that_follows_them() {
 }
 
 #[test]
-fn lost_data_is_reported() {
+fn discarded_otlp_data_is_reported() {
     let exports = r#"
 {"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"name":"m"}]}]}]}
 {"resourceSpans":[{"resource":{"droppedAttributesCount":1},"other":[1],"instrumentationLibrarySpans":[{"spans":[

@@ -153,7 +153,7 @@ fn tracing_decodes_debug_text_and_keeps_other_strings() {
 }
 
 #[test]
-fn tracing_keeps_every_clashing_name_reachable() {
+fn clashing_tracing_field_names_remain_accessible() {
     let spans = r#""span":{"id":2,"name":"\"x\"","name":"inner"},"spans":[{"id":1,"n":"Some(5)","name":"outer"}]"#;
     for event in [r#""fields":{"level":7,"id":3}"#, r#""level":7,"id":3"#] {
         let line = format!(r#"{{"level":"INFO",{event},"target":"app",{spans}}}"#);
@@ -166,7 +166,7 @@ fn tracing_keeps_every_clashing_name_reachable() {
 }
 
 #[test]
-fn errors_name_the_real_format() {
+fn format_errors_name_the_detected_format() {
     let itf = "{\n\"vars\":[],\"states\":[]}";
     for (name, log, error) in [
         (

@@ -75,7 +75,7 @@ fn patterns_span_lines_and_report_the_text_between_matches() {
 }
 
 #[test]
-fn patterns_have_the_syntax_of_javascript() {
+fn patterns_use_javascript_regex_syntax() {
     for (pattern, log, expected) in [
         (r"(?<v>x{2}\d{1,}y{0,1})", "xx12", "xx12"),
         (r"(?<v>{a}\{{,}})", "{a}{{,}}", "{a}{{,}}"),
@@ -89,7 +89,7 @@ fn patterns_have_the_syntax_of_javascript() {
 }
 
 #[test]
-fn matches_do_not_depend_on_the_window() {
+fn pattern_matches_do_not_depend_on_the_read_window() {
     // The first line alone is a match too, and the noise is as long as a line may be.
     let pattern = r"^(?<n>\d+)(?:\n(?<rest>é+))?";
     let record = |n| format!("{n}\n{}\n", "é".repeat(MAX_MATCH / 50));

@@ -168,7 +168,7 @@ fn unit_counters_agree_with_the_oracle() {
 }
 
 #[test]
-fn counters_with_any_amounts_are_never_refused_wrongly() {
+fn counter_check_has_no_false_positives_for_any_amounts() {
     compare(Model::Counter, &[1, 2, 5, -1, -3, 0], false);
 }
 

@@ -143,7 +143,7 @@ fn model(kind: Type) -> Model {
 }
 
 #[test]
-fn correct_replicas_conform() {
+fn histories_of_correct_replicas_conform() {
     use Type::{AddWins, Counter, LastWriterWins, RemoveWins, TwoPhase};
     for kind in [Counter, AddWins, RemoveWins, TwoPhase, LastWriterWins] {
         for seed in 0..400 {

@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_kept_or_copied_once_no_entry_waits() {
+    fn empty_buffer_releases_its_slots_and_chains() {
         let mut held = Held::new();
         let (place, _) = push(&mut held, 0);
         held.take(place);
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn entry_is_in_line_only_while_it_waits_for_another_sender() {
+    fn entry_is_queued_only_while_it_waits_for_another_sender() {
         let mut held = Held::new();
         let (place, _) = push(&mut held, 0);
         assert!(!held.is_in_line(Node(0)) && held.wake_in_line(Node(0)).is_empty());
@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn next_messages_of_all_members_have_different_chains() {
+    fn next_messages_of_all_members_hash_to_different_chains() {
         let messages = (0..8).flat_map(|node| (1..=8).map(move |seq| (Node(node), seq)));
         let chains = BTreeSet::from_iter(messages.map(|(node, seq)| chain(256, node, seq)));
         assert_eq!(chains.len(), 64);

@@ -101,7 +101,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn places_come_out_in_order(
+        fn index_queue_pops_in_ascending_order(
             ops in prop::collection::vec(prop::option::weighted(0.6, 0..300_000_usize), 0..200),
             bits in 1..19_u32,
         ) {
