@@ -79,7 +79,7 @@ pub(crate) struct Counter {
     digits: usize,
 }
 
-/// Whether `increment` takes an amount. Release ce9eec1 ignores it, and gets one key for each write.
+/// Whether `increment` takes an amount. A node of storage format 2 ignores it, and gets one key for each write.
 static HAS_AMOUNTS: LazyLock<bool> = LazyLock::new(|| {
     let folder = tempfile::tempdir().expect("a temporary directory");
     let mut command = Command::new(binary());

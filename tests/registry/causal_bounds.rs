@@ -14,7 +14,7 @@ fn model(name: &str, bounds: &[(&str, u64)]) -> Box<dyn Subject> {
     model
 }
 
-/// Release ce9eec1 repeated calls unchanged for `--bound calls`, and did not save the bounds of outages.
+/// The release with storage format 2 repeated calls unchanged for `--bound calls`, and did not save the bounds of outages.
 #[test]
 fn a_counterexample_with_identical_added_calls_still_reruns() {
     let bounds = [("identical_calls", 1), ("calls", 3), ("crashes", 0)];

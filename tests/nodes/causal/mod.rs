@@ -281,7 +281,7 @@ fn node_recovers_a_lost_directory_from_its_peers() {
     check_together(&home);
 }
 
-/// The nodes first run `CONCORD_PREVIOUS`, a binary of release ce9eec1, if it is set.
+/// The nodes first run `CONCORD_PREVIOUS`, a binary of storage format 2, if it is set.
 #[test]
 fn a_rolling_upgrade_under_load_converges() {
     let home = Home::new();

@@ -234,7 +234,7 @@ fn a_relayed_message_does_not_make_an_old_member_behind() {
     }
 }
 
-/// Release 0bc96e4 kept no incarnations, so only the messages of `b` show that it lost its directory.
+/// Storage format 1 kept no incarnations, so only the messages of `b` show that it lost its directory.
 #[test]
 fn messages_from_before_greetings_reveal_a_lost_directory() {
     let [mut b, mut c] = [fresh("b", 2), fresh("c", 3)];
