@@ -6,7 +6,6 @@ Reads the JSON messages of `cargo clippy --workspace --all-targets` from standar
 
 import json
 import re
-import subprocess
 import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
@@ -29,15 +28,21 @@ def tested_files(messages: Iterable[str]) -> Iterator[Path]:
                 yield (ROOT / source).resolve()
 
 
+def sources() -> Iterator[Path]:
+    for folder in ("benches", "examples", "models", "src", "tests", "tools"):
+        for file in (ROOT / folder).rglob("*.rs"):
+            if {"node_modules", "target"}.isdisjoint(file.relative_to(ROOT).parts):
+                yield file
+
+
 def has_test(file: Path) -> bool:
     return TEST.search(EXPORTED_MACRO.sub("", file.read_text())) is not None
 
 
 def main() -> None:
     tested = set(tested_files(sys.stdin))
-    tracked = subprocess.check_output(["git", "ls-files", "*.rs"], cwd=ROOT, text=True)
-    with_tests = [name for name in tracked.splitlines() if has_test(ROOT / name)]
-    if orphans := [name for name in with_tests if ROOT / name not in tested]:
+    with_tests = sorted(filter(has_test, sources()))
+    if orphans := [str(file.relative_to(ROOT)) for file in with_tests if file not in tested]:
         sys.exit("\n  ".join(["error: no test target runs the tests in:", *orphans]))
     print(f"All {len(with_tests)} files with tests belong to a test target.")
 
