@@ -72,7 +72,8 @@ impl Causal {
             net.set_jittered_timer(at, RETRY_MS, Retry(peer));
         }
         for wire in flushed.wire {
-            let (wire, upto) = (self.shared(wire), flushed.upto);
+            let wire = self.shared(wire);
+            let upto = flushed.upto;
             net.send(at, peer, Packet::Bulk { wire, upto });
         }
     }

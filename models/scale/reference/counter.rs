@@ -154,7 +154,8 @@ impl Counter {
         if self.replicas[at].fetch != Some(fetch) {
             return;
         }
-        let (address, attempt) = (fetch.address, fetch.attempt + 1);
+        let address = fetch.address;
+        let attempt = fetch.attempt + 1;
         if block.is_none() && attempt < self.neighbours[at].len() {
             return self.request(at, Fetch { attempt, ..fetch }, net);
         }
@@ -202,9 +203,10 @@ impl Driver for Counter {
     }
 
     fn crash(&mut self, at: usize, loses_disk: bool, net: &mut Network<Self>) {
-        let disk = match loses_disk {
-            true => Disk::default(),
-            false => self.disk(at).clone(),
+        let disk = if loses_disk {
+            Disk::default()
+        } else {
+            self.disk(at).clone()
         };
         self.replicas[at] = Replica::open(at, disk, self.strategies, &mut net.rng);
         for &peer in &self.neighbours[at] {

@@ -668,7 +668,7 @@ fn failed_fetch_is_retried_at_the_next_change() {
 }
 
 #[test]
-fn nothing_is_sent_to_a_disconnected_peer() {
+fn node_sends_nothing_to_a_disconnected_peer() {
     let (mut rig, stream) = Rig::delivering(CORRECT);
     let waiter = rig.accepted(Protocol::Pullsync);
     rig.message(waiter, Message::Ruid { ruid: 4 });

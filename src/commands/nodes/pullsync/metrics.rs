@@ -19,7 +19,8 @@ pub(super) fn gather(requests: &Requests) -> Vec<Metric> {
     let Ok(status) = requests.status() else {
         return Vec::new();
     };
-    let (exchanges, peers) = (&status.exchanges, &status.peers);
+    let exchanges = &status.exchanges;
+    let peers = &status.peers;
     let workers = |of: fn(&Peer) -> usize| peers.iter().map(of).sum::<usize>() as u64;
     vec![
         Metric::one(

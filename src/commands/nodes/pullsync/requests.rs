@@ -176,9 +176,10 @@ fn generate(
     let mut uploading = UploadBuffer::new(requests, stamp);
     let mut made = 0;
     while made < count {
-        let length = match rng.random_ratio(1, 16) {
-            true => CHUNK_SIZE,
-            false => rng.random_range(16..=128),
+        let length = if rng.random_ratio(1, 16) {
+            CHUNK_SIZE
+        } else {
+            rng.random_range(16..=128)
         };
         let mut payload = vec![0; length];
         rng.fill_bytes(&mut payload);
