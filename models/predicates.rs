@@ -1,6 +1,6 @@
 //! Predicates and descriptions of violations that the models of several systems share.
 
-use crate::checker::{Claim, Predicate, Stated};
+use crate::checker::{Claim, Fairness, Predicate, Stated};
 use crate::cluster::{Cluster, Protocol, State, letter};
 
 /// Declares an invariant by its name, a function that describes a state's violation if there is one, and its statement.
@@ -12,6 +12,29 @@ macro_rules! invariant {
     };
 }
 pub(crate) use invariant;
+
+/// Declares the `sometimes` property that a flag in the state is set. The property has the name of the flag.
+macro_rules! flagged {
+    ($flags:ident.$name:ident) => {
+        Claim::sometimes(stringify!($name), |_, state| state.$flags.$name)
+    };
+}
+pub(crate) use flagged;
+
+/// Returns `fairness`, or no fairness for the variant `unfair`.
+pub(crate) fn fairness_if(is_fair: bool, fairness: Fairness) -> Fairness {
+    if is_fair {
+        fairness
+    } else {
+        Fairness::default()
+    }
+}
+
+/// Returns the calls of all clients' programs.
+pub(crate) fn workload<P: Protocol>(cluster: &Cluster<P>) -> impl Iterator<Item = &P::Call> {
+    let clients = cluster.bounds.clients.iter();
+    clients.flat_map(|client| &client.calls)
+}
 
 /// Returns the states before and after the last step of a path. Without a step, both are the initial state.
 pub(crate) fn last_step<S>(states: &[S]) -> (&S, &S) {

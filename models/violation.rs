@@ -1,12 +1,14 @@
 //! Descriptions of violations, written beside the conditions that detect them.
 //!
-//! States store a violation as one flag at most, because its values would multiply the state space. [`cause!`] recovers
+//! States store a violation as one flag at most, because its values would multiply the state space. [`find`] recovers
 //! the values: it runs the counterexample's steps and the predicate again, and collects the descriptions. A search
 //! formats nothing.
 
 use std::cell::RefCell;
 
-use crate::checker::{Checkable, Goal};
+use stateright::Model;
+
+use crate::checker::{Checkable, Claim, Goal, Stated};
 
 /// The text that describes a violation, with the property's name if a step (not a predicate) detected it.
 type Description = (Option<&'static str>, String);
@@ -45,14 +47,60 @@ macro_rules! flag {
     };
 }
 
-/// Expands to the function for `explains_path` that returns the description of this property's violation.
-macro_rules! cause {
-    ($property:literal) => {
-        |model, states, actions| $crate::violation::find($property, model, states, actions)
+/// Declares a property like the constructor `$kind` of the caller's `Claim`, and explains its violations with [`find`].
+macro_rules! described {
+    ($kind:ident, $name:expr, $($argument:expr),+) => {
+        $crate::violation::Described {
+            claim: Claim::$kind($name, $($argument),+),
+            cause: |model, states, actions| $crate::violation::find($name, model, states, actions),
+        }
     };
 }
 
-pub(crate) use {cause, flag, holds, violates};
+/// Declares a [`Described`] invariant.
+macro_rules! always {
+    ($name:expr, $predicate:expr $(,)?) => {
+        $crate::violation::described!(always, $name, $predicate)
+    };
+}
+
+/// Declares the [`Described`] invariant that [`flag!`] never sets this field of a cluster's history variable `broken`.
+macro_rules! unbroken {
+    ($name:ident) => {
+        $crate::violation::always!(stringify!($name), |_, state| !state.ghost().broken.$name)
+    };
+}
+
+/// Declares a [`Described`] liveness property: whenever `$from` holds, `$to` holds then or later.
+macro_rules! leads_to {
+    ($name:expr, $from:expr, $to:expr, $fairness:expr $(,)?) => {
+        $crate::violation::described!(leads_to, $name, $from, $to, $fairness)
+    };
+}
+
+/// Declares a [`Described`] liveness property: whenever `$goal` is false, it holds later.
+macro_rules! always_eventually {
+    ($name:expr, $goal:ident, $fairness:expr $(,)?) => {
+        $crate::violation::leads_to!($name, |model, state| !$goal(model, state), $goal, $fairness)
+    };
+}
+
+pub(crate) use {always, always_eventually, described, flag, holds, leads_to, unbroken, violates};
+
+/// A property whose violations [`holds!`] or [`violates!`] describe.
+pub(crate) struct Described<M: Checkable> {
+    pub(crate) claim: Claim<M>,
+    pub(crate) cause: PathExplainer<M>,
+}
+
+type PathExplainer<M> = fn(&M, &[<M as Model>::State], &[<M as Model>::Action]) -> String;
+
+impl<M: Checkable> Described<M> {
+    /// Attaches a one-sentence description to the property.
+    pub(crate) fn stated(self, statement: &'static str) -> Stated<M> {
+        self.claim.stated(statement).explains_path(self.cause)
+    }
+}
 
 /// Records the description of a violation if a counterexample is being explained. Does nothing during a search.
 #[cold]

@@ -19,6 +19,20 @@ const CONSUMERS: [CallId; 2] = [0, 1];
 
 type Claim = crate::checker::Claim<Threads>;
 
+/// Declares the invariant that the history never records a fact.
+macro_rules! never {
+    ($name:literal, $fact:ident) => {
+        Claim::always($name, |_, process| !process.history.saw(Fact::$fact))
+    };
+}
+
+/// Declares the `sometimes` property that the history records a fact.
+macro_rules! saw {
+    ($name:literal, $fact:ident) => {
+        Claim::sometimes($name, |_, process| process.history.saw(Fact::$fact))
+    };
+}
+
 /// Returns the properties of a model.
 pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
     let weak = |weak| Fairness {
@@ -36,9 +50,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             .explains(causes::overfull)
             .id("BRC-S2")
             .witness("overflowed"),
-        Claim::always("newest_kept", |_, process| {
-            !process.history.saw(Fact::NewestLost)
-        })
+        never!("newest_kept", NewestLost)
         .stated(
             "If a Receive call ends before cancellation and close, its message is queued or \
              already consumed.",
@@ -71,9 +83,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         )
         .id("BRC-S6")
         .witness("every_fate"),
-        Claim::always("drop_only_when_full", |_, process| {
-            !process.history.saw(Fact::DroppedWithRoom)
-        })
+        never!("drop_only_when_full", DroppedWithRoom)
         .stated("A message is dropped only while the queue is full.")
         .explains_path(causes::dropped_with_room)
         .id("BRC-S7")
@@ -86,9 +96,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         .explains_path(causes::changed_after_close)
         .id("BRC-S8")
         .witness("rejected_by_closed"),
-        Claim::always("no_phantom", |_, process| {
-            !process.history.saw(Fact::Phantom)
-        })
+        never!("no_phantom", Phantom)
         .stated("Every Next call returns either a message or an error.")
         .explains_path(causes::phantom)
         .id("BRC-S9")
@@ -101,9 +109,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         .explains(causes::closed_early)
         .id("BRC-S10")
         .witness("woken_by_cancel"),
-        Claim::always("losses_told", |_, process| {
-            !process.history.saw(Fact::Mistold)
-        })
+        never!("losses_told", Mistold)
         .stated(
             "A Next call that returns a message reports how many messages were dropped since the \
              previous returned message.",
@@ -201,16 +207,12 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             account.returned > 0 && account.dropped > 0 && account.rejected > 0
         })
         .stated("Messages were returned, dropped and rejected."),
-        Claim::sometimes("told_of_losses", |_, process| {
-            process.history.saw(Fact::ToldOfLosses)
-        })
+        saw!("told_of_losses", ToldOfLosses)
         .stated("A Next call reported dropped messages."),
         Claim::sometimes("drained_before_removal", drained_before_removal).stated(
             "The queue was emptied before a Receive call that found it full could drop a message.",
         ),
-        Claim::sometimes("append_retried", |_, process| {
-            process.history.saw(Fact::AppendRetried)
-        })
+        saw!("append_retried", AppendRetried)
         .stated(
             "A Receive call that had found the queue full appended its message without dropping \
              one.",
@@ -219,33 +221,21 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             .stated("A Receive call waits for the mutex."),
         Claim::sometimes("next_waited_to_close", next_waits_to_close)
             .stated("A Next call waits for the mutex in order to close the queue."),
-        Claim::sometimes("two_nexts_closed", |_, process| {
-            process.history.saw(Fact::ClosedAgain)
-        })
+        saw!("two_nexts_closed", ClosedAgain)
         .stated("Two Next calls closed the queue."),
         Claim::sometimes("called_after_close", called_after_close)
             .stated("A Next call is about to select on a closed, empty queue."),
-        Claim::sometimes("rejected_by_closed", |_, process| {
-            process.history.saw(Fact::RejectedByClosed)
-        })
+        saw!("rejected_by_closed", RejectedByClosed)
         .stated("A Receive call rejected its message because the queue was closed."),
-        Claim::sometimes("rejected_by_cancellation", |_, process| {
-            process.history.saw(Fact::RejectedByCancellation)
-        })
+        saw!("rejected_by_cancellation", RejectedByCancellation)
         .stated(
             "A Receive call rejected its message after cancellation, before the queue was closed.",
         ),
-        Claim::sometimes("woken_by_message", |_, process| {
-            process.history.saw(Fact::WokenByMessage)
-        })
+        saw!("woken_by_message", WokenByMessage)
         .stated("A message woke a blocked Next call."),
-        Claim::sometimes("woken_by_cancel", |_, process| {
-            process.history.saw(Fact::WokenByCancel)
-        })
+        saw!("woken_by_cancel", WokenByCancel)
         .stated("The broadcaster's cancellation woke a blocked Next call."),
-        Claim::sometimes("woken_by_caller", |_, process| {
-            process.history.saw(Fact::WokenByCaller)
-        })
+        saw!("woken_by_caller", WokenByCaller)
         .stated("A caller's cancellation signal woke its blocked Next call.")
         .when(threads.has_signals()),
         Claim::sometimes("caller_gave_up", |_, process| {
@@ -258,13 +248,9 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             publishes_for_ever(process) && process.threads.iter().all(|thread| thread.end.is_some())
         })
         .stated("One thread's publication blocks forever, and all other threads have ended."),
-        Claim::sometimes("pending_delivered_after_cancel", |_, process| {
-            process.history.saw(Fact::DeliveredAfterCancel)
-        })
+        saw!("pending_delivered_after_cancel", DeliveredAfterCancel)
         .stated("A message was returned after the broadcaster was cancelled."),
-        Claim::sometimes("pending_withheld_after_cancel", |_, process| {
-            process.history.saw(Fact::WithheldAfterCancel)
-        })
+        saw!("pending_withheld_after_cancel", WithheldAfterCancel)
         .stated("A Next call reported the cancellation while a message was still queued."),
     ]
 }

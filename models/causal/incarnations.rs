@@ -19,9 +19,10 @@ use crate::cluster::{
     self, Cause, ClientProgram, ClusterBounds, Effect, Event, Faults, Protocol, Seen, Timers,
     call_of, changing,
 };
+use crate::predicates::fairness_if;
 use crate::readable;
 use crate::registry::{Budget, VariantOf};
-use crate::violation::{braced, cause, holds};
+use crate::violation::{always, braced, holds, leads_to};
 
 pub(super) type Cluster = cluster::Cluster<Lives>;
 type GlobalState = cluster::State<Lives>;
@@ -140,25 +141,23 @@ pub(super) fn check(budget: Budget) -> Check<Cluster> {
     Check::declared(cluster).documented(properties)
 }
 
+const FAIR: Fairness = Fairness {
+    weak: &["start"],
+    strong: &["greet", "flush", "deliver"],
+};
+
 fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
-    let fairness = match cluster.protocol.fair {
-        true => Fairness {
-            weak: &["start"],
-            strong: &["greet", "flush", "deliver"],
-        },
-        false => Fairness::default(),
-    };
+    let fairness = fairness_if(cluster.protocol.fair, FAIR);
     vec![
-        Claim::always("convergence", convergence)
+        always!("convergence", convergence)
             .stated(
                 "With the handshake of earlier releases, nodes that have greeted all peers and \
                  have equal clocks have equal sets. Assumes that only one data directory is lost, \
                  that it is replaced by an empty one or a copy from before a start, and that the \
                  members of a group of more than two have all met.",
             )
-            .witness("took_over")
-            .explains_path(cause!("convergence")),
-        Claim::leads_to(
+            .witness("took_over"),
+        leads_to!(
             "acknowledged_reaches_all",
             Cluster::clients_done,
             acknowledged_is_everywhere,
@@ -169,8 +168,7 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
              directory was lost. Has the assumptions of `convergence`, and assumes that no member \
              fails permanently.",
         )
-        .witness("resubmitted")
-        .explains_path(cause!("acknowledged_reaches_all")),
+        .witness("resubmitted"),
         Claim::sometimes("took_over", |_: &Cluster, state: &GlobalState| {
             state.ghost().took_over
         })

@@ -7,8 +7,8 @@ use crate::checker::{Fairness, Stated};
 use crate::cluster;
 use crate::merkle::{self, Replicated, agree, at_rest};
 use crate::predicates::{
-    Crashed, all_returned, crashed, crashes_reached, invariant, machines, node_images, node_name,
-    unreturned_calls,
+    Crashed, all_returned, crashed, crashes_reached, fairness_if, invariant, machines, node_images,
+    node_name, unreturned_calls, workload,
 };
 use crate::subset;
 
@@ -54,15 +54,9 @@ pub(super) fn failures(cluster: &Cluster) -> Vec<Stated<Cluster>> {
 }
 
 fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
-    let fairness = if cluster.protocol.fair {
-        FAIR
-    } else {
-        Fairness::default()
-    };
+    let fairness = fairness_if(cluster.protocol.fair, FAIR);
     let leads_to = |name, from, to| Claim::leads_to(name, from, to, fairness);
-    let calls = cluster.bounds.clients.iter();
-    let mut calls = calls.flat_map(|client| &client.calls);
-    let takes_back = calls.any(|call| matches!(call.op(), Op::Unlike { .. }));
+    let takes_back = workload(cluster).any(|call| matches!(call.op(), Op::Unlike { .. }));
     let mut properties = vec![
         invariant!(
             "per_user_once",

@@ -5,9 +5,10 @@ use concord_systems::catalog::{Level, Settings};
 
 use crate::catalog::display;
 use crate::checker::{self, Bound, Bounds, Checkable, Mark, MarkKind, Stated};
+use crate::predicates::flagged;
 use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
-use crate::violation::{braced, cause};
+use crate::violation::{always, braced};
 
 use super::{Action, Commits, KEYS, KINDS, NODES, Process, table};
 
@@ -15,21 +16,19 @@ type Claim = crate::checker::Claim<Commits>;
 
 pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
     vec![
-        Claim::always("composed_1", |_, process| !process.note.foreign_at_observed)
+        always!("composed_1", |_, process| !process.note.foreign_at_observed)
             .stated(
                 "If a transaction with a pinned catalog version commits, each of its keys \
                  belonged to its group at that version.",
             )
-            .witness("refused_at_observed")
-            .explains_path(cause!("composed_1")),
-        Claim::always("composed_1a", |_, process| !process.note.foreign_at_current)
+            .witness("refused_at_observed"),
+        always!("composed_1a", |_, process| !process.note.foreign_at_current)
             .stated(
                 "If a transaction with a pinned catalog version commits, each of its keys belongs \
                  to its group at the committing node's current version.",
             )
-            .witness("refused_at_current")
-            .explains_path(cause!("composed_1a")),
-        Claim::always("refusals_justified", |_, process| {
+            .witness("refused_at_current"),
+        always!("refusals_justified", |_, process| {
             !process.note.refused_wrongly
         })
         .stated(
@@ -37,69 +36,51 @@ pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
              node never had the transaction's version. Assumes that the history ring holds all \
              versions.",
         )
-        .witness("refused_forgotten")
-        .explains_path(cause!("refusals_justified")),
-        Claim::always("history_matches", |_, process| !process.note.history_wrong)
+        .witness("refused_forgotten"),
+        always!("history_matches", |_, process| !process.note.history_wrong)
             .stated(
                 "A node's history ring has exactly the versions that the node has had since it \
                  started, each with that version's durable table. Assumes that the ring holds all \
                  versions.",
             )
-            .witness("recalled")
-            .explains_path(cause!("history_matches")),
-        Claim::always("deltas_accepted", |_, process| !process.note.delta_refused)
+            .witness("recalled"),
+        always!("deltas_accepted", |_, process| !process.note.delta_refused)
             .stated(
                 "A node accepts the delta that directly follows its version. Assumes that no \
                  route is registered manually.",
             )
-            .witness("caught_up")
-            .explains_path(cause!("deltas_accepted")),
-        Claim::always("judged_as_routed", |_, process| {
+            .witness("caught_up"),
+        always!("judged_as_routed", |_, process| {
             !process.note.routed_elsewhere
         })
         .stated(
             "A node's commit guard and its route lookup agree on the owner of every key. Assumes \
              that no route is registered manually.",
         )
-        .witness("routed_to_new")
-        .explains_path(cause!("judged_as_routed")),
-        Claim::sometimes("refused_at_observed", |_, process| {
-            process.note.refused_at_observed
-        })
-        .stated(
+        .witness("routed_to_new"),
+        flagged!(note.refused_at_observed).stated(
             "A commit was refused because a key belonged to another group at the transaction's \
              version.",
         ),
-        Claim::sometimes("refused_at_current", |_, process| {
-            process.note.refused_at_current
-        })
-        .stated(
+        flagged!(note.refused_at_current).stated(
             "A commit was refused because a key moved to another group after the transaction \
              began.",
         ),
-        Claim::sometimes("refused_forgotten", |_, process| {
-            process.note.refused_forgotten
-        })
-        .stated(
+        flagged!(note.refused_forgotten).stated(
             "A commit was refused because the transaction's version is not in the node's history \
              ring.",
         ),
-        Claim::sometimes("committed_later", |_, process| process.note.committed_later)
+        flagged!(note.committed_later)
             .stated("A transaction committed although another key had moved since it began."),
-        Claim::sometimes("unpinned_committed", |_, process| {
-            process.note.unpinned_committed
-        })
-        .stated("A transaction that pinned no version was committed."),
-        Claim::sometimes("ungrouped_committed", |_, process| {
-            process.note.ungrouped_committed
-        })
-        .stated("A transaction without a group (group 0) was committed."),
-        Claim::sometimes("caught_up", |_, process| process.note.caught_up)
+        flagged!(note.unpinned_committed)
+            .stated("A transaction that pinned no version was committed."),
+        flagged!(note.ungrouped_committed)
+            .stated("A transaction without a group (group 0) was committed."),
+        flagged!(note.caught_up)
             .stated("A node that was more than one version behind applied the next delta."),
-        Claim::sometimes("recalled", |_, process| process.note.recalled)
+        flagged!(note.recalled)
             .stated("A node's history ring shows that a key used to belong to another group."),
-        Claim::sometimes("routed_to_new", |_, process| process.note.routed_to_new)
-            .stated("A node routes a key to the group to which it moved."),
+        flagged!(note.routed_to_new).stated("A node routes a key to the group to which it moved."),
     ]
 }
 

@@ -7,9 +7,10 @@ use concord_systems::catalog::{Level, Settings};
 
 use crate::catalog::display;
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
+use crate::predicates::flagged;
 use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
-use crate::violation::{cause, holds};
+use crate::violation::{always, holds};
 
 use super::{Action, Engines, KEYS, PROBES, Process, RANGES, THRESHOLD, oracle, tables};
 
@@ -17,7 +18,7 @@ type Claim = crate::checker::Claim<Engines>;
 
 pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
     vec![
-        Claim::always("load_accounting", |_, process| {
+        always!("load_accounting", |_, process| {
             let loads = process.engine.routes().iter().map(|route| route.load);
             let sum = loads.sum::<u64>();
             holds!(
@@ -31,28 +32,24 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
             "The routes' loads sum to the number of routed accesses since the last snapshot, \
              minus the loads that were reset by a split or a failed split.",
         )
-        .witness("accesses_lost")
-        .explains_path(cause!("load_accounting")),
-        Claim::always("no_double_split", |_, process| !process.note.split_twice)
+        .witness("accesses_lost"),
+        always!("no_double_split", |_, process| !process.note.split_twice)
             .stated("A route that becomes hot causes at most one split.")
-            .witness("found_split")
-            .explains_path(cause!("no_double_split")),
-        Claim::always("split_preserves_coverage", |_, process| {
+            .witness("found_split"),
+        always!("split_preserves_coverage", |_, process| {
             !process.note.coverage_changed
         })
         .stated("A hotspot split leaves the owner group and state of every key unchanged.")
-        .witness("fenced_split")
-        .explains_path(cause!("split_preserves_coverage")),
-        Claim::always("single_owner", |_, process| {
+        .witness("fenced_split"),
+        always!("single_owner", |_, process| {
             PROBES.iter().all(|key| has_single_owner(process, key))
         })
         .stated(
             "At most one route contains each key, and lookups and range queries both return it. \
              Assumes that no route is registered manually.",
         )
-        .witness("hot_key_stayed")
-        .explains_path(cause!("single_owner")),
-        Claim::always("table_disjoint_ordered", |_, process| {
+        .witness("hot_key_stayed"),
+        always!("table_disjoint_ordered", |_, process| {
             holds!(
                 oracle::is_disjoint_and_ordered(process.engine.routes()),
                 "the engine has overlapping or unordered routes: {}",
@@ -63,9 +60,8 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
             "An engine's routes are sorted and disjoint, if only snapshots and hotspot splits \
              change them.",
         )
-        .witness("overlap_refused")
-        .explains_path(cause!("table_disjoint_ordered")),
-        Claim::always("engine_version_monotone", |_, process| {
+        .witness("overlap_refused"),
+        always!("engine_version_monotone", |_, process| {
             holds!(
                 process.engine.version() == process.highest,
                 "the engine falls from version {} to {}",
@@ -74,44 +70,36 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
             )
         })
         .stated("An engine's version never decreases.")
-        .witness("late_install_refused")
-        .explains_path(cause!("engine_version_monotone")),
-        Claim::always("engine_mirrors_snapshot", mirrors)
+        .witness("late_install_refused"),
+        always!("engine_mirrors_snapshot", mirrors)
             .stated(
                 "An engine gives every key the same group and state as the snapshot of the \
                  engine's version. Assumes that no route is registered manually.",
             )
-            .witness("halves_vanished")
-            .explains_path(cause!("engine_mirrors_snapshot")),
-        Claim::sometimes("accesses_lost", |_, process| process.note.accesses_lost)
+            .witness("halves_vanished"),
+        flagged!(note.accesses_lost)
             .stated("A split discarded accesses that were counted after the route became hot."),
-        Claim::sometimes("found_split", |_, process| process.note.found_split).stated(
+        flagged!(note.found_split).stated(
             "An access made a route hot, but another thread split the route before the access's \
              second phase.",
         ),
-        Claim::sometimes("fenced_split", |_, process| process.note.fenced_split)
-            .stated("An inactive route was split."),
-        Claim::sometimes("split_refused", |_, process| process.note.split_refused)
+        flagged!(note.fenced_split).stated("An inactive route was split."),
+        flagged!(note.split_refused)
             .stated("A hot route could not be split, and its load was reset."),
-        Claim::sometimes("split_later_table", |_, process| {
-            process.note.split_later_table
-        })
-        .stated(
+        flagged!(note.split_later_table).stated(
             "A snapshot replaced the table between the two phases of an access, which then split \
              a hot route of the new table.",
         ),
-        Claim::sometimes("hot_key_stayed", |_, process| process.note.hot_key_stayed).stated(
+        flagged!(note.hot_key_stayed).stated(
             "A child of a hotspot split was split again, and the accessed key is again in the \
              right child.",
         ),
-        Claim::sometimes("halves_vanished", |_, process| process.note.halves_vanished)
+        flagged!(note.halves_vanished)
             .stated("A snapshot replaced a table in which routes had been split."),
-        Claim::sometimes("overlap_refused", |_, process| process.note.overlap_refused)
-            .stated("A snapshot with overlapping routes was refused."),
-        Claim::sometimes("late_install_refused", |_, process| {
-            process.note.late_install_refused
-        })
-        .stated("A snapshot was refused because a newer one was installed after its validation."),
+        flagged!(note.overlap_refused).stated("A snapshot with overlapping routes was refused."),
+        flagged!(note.late_install_refused).stated(
+            "A snapshot was refused because a newer one was installed after its validation.",
+        ),
     ]
 }
 

@@ -11,7 +11,7 @@ use crate::check::{Check, Named, erased_model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
 use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
-use crate::violation::{braced, cause, holds};
+use crate::violation::{always, braced, holds};
 
 /// The ranges that can be registered, each any number of times.
 const RANGES: [(&[u8], Option<&[u8]>); 4] = [
@@ -222,7 +222,7 @@ fn correct(budget: Budget) -> Registry {
 
 fn properties(_: &Registry) -> Vec<Stated<Registry>> {
     vec![
-        Claim::always("lookup_is_newest_registered", |_, process| {
+        always!("lookup_is_newest_registered", |_, process| {
             let mut keys = PROBES.iter();
             keys.all(|key| {
                 holds!(
@@ -239,9 +239,8 @@ fn properties(_: &Registry) -> Vec<Stated<Registry>> {
              newest registration among equal starts. It returns that route if it contains the \
              key, and otherwise no route.",
         )
-        .witness("registered_again")
-        .explains_path(cause!("lookup_is_newest_registered")),
-        Claim::always("listed_as_registered", |_, process| {
+        .witness("registered_again"),
+        always!("listed_as_registered", |_, process| {
             PROBES.iter().all(|key| {
                 let next = [key, &[0][..]].concat();
                 let listed = process.engine.intersecting(key, Some(&next));
@@ -264,9 +263,8 @@ fn properties(_: &Registry) -> Vec<Stated<Registry>> {
             "A range query returns every route that intersects the range, ordered by start and \
              then by registration.",
         )
-        .witness("cover_not_found")
-        .explains_path(cause!("listed_as_registered")),
-        Claim::always("timestamps_unique", |_, process| {
+        .witness("cover_not_found"),
+        always!("timestamps_unique", |_, process| {
             let given = &process.given;
             let mut places = given.iter().enumerate();
             places.all(|(at, timestamp)| {
@@ -277,8 +275,7 @@ fn properties(_: &Registry) -> Vec<Stated<Registry>> {
             })
         })
         .stated("A node never issues the same timestamp twice between restarts.")
-        .witness("two_timestamps")
-        .explains_path(cause!("timestamps_unique")),
+        .witness("two_timestamps"),
         Claim::sometimes("registered_again", |_, process| {
             let mut keys = PROBES.iter();
             keys.any(|key| {

@@ -1,11 +1,14 @@
 //! Properties of nodes on one store.
 
-use concord_systems::catalog::{Engine, Error, Level, Settings, StateLayout as _, Task, durable};
+use concord_systems::catalog::{
+    Engine, EngineRoute, Error, Level, Route, Settings, StateLayout as _, Task, durable,
+};
 
 use crate::catalog::display;
 use crate::checker::{Fairness, Stated};
 use crate::cluster::letter;
-use crate::violation::{cause, holds, of_steps};
+use crate::predicates::fairness_if;
+use crate::violation::{always, holds, leads_to, of_steps};
 
 use super::history::{LINEARIZABLE, Met, PROBES, Wrong, mirrors};
 use super::{Cluster, Nodes, oracle};
@@ -14,7 +17,7 @@ type Claim = crate::checker::Claim<Nodes>;
 
 macro_rules! never {
     ($wrong:ident) => {
-        Claim::always(Wrong::$wrong.property(), |_, state| {
+        always!(Wrong::$wrong.property(), |_, state| {
             !state.history.is_wrong(Wrong::$wrong)
         })
     };
@@ -30,7 +33,8 @@ macro_rules! met {
 
 /// Returns the properties that the model names in `claimed`.
 pub(super) fn properties(model: &Nodes) -> Vec<Stated<Nodes>> {
-    let mut all = all(model);
+    let named = named_properties(model).into_iter();
+    let mut all = Vec::from_iter(named.map(Stated::named_in_spec).chain(witnesses()));
     let claimed = model.claimed.iter().map(|name| {
         let at = all.iter().position(|stated| stated.claim.name == *name);
         all.swap_remove(at.unwrap_or_else(|| panic!("nothing is said of {name}")))
@@ -38,161 +42,129 @@ pub(super) fn properties(model: &Nodes) -> Vec<Stated<Nodes>> {
     claimed.collect()
 }
 
-fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
+/// Returns the properties that the specification names.
+fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
+    let fairness = fairness_if(model.fair, FAIR);
     vec![
         never!(VersionStep)
             .stated(
                 "Every save, split and bootstrap that commits raises the durable version by \
                  exactly one. Assumes that the store is not rolled back.",
             )
-            .named_in_spec()
-            .witness("lost_against_another")
-            .explains_path(cause!("version_steps_by_one")),
+            .witness("lost_against_another"),
         never!(LostSave)
             .stated(
                 "Every committed table is based on the directly preceding version, and a save is \
                  refused only if another commit came first. Assumes that the store is not rolled \
                  back.",
             )
-            .named_in_spec()
-            .witness("lost_against_another")
-            .explains_path(cause!("no_lost_save")),
+            .witness("lost_against_another"),
         never!(CommitTs)
             .stated(
                 "Every save and split commits at a timestamp above all earlier commit timestamps. \
                  Assumes that the store is not rolled back.",
             )
-            .named_in_spec()
-            .witness("write_within_a_save")
-            .explains_path(cause!("commit_ts_increases")),
+            .witness("write_within_a_save"),
         never!(TornSnapshot)
             .stated(
                 "A snapshot's version and routes come from the same commit. Assumes that the \
                  store is not rolled back.",
             )
-            .named_in_spec()
-            .witness("reading_while_another_commits")
-            .explains_path(cause!("snapshot_is_atomic")),
+            .witness("reading_while_another_commits"),
         never!(ReusedId)
             .stated(
                 "A route id that was removed from the catalog is never reused. Assumes that the \
                  store is not rolled back.",
             )
-            .named_in_spec()
-            .witness("retired_id_refused")
-            .explains_path(cause!("ids_never_reused")),
+            .witness("retired_id_refused"),
         never!(Counter)
             .stated(
                 "The next route id never decreases, and exceeds every id ever stored. Assumes no \
                  rollback and no foreign write to reserved keys.",
             )
-            .named_in_spec()
-            .witness("routes_left")
-            .explains_path(cause!("counter_above_ids")),
-        Claim::always("table_disjoint_ordered", is_disjoint)
+            .witness("routes_left"),
+        always!("table_disjoint_ordered", is_disjoint)
             .stated(
                 "The routes of the durable table and of every engine are sorted and disjoint. \
                  Assumes strict admission, and that no route is registered manually.",
             )
-            .named_in_spec()
-            .witness("two_routes")
-            .explains_path(cause!("table_disjoint_ordered")),
-        Claim::always("single_owner", has_single_owners)
+            .witness("two_routes"),
+        always!("single_owner", has_single_owners)
             .stated(
                 "No key belongs to two routes, either in the durable table or in an engine. \
                  Assumes strict admission, and that no route is registered manually.",
             )
-            .named_in_spec()
-            .witness("two_routes")
-            .explains_path(cause!("single_owner")),
+            .witness("two_routes"),
         never!(EngineVersion)
             .stated("An engine's version never decreases while its node is running.")
-            .named_in_spec()
-            .witness("stale_lookup")
-            .explains_path(cause!("engine_version_monotone")),
-        Claim::always("engine_mirrors_snapshot", engines_mirror)
+            .witness("stale_lookup"),
+        always!("engine_mirrors_snapshot", engines_mirror)
             .stated(
                 "An engine gives every key the same group and state as the durable table of the \
                  engine's version. Assumes no rollback, no foreign write to reserved keys and no \
                  manually registered route.",
             )
-            .named_in_spec()
-            .witness("stale_lookup")
-            .explains_path(cause!("engine_mirrors_snapshot")),
-        converges(model)
+            .witness("stale_lookup"),
+        leads_to!("watcher_converges", has_settled, has_converged, fairness)
             .stated(
                 "Once saves stop, every engine eventually reaches the durable version. Assumes \
                  that nodes restart, bootstrap and keep syncing, strict admission, no rollback, \
                  no foreign write to reserved keys and no manually registered route.",
             )
-            .named_in_spec()
-            .witness("stale_lookup")
-            .explains_path(cause!("watcher_converges")),
+            .witness("stale_lookup"),
         never!(Unreadable)
             .stated(
                 "After a crash between any two steps, snapshots and bootstraps succeed and return \
                  the last committed table. Assumes no rollback, no foreign write to reserved keys \
                  and no manually registered route.",
             )
-            .named_in_spec()
-            .witness("crash_within_a_save")
-            .explains_path(cause!("crash_leaves_readable_catalog")),
+            .witness("crash_within_a_save"),
         never!(Coverage)
             .stated("A split leaves the group and state of every key unchanged.")
-            .named_in_spec()
-            .witness("fenced_route_split")
-            .explains_path(cause!("split_preserves_coverage")),
+            .witness("fenced_route_split"),
         never!(Bootstrap)
             .stated(
                 "A bootstrap never fails because another node bootstrapped first, and both nodes \
                  end with the same table. Assumes that the store is not rolled back.",
             )
-            .named_in_spec()
-            .witness("slower_bootstrap_adopts")
-            .explains_path(cause!("bootstrap_agrees")),
+            .witness("slower_bootstrap_adopts"),
         never!(DurableSplit)
             .stated(
                 "A committed split is never reported as failed because the engine already has a \
                  newer version.",
             )
-            .named_in_spec()
-            .witness("engine_ahead_of_its_split")
-            .explains_path(cause!("durable_split_succeeds")),
+            .witness("engine_ahead_of_its_split"),
         never!(Delta)
             .stated("Applying a version's delta to the previous table yields that version's table.")
-            .named_in_spec()
-            .witness("two_routes")
-            .explains_path(cause!("deltas_compose")),
+            .witness("two_routes"),
         never!(DeltaGap)
             .stated(
                 "The delta log has a delta for every version from its oldest (the floor) to the \
                  current one. Assumes that every writer maintains the delta log.",
             )
-            .named_in_spec()
-            .witness("two_routes")
-            .explains_path(cause!("delta_log_contiguous")),
-        Claim::always("history_matches", history_matches)
+            .witness("two_routes"),
+        always!("history_matches", history_matches)
             .stated(
                 "Each table in an engine's history ring equals the durable table of that version. \
                  Assumes no rollback, no foreign write to reserved keys and no manually \
                  registered route.",
             )
-            .named_in_spec()
-            .witness("older_version_remembered")
-            .explains_path(cause!("history_matches")),
+            .witness("older_version_remembered"),
         Claim::always(LINEARIZABLE, |_, state| state.history.is_linearizable())
             .stated("Saves and snapshots are linearizable. Assumes no crash and no rollback.")
-            .named_in_spec()
             .witness("lost_against_another")
             .explains_path(|model, states, actions| {
                 let calls = of_steps(LINEARIZABLE, model, states, actions);
                 format!("no sequential order explains: {}", calls.join("; "))
             }),
-        Claim::always("clean_up_is_bounded", is_bounded)
+        always!("clean_up_is_bounded", is_bounded)
             .stated("A save deletes at most a fixed number of old entries from the delta log.")
-            .named_in_spec()
-            .witness("log_behind_its_window")
-            .explains_path(cause!("clean_up_is_bounded")),
+            .witness("log_behind_its_window"),
+    ]
+}
+
+fn witnesses() -> Vec<Stated<Nodes>> {
+    vec![
         met!(lost_against_another, Refused)
             .stated("A save or split was refused because another one committed first."),
         met!(write_within_a_save, WriteWithin)
@@ -203,26 +175,12 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
             .stated("A save that reuses a retired route id was refused."),
         met!(overlap_refused, OverlapRefused).stated("A save with overlapping routes was refused."),
         Claim::sometimes("routes_left", |_, state| {
-            let ids = state
-                .history
-                .last
-                .routes
-                .iter()
-                .flatten()
-                .map(|route| route.id)
-                .max();
-            state.history.last.next_id > ids.map(|id| id + 1)
+            let highest = durable_routes(state).iter().map(|route| route.id).max();
+            state.history.last.next_id > highest.map(|id| id + 1)
         })
         .stated("The next route id exceeds the table's highest id by more than one."),
-        Claim::sometimes("two_routes", |_, state| {
-            state
-                .history
-                .last
-                .routes
-                .as_ref()
-                .is_some_and(|routes| routes.len() > 1)
-        })
-        .stated("The durable table has two routes."),
+        Claim::sometimes("two_routes", |_, state| durable_routes(state).len() > 1)
+            .stated("The durable table has two routes."),
         Claim::sometimes("stale_lookup", looks_up_stale).stated(
             "A lookup returns an outdated owner that differs from the durable table's, which \
              shows that lookups are not linearizable.",
@@ -262,13 +220,8 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
         })
         .stated("A save deletes expired entries of the delta log, up to the limit per save."),
         Claim::sometimes("empty_node_seeds", |_, state| {
-            state.history.last.version == 1
-                && state
-                    .history
-                    .last
-                    .routes
-                    .as_ref()
-                    .is_some_and(Vec::is_empty)
+            let last = &state.history.last;
+            last.version == 1 && last.routes.as_ref().is_some_and(Vec::is_empty)
         })
         .stated(
             "H5: a node without routes bootstrapped first, so the table is empty for all nodes.",
@@ -295,7 +248,7 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
              engine never loads the durable one.",
         ),
         Claim::sometimes("counter_lags", |_, state| {
-            let mut routes = state.history.last.routes.iter().flatten();
+            let mut routes = durable_routes(state).iter();
             let next = durable::next_route_id(state.core.store(), state.core.settings());
             next.is_ok_and(|next| routes.any(|route| route.id >= next))
         })
@@ -360,14 +313,6 @@ const FAIR: Fairness = Fairness {
     strong: &[],
 };
 
-fn converges(model: &Nodes) -> Claim {
-    let fairness = match model.fair {
-        true => FAIR,
-        false => Fairness::default(),
-    };
-    Claim::leads_to("watcher_converges", has_settled, has_converged, fairness)
-}
-
 /// Returns whether all clients and the foreign writer are done.
 fn has_settled(model: &Nodes, state: &Cluster) -> bool {
     let mut clients = model.clients.iter().zip(&state.clients);
@@ -388,6 +333,16 @@ fn has_converged(model: &Nodes, state: &Cluster) -> bool {
             ))
         )
     })
+}
+
+/// Returns the durable table, which counts as empty if a record cannot be decoded.
+fn durable_routes(state: &Cluster) -> &[Route] {
+    state.history.last.routes.as_deref().unwrap_or_default()
+}
+
+fn tasks(state: &Cluster) -> impl Iterator<Item = &Task> {
+    let nodes = (0..state.booting.len() as u8).filter_map(|node| state.core.node(node));
+    nodes.flat_map(|node| node.tasks.values())
 }
 
 fn engines(state: &Cluster) -> impl Iterator<Item = &Engine> {
@@ -420,8 +375,7 @@ fn is_disjoint(_: &Nodes, state: &Cluster) -> bool {
 }
 
 fn has_single_owners(_: &Nodes, state: &Cluster) -> bool {
-    let none = Vec::new();
-    let durable = state.history.last.routes.as_ref().unwrap_or(&none);
+    let durable = durable_routes(state);
     PROBES.iter().all(|key| {
         let after = [key, &b"\0"[..]].concat();
         holds!(
@@ -465,9 +419,7 @@ fn looks_up_stale(_: &Nodes, state: &Cluster) -> bool {
 }
 
 fn reads_while_newer(_: &Nodes, state: &Cluster) -> bool {
-    let nodes = (0..state.booting.len() as u8).filter_map(|node| state.core.node(node));
-    let mut tasks = nodes.flat_map(|node| node.tasks.values());
-    tasks.any(|task| matches!(task, Task::Reading(reading) if reading.version < state.history.last.version))
+    tasks(state).any(|task| matches!(task, Task::Reading(reading) if reading.version < state.history.last.version))
 }
 
 fn history_matches(_: &Nodes, state: &Cluster) -> bool {
@@ -478,10 +430,7 @@ fn history_matches(_: &Nodes, state: &Cluster) -> bool {
             };
             let durable = state.history.table(version);
             let matches = durable.is_some_and(|durable| {
-                let same = |(ours, theirs): (
-                    &concord_systems::catalog::EngineRoute,
-                    &concord_systems::catalog::Route,
-                )| {
+                let same = |(ours, theirs): (&EngineRoute, &Route)| {
                     ours.id == theirs.id
                         && ours.start == theirs.start
                         && ours.end == theirs.end
@@ -501,9 +450,7 @@ fn history_matches(_: &Nodes, state: &Cluster) -> bool {
 }
 
 fn most_mutations(_: &Nodes, state: &Cluster) -> usize {
-    let nodes = (0..state.booting.len() as u8).filter_map(|node| state.core.node(node));
-    let tasks = nodes.flat_map(|node| node.tasks.values());
-    let mutations = tasks.map(|task| match task {
+    let mutations = tasks(state).map(|task| match task {
         Task::Saving(plan) => plan.mutations().len(),
         _ => 0,
     });

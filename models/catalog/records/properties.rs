@@ -9,14 +9,14 @@ use super::writing::Fields;
 use super::{Number, Outcome, Record, Records, Value, Writing, display, oracle};
 use crate::checker::Stated;
 use crate::registry::{Budget, Status, VariantOf};
-use crate::violation::{cause, holds};
+use crate::violation::{always, holds};
 
 type Claim = crate::checker::Claim<Records>;
 
 pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
     let level = model.settings.level;
     vec![
-        Claim::always("codec_round_trip", |model, writing| {
+        always!("codec_round_trip", |model, writing| {
             let record = record(writing).filter(|record| !is_delta(record));
             record.is_none_or(|record| model.is_faithful(record))
         })
@@ -24,16 +24,14 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             "A route or number record has the layout of its codec version and decodes to the \
              original value. Any decoded value is the one that the bytes encode.",
         )
-        .witness("endless_read_back")
-        .explains_path(cause!("codec_round_trip")),
-        Claim::always("cut_is_a_record_error", |model, writing| {
+        .witness("endless_read_back"),
+        always!("cut_is_a_record_error", |model, writing| {
             let record = record(writing).filter(|record| record.damage.cut);
             record.is_none_or(|record| model.is_refused_rightly(record))
         })
         .stated("Decoding a truncated record fails with the invalid-record error of its kind.")
-        .witness("cut_refused")
-        .explains_path(cause!("cut_is_a_record_error")),
-        Claim::always("damage_is_an_error", |model, writing| {
+        .witness("cut_refused"),
+        always!("damage_is_an_error", |model, writing| {
             let record = record(writing).filter(|record| is_damaged(record) && !record.damage.cut);
             record.is_none_or(|record| model.is_refused_rightly(record))
         })
@@ -41,9 +39,8 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             "Decoding an altered or extended record fails with the specified error code, unless \
              its bytes still encode a valid value.",
         )
-        .witness("extended_refused")
-        .explains_path(cause!("damage_is_an_error")),
-        Claim::always("invalid_is_refused", |_, writing| match &writing.outcome {
+        .witness("extended_refused"),
+        always!("invalid_is_refused", |_, writing| match &writing.outcome {
             Outcome::Nothing => true,
             Outcome::Refused(value, error) => holds!(
                 flaw(value) == Some(error.code()),
@@ -63,8 +60,7 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             "Encoding an invalid route or delta fails with the error of the first rule that it \
              breaks.",
         )
-        .witness("range_refused")
-        .explains_path(cause!("invalid_is_refused")),
+        .witness("range_refused"),
         Claim::sometimes("endless_read_back", |_, writing| {
             let record = record(writing).filter(|record| !is_damaged(record));
             record.is_some_and(|record| match &record.read {
@@ -90,7 +86,7 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             )
         })
         .stated("A route that ends at or before its start was refused."),
-        Claim::always("delta_round_trip", |model, writing| {
+        always!("delta_round_trip", |model, writing| {
             let record = record(writing).filter(|record| is_delta(record));
             record.is_none_or(|record| model.is_faithful(record))
         })
@@ -99,7 +95,6 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
              decoded delta is the one that the bytes encode.",
         )
         .witness("delta_read_back")
-        .explains_path(cause!("delta_round_trip"))
         .when(level == Level::Two),
         Claim::sometimes("delta_read_back", |_, writing| {
             let record = record(writing).filter(|record| !is_damaged(record));

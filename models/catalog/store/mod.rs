@@ -15,8 +15,9 @@ use stateright::Model;
 
 use crate::check::{Check, Named, erased_model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Mark, MarkKind, Stated};
+use crate::predicates::flagged;
 use crate::registry::{Budget, Status, VariantOf};
-use crate::violation::{cause, holds, violates};
+use crate::violation::{always, holds, violates};
 
 use display::Answer;
 use oracle::History;
@@ -480,53 +481,45 @@ fn correct(budget: Budget) -> Stores {
 
 fn properties(_: &Stores) -> Vec<Stated<Stores>> {
     vec![
-        Claim::always("batches_are_atomic", |_, process| !process.seen.torn)
+        always!("batches_are_atomic", |_, process| !process.seen.torn)
             .stated(
                 "A successful batch is written completely at one timestamp. A failed batch \
                  changes nothing, not even the last commit timestamp.",
             )
-            .witness("unknown_refused")
-            .explains_path(cause!("batches_are_atomic")),
-        Claim::always("conflicts_are_found", |_, process| !process.seen.misjudged)
+            .witness("unknown_refused"),
+        always!("conflicts_are_found", |_, process| !process.seen.misjudged)
             .stated(
                 "A batch is refused if one of its keys was written after it began, or if a \
                  mutation has an unknown kind. Otherwise it commits at the expected timestamp.",
             )
-            .witness("conflict_refused")
-            .explains_path(cause!("conflicts_are_found")),
-        Claim::always("scans_are_half_open", |_, process| !process.seen.beyond)
+            .witness("conflict_refused"),
+        always!("scans_are_half_open", |_, process| !process.seen.beyond)
             .stated("A scan returns only keys within its range, which excludes the end key.")
-            .witness("end_is_visible")
-            .explains_path(cause!("scans_are_half_open")),
-        Claim::always("read_guard", |_, process| !process.seen.unguarded)
+            .witness("end_is_visible"),
+        always!("read_guard", |_, process| !process.seen.unguarded)
             .stated(
                 "A read below the minimum retained timestamp is refused. Reads at timestamp 0 and \
                  at the maximum timestamp are exempt.",
             )
-            .witness("old_reads_are_refused")
-            .explains_path(cause!("read_guard")),
-        Claim::always("reads_match_the_history", |_, process| !process.seen.wrong)
+            .witness("old_reads_are_refused"),
+        always!("reads_match_the_history", |_, process| !process.seen.wrong)
             .stated(
                 "Gets, forward and reverse scans, and latest-commit queries return the same \
                  results as a reference store, also after compaction, rollback and expiry.",
             )
-            .witness("expired_over_older")
-            .explains_path(cause!("reads_match_the_history")),
-        Claim::always("numbers_match_the_history", |_, process| {
+            .witness("expired_over_older"),
+        always!("numbers_match_the_history", |_, process| {
             process.numbers_match()
         })
         .stated(
             "The last commit timestamp and the minimum retained timestamp each equal the highest \
              value that was set, ignoring calls that a rollback undid.",
         )
-        .witness("written_below_the_last_commit")
-        .explains_path(cause!("numbers_match_the_history")),
-        Claim::sometimes("unknown_refused", |_, process| process.seen.unknown_refused)
+        .witness("written_below_the_last_commit"),
+        flagged!(seen.unknown_refused)
             .stated("A batch was refused because its second mutation has an unknown kind."),
-        Claim::sometimes("conflict_refused", |_, process| {
-            process.seen.conflict_refused
-        })
-        .stated("A batch was refused because one of its keys was written after it began."),
+        flagged!(seen.conflict_refused)
+            .stated("A batch was refused because one of its keys was written after it began."),
         Claim::sometimes("end_is_visible", |_, process| {
             process.history.get(&KEYS[1], TIMES - 1).is_ok()
         })

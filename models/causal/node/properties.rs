@@ -11,39 +11,36 @@ use crate::causal::incarnations::all_run;
 use crate::causal::{display, text};
 use crate::checker::{Checkable as _, Claim, Fairness, Stated};
 use crate::cluster::{self, Protocol as _, call_of, letter};
-use crate::predicates::node_images;
-use crate::violation::{braced, cause, holds};
+use crate::predicates::{fairness_if, node_images};
+use crate::violation::{always, braced, holds, leads_to};
 
 type State = cluster::State<Replicas>;
 
+const FAIR: Fairness = Fairness {
+    weak: &["start"],
+    strong: &["contact", "deliver"],
+};
+
 pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
-    let fairness = match cluster.protocol.fair {
-        true => Fairness {
-            weak: &["start"],
-            strong: &["contact", "deliver"],
-        },
-        false => Fairness::default(),
-    };
-    let reaches_all = Claim::leads_to("delivered_reaches_all", Cluster::clients_done, agree, fairness).stated(
+    let fairness = fairness_if(cluster.protocol.fair, FAIR);
+    let reaches_all = leads_to!("delivered_reaches_all", Cluster::clients_done, agree, fairness).stated(
         "Eventually all live nodes have the same messages, including every acknowledged one whose disk was not \
          lost. Assumes that two-way links connect the live nodes, directly or through others.",
-    ).explains_path(cause!("delivered_reaches_all"));
+    );
     if cluster.bounds.faults.data_losses > 0 {
         let mut all = vec![
-            Claim::always("convergence", convergence)
+            always!("convergence", convergence)
                 .stated(
                     "Running nodes with equal heads have equal sets, even if disks were lost or \
                      restored.",
                 )
-                .witness("fork_merged")
-                .explains_path(cause!("convergence")),
-            Claim::always("causal_exactly_once", causal_exactly_once)
+                .witness("fork_merged"),
+            always!("causal_exactly_once", causal_exactly_once)
                 .stated(
                     "A node's delivered messages include all their causal predecessors, and its \
                      clock and sets equal the result of applying each message once.",
                 )
-                .witness("fork_merged")
-                .explains_path(cause!("causal_exactly_once")),
+                .witness("fork_merged"),
             reaches_all.witness("fork_merged"),
             Claim::sometimes("fork_merged", |cluster: &Cluster, state: &State| {
                 stores(cluster, state).all(|store| !store.is_linear())
@@ -53,21 +50,20 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             ),
         ];
         if cluster.bounds()["restarts"] != 0 {
-            all.push(Claim::always("refusal_is_durable", refusal_is_durable).stated(
+            all.push(always!("refusal_is_durable", refusal_is_durable).stated(
                 "A node that stopped with a fatal error does not rejoin the group when it is restarted on the same \
                  disk. Holds trivially for the replica, which has no such error.",
-            ).witness("fork_merged").explains_path(cause!("refusal_is_durable")));
+            ).witness("fork_merged"));
         }
         all
     } else if cluster.protocol.handshake.starts > 1 {
         vec![
-            Claim::always("no_false_alarm", no_false_alarm)
+            always!("no_false_alarm", no_false_alarm)
                 .stated(
                     "A node with an intact data directory never concludes that it was lost or \
                      restored.",
                 )
-                .witness("wrote_after_restart")
-                .explains_path(cause!("no_false_alarm")),
+                .witness("wrote_after_restart"),
             reaches_all.witness("wrote_after_restart"),
             Claim::sometimes("wrote_after_restart", |_: &Cluster, state: &State| {
                 let mut messages = state.ghost().messages.iter();

@@ -1,12 +1,12 @@
 //! Properties of causal on a cluster (spec 8).
 
 use concord_systems::causal::strategy::Stamping;
-use concord_systems::causal::{Disk, Halt, Profile, Record};
+use concord_systems::causal::{Disk, Halt, Profile, Record, State};
 
 use crate::checker::{Fairness, Stated};
 use crate::cluster::{self, letter};
-use crate::predicates::{Crashed, crashed, crashes_reached, machines};
-use crate::violation::{braced, cause, holds};
+use crate::predicates::{Crashed, crashed, crashes_reached, fairness_if, machines, workload};
+use crate::violation::{always, always_eventually, braced, holds, unbroken};
 
 use super::history::{backlog, is_actionable};
 use super::protocol::{Call, Causal};
@@ -26,102 +26,68 @@ const FAIR: Fairness = Fairness {
 
 /// Returns the properties that apply within the cluster's bounds.
 pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
-    let fairness = match cluster.protocol.fair {
-        true => FAIR,
-        false => Fairness::default(),
-    };
+    let fairness = fairness_if(cluster.protocol.fair, FAIR);
     // With late stamping, a node applies a message before its clock counts it.
     let stamping = cluster.protocol.settings[0].strategies.stamping;
     let is_stamped_first = stamping != Stamping::AtSend;
     let crashes = cluster.bounds.faults.crashes > 0;
-    let mut calls = cluster
-        .bounds
-        .clients
-        .iter()
-        .flat_map(|client| &client.calls);
-    let has_strangers = calls.any(|call| matches!(call, Call::Stranger(_)));
-    let mut properties = vec![
-        Claim::always("causal_order", |_, state| {
-            !state.ghost().broken.causal_order
-        })
+    let has_strangers = workload(cluster).any(|call| matches!(call, Call::Stranger(_)));
+    let named = [
+        unbroken!(causal_order)
         .stated(
             "No node delivers a message before its causal predecessors: the messages that its \
              sender had delivered or submitted earlier. Assumes that no disk is lost or restored.",
         )
-        .named_in_spec()
-        .witness("waited_for_another")
-        .explains_path(cause!("causal_order")),
-        Claim::always("exactly_once", |_, state| {
-            !state.ghost().broken.exactly_once
-        })
+        .witness("waited_for_another"),
+        unbroken!(exactly_once)
         .stated(
             "No node delivers a message twice, and its sets equal the result of applying each \
              delivered message once. Assumes that no disk is lost or restored.",
         )
-        .named_in_spec()
-        .witness("duplicate_at_hand")
-        .explains_path(cause!("exactly_once")),
-        Claim::always("no_gap", |_, state| !state.ghost().broken.no_gap)
+        .witness("duplicate_at_hand"),
+        unbroken!(no_gap)
             .stated("Each node delivers each sender's messages with consecutive sequence numbers.")
-            .named_in_spec()
-            .witness("waited_for_another")
-            .explains_path(cause!("no_gap")),
-        Claim::always("clock_is_delivered", clock_is_delivered)
+            .witness("waited_for_another"),
+        always!("clock_is_delivered", clock_is_delivered)
             .stated(
                 "Each entry of a node's vector clock equals its initial value plus the number of \
                  messages delivered from that member. Assumes that no disk is lost or restored.",
             )
-            .named_in_spec()
             .witness("converged_after_every_fault")
-            .explains_path(cause!("clock_is_delivered"))
             .when(is_stamped_first),
-        Claim::always("clock_monotone", |_, state| {
-            !state.ghost().broken.clock_monotone
-        })
+        unbroken!(clock_monotone)
         .stated(
             "No entry of a vector clock decreases, even across a crash. Assumes that no disk is \
              lost or restored.",
         )
-        .named_in_spec()
-        .witness("converged_after_every_fault")
-        .explains_path(cause!("clock_monotone")),
-        Claim::always("stamp_unique", |_, state| {
-            !state.ghost().broken.stamp_unique
-        })
+        .witness("converged_after_every_fault"),
+        unbroken!(stamp_unique)
         .stated(
             "A sender never reuses or skips a sequence number. Assumes that no disk is lost or \
              restored.",
         )
-        .named_in_spec()
-        .witness("converged_after_every_fault")
-        .explains_path(cause!("stamp_unique")),
-        Claim::always("no_loss", |_, state| !state.ghost().broken.no_loss)
+        .witness("converged_after_every_fault"),
+        unbroken!(no_loss)
             .stated(
                 "A message that was acknowledged, or completely written to the send log, stays in \
                  that log until every peer has stored or delivered it. Assumes that no disk is \
                  lost or restored.",
             )
-            .named_in_spec()
-            .witness("converged_after_every_fault")
-            .explains_path(cause!("no_loss")),
-        Claim::always("ack_honest", |_, state| !state.ghost().broken.ack_honest)
+            .witness("converged_after_every_fault"),
+        unbroken!(ack_honest)
             .stated(
                 "A node records a message as confirmed only if the peer has durably stored it. \
                  Assumes that no disk is lost or restored.",
             )
-            .named_in_spec()
-            .witness("converged_after_every_fault")
-            .explains_path(cause!("ack_honest")),
-        Claim::always("log_drains", log_drains)
+            .witness("converged_after_every_fault"),
+        always!("log_drains", log_drains)
             .stated(
                 "After a node applies its receive log, only messages with undelivered \
                  dependencies remain. When the cluster is quiescent, all send and receive logs \
                  are empty.",
             )
-            .named_in_spec()
-            .witness("duplicate_at_hand")
-            .explains_path(cause!("log_drains")),
-        Claim::always("no_poison", no_poison)
+            .witness("duplicate_at_hand"),
+        always!("no_poison", no_poison)
             .stated(match has_strangers {
                 true => {
                     "A node never halts because of a payload, malformed input, or a clock that \
@@ -132,28 +98,18 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                      operation."
                 }
             })
-            .named_in_spec()
-            .witness("opaque_delivered")
-            .explains_path(cause!("no_poison")),
-        Claim::always("convergence", convergence)
+            .witness("opaque_delivered"),
+        always!("convergence", convergence)
             .stated(
                 "Nodes with equal clocks have equal sets. When the cluster is quiescent, all \
                  clocks and sets are equal. Assumes that no disk is lost or restored.",
             )
-            .named_in_spec()
             .witness("concurrent_messages")
-            .explains_path(cause!("convergence"))
             .when(is_stamped_first),
-        Claim::always("codec_round_trip", |_, state| {
-            !state.ghost().broken.codec_round_trip
-        })
+        unbroken!(codec_round_trip)
         .stated("Every sent message decodes to the message that was submitted.")
-        .named_in_spec()
-        .witness("rest_after_work")
-        .explains_path(cause!("codec_round_trip")),
-        Claim::leads_to(
-            "eventual_delivery",
-            undelivered,
+        .witness("rest_after_work"),
+        always_eventually!("eventual_delivery",
             delivered_everywhere,
             fairness,
         )
@@ -162,26 +118,22 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
              eventually delivered at all nodes. Assumes that every stopped node, including the \
              sender, restarts with its disk intact.",
         )
-        .named_in_spec()
-        .witness("converged_after_every_fault")
-        .explains_path(cause!("eventual_delivery")),
-        Claim::leads_to("progress", work_left, no_work_left, fairness)
+        .witness("converged_after_every_fault"),
+        always_eventually!("progress", no_work_left, fairness)
             .stated(
                 "Every deliverable message in a receive log is eventually delivered, every \
                  duplicate is purged, and no node loops forever on one entry.",
             )
-            .named_in_spec()
-            .witness("converged_after_every_fault")
-            .explains_path(cause!("progress")),
-        Claim::always("flush_offers_all", |_, state| {
-            !state.ghost().broken.flush_offers_all
-        })
+            .witness("converged_after_every_fault"),
+        ];
+    let mut properties = Vec::from(named.map(Stated::named_in_spec));
+    properties.extend([
+unbroken!(flush_offers_all)
         .stated(
             "A flush sends a transfer to a peer that has unconfirmed messages, regardless of the \
              other peers' confirmations (spec 6.3).",
         )
-        .witness("rest_after_work")
-        .explains_path(cause!("flush_offers_all")),
+        .witness("rest_after_work"),
         Claim::sometimes("waited_for_another", waited_for_another)
             .stated("A received message waits for a message from a different sender."),
         Claim::sometimes("duplicate_at_hand", duplicate_at_hand)
@@ -204,7 +156,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         Claim::sometimes("torn_tail_on_disk", torn_tail_on_disk)
             .stated("A log ends with a torn record.")
             .when(crashes),
-    ];
+]);
     properties.extend(crashes_reached(
         cluster,
         CRASHED,
@@ -300,6 +252,11 @@ fn log_drains(cluster: &Cluster, state: &GlobalState) -> bool {
         && (!at_rest(cluster, state) || (0..).zip(disks(cluster, state)).all(empty))
 }
 
+fn receive_log(machine: &State) -> String {
+    let log = &machine.disk().receive_log;
+    braced(display::log(machine.settings(), log))
+}
+
 fn no_poison(_: &Cluster, state: &GlobalState) -> bool {
     state.machines().all(|(node, machine)| {
         holds!(
@@ -307,10 +264,7 @@ fn no_poison(_: &Cluster, state: &GlobalState) -> bool {
             "{} halted with a fatal error, with sets {} and receive log {}",
             letter(node as u8),
             display::sets(machine.record()),
-            braced(display::log(
-                machine.settings(),
-                &machine.disk().receive_log
-            ))
+            receive_log(machine)
         )
     })
 }
@@ -346,10 +300,6 @@ fn at_rest(cluster: &Cluster, state: &GlobalState) -> bool {
         && machines(state).all(|machine| cluster.protocol.ticks(machine).is_empty())
 }
 
-fn undelivered(cluster: &Cluster, state: &GlobalState) -> bool {
-    !delivered_everywhere(cluster, state)
-}
-
 fn delivered_everywhere(_: &Cluster, state: &GlobalState) -> bool {
     let ghost = state.ghost();
     let everywhere = |id: &Id| {
@@ -366,10 +316,6 @@ fn delivered_everywhere(_: &Cluster, state: &GlobalState) -> bool {
     ghost.promised.keys().all(everywhere)
 }
 
-fn work_left(cluster: &Cluster, state: &GlobalState) -> bool {
-    !no_work_left(cluster, state)
-}
-
 fn no_work_left(_: &Cluster, state: &GlobalState) -> bool {
     state.machines().all(|(node, machine)| {
         holds!(
@@ -377,10 +323,7 @@ fn no_work_left(_: &Cluster, state: &GlobalState) -> bool {
             "{} at clock {} loops forever over its receive log {}",
             letter(node as u8),
             display::clock(&machine.record().clock),
-            braced(display::log(
-                machine.settings(),
-                &machine.disk().receive_log
-            ))
+            receive_log(machine)
         ) && holds!(!is_actionable(machine), "{}", backlog(machine))
     })
 }
@@ -405,18 +348,9 @@ fn duplicate_at_hand(_: &Cluster, state: &GlobalState) -> bool {
 }
 
 fn concurrent_messages(_: &Cluster, state: &GlobalState) -> bool {
-    let stamps: Vec<_> = state
-        .ghost()
-        .messages
-        .values()
-        .map(|message| &message.stamp)
-        .collect();
+    let stamps = || state.ghost().messages.values().map(|it| it.stamp.entries());
     let below = |one: &[u64], other: &[u64]| one.iter().zip(other).all(|(one, other)| one <= other);
-    stamps.iter().any(|one| {
-        let one = one.entries();
-        let mut others = stamps.iter().map(|other| other.entries());
-        others.any(|other| !below(one, other) && !below(other, one))
-    })
+    stamps().any(|one| stamps().any(|other| !below(one, other) && !below(other, one)))
 }
 
 fn opaque_delivered(_: &Cluster, state: &GlobalState) -> bool {

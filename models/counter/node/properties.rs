@@ -4,7 +4,7 @@ use super::display::name;
 use super::transition::{Action, Cluster};
 use super::{Faults, Transfer};
 use crate::checker::{Claim, Fairness, Stated};
-use crate::predicates::{invariant, last_step};
+use crate::predicates::{fairness_if, invariant, last_step};
 
 pub(super) const FAIR: Fairness = Fairness {
     weak: &["connect", "send", "deliver", "fetch"],
@@ -12,11 +12,7 @@ pub(super) const FAIR: Fairness = Fairness {
 };
 
 pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
-    let fairness = if model.is_fair {
-        FAIR
-    } else {
-        Fairness::default()
-    };
+    let fairness = fairness_if(model.is_fair, FAIR);
     let is_relay = model.nodes > 2
         && model.stored > 0
         && model.faults.data_losses + model.faults.restores == 0;

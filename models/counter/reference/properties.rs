@@ -3,7 +3,7 @@
 use concord_systems::counter::{Acknowledged, Commit, Direction, Small, SmallAddress, State};
 use concord_systems::merkle::Disk;
 
-use crate::checker::{Fairness, Predicate, Stated};
+use crate::checker::{Fairness, Stated};
 use crate::cluster::{self, Faults, Publications};
 use crate::merkle::{self, Replicated, agree};
 use crate::predicates::{
@@ -19,7 +19,6 @@ use super::protocol::{Call, Counter, bumps_text, read_text};
 /// The cluster model instantiated with the counter protocol.
 pub(super) type Cluster = cluster::Cluster<Counter>;
 type Claim = crate::checker::Claim<Cluster>;
-type Explainer = fn(&Cluster, &GlobalState) -> String;
 pub(super) type GlobalState = cluster::State<Counter>;
 
 /// The keys of the counters that workloads use.
@@ -227,15 +226,13 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         let mut others = clients.iter().filter(|client| client.node != node);
         loses_data || others.any(|client| !client.calls.is_empty())
     };
-    for (node, (name, from, to, explain)) in (0..cluster.bounds.replicas).zip(NO_STALL) {
-        properties.push(
-            leads_to(name, from, to)
-                .stated("Every fetch at this node ends, so it cannot block later announcements.")
-                .explains(explain)
-                .id("CTR-L3")
-                .witness("converged_after_every_fault")
-                .when(fetches(node)),
-        );
+    let no_stall = [
+        no_stall_at::<0>("no_stall_at_a", fairness),
+        no_stall_at::<1>("no_stall_at_b", fairness),
+        no_stall_at::<2>("no_stall_at_c", fairness),
+    ];
+    for (node, property) in (0..cluster.bounds.replicas).zip(no_stall) {
+        properties.push(property.when(fetches(node)));
     }
     properties.extend(crashes_reached(
         cluster,
@@ -245,28 +242,20 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     properties
 }
 
-/// The name, trigger, goal and explanation of the liveness property "every fetch ends", for each node. It is per node,
-/// because two nodes that alternately fetch an unavailable block are not stalled.
-const NO_STALL: [(&str, Predicate<Cluster>, Predicate<Cluster>, Explainer); 3] = [
-    (
-        "no_stall_at_a",
-        fetching_at::<0>,
-        free_at::<0>,
-        stall_at::<0>,
-    ),
-    (
-        "no_stall_at_b",
-        fetching_at::<1>,
-        free_at::<1>,
-        stall_at::<1>,
-    ),
-    (
-        "no_stall_at_c",
-        fetching_at::<2>,
-        free_at::<2>,
-        stall_at::<2>,
-    ),
-];
+/// Returns the liveness property "every fetch ends" for one node. It is per node, because two nodes that alternately
+/// fetch an unavailable block are not stalled.
+fn no_stall_at<const NODE: usize>(name: &'static str, fairness: Fairness) -> Stated<Cluster> {
+    Claim::leads_to(
+        name,
+        |_, state| fetching(state, NODE).is_some(),
+        |_, state| fetching(state, NODE).is_none(),
+        fairness,
+    )
+    .stated("Every fetch at this node ends, so it cannot block later announcements.")
+    .explains(|_, state| stalled_fetch(state, NODE).unwrap_or_default())
+    .id("CTR-L3")
+    .witness("converged_after_every_fault")
+}
 
 /// The `sometimes` properties that show that each crash point is reached.
 const CRASHED: &[Crashed<Counter>] = crashed!(
@@ -473,26 +462,17 @@ impl Replicated for Counter {
     }
 }
 
-fn fetching_at<const NODE: usize>(_: &Cluster, state: &GlobalState) -> bool {
-    let machine = state.machine(NODE);
-    machine.is_some_and(|machine| machine.store().fetching().is_some())
+/// Returns the block that a node is fetching.
+fn fetching(state: &GlobalState, node: usize) -> Option<SmallAddress> {
+    state.machine(node)?.store().fetching()
 }
 
-fn free_at<const NODE: usize>(cluster: &Cluster, state: &GlobalState) -> bool {
-    !fetching_at::<NODE>(cluster, state)
-}
-
-fn stall_at<const NODE: usize>(_: &Cluster, state: &GlobalState) -> String {
-    let block = state
-        .machine(NODE)
-        .and_then(|machine| machine.store().fetching());
-    let cause = block.map(|block| {
-        format!(
-            "{} keeps fetching the block {block:?}, so it never handles another announcement",
-            node_name(NODE)
-        )
-    });
-    cause.unwrap_or_default()
+fn stalled_fetch(state: &GlobalState, node: usize) -> Option<String> {
+    let block = fetching(state, node)?;
+    Some(format!(
+        "{} keeps fetching the block {block:?}, so it never handles another announcement",
+        node_name(node)
+    ))
 }
 
 fn hole_known(cluster: &Cluster, state: &GlobalState) -> bool {

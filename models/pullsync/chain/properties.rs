@@ -1,13 +1,14 @@
 //! Properties of pullsync on a chain (spec 10).
 
+use concord_systems::map::SortedSet;
 use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{Disk, IntervalSet, Worker, WorkerState};
 
 use crate::checker::{Fairness, Stated};
 use crate::cluster::{self, letter};
-use crate::predicates::machines;
+use crate::predicates::{fairness_if, machines, workload};
 use crate::pullsync::display::ranges;
-use crate::violation::{braced, cause, holds};
+use crate::violation::{always, always_eventually, braced, holds, unbroken};
 
 use super::Forgery;
 use super::history::{is_indexed, runs, set_of, worker};
@@ -25,206 +26,132 @@ const FAIR: Fairness = Fairness {
     strong: &[],
 };
 
-/// Expands to the invariant that the history's flag of this name is never set.
-macro_rules! unbroken {
-    ($name:ident) => {
-        Claim::always(stringify!($name), |_, state| !state.ghost().broken.$name)
-    };
-}
+/// The witness of every property that declares no other.
+const DEFAULT_WITNESS: &str = "replicated_everywhere";
 
 /// Returns the properties that the chain's variants violate, and the witnesses that its bounds can reach.
 pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
-    let mut properties = promises(cluster);
+    let named = named_properties(cluster).into_iter();
+    let mut properties = Vec::from_iter(named.map(Stated::named_in_spec));
+    properties.extend(unnamed_invariants());
     let claimed = &cluster.protocol.claimed;
     properties.retain(|property| claimed.contains(&property.claim.name));
+    for property in &mut properties {
+        property.witness.get_or_insert(DEFAULT_WITNESS);
+    }
     properties.extend(witnesses(cluster));
     properties
 }
 
-fn promises(cluster: &Cluster) -> Vec<Stated<Cluster>> {
-    let fairness = match cluster.protocol.fair {
-        true => FAIR,
-        false => Fairness::default(),
-    };
+/// Returns the properties that the specification names.
+fn named_properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
+    let fairness = fairness_if(cluster.protocol.fair, FAIR);
     vec![
-        Claim::always("sealed_implies_present", sealed_implies_present)
-            .stated(
-                "If a puller has sealed (recorded as synced) a bin ID that the server had when it \
-                 made the offer, that chunk is in the puller's index, unless its stamp was \
-                 rejected or the puller deleted it.",
-            )
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("sealed_implies_present")),
-        unbroken!(topmost_backed)
-            .stated(
-                "An offer's highest bin ID (topmost) is within the requested range, and the offer \
-                 lists every chunk that the server has in that range up to this ID.",
-            )
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("topmost_backed")),
-        Claim::always("topmost_never_max", topmost_never_max)
-            .stated("The maximum bin ID, 2^64 - 1, is never sealed (recorded as synced).")
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("topmost_never_max")),
-        unbroken!(failed_exchange_seals_nothing)
-            .stated(
-                "A failed exchange leaves the interval set unchanged. An exchange that delivers \
-                 an invalid chunk also leaves the store unchanged.",
-            )
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("failed_exchange_seals_nothing")),
-        Claim::always("intervals_normal", intervals_normal)
+        always!("sealed_implies_present", sealed_implies_present).stated(
+            "If a puller has sealed (recorded as synced) a bin ID that the server had when it \
+             made the offer, that chunk is in the puller's index, unless its stamp was \
+             rejected or the puller deleted it.",
+        ),
+        unbroken!(topmost_backed).stated(
+            "An offer's highest bin ID (topmost) is within the requested range, and the offer \
+             lists every chunk that the server has in that range up to this ID.",
+        ),
+        always!("topmost_never_max", topmost_never_max)
+            .stated("The maximum bin ID, 2^64 - 1, is never sealed (recorded as synced)."),
+        unbroken!(failed_exchange_seals_nothing).stated(
+            "A failed exchange leaves the interval set unchanged. An exchange that delivers \
+             an invalid chunk also leaves the store unchanged.",
+        ),
+        always!("intervals_normal", intervals_normal)
             .stated(
                 "Every interval set has sorted, disjoint and merged ranges, and parsing its text \
                  encoding returns an equal set.",
             )
-            .named_in_spec()
-            .witness("sealed_out_of_order")
-            .explains_path(cause!("intervals_normal")),
+            .witness("sealed_out_of_order"),
         unbroken!(intervals_grow)
             .stated("Sealing a range never removes a bin ID from an interval set.")
-            .named_in_spec()
-            .witness("sealed_out_of_order")
-            .explains_path(cause!("intervals_grow")),
-        Claim::always("no_lost_seal", no_lost_seal)
+            .witness("sealed_out_of_order"),
+        always!("no_lost_seal", no_lost_seal)
             .stated(
                 "A bin ID that the historical or the live worker sealed stays sealed, in any \
                  order of their updates, until the interval set is reset or the store is lost.",
             )
-            .named_in_spec()
-            .witness("sealed_out_of_order")
-            .explains_path(cause!("no_lost_seal")),
-        unbroken!(stored_once)
-            .stated("No chunk appears twice in the pull index.")
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("stored_once")),
-        unbroken!(fetched_once)
-            .stated(
-                "No exchange requests a chunk twice, or a chunk that is already in the puller's \
-                 index.",
-            )
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("fetched_once")),
+            .witness("sealed_out_of_order"),
+        unbroken!(stored_once).stated("No chunk appears twice in the pull index."),
+        unbroken!(fetched_once).stated(
+            "No exchange requests a chunk twice, or a chunk that is already in the puller's \
+             index.",
+        ),
         unbroken!(wanted_subset_offered)
-            .stated("A want message selects only offered hashes, and never the all-zero hash.")
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("wanted_subset_offered")),
+            .stated("A want message selects only offered hashes, and never the all-zero hash."),
         unbroken!(deliveries_subset_wanted)
-            .stated("An exchange stores only chunks that the puller requested.")
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("deliveries_subset_wanted")),
-        unbroken!(only_valid_stored)
-            .stated("Every chunk that an exchange stores has valid content and a verifiable stamp.")
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("only_valid_stored")),
-        unbroken!(page_limit)
-            .stated(
-                "An offer has at most one page of hashes, in ascending order of bin ID and \
-                 without duplicates.",
-            )
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("page_limit")),
-        unbroken!(cursors_monotone)
-            .stated(
-                "A bin's cursor never decreases unless the store is lost, and never exceeds the \
-                 highest assigned bin ID.",
-            )
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("cursors_monotone")),
+            .stated("An exchange stores only chunks that the puller requested."),
+        unbroken!(only_valid_stored).stated(
+            "Every chunk that an exchange stores has valid content and a verifiable stamp.",
+        ),
+        unbroken!(page_limit).stated(
+            "An offer has at most one page of hashes, in ascending order of bin ID and \
+             without duplicates.",
+        ),
+        unbroken!(cursors_monotone).stated(
+            "A bin's cursor never decreases unless the store is lost, and never exceeds the \
+             highest assigned bin ID.",
+        ),
         unbroken!(binid_monotone)
-            .stated("Bin IDs are assigned consecutively, and are not reused after a deletion.")
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("binid_monotone")),
+            .stated("Bin IDs are assigned consecutively, and are not reused after a deletion."),
         unbroken!(cancel_scoped)
             .stated("A cancel message ends only the handlers that serve its sender.")
-            .named_in_spec()
-            .witness("handler_waits")
-            .explains_path(cause!("cancel_scoped")),
-        Claim::always("registry_exact", registry_exact)
+            .witness("handler_waits"),
+        always!("registry_exact", registry_exact)
             .stated(
                 "The server's registry contains a peer and request ID exactly while a handler \
                  runs for them.",
             )
-            .named_in_spec()
-            .witness("handler_waits")
-            .explains_path(cause!("registry_exact")),
-        Claim::leads_to("cancel_ends_server", orphaned, not_orphaned, fairness)
+            .witness("handler_waits"),
+        always_eventually!("cancel_ends_server", not_orphaned, fairness)
             .stated(
                 "If a puller abandons an exchange, the server's handler eventually ends, even if \
                  the cancel arrives before the request. Assumes that no cancel is lost.",
             )
-            .named_in_spec()
-            .witness("handler_waits")
-            .explains_path(cause!("cancel_ends_server")),
+            .witness("handler_waits"),
         unbroken!(no_leaked_handler)
             .stated("A cancel, a disconnect or a shutdown ends every affected request handler.")
-            .named_in_spec()
-            .witness("handler_waits")
-            .explains_path(cause!("no_leaked_handler")),
-        Claim::leads_to("hist_terminates", hist_runs, hist_rests, fairness)
-            .stated("Every running historical worker eventually stops.")
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("hist_terminates")),
-        Claim::leads_to("eventual_replication", unreplicated, replicated, fairness)
-            .stated(eventual_replication_statement(cluster.protocol.epochs))
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("eventual_replication")),
-        Claim::leads_to("chain_replication", unchained, chained, fairness)
-            .stated(
-                "Every chunk with a verifiable stamp at the first node eventually reaches the \
-                 last node. Assumes that all nodes stay neighbours, restart after a crash and are \
-                 not shut down, and that only the first node deletes chunks.",
-            )
-            .named_in_spec()
-            .witness("replicated_everywhere")
-            .explains_path(cause!("chain_replication")),
+            .witness("handler_waits"),
+        always_eventually!("hist_terminates", hist_rests, fairness)
+            .stated("Every running historical worker eventually stops."),
+        always_eventually!("eventual_replication", replicated, fairness)
+            .stated(eventual_replication_statement(cluster.protocol.epochs)),
+        always_eventually!("chain_replication", chained, fairness).stated(
+            "Every chunk with a verifiable stamp at the first node eventually reaches the \
+             last node. Assumes that all nodes stay neighbours, restart after a crash and are \
+             not shut down, and that only the first node deletes chunks.",
+        ),
+    ]
+}
+
+/// Returns the invariants that the specification implies but does not name.
+fn unnamed_invariants() -> Vec<Stated<Cluster>> {
+    vec![
         unbroken!(requests_missing_only)
             .stated("No request includes a bin ID that the puller has already sealed (spec 9.3).")
-            .witness("sealed_out_of_order")
-            .explains_path(cause!("requests_missing_only")),
-        unbroken!(requests_checked)
-            .stated(
-                "The server refuses a request for a nonexistent bin or an inverted range (spec \
-                 3.1).",
-            )
-            .witness("replicated_everywhere")
-            .explains_path(cause!("requests_checked")),
-        unbroken!(cancels_own_failures)
-            .stated(
-                "A puller sends a cancel only for a failed exchange whose request ID it has sent \
-                 (spec 7).",
-            )
-            .witness("replicated_everywhere")
-            .explains_path(cause!("cancels_own_failures")),
-        unbroken!(delivers_the_rest)
-            .stated(
-                "The server delivers every wanted chunk that it still has, even if others were \
-                 deleted since the offer (spec 8.1).",
-            )
-            .witness("replicated_everywhere")
-            .explains_path(cause!("delivers_the_rest")),
-        unbroken!(cursors_asked_anew)
-            .stated(
-                "When a dropped peer becomes a neighbour again, the puller fetches its cursors \
-                 again (spec 9.1).",
-            )
-            .witness("replicated_everywhere")
-            .explains_path(cause!("cursors_asked_anew")),
-        Claim::always("never_halts", |_, state| {
+            .witness("sealed_out_of_order"),
+        unbroken!(requests_checked).stated(
+            "The server refuses a request for a nonexistent bin or an inverted range (spec \
+             3.1).",
+        ),
+        unbroken!(cancels_own_failures).stated(
+            "A puller sends a cancel only for a failed exchange whose request ID it has sent \
+             (spec 7).",
+        ),
+        unbroken!(delivers_the_rest).stated(
+            "The server delivers every wanted chunk that it still has, even if others were \
+             deleted since the offer (spec 8.1).",
+        ),
+        unbroken!(cursors_asked_anew).stated(
+            "When a dropped peer becomes a neighbour again, the puller fetches its cursors \
+             again (spec 9.1).",
+        ),
+        always!("never_halts", |_, state| {
             state.machines().all(|(node, member)| {
                 holds!(
                     !member.core.node().halted(),
@@ -235,9 +162,7 @@ fn promises(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 )
             })
         })
-        .stated("No call or message of the workload halts a node.")
-        .witness("replicated_everywhere")
-        .explains_path(cause!("never_halts")),
+        .stated("No call or message of the workload halts a node."),
     ]
 }
 
@@ -261,10 +186,7 @@ fn eventual_replication_statement(has_epochs: bool) -> &'static str {
 
 fn witnesses(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let (chain, bounds) = (&cluster.protocol, &cluster.bounds);
-    let calls = |wanted: fn(&Call) -> bool| {
-        let mut calls = bounds.clients.iter().flat_map(|client| &client.calls);
-        calls.any(wanted)
-    };
+    let calls = |wanted: fn(&Call) -> bool| workload(cluster).any(wanted);
     let expires = calls(|call| matches!(call, Call::Expire(_)));
     let deletes = calls(|call| matches!(call, Call::Delete(_)));
     let cuts = bounds.faults.damages > 0 && chain.forgeries.contains(&Forgery::Cut);
@@ -311,12 +233,7 @@ fn witnesses(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         .stated("Replication completed after a cancel was lost.")
         .when(bounds.faults.losses > 0),
         Claim::sometimes("converged_after_deletion", |cluster, state| {
-            state
-                .ghost()
-                .deleted
-                .iter()
-                .any(|deleted| !deleted.is_empty())
-                && converged(cluster, state)
+            has_deleted(&state.ghost().deleted) && converged(cluster, state)
         })
         .stated("Replication of the remaining chunks completed after a server deleted a chunk.")
         .when(deletes),
@@ -364,14 +281,13 @@ fn witnesses(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             state.ghost().happened.rejected
         })
         .stated("A range was sealed although one of its chunks was rejected for its stamp.")
-        .when(chain.holds_inadmissible()),
+        .when(chain.held.iter().any(|(_, _, chunk)| !chunk.stamp)),
     ]
 }
 
-impl Chain {
-    fn holds_inadmissible(&self) -> bool {
-        self.held.iter().any(|(_, _, chunk)| !chunk.stamp)
-    }
+/// Returns whether any of these nodes has deleted a chunk.
+fn has_deleted(deleted: &[SortedSet<u8>]) -> bool {
+    deleted.iter().any(|chunks| !chunks.is_empty())
 }
 
 fn disks(state: &GlobalState) -> impl Iterator<Item = (usize, &Disk<Ids>)> {
@@ -491,10 +407,6 @@ fn not_orphaned(cluster: &Cluster, state: &GlobalState) -> bool {
     !orphaned(cluster, state)
 }
 
-fn hist_runs(cluster: &Cluster, state: &GlobalState) -> bool {
-    !hist_rests(cluster, state)
-}
-
 fn hist_rests(_: &Cluster, state: &GlobalState) -> bool {
     state.machines().all(|(node, member)| {
         holds!(
@@ -526,10 +438,6 @@ fn pairs(state: &GlobalState) -> Option<Vec<(usize, &Member, &Member)>> {
         }
     }
     Some(pairs)
-}
-
-fn unreplicated(cluster: &Cluster, state: &GlobalState) -> bool {
-    !replicated(cluster, state)
 }
 
 fn replicated(_: &Cluster, state: &GlobalState) -> bool {
@@ -573,21 +481,13 @@ fn holds_all(state: &GlobalState, node: usize, puller: &Member, server: &Member)
     })
 }
 
-fn unchained(cluster: &Cluster, state: &GlobalState) -> bool {
-    !chained(cluster, state)
-}
-
 fn chained(_: &Cluster, state: &GlobalState) -> bool {
     let Some(pairs) = pairs(state) else {
         return false;
     };
     let last = state.hosts.len() - 1;
     // Nothing is required of a chain with a disconnected link.
-    if pairs.len() < last
-        || state.ghost().deleted[1..]
-            .iter()
-            .any(|deleted| !deleted.is_empty())
-    {
+    if pairs.len() < last || has_deleted(&state.ghost().deleted[1..]) {
         return true;
     }
     let (_, _, first) = pairs[0];

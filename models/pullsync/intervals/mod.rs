@@ -14,7 +14,7 @@ use crate::check::{Check, Named, erased_model_with};
 use crate::checker::{self, Bounds, Checkable, Mark, MarkKind, Stated};
 use crate::pullsync::display::{number, range, ranges};
 use crate::registry::{Budget, Status, VariantOf};
-use crate::violation::{cause, holds, violates};
+use crate::violation::{always, holds, violates};
 
 use oracle::{Held, Spans};
 
@@ -419,16 +419,15 @@ fn correct(budget: Budget) -> Sets {
 
 fn properties(_: &Sets) -> Vec<Stated<Sets>> {
     vec![
-        Claim::always("intervals_normal", |_, process| {
+        always!("intervals_normal", |_, process| {
             process.sets.iter().all(is_normal)
         })
         .stated(
             "After every operation, a set's ranges are sorted, disjoint and merged, and parsing \
              its text encoding returns an equal set.",
         )
-        .witness("touching_joined")
-        .explains_path(cause!("intervals_normal")),
-        Claim::always("intervals_grow", |model, process| {
+        .witness("touching_joined"),
+        always!("intervals_grow", |model, process| {
             let mut sets = process.sets.iter().zip(process.held);
             !process.seen.reported && sets.all(|(set, held)| model.has_all(set, held))
         })
@@ -436,9 +435,8 @@ fn properties(_: &Sets) -> Vec<Stated<Sets>> {
             "No addition, merge or failed parse removes a number, and `next` never reports a \
              number in the set as missing.",
         )
-        .witness("inverted_refused")
-        .explains_path(cause!("intervals_grow")),
-        Claim::always("intervals_exact", |model, process| {
+        .witness("inverted_refused"),
+        always!("intervals_exact", |model, process| {
             let mut sets = process.sets.iter().zip(process.held);
             !process.seen.wrong && sets.all(|(set, held)| model.is_exact(set, held))
         })
@@ -446,8 +444,7 @@ fn properties(_: &Sets) -> Vec<Stated<Sets>> {
             "A set contains exactly the numbers added since it was last replaced, and all queries \
              agree with these contents. Only inverted ranges and malformed texts are refused.",
         )
-        .witness("full_to_the_end")
-        .explains_path(cause!("intervals_exact")),
+        .witness("full_to_the_end"),
         Claim::sometimes("touching_joined", |_, process| process.seen.joined)
             .stated("Two adjacent ranges were merged."),
         Claim::sometimes("inverted_refused", |_, process| process.seen.refused)

@@ -4,7 +4,7 @@ use concord_systems::pullsync::{Storage as _, Strategies, wire};
 
 use crate::checker::{Fairness, Stated};
 use crate::registry::{Budget, Status, VariantOf};
-use crate::violation::{braced, cause, holds};
+use crate::violation::{always, braced, holds, leads_to};
 
 use super::{Stage, State, Stream, display};
 
@@ -12,21 +12,19 @@ type Claim = crate::checker::Claim<Stream>;
 
 pub(super) fn properties(_: &Stream) -> Vec<Stated<Stream>> {
     vec![
-        Claim::always("written_is_read", |_, state| !state.seen.misread)
+        always!("written_is_read", |_, state| !state.seen.misread)
             .stated(
                 "Every frame that one side writes is decoded by the other side as the same \
                  message, however its bytes are split.",
             )
-            .witness("frames_together")
-            .explains_path(cause!("written_is_read")),
-        Claim::always("cut_is_an_error", |_, state| !state.seen.clean_cut)
+            .witness("frames_together"),
+        always!("cut_is_an_error", |_, state| !state.seen.clean_cut)
             .stated(
                 "A stream that ends in the middle of a frame is never reported as a clean end of \
                  stream.",
             )
-            .witness("frame_cut")
-            .explains_path(cause!("cut_is_an_error")),
-        Claim::always("stored_is_what_was_sent", |model, state| {
+            .witness("frame_cut"),
+        always!("stored_is_what_was_sent", |model, state| {
             holds!(
                 is_subset(state) && (!succeeded(state) || is_whole(state)),
                 "the puller ({}) has {}, but the server has {}",
@@ -39,15 +37,13 @@ pub(super) fn properties(_: &Stream) -> Vec<Stated<Stream>> {
             "Every chunk that the puller stores is byte-identical to the server's. After a \
              successful exchange, the puller has the whole page.",
         )
-        .witness("partial_batch")
-        .explains_path(cause!("stored_is_what_was_sent")),
-        Claim::leads_to("exchange_ends", has_begun, has_ended, Fairness::default())
+        .witness("partial_batch"),
+        leads_to!("exchange_ends", has_begun, has_ended, Fairness::default())
             .stated(
                 "Once a request is sent and all uploads are made, both sides eventually finish, \
                  however the bytes are split and the two directions interleave.",
             )
-            .witness("early_want_answered")
-            .explains_path(cause!("exchange_ends")),
+            .witness("early_want_answered"),
         Claim::sometimes("frames_together", |_, state| state.seen.together)
             .stated("One read completed two frames."),
         Claim::sometimes("frame_in_pieces", |_, state| {
