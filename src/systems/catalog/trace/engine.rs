@@ -2,125 +2,81 @@
 
 use bytes::Bytes;
 use serde_json::{Value, json};
-use smol_str::SmolStr;
 
-use crate::catalog::Route;
 use crate::catalog::strategy::Level;
-use crate::replay::{Args, Flaw};
+use crate::replay::Args;
 
-use super::StepResult;
 use super::json::{self, bytes, nullable_bytes, read_routes};
-use super::node::{self, Node, Plan, Read, plan};
-
-/// A trace operation on a node's engine.
-#[derive(Debug)]
-pub(super) enum Call {
-    UpdateRoute {
-        start: Bytes,
-        end: Option<Bytes>,
-        group: u64,
-    },
-    GetRoute(Bytes),
-    Intersecting {
-        start: Bytes,
-        end: Option<Bytes>,
-    },
-    Stats,
-    NextTimestamp,
-    Version,
-    ApplySnapshot {
-        version: u64,
-        routes: Vec<Route>,
-    },
-    RecordAccess(Bytes),
-    BeginAccess {
-        plan: SmolStr,
-        key: Bytes,
-    },
-    FinishAccess(SmolStr),
-}
+use super::node::{Plan, Read, call, plan};
 
 /// Returns the argument parser for `op`, if it is an engine operation at this feature level.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     Some(match (op, level) {
         ("update_route", _) => |of, _| {
-            call(Call::UpdateRoute {
-                start: of.read("start", bytes)?,
-                end: of.read("end", nullable_bytes)?,
-                group: of.read("group_id", Args::u64)?,
+            let start = of.read("start", bytes)?;
+            let end = of.read("end", nullable_bytes)?;
+            let group = of.read("group_id", Args::u64)?;
+            call(move |node, _, _| {
+                node.engine.update_route(start, end, group);
+                Ok(Value::Null)
             })
         },
-        ("get_route", _) => |of, _| call(Call::GetRoute(of.read("key", bytes)?)),
+        ("get_route", _) => |of, _| {
+            let key = of.read("key", bytes)?;
+            call(move |node, _, _| {
+                let route = node.engine.lookup(&key);
+                Ok(route.map_or(Value::Null, json::engine_route))
+            })
+        },
         ("intersecting_routes", _) => |of, _| {
-            call(Call::Intersecting {
-                start: of.read("start", bytes)?,
-                end: of.read("end", nullable_bytes)?,
+            let start = of.read("start", bytes)?;
+            let end = of.read("end", nullable_bytes)?;
+            call(move |node, _, _| {
+                let routes = node.engine.intersecting(&start, end.as_deref());
+                Ok(json::engine_routes(routes))
             })
         },
-        ("stats", _) => |_, _| call(Call::Stats),
-        ("next_timestamp", _) => |_, _| call(Call::NextTimestamp),
-        ("engine_version", _) => |_, _| call(Call::Version),
+        ("stats", _) => |_, _| call(|node, _, _| Ok(json::engine_routes(node.engine.routes()))),
+        ("next_timestamp", _) => |_, _| call(|node, _, _| Ok(node.engine.next_timestamp().into())),
+        ("engine_version", _) => |_, _| call(|node, _, _| Ok(node.engine.version().into())),
         ("apply_snapshot", _) => |of, level| {
             let version = of.read("version", Args::u64)?;
             let routes = read_routes(of, level)?;
-            call(Call::ApplySnapshot { version, routes })
+            call(move |node, _, _| {
+                node.engine.apply_snapshot(version, &routes)?;
+                Ok(Value::Null)
+            })
         },
-        ("record_access", Level::One) => |of, _| call(Call::RecordAccess(of.read("key", bytes)?)),
+        ("record_access", Level::One) => |of, _| {
+            let key = of.read("key", bytes)?;
+            call(move |node, _, _| {
+                node.engine.record_access(&key);
+                Ok(Value::Null)
+            })
+        },
         ("access_begin", Level::One) => |of, _| {
-            let (plan, key) = (plan(of)?, of.read("key", bytes)?);
-            call(Call::BeginAccess { plan, key })
-        },
-        ("access_finish", Level::One) => |of, _| call(Call::FinishAccess(plan(of)?)),
-        _ => return None,
-    })
-}
-
-fn call(call: Call) -> Result<node::Call, Flaw> {
-    Ok(node::Call::Engine(call))
-}
-
-impl Node {
-    pub(super) fn engine(&mut self, call: Call) -> StepResult {
-        let engine = &mut self.engine;
-        Ok(match call {
-            Call::UpdateRoute { start, end, group } => {
-                engine.update_route(start, end, group);
-                Value::Null
-            }
-            Call::GetRoute(key) => {
-                let route = engine.lookup(&key);
-                route.map_or(Value::Null, json::engine_route)
-            }
-            Call::Intersecting { start, end } => {
-                json::engine_routes(engine.intersecting(&start, end.as_deref()))
-            }
-            Call::Stats => json::engine_routes(engine.routes()),
-            Call::NextTimestamp => engine.next_timestamp().into(),
-            Call::Version => engine.version().into(),
-            Call::ApplySnapshot { version, routes } => {
-                engine.apply_snapshot(version, &routes)?;
-                Value::Null
-            }
-            Call::RecordAccess(key) => {
-                engine.record_access(&key);
-                Value::Null
-            }
-            Call::BeginAccess { plan, key } => {
-                let Some(access) = engine.access_begin(&key) else {
+            let name = plan(of)?;
+            let key = of.read("key", bytes)?;
+            call(move |node, _, _| {
+                let Some(access) = node.engine.access_begin(&key) else {
                     return Ok(Value::Null);
                 };
                 if access.hot {
-                    self.keep(plan, Plan::Access(key));
+                    node.keep(name, Plan::Access(key));
                 }
-                json!({"hot": access.hot, "load": access.load})
-            }
-            Call::FinishAccess(plan) => {
-                let key = self.take(plan, Plan::access)?;
-                self.engine.access_finish(&key);
-                Value::Null
-            }
-        })
-    }
+                Ok(json!({"hot": access.hot, "load": access.load}))
+            })
+        },
+        ("access_finish", Level::One) => |of, _| {
+            let name = plan(of)?;
+            call(move |node, _, _| {
+                let key = node.take(name, Plan::access)?;
+                node.engine.access_finish(&key);
+                Ok(Value::Null)
+            })
+        },
+        _ => return None,
+    })
 }
 
 impl Plan {

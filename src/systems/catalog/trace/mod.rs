@@ -47,7 +47,6 @@ struct TraceConfig {
 }
 
 /// One step of a trace.
-#[derive(Debug)]
 enum Step {
     /// An operation that encodes or decodes a key or record, and needs no node or store (spec 15.2).
     Codec(codec::Call),
@@ -162,7 +161,7 @@ impl Interpreter for Replay {
         } = self;
         let told = match step {
             Step::Codec(call) => call.perform(settings),
-            Step::Store(call) => shared.call(call),
+            Step::Store(call) => call(shared),
             Step::Node { node, call } => nodes.call(node, call, shared, settings),
         };
         Ok(match told {

@@ -39,15 +39,14 @@ pub(super) enum Plan {
 }
 
 /// A trace operation that runs on one node.
-#[derive(Debug)]
 pub(super) enum Call {
     Start { default_route: bool, threshold: u64 },
     Crash,
-    Durable(durable::Call),
-    Engine(engine::Call),
-    Watcher(watcher::Call),
-    Deltas(deltas::Call),
+    WhileUp(Operation),
 }
+
+/// An operation on a running node, which has captured its parsed arguments.
+type Operation = Box<dyn FnOnce(&mut Node, &mut Shared, &Settings) -> StepResult>;
 
 /// A parser for the arguments of one node operation, except the argument `node`.
 pub(super) type Read = fn(&mut Fields<'_, '_>, Level) -> Result<Call, Flaw>;
@@ -73,6 +72,13 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
             return read.or_else(|| deltas::reader(op, level));
         }
     })
+}
+
+/// Defers an operation on a running node until its step is replayed.
+pub(super) fn call(
+    operation: impl FnOnce(&mut Node, &mut Shared, &Settings) -> StepResult + 'static,
+) -> Result<Call, Flaw> {
+    Ok(Call::WhileUp(Box::new(operation)))
 }
 
 /// Reads the argument `plan`, which names a half-finished operation.
@@ -113,10 +119,7 @@ impl Nodes {
                 *place = None;
                 Ok(Value::Null)
             }
-            (Call::Durable(call), Some(node)) => node.durable(call, shared, settings),
-            (Call::Engine(call), Some(node)) => node.engine(call),
-            (Call::Watcher(call), Some(node)) => node.watch(call, shared, settings),
-            (Call::Deltas(call), Some(node)) => node.deltas(call, shared, settings),
+            (Call::WhileUp(operation), Some(node)) => operation(node, shared, settings),
         }
     }
 }

@@ -24,49 +24,11 @@ pub(super) struct Shared {
     faults: u64,
 }
 
-/// A trace operation on the store.
-#[derive(Debug)]
-pub(super) enum Call {
-    Put {
-        key: Bytes,
-        value: Bytes,
-        commit_ts: u64,
-        expire_at: u64,
-    },
-    Delete {
-        key: Bytes,
-        commit_ts: u64,
-    },
-    Get {
-        key: Bytes,
-        ts: u64,
-    },
-    Exists {
-        key: Bytes,
-        ts: u64,
-    },
-    Scan(Scan),
-    ReverseScan(Scan),
-    LatestCommitTs(Bytes),
-    LastCommitTs,
-    MinRetainedTs,
-    SetMinRetainedTs(u64),
-    Compact {
-        min_ts: u64,
-    },
-    Apply {
-        mutations: Vec<Mutation>,
-        start_ts: u64,
-        commit_ts: u64,
-    },
-    Checkpoint(SmolStr),
-    Rollback(SmolStr),
-    FailVersionReads(u64),
-}
+/// A trace operation on the store, which has captured its parsed arguments.
+pub(super) type Call = Box<dyn FnOnce(&mut Shared) -> StepResult>;
 
 /// The arguments of a scan.
-#[derive(Debug)]
-pub(super) struct Scan {
+struct Scan {
     start: Option<Bytes>,
     end: Option<Bytes>,
     limit: i64,
@@ -80,50 +42,107 @@ type Read = fn(&mut Fields<'_, '_>) -> Result<Call, Flaw>;
 pub(super) fn reader(op: &str) -> Option<Read> {
     Some(match op {
         "put_at" => |of| {
-            Ok(Call::Put {
-                key: of.read("key", bytes)?,
-                value: of.read("value", bytes)?,
-                commit_ts: of.read("commit_ts", Args::u64)?,
-                expire_at: of.read("expire_at", Args::u64)?,
+            let key = of.read("key", bytes)?;
+            let value = of.read("value", bytes)?;
+            let commit_ts = of.read("commit_ts", Args::u64)?;
+            let expire_at = of.read("expire_at", Args::u64)?;
+            call(move |shared| {
+                shared.store.put_at(key, value, commit_ts, expire_at)?;
+                Ok(Value::Null)
             })
         },
         "delete_at" => |of| {
             let key = of.read("key", bytes)?;
             let commit_ts = of.read("commit_ts", Args::u64)?;
-            Ok(Call::Delete { key, commit_ts })
+            call(move |shared| {
+                shared.store.delete_at(key, commit_ts)?;
+                Ok(Value::Null)
+            })
         },
         "get_at" => |of| {
-            let (key, ts) = (of.read("key", bytes)?, of.read("ts", Args::u64)?);
-            Ok(Call::Get { key, ts })
+            let key = of.read("key", bytes)?;
+            let ts = of.read("ts", Args::u64)?;
+            call(move |shared| Ok(hex(shared.store.get_at(&key, ts)?)))
         },
         "exists_at" => |of| {
-            let (key, ts) = (of.read("key", bytes)?, of.read("ts", Args::u64)?);
-            Ok(Call::Exists { key, ts })
+            let key = of.read("key", bytes)?;
+            let ts = of.read("ts", Args::u64)?;
+            call(move |shared| Ok(shared.store.exists_at(&key, ts)?.into()))
         },
-        "scan_at" => |of| Scan::read(of).map(Call::Scan),
-        "reverse_scan_at" => |of| Scan::read(of).map(Call::ReverseScan),
-        "latest_commit_ts" => |of| of.read("key", bytes).map(Call::LatestCommitTs),
-        "last_commit_ts" => |_| Ok(Call::LastCommitTs),
-        "min_retained_ts" => |_| Ok(Call::MinRetainedTs),
-        "set_min_retained_ts" => |of| of.read("ts", Args::u64).map(Call::SetMinRetainedTs),
+        "scan_at" => |of| {
+            let scan = Scan::read(of)?;
+            call(move |Shared { store, .. }| {
+                let found = store.scan_at(scan.range(), scan.limit(), scan.ts)?;
+                Ok(pairs(&found))
+            })
+        },
+        "reverse_scan_at" => |of| {
+            let scan = Scan::read(of)?;
+            call(move |Shared { store, .. }| {
+                let found = store.reverse_scan_at(scan.range(), scan.limit(), scan.ts)?;
+                Ok(pairs(&found))
+            })
+        },
+        "latest_commit_ts" => |of| {
+            let key = of.read("key", bytes)?;
+            call(move |shared| Ok(json!(shared.store.latest_commit_ts(&key)?)))
+        },
+        "last_commit_ts" => |_| call(|shared| Ok(shared.store.last_commit_ts()?.into())),
+        "min_retained_ts" => |_| call(|shared| Ok(shared.store.min_retained_ts()?.into())),
+        "set_min_retained_ts" => |of| {
+            let ts = of.read("ts", Args::u64)?;
+            call(move |shared| {
+                shared.store.set_min_retained_ts(ts)?;
+                Ok(Value::Null)
+            })
+        },
         "compact" => |of| {
             let min_ts = of.read("min_ts", Args::u64)?;
-            Ok(Call::Compact { min_ts })
+            call(move |shared| {
+                shared.store.compact(min_ts)?;
+                Ok(Value::Null)
+            })
         },
         "apply_mutations" => |of| {
             let mutations = of.read("mutations", Args::objects)?.into_iter();
             let mutations = mutations.map(|mutation| mutation.exactly(read_mutation));
-            Ok(Call::Apply {
-                mutations: mutations.collect::<Result<_, Flaw>>()?,
-                start_ts: of.read("start_ts", Args::u64)?,
-                commit_ts: of.read("commit_ts", Args::u64)?,
+            let mutations = mutations.collect::<Result<Vec<_>, Flaw>>()?;
+            let start_ts = of.read("start_ts", Args::u64)?;
+            let commit_at = CommitAt::Exactly(of.read("commit_ts", Args::u64)?);
+            call(move |shared| {
+                shared.store.apply(&mutations, start_ts, commit_at)?;
+                Ok(Value::Null)
             })
         },
-        "store_checkpoint" => |of| Ok(Call::Checkpoint(of.read("name", Args::string)?.into())),
-        "store_rollback" => |of| Ok(Call::Rollback(of.read("name", Args::string)?.into())),
-        "fail_version_reads" => |of| of.read("count", count).map(Call::FailVersionReads),
+        "store_checkpoint" => |of| {
+            let name = SmolStr::new(of.read("name", Args::string)?);
+            call(move |shared| {
+                shared.checkpoints.insert(name, shared.store.checkpoint()?);
+                Ok(Value::Null)
+            })
+        },
+        "store_rollback" => |of| {
+            let name = SmolStr::new(of.read("name", Args::string)?);
+            call(move |shared| {
+                let checkpoint = shared.checkpoints.get(&name).ok_or(UNKNOWN_CHECKPOINT)?;
+                shared.store.rollback(checkpoint)?;
+                Ok(Value::Null)
+            })
+        },
+        "fail_version_reads" => |of| {
+            let count = of.read("count", count)?;
+            call(move |shared| {
+                shared.faults = count;
+                Ok(Value::Null)
+            })
+        },
         _ => return None,
     })
+}
+
+/// Defers an operation until its step is replayed.
+fn call(operation: impl FnOnce(&mut Shared) -> StepResult + 'static) -> Result<Call, Flaw> {
+    Ok(Box::new(operation))
 }
 
 fn read_mutation(of: &mut Fields<'_, '_>) -> Result<Mutation, Flaw> {
@@ -182,52 +201,6 @@ impl Shared {
                 Err(INJECTED_FAULT)
             }
         }
-    }
-
-    pub(super) fn call(&mut self, call: Call) -> StepResult {
-        let store = &mut self.store;
-        match call {
-            Call::Put {
-                key,
-                value,
-                commit_ts,
-                expire_at,
-            } => store.put_at(key, value, commit_ts, expire_at)?,
-            Call::Delete { key, commit_ts } => store.delete_at(key, commit_ts)?,
-            Call::Get { key, ts } => return Ok(hex(store.get_at(&key, ts)?)),
-            Call::Exists { key, ts } => return Ok(store.exists_at(&key, ts)?.into()),
-            Call::Scan(scan) => {
-                return Ok(pairs(&store.scan_at(
-                    scan.range(),
-                    scan.limit(),
-                    scan.ts,
-                )?));
-            }
-            Call::ReverseScan(scan) => {
-                let found = store.reverse_scan_at(scan.range(), scan.limit(), scan.ts)?;
-                return Ok(pairs(&found));
-            }
-            Call::LatestCommitTs(key) => return Ok(json!(store.latest_commit_ts(&key)?)),
-            Call::LastCommitTs => return Ok(store.last_commit_ts()?.into()),
-            Call::MinRetainedTs => return Ok(store.min_retained_ts()?.into()),
-            Call::SetMinRetainedTs(ts) => store.set_min_retained_ts(ts)?,
-            Call::Compact { min_ts } => store.compact(min_ts)?,
-            Call::Apply {
-                mutations,
-                start_ts,
-                commit_ts,
-            } => drop(store.apply(&mutations, start_ts, CommitAt::Exactly(commit_ts))?),
-            Call::Checkpoint(name) => {
-                let checkpoint = store.checkpoint()?;
-                self.checkpoints.insert(name, checkpoint);
-            }
-            Call::Rollback(name) => {
-                let checkpoint = self.checkpoints.get(&name).ok_or(UNKNOWN_CHECKPOINT)?;
-                store.rollback(checkpoint)?;
-            }
-            Call::FailVersionReads(count) => self.faults = count,
-        }
-        Ok(Value::Null)
     }
 }
 
