@@ -54,7 +54,6 @@ struct Settings {
 }
 
 /// One step of a trace.
-#[derive(Debug)]
 enum Step {
     Codec(Codec),
     Value(value::Call),
@@ -90,7 +89,7 @@ impl Vocabulary for StepParser {
             "get_cursors" => {
                 names.node(args, "node")?;
                 let node = names.node(args, "server")?;
-                let call = Call::Store(store::Call::Cursors);
+                let call = Box::new(store::cursors);
                 return Ok(Step::Node { node, call });
             }
             "sync_interval" => return ExchangeCall::read(args, names).map(Step::Exchange),
@@ -99,7 +98,7 @@ impl Vocabulary for StepParser {
         if let Some(codec) = Codec::read(op, args)? {
             return Ok(Step::Codec(codec));
         }
-        if let Some(call) = value::Call::read(op, args, names)? {
+        if let Some(call) = value::read(op, args, names)? {
             return Ok(Step::Value(call));
         }
         let read = reader(op).ok_or_else(|| Args::unknown_op(op))?;
@@ -142,13 +141,13 @@ impl Interpreter for Replay {
     fn perform(&mut self, step: Step) -> Result<Answer, Flaw> {
         match step {
             Step::Codec(codec) => Ok(codec.perform()),
-            Step::Value(call) => self.values.call(call),
+            Step::Value(call) => call(&mut self.values),
             Step::NewNode { overlay, batches } => {
                 let node = Replica::new(overlay, batches, self.settings);
                 self.nodes.push(node);
                 Ok(Answer::Returns(Value::Null))
             }
-            Step::Node { node, call } => self.nodes[node].call(call),
+            Step::Node { node, call } => call(&mut self.nodes[node]),
             Step::Exchange(exchange) => exchange.perform(&mut self.nodes),
         }
     }

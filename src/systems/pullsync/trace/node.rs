@@ -16,7 +16,6 @@ use super::Settings;
 use super::code;
 use super::names::NodeNames;
 use super::serve::Handlers;
-use super::{epoch, pull, serve, session, store};
 
 /// The strategies that replay uses as the reference.
 pub(super) const HOW: &Strategies = &Strategies::CORRECT;
@@ -37,18 +36,18 @@ pub(super) struct Replica {
     pub(super) sessions: BTreeMap<SmolStr, Option<Exchange<Real>>>,
 }
 
-/// A trace operation on one node.
-#[derive(Debug)]
-pub(super) enum Call {
-    Store(store::Call),
-    Epoch(epoch::Call),
-    Serve(serve::Call),
-    Session(session::Call),
-    Pull(pull::Call),
-}
+/// A trace operation on one node, which has captured its parsed arguments.
+pub(super) type Call = Box<dyn FnOnce(&mut Replica) -> Result<Answer, Flaw>>;
 
 /// A parser for an operation's arguments, except `node`.
 pub(super) type Read = fn(&Args<'_>, &mut NodeNames) -> Result<Call, Flaw>;
+
+/// Defers an operation until its step is replayed.
+pub(super) fn call(
+    operation: impl FnOnce(&mut Replica) -> Result<Answer, Flaw> + 'static,
+) -> Result<Call, Flaw> {
+    Ok(Box::new(operation))
+}
 
 impl Replica {
     /// Creates a node with an empty store.
@@ -68,16 +67,6 @@ impl Replica {
             puller: Puller::with_bins(bins),
             handlers: Handlers::default(),
             sessions: BTreeMap::new(),
-        }
-    }
-
-    pub(super) fn call(&mut self, call: Call) -> Result<Answer, Flaw> {
-        match call {
-            Call::Store(call) => self.store(call),
-            Call::Epoch(call) => self.epoch(call),
-            Call::Serve(call) => self.serve(call),
-            Call::Session(call) => self.session(call),
-            Call::Pull(call) => self.pull(call),
         }
     }
 

@@ -14,30 +14,11 @@ use crate::replay::{Answer, Flaw};
 use super::code;
 use super::json::{self, address, bytes};
 use super::names::{not_created, out_of_turn};
-use super::node::{self, Read, Replica};
+use super::node::{Read, Replica, call};
 use super::store::{self, Range};
 
-/// A trace operation on the server.
-#[derive(Debug)]
-pub(super) enum Call {
-    Open {
-        peer: Address,
-        ruid: u32,
-        handler: SmolStr,
-    },
-    Handle(SmolStr, Step),
-    Cancel {
-        peer: Address,
-        ruid: u32,
-    },
-    Handlers,
-    PeerGone(Address),
-    Close,
-}
-
 /// The next input of a handler.
-#[derive(Debug)]
-pub(super) enum Step {
+enum Step {
     Range(Range),
     Poll { idle: bool },
     Want { bit_vector: Bytes },
@@ -64,42 +45,52 @@ enum HandlerStatus {
 pub(super) fn reader(op: &str) -> Option<Read> {
     Some(match op {
         "serve_open" => |args, names| {
-            call(Call::Open {
-                peer: address(args, "peer")?,
-                ruid: json::ruid(args)?,
-                handler: names.new_handler(args)?,
-            })
+            let peer = address(args, "peer")?;
+            let ruid = json::ruid(args)?;
+            let handler = names.new_handler(args)?;
+            call(move |node| node.open_handler(peer, ruid, handler))
         },
         "serve_range" => |args, names| {
             let handler = names.handler(args)?;
             let range = Range::read(args)?;
-            call(Call::Handle(handler, Step::Range(range)))
+            call(move |node| node.handle(&handler, Step::Range(range)))
         },
         "serve_poll" => |args, names| {
             let handler = names.handler(args)?;
             let idle = args.bool("idle")?;
-            call(Call::Handle(handler, Step::Poll { idle }))
+            call(move |node| node.handle(&handler, Step::Poll { idle }))
         },
         "serve_want" => |args, names| {
             let handler = names.handler(args)?;
             let bit_vector = bytes(args, "bit_vector")?;
-            call(Call::Handle(handler, Step::Want { bit_vector }))
+            call(move |node| node.handle(&handler, Step::Want { bit_vector }))
         },
         "cancel" => |args, _| {
-            call(Call::Cancel {
-                peer: address(args, "peer")?,
-                ruid: json::ruid(args)?,
+            let peer = address(args, "peer")?;
+            let ruid = json::ruid(args)?;
+            call(move |node| {
+                let ended = node.server.cancel(peer, ruid);
+                let canceled = ended.canceled.and_then(|stream| node.settle(stream));
+                let result = json!({"canceled": canceled, "pending": ended.pending});
+                Ok(Answer::Returns(result))
             })
         },
-        "handlers" => |_, _| call(Call::Handlers),
-        "peer_gone" => |args, _| call(Call::PeerGone(address(args, "peer")?)),
-        "node_close" => |_, _| call(Call::Close),
+        "handlers" => |_, _| call(|node| Ok(Answer::Returns(node.registered()))),
+        "peer_gone" => |args, _| {
+            let peer = address(args, "peer")?;
+            call(move |node| {
+                let canceled = node.server.peer_gone(peer);
+                Ok(node.settle_all(canceled))
+            })
+        },
+        "node_close" => |_, _| {
+            call(|node| {
+                let canceled = node.server.close();
+                Ok(node.settle_all(canceled))
+            })
+        },
         _ => return None,
     })
-}
-
-fn call(call: Call) -> Result<node::Call, Flaw> {
-    Ok(node::Call::Serve(call))
 }
 
 impl Handlers {
@@ -119,40 +110,18 @@ impl Handlers {
 }
 
 impl Replica {
-    pub(super) fn serve(&mut self, call: Call) -> Result<Answer, Flaw> {
-        Ok(match call {
-            Call::Open {
-                peer,
-                ruid,
-                handler,
-            } => {
-                let stream = self.handlers.new_stream();
-                match self.server.open(stream, peer, ruid) {
-                    Ok(Opened { canceled, replaced }) => {
-                        self.handlers.name(stream, handler);
-                        self.settle(stream);
-                        let replaced = replaced.and_then(|stream| self.settle(stream));
-                        Answer::Returns(json!({"canceled": canceled, "replaced": replaced}))
-                    }
-                    Err(error) => code::handler(error)?,
-                }
+    fn open_handler(&mut self, peer: Address, ruid: u32, name: SmolStr) -> Result<Answer, Flaw> {
+        let stream = self.handlers.new_stream();
+        match self.server.open(stream, peer, ruid) {
+            Ok(Opened { canceled, replaced }) => {
+                self.handlers.name(stream, name);
+                self.settle(stream);
+                let replaced = replaced.and_then(|stream| self.settle(stream));
+                let result = json!({"canceled": canceled, "replaced": replaced});
+                Ok(Answer::Returns(result))
             }
-            Call::Handle(handler, step) => self.handle(&handler, step)?,
-            Call::Cancel { peer, ruid } => {
-                let ended = self.server.cancel(peer, ruid);
-                let canceled = ended.canceled.and_then(|stream| self.settle(stream));
-                Answer::Returns(json!({"canceled": canceled, "pending": ended.pending}))
-            }
-            Call::Handlers => Answer::Returns(self.registered()),
-            Call::PeerGone(peer) => {
-                let canceled = self.server.peer_gone(peer);
-                self.settle_all(canceled)
-            }
-            Call::Close => {
-                let canceled = self.server.close();
-                self.settle_all(canceled)
-            }
-        })
+            Err(error) => code::handler(error),
+        }
     }
 
     fn handle(&mut self, name: &SmolStr, step: Step) -> Result<Answer, Flaw> {

@@ -1,6 +1,6 @@
 //! Trace operations on the puller's side of an exchange, frame by frame (spec 12.7).
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 use serde_json::{Value, json};
 use smol_str::SmolStr;
 
@@ -16,31 +16,7 @@ use super::code;
 use super::codec::read_frame;
 use super::json::{self, address, bytes, hex};
 use super::names::{not_created, out_of_turn};
-use super::node::{self, HOW, Read, Replica};
-
-/// A trace operation on a session: the puller's side of one exchange.
-#[derive(Debug)]
-pub(super) enum Call {
-    Open {
-        session: SmolStr,
-        bin: i32,
-        from: u64,
-        to: u64,
-        ruid: u32,
-    },
-    Offer {
-        session: SmolStr,
-        data: Bytes,
-    },
-    Delivery {
-        session: SmolStr,
-        data: Bytes,
-    },
-    /// The stream broke, for any reason.
-    Broken {
-        session: SmolStr,
-    },
-}
+use super::node::{HOW, Read, Replica, call};
 
 const REASONS: &[(&str, Reason)] = &[
     ("eof", Reason::Eof),
@@ -55,78 +31,55 @@ pub(super) fn reader(op: &str) -> Option<Read> {
         "client_open" => |args, names| {
             let session = names.sessions.fresh(args, "session")?;
             address(args, "peer")?;
-            call(Call::Open {
-                session,
-                bin: json::any_bin(args)?,
-                from: args.u64("from")?,
-                to: args.u64("to")?,
-                ruid: json::ruid(args)?,
+            let bin = json::any_bin(args)?;
+            let from = args.u64("from")?;
+            let to = args.u64("to")?;
+            let ruid = json::ruid(args)?;
+            call(move |node| match Exchange::open(bin, from, to, ruid) {
+                Ok((exchange, messages)) => {
+                    node.sessions.insert(session, Some(exchange));
+                    Ok(Answer::Returns(json!({"frames": frames(messages)?})))
+                }
+                Err(error) => Ok(code::argument(error)),
             })
         },
         "client_offer" => |args, names| {
-            call(Call::Offer {
-                session: names.sessions.known(args, "session")?,
-                data: bytes(args, "data")?,
+            let session = names.sessions.known(args, "session")?;
+            let data = bytes(args, "data")?;
+            call(move |node| {
+                let mut exchange = node.take(&session, |exchange| !exchange.is_delivering())?;
+                let answer = node.offer(&mut exchange, &data)?;
+                node.put_back(session, exchange);
+                Ok(answer)
             })
         },
         "client_delivery" => |args, names| {
-            call(Call::Delivery {
-                session: names.sessions.known(args, "session")?,
-                data: bytes(args, "data")?,
+            let session = names.sessions.known(args, "session")?;
+            let data = bytes(args, "data")?;
+            call(move |node| {
+                let mut exchange = node.take(&session, Exchange::is_delivering)?;
+                let answer = node.delivery(&mut exchange, &data)?;
+                node.put_back(session, exchange);
+                Ok(answer)
             })
         },
         "client_broken" => |args, names| {
             let session = names.sessions.known(args, "session")?;
+            // Every reason has the same effect.
             args.choice("reason", REASONS)?;
-            call(Call::Broken { session })
+            call(move |node| {
+                let broken = node.take(&session, |_| true)?.broken();
+                node.keep(&broken.kept)?;
+                let stored = json::address_list(&broken.kept);
+                let result = json!({"stored": stored, "cancel": broken.ruid});
+                Ok(Answer::Returns(result))
+            })
         },
         _ => return None,
     })
 }
 
-fn call(call: Call) -> Result<node::Call, Flaw> {
-    Ok(node::Call::Session(call))
-}
-
 impl Replica {
-    pub(super) fn session(&mut self, call: Call) -> Result<Answer, Flaw> {
-        match call {
-            Call::Open {
-                session,
-                bin,
-                from,
-                to,
-                ruid,
-            } => match Exchange::open(bin, from, to, ruid) {
-                Ok((exchange, messages)) => {
-                    self.sessions.insert(session, Some(exchange));
-                    Ok(Answer::Returns(json!({"frames": frames(messages)?})))
-                }
-                Err(error) => Ok(code::argument(error)),
-            },
-            Call::Offer { session, data } => {
-                let mut exchange = self.take(&session, |exchange| !exchange.is_delivering())?;
-                let answer = self.offer(&mut exchange, &data)?;
-                self.put_back(session, exchange);
-                Ok(answer)
-            }
-            Call::Delivery { session, data } => {
-                let mut exchange = self.take(&session, Exchange::is_delivering)?;
-                let answer = self.delivery(&mut exchange, &data)?;
-                self.put_back(session, exchange);
-                Ok(answer)
-            }
-            Call::Broken { session } => {
-                let mut exchange = self.take(&session, |_| true)?;
-                let broken = exchange.broken();
-                self.keep(&broken.kept)?;
-                let stored = json::address_list(&broken.kept);
-                let told = json!({"stored": stored, "cancel": broken.ruid});
-                Ok(Answer::Returns(told))
-            }
-        }
-    }
-
     /// Removes and returns a session's exchange. The session counts as ended unless it is put back.
     fn take(
         &mut self,

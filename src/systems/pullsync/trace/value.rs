@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use serde_json::{Value, json};
 use smol_str::SmolStr;
 
@@ -24,160 +23,110 @@ pub(super) struct Values {
     vectors: BTreeMap<SmolStr, BitVector>,
 }
 
-/// A trace operation on an interval set or a bit vector.
-#[derive(Debug)]
-pub(super) enum Call {
-    NewSet {
-        set: SmolStr,
-        start: u64,
-    },
-    DecodeSet {
-        set: SmolStr,
-        data: Bytes,
-    },
-    MergeSets {
-        set: SmolStr,
-        other: SmolStr,
-    },
-    Set(SmolStr, SetCall),
-    NewVector {
-        vector: SmolStr,
-        length: usize,
-    },
-    VectorFromBytes {
-        vector: SmolStr,
-        bytes: Bytes,
-        length: usize,
-    },
-    Bit(SmolStr, BitCall, usize),
-}
+/// A trace operation on an interval set or a bit vector, which has captured its parsed arguments.
+pub(super) type Call = Box<dyn FnOnce(&mut Values) -> Result<Answer, Flaw>>;
 
-/// A trace operation on an existing interval set.
-#[derive(Debug)]
-pub(super) enum SetCall {
-    Add { start: u64, end: u64 },
-    Next { ceiling: Option<u64> },
-    Last,
-    Ranges,
-    Encode,
-}
-
-/// A trace operation on one bit of an existing bit vector.
-#[derive(Debug)]
-pub(super) enum BitCall {
-    Get,
-    Set,
-    Unset,
-}
-
-impl Call {
-    /// Parses the call, or returns `None` if `op` is not an operation on a set or vector.
-    pub(super) fn read(op: &str, args: &Args<'_>, names: &mut Names) -> Result<Option<Self>, Flaw> {
-        let Names { sets, vectors, .. } = names;
-        let number = |field| args.u64(field);
-        let length = || args.integer("len", 0..=MAX_LENGTH).map(json::size);
-        let index = || args.u64("index").map(json::size);
-        Ok(Some(match op {
-            "interval_new" => Self::NewSet {
-                set: sets.renewed(args, "set")?,
-                start: number("start")?,
-            },
-            "interval_add" => {
-                let set = sets.known(args, "set")?;
-                let (start, end) = (number("start")?, number("end")?);
-                Self::Set(set, SetCall::Add { start, end })
-            }
-            "interval_merge" => Self::MergeSets {
-                set: sets.known(args, "set")?,
-                other: sets.known(args, "other")?,
-            },
-            "interval_next" => {
-                let set = sets.known(args, "set")?;
-                let ceiling = args.nullable("ceiling", Args::u64)?;
-                Self::Set(set, SetCall::Next { ceiling })
-            }
-            "interval_last" => Self::Set(sets.known(args, "set")?, SetCall::Last),
-            "interval_ranges" => Self::Set(sets.known(args, "set")?, SetCall::Ranges),
-            "interval_encode" => Self::Set(sets.known(args, "set")?, SetCall::Encode),
-            "interval_decode" => Self::DecodeSet {
-                set: sets.renewed(args, "set")?,
-                data: bytes(args, "data")?,
-            },
-            "bitvector_new" => Self::NewVector {
-                vector: vectors.renewed(args, "vec")?,
-                length: length()?,
-            },
-            "bitvector_from_bytes" => Self::VectorFromBytes {
-                vector: vectors.renewed(args, "vec")?,
-                bytes: bytes(args, "bytes")?,
-                length: length()?,
-            },
-            "bitvector_get" => Self::Bit(vectors.known(args, "vec")?, BitCall::Get, index()?),
-            "bitvector_set" => Self::Bit(vectors.known(args, "vec")?, BitCall::Set, index()?),
-            "bitvector_unset" => Self::Bit(vectors.known(args, "vec")?, BitCall::Unset, index()?),
-            _ => return Ok(None),
-        }))
-    }
-}
-
-impl Values {
-    pub(super) fn call(&mut self, call: Call) -> Result<Answer, Flaw> {
-        let Self { sets, vectors } = self;
-        Ok(match call {
-            Call::NewSet { set, start } => {
-                sets.insert(set, IntervalSet::new(start));
-                Answer::Returns(Value::Null)
-            }
-            Call::DecodeSet { set, data } => match IntervalSet::decode(&data) {
-                Ok(decoded) => {
-                    let told = json::set(&decoded);
-                    sets.insert(set, decoded);
-                    Answer::Returns(told)
-                }
-                Err(error) => code::parse(error),
-            },
-            Call::MergeSets { set, other } => {
-                let other = created(sets, "other", &other)?.clone();
-                let set = created(sets, "set", &set)?;
-                set.merge(&other);
-                Answer::Returns(json::ranges(set))
-            }
-            Call::Set(set, call) => call.on(created(sets, "set", &set)?),
-            Call::NewVector { vector, length } => keep(vectors, vector, BitVector::new(length)),
-            Call::VectorFromBytes {
-                vector,
-                bytes,
-                length,
-            } => keep(vectors, vector, BitVector::from_bytes(&bytes, length)),
-            Call::Bit(vector, call, index) => call.on(created(vectors, "vec", &vector)?, index),
-        })
-    }
-}
-
-impl SetCall {
-    fn on(self, set: &mut IntervalSet) -> Answer {
-        match self {
-            Self::Add { start, end } => match set.add(start, end) {
+/// Parses the call, or returns `None` if `op` is not an operation on a set or vector.
+pub(super) fn read(op: &str, args: &Args<'_>, names: &mut Names) -> Result<Option<Call>, Flaw> {
+    let Names { sets, vectors, .. } = names;
+    let length = || args.integer("len", 0..=MAX_LENGTH).map(json::size);
+    let index = || args.u64("index").map(json::size);
+    Ok(Some(match op {
+        "interval_new" => {
+            let name = sets.renewed(args, "set")?;
+            let start = args.u64("start")?;
+            Box::new(move |values| {
+                values.sets.insert(name, IntervalSet::new(start));
+                Ok(Answer::Returns(Value::Null))
+            })
+        }
+        "interval_add" => {
+            let name = sets.known(args, "set")?;
+            let start = args.u64("start")?;
+            let end = args.u64("end")?;
+            on_set(name, move |set| match set.add(start, end) {
                 Ok(()) => Answer::Returns(json::ranges(set)),
                 Err(_) => Answer::Fails("invalid_range"),
-            },
-            Self::Next { ceiling } => Answer::Returns(json!(set.next(ceiling))),
-            Self::Last => Answer::Returns(json!(set.last())),
-            Self::Ranges => Answer::Returns(json::set(set)),
-            Self::Encode => Answer::Returns(hex(set.encode())),
+            })
         }
-    }
+        "interval_merge" => {
+            let name = sets.known(args, "set")?;
+            let other = sets.known(args, "other")?;
+            Box::new(move |values| {
+                let other = created(&mut values.sets, "other", &other)?.clone();
+                let set = created(&mut values.sets, "set", &name)?;
+                set.merge(&other);
+                Ok(Answer::Returns(json::ranges(set)))
+            })
+        }
+        "interval_next" => {
+            let name = sets.known(args, "set")?;
+            let ceiling = args.nullable("ceiling", Args::u64)?;
+            on_set(name, move |set| Answer::Returns(json!(set.next(ceiling))))
+        }
+        "interval_last" => {
+            let name = sets.known(args, "set")?;
+            on_set(name, |set| Answer::Returns(json!(set.last())))
+        }
+        "interval_ranges" => {
+            let name = sets.known(args, "set")?;
+            on_set(name, |set| Answer::Returns(json::set(set)))
+        }
+        "interval_encode" => {
+            let name = sets.known(args, "set")?;
+            on_set(name, |set| Answer::Returns(hex(set.encode())))
+        }
+        "interval_decode" => {
+            let name = sets.renewed(args, "set")?;
+            let data = bytes(args, "data")?;
+            Box::new(move |values| match IntervalSet::decode(&data) {
+                Ok(decoded) => {
+                    let result = json::set(&decoded);
+                    values.sets.insert(name, decoded);
+                    Ok(Answer::Returns(result))
+                }
+                Err(error) => Ok(code::parse(error)),
+            })
+        }
+        "bitvector_new" => {
+            let name = vectors.renewed(args, "vec")?;
+            let length = length()?;
+            Box::new(move |values| Ok(values.keep(name, BitVector::new(length))))
+        }
+        "bitvector_from_bytes" => {
+            let name = vectors.renewed(args, "vec")?;
+            let bytes = bytes(args, "bytes")?;
+            let length = length()?;
+            Box::new(move |values| Ok(values.keep(name, BitVector::from_bytes(&bytes, length))))
+        }
+        "bitvector_get" => on_bit(vectors.known(args, "vec")?, index()?, |vector, index| {
+            vector.get(index).map(Value::Bool).ok()
+        }),
+        "bitvector_set" => on_bit(vectors.known(args, "vec")?, index()?, |vector, index| {
+            vector.set(index).map(|()| hex(vector.bytes())).ok()
+        }),
+        "bitvector_unset" => on_bit(vectors.known(args, "vec")?, index()?, |vector, index| {
+            vector.unset(index).map(|()| hex(vector.bytes())).ok()
+        }),
+        _ => return Ok(None),
+    }))
 }
 
-impl BitCall {
-    fn on(self, vector: &mut BitVector, index: usize) -> Answer {
-        let told = match self {
-            Self::Get => vector.get(index).map(Value::Bool),
-            Self::Set => vector.set(index).map(|()| hex(vector.bytes())),
-            Self::Unset => vector.unset(index).map(|()| hex(vector.bytes())),
-        };
-        told.map_or(Answer::Fails("index_out_of_range"), Answer::Returns)
-    }
+/// Defers an operation on an existing interval set.
+fn on_set(name: SmolStr, operation: impl FnOnce(&mut IntervalSet) -> Answer + 'static) -> Call {
+    Box::new(move |values| created(&mut values.sets, "set", &name).map(operation))
+}
+
+/// Defers an operation on one bit of an existing bit vector. It returns `None` if the index is out of range.
+fn on_bit(
+    name: SmolStr,
+    index: usize,
+    operation: fn(&mut BitVector, usize) -> Option<Value>,
+) -> Call {
+    Box::new(move |values| {
+        let result = operation(created(&mut values.vectors, "vec", &name)?, index);
+        Ok(result.map_or(Answer::Fails("index_out_of_range"), Answer::Returns))
+    })
 }
 
 /// Looks up a value by name, and fails if it was never created.
@@ -190,18 +139,16 @@ fn created<'a, T>(
     value.ok_or_else(|| not_created(field, name))
 }
 
-/// Stores a new vector. On an error, an existing vector of that name is kept.
-fn keep(
-    vectors: &mut BTreeMap<SmolStr, BitVector>,
-    name: SmolStr,
-    made: Result<BitVector, InvalidLength>,
-) -> Answer {
-    match made {
-        Ok(vector) => {
-            let told = hex(vector.bytes());
-            vectors.insert(name, vector);
-            Answer::Returns(told)
+impl Values {
+    /// Stores a new vector. On an error, an existing vector of that name is kept.
+    fn keep(&mut self, name: SmolStr, made: Result<BitVector, InvalidLength>) -> Answer {
+        match made {
+            Ok(vector) => {
+                let told = hex(vector.bytes());
+                self.vectors.insert(name, vector);
+                Answer::Returns(told)
+            }
+            Err(_) => Answer::Fails(code::INVALID_LENGTH),
         }
-        Err(_) => Answer::Fails(code::INVALID_LENGTH),
     }
 }
