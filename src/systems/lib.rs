@@ -9,6 +9,7 @@ pub mod causal;
 mod choices;
 mod compat;
 pub mod counter;
+mod hex;
 pub mod machine;
 pub mod map;
 pub mod merkle;

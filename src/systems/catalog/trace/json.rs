@@ -1,19 +1,15 @@
 //! The JSON forms of byte strings, routes, tables, mutations and deltas (spec 15.1, 15.7).
 
 use bytes::Bytes;
-use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
 use crate::catalog::delta::{Change, ChangeKind, Delta};
 use crate::catalog::strategy::Level;
 use crate::catalog::{EngineRoute, Mutation, Op, Route, Snapshot, Table};
+pub(super) use crate::hex::{bytes, hex};
 use crate::replay::{Args, Flaw};
 
 use super::Fields;
-
-pub(super) fn bytes(args: &Args<'_>, field: &str) -> Result<Bytes, Flaw> {
-    args.hex(field).map(Bytes::from)
-}
 
 /// Reads a required field that is a byte string or null.
 pub(super) fn nullable_bytes(args: &Args<'_>, field: &str) -> Result<Option<Bytes>, Flaw> {
@@ -84,10 +80,6 @@ fn change_of(of: &mut Fields<'_, '_>) -> Result<Change, Flaw> {
         route: of.read("route", |args, field| args.nullable(field, read))?,
         route_id: of.read("route_id", Args::u64)?,
     })
-}
-
-pub(super) fn hex(bytes: impl AsRef<[u8]>) -> Value {
-    HEXLOWER.encode(bytes.as_ref()).into()
 }
 
 fn end(end: Option<&Bytes>) -> Value {

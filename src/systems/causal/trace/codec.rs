@@ -115,7 +115,7 @@ impl Codec {
                 Answer::Returns(raw(frames.concat()))
             }
             Self::Unframe(raw) => framed(framed::unframe(&raw), |items| {
-                let items: Vec<Value> = items.iter().map(|item| hex(item)).collect();
+                let items: Vec<Value> = items.iter().map(hex).collect();
                 json!({ "items": items })
             }),
             Self::FormatClock(entries) => text(clock_file::format(&entries), raw),
@@ -155,7 +155,7 @@ fn framed<T>(result: Result<T, framed::Error>, form: impl FnOnce(T) -> Value) ->
 }
 
 fn raw(bytes: impl AsRef<[u8]>) -> Value {
-    json!({"raw": hex(bytes.as_ref())})
+    json!({"raw": hex(bytes)})
 }
 
 /// Evaluates deliverability on clocks with arbitrary names (spec 2, rule 4).

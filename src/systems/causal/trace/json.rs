@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use data_encoding::HEXLOWER;
 use serde_json::{Map, Value, json};
 
 use crate::causal::Name;
@@ -13,6 +12,7 @@ use crate::causal::framed::{self, Msg};
 use crate::causal::group::{Group, Profile};
 use crate::causal::orset::Pair;
 use crate::causal::text::{Action, Operation, Triple};
+pub(super) use crate::hex::{bytes, hex};
 use crate::replay::{Args, Flaw};
 
 /// A vector clock keyed by node name, as the codec operations of a trace take it.
@@ -31,10 +31,6 @@ pub(super) fn name(args: &Args<'_>, field: &str) -> Result<Name, Flaw> {
 pub(super) fn names(args: &Args<'_>, field: &str) -> Result<Vec<Name>, Flaw> {
     let names = args.strings(field)?;
     Ok(names.into_iter().map(Name::new).collect())
-}
-
-pub(super) fn bytes(args: &Args<'_>, field: &str) -> Result<Bytes, Flaw> {
-    args.hex(field).map(Bytes::from)
 }
 
 /// The type of a field that [`fields`] can parse.
@@ -64,10 +60,6 @@ macro_rules! fields {
 }
 
 pub(super) use fields;
-
-pub(super) fn hex(bytes: &[u8]) -> Value {
-    HEXLOWER.encode(bytes).into()
-}
 
 /// Parses the clock of a codec operation. The text profile allows negative entries.
 pub(super) fn entries(args: &Args<'_>, field: &str, profile: Profile) -> Result<Entries, Flaw> {

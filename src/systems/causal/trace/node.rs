@@ -356,7 +356,7 @@ pub(super) fn answer(group: &Group, outputs: &[Output]) -> Answer {
             })
         })),
         Output::Flushed(result) => Some(told(result, FlushError::code, |flushed| {
-            let wire: Vec<Value> = flushed.wire.iter().map(|wire| hex(wire)).collect();
+            let wire: Vec<Value> = flushed.wire.iter().map(hex).collect();
             json!({"upto": flushed.upto, "wire": wire})
         })),
         Output::Acked(result) => Some(told(
@@ -472,7 +472,7 @@ pub(super) fn pairs(group: &Group, set: &Set<impl AnyDot>, contents: Option<&str
         let mut form = json!({"value": pair.value, "tag": pair.tag, "dots": dots});
         if let Some(field) = contents {
             let found = set.contents(pair).and_then(Option::as_ref);
-            form[field] = found.map_or(Value::Null, |contents| hex(contents));
+            form[field] = found.map_or(Value::Null, hex);
         }
         form
     });

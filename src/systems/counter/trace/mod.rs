@@ -272,9 +272,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Interpreter for Replay<B> {
             }
             Op::Heads => {
                 let heads = self.disk(node).heads.keys();
-                let mut names: Vec<&str> = heads.map(|head| self.name(*head)).collect();
-                names.sort_unstable();
-                Ok(Answer::Returns(json!(names)))
+                Ok(Answer::Returns(self.sorted_names(heads)))
             }
             Op::Entries => Ok(Answer::Returns(entries(self.disk(node)))),
             Op::Stop => {
@@ -424,22 +422,19 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Replay<B> {
         run_exchange(&mut self.nodes, node, told)
     }
 
-    fn name(&self, address: u32) -> &str {
+    fn sorted_names<'a>(&self, addresses: impl Iterator<Item = &'a u32>) -> Value {
         // Names are pushed as addresses are handed out.
-        &self.names[address as usize]
+        let name = |address: &u32| self.names[*address as usize].as_str();
+        let mut names: Vec<&str> = addresses.map(name).collect();
+        names.sort_unstable();
+        json!(names)
     }
 
     fn describe(&self, done: Exchanged<Ids>) -> Value {
-        let names = |blocks: Vec<u32>| {
-            let blocks = blocks.into_iter();
-            let mut names: Vec<&str> = blocks.map(|block| self.name(block)).collect();
-            names.sort_unstable();
-            json!(names)
-        };
         json!({
             "dirty": done.dirty,
-            "merged": names(done.merged),
-            "missing": names(done.missing),
+            "merged": self.sorted_names(done.merged.iter()),
+            "missing": self.sorted_names(done.missing.iter()),
         })
     }
 }

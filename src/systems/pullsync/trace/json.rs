@@ -1,9 +1,9 @@
 //! The JSON forms of addresses, chunks, messages and ranges in traces (spec 12).
 
 use bytes::Bytes;
-use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
+pub(super) use crate::hex::{bytes, hex};
 use crate::pullsync::epoch::Epoch;
 use crate::pullsync::interval::IntervalSet;
 use crate::pullsync::limits::BINS;
@@ -36,10 +36,6 @@ pub(super) fn address(args: &Args<'_>, field: &str) -> Result<Address, Flaw> {
 pub(super) fn addresses(args: &Args<'_>, field: &str) -> Result<Vec<Address>, Flaw> {
     let addresses = args.arrays(field)?.into_iter();
     Ok(addresses.map(Address).collect())
-}
-
-pub(super) fn bytes(args: &Args<'_>, field: &str) -> Result<Bytes, Flaw> {
-    args.hex(field).map(Bytes::from)
 }
 
 /// Parses `bin` without a range check, for messages and for operations that check it themselves.
@@ -88,10 +84,6 @@ pub(super) fn chunks(args: &Args<'_>, field: &str) -> Result<Vec<Chunk<Real>>, F
         })
     };
     args.objects(field)?.iter().map(read).collect()
-}
-
-pub(super) fn hex(bytes: impl AsRef<[u8]>) -> Value {
-    HEXLOWER.encode(bytes.as_ref()).into()
 }
 
 pub(super) fn chunk(chunk: &Chunk<Real>) -> Value {
