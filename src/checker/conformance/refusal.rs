@@ -21,7 +21,7 @@ use crate::counterexample::rerun::EXPLAINED;
 use crate::counterexample::walk::explain;
 use crate::model::logged::Request;
 use crate::model::{Description, Kind, PropertyInfo, State};
-use crate::readable::{changes, compact, cut, visible};
+use crate::readable::{changes, compact, cut, sorted_by_key, visible};
 use crate::search::limits::{Clock, Limits};
 
 /// The maximum number of steps in the explained prefix that is saved with a refusal.
@@ -179,31 +179,24 @@ impl Refusal {
         states: &[u32],
         constraint: Option<&Constraint>,
     ) {
-        let (mut allowed, mut nearest) = (BTreeMap::new(), Vec::new());
-        for (at, &state) in states.iter().enumerate().take(EXAMINED) {
+        let mut allowed = BTreeMap::new();
+        let mut nearest = Vec::new();
+        for &state in states.iter().take(EXAMINED) {
             let steps = constraint
                 .map(|constraint| alternatives(space, state, constraint))
                 .unwrap_or_default();
-            nearest.push((
-                steps
-                    .iter()
-                    .map(|(distance, _)| *distance)
-                    .min()
-                    .unwrap_or([usize::MAX; 3]),
-                at,
-            ));
+            let distance = steps.iter().map(|(distance, _)| *distance).min();
+            nearest.push((state, distance.unwrap_or([usize::MAX; 3])));
             allowed.extend(steps.into_iter().map(|(distance, step)| (step, distance)));
         }
-        nearest.sort_unstable();
-        self.states = nearest
+        self.states = sorted_by_key(nearest, |(_, distance)| *distance)
             .iter()
             .take(STATES)
-            .map(|(_, at)| space.view(states[*at]).value.clone())
+            .map(|(state, _)| space.view(*state).value.clone())
             .collect();
         // States may differ only in parts that logs cannot observe.
         self.states.dedup();
-        let mut allowed = Vec::from_iter(allowed);
-        allowed.sort_by_key(|(_, distance)| *distance);
+        let allowed = sorted_by_key(allowed, |(_, distance)| *distance);
         self.more_allowed = allowed.len().saturating_sub(ALLOWED);
         self.allowed = allowed
             .into_iter()

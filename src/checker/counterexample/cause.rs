@@ -95,9 +95,10 @@ fn default_cause(found: &Counterexample, explanation: &Explanation) -> Option<St
 
 /// Returns the first differences between two states as one line, if there are any.
 fn summarize(before: &Value, after: &Value) -> Option<String> {
-    let mut changes = readable::changes(before, after);
+    let changes = readable::changes(before, after);
     // The step's own text names the message that it delivered.
-    changes.sort_by_key(|change| change.starts_with(readable::IN_FLIGHT));
+    let changes =
+        readable::sorted_by_key(changes, |change| change.starts_with(readable::IN_FLIGHT));
     let parts = readable::first_changes(changes, MAX_CHANGES, MAX_CHANGE);
     (!parts.is_empty()).then(|| parts.join("; "))
 }

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use super::explanation::Explanation;
 use super::format::Counterexample;
 use crate::model::Kind;
-use crate::readable::NAME;
+use crate::readable::{NAME, object_of};
 
 /// The only variable of a model whose states have no named parts.
 const STATE: &str = "state";
@@ -47,7 +47,7 @@ impl Counterexample {
             let values = variables
                 .iter()
                 .map(|name| (name.as_str(), expression(&state[name])));
-            values.chain([("#meta", meta)]).collect()
+            object_of(values.chain([("#meta", meta)]))
         };
         let description = match &*self.property {
             "" => "a walk".to_owned(),
@@ -93,9 +93,10 @@ fn expression(value: &Value) -> Value {
         Value::Object(fields) => {
             let present = fields.iter().filter(|(_, field)| !field.is_null());
             let pairs = present.map(|(name, field)| (name, expression(field)));
-            match fields.keys().all(|name| is_field_name(name)) {
-                true => pairs.collect(),
-                false => json!({ "#map": pairs.collect::<Vec<_>>() }),
+            if fields.keys().all(|name| is_field_name(name)) {
+                object_of(pairs)
+            } else {
+                json!({ "#map": pairs.collect::<Vec<_>>() })
             }
         }
     }

@@ -156,7 +156,9 @@ impl Matcher<'_> {
             let step = model.reconstruct(state, &**saved);
             candidates.extend(step.map(|step| (Evidence::TextAndIdentity, step)));
         }
-        candidates.sort_by_key(|(evidence, (action, _))| (*evidence, !saved.matches(action)));
+        let candidates = readable::sorted_by_key(candidates, |(evidence, (action, _))| {
+            (*evidence, !saved.matches(action))
+        });
         candidates.into_iter().map(|(_, step)| step).collect()
     }
 

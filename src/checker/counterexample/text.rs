@@ -169,8 +169,7 @@ fn final_state(explanation: &Explanation, is_liveness: bool) -> Vec<Line> {
     let is_touched = |name: &String| is_liveness || step.change.get(name).is_some();
     let touched = last.iter().filter(|(name, _)| is_touched(name));
     let touched = touched.map(|(name, part)| (name.clone(), part.clone()));
-    let touched: Value = touched.collect();
-    let mut all = readable::lines(&touched);
+    let mut all = readable::lines(&readable::object_of(touched));
     let count = all.len();
     if count > MAX_FINAL_LINES {
         // Empty fields are dropped first.

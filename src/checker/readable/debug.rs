@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{NAME, is_lossless, object};
+use super::{NAME, is_lossless, object, object_of};
 
 /// Maximum length of a tuple that stays one string in a readable value.
 const LONGEST: usize = 60;
@@ -74,7 +74,7 @@ pub(super) fn data(text: &str) -> Value {
             let fields = parts.iter().enumerate();
             let fields = fields.map(|(at, part)| (part.name(at), data(part.value)));
             let name = (!head.is_empty()).then(|| (NAME.to_owned(), Value::from(head)));
-            name.into_iter().chain(fields).collect()
+            object_of(name.into_iter().chain(fields))
         }
     }
 }

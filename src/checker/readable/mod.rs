@@ -7,6 +7,7 @@ mod changes;
 mod debug;
 mod patch;
 mod selection;
+mod sort;
 #[cfg(test)]
 mod tests;
 
@@ -25,6 +26,7 @@ pub use patch::{apply, patch};
 pub(crate) use patch::{nulls, set_null};
 #[doc(hidden)]
 pub use selection::Selection;
+pub(crate) use sort::sorted_by_key;
 
 /// The key that holds the name of a struct or enum variant.
 pub(crate) const NAME: &str = "is";
@@ -169,7 +171,7 @@ fn object<K: Into<String>>(fields: impl IntoIterator<Item = (K, Value)>) -> Valu
 }
 
 /// Builds an object by insertion. `collect` would compile a sort for each type of iterator.
-fn object_of<K: Into<String>>(fields: impl Iterator<Item = (K, Value)>) -> Value {
+pub(crate) fn object_of<K: Into<String>>(fields: impl Iterator<Item = (K, Value)>) -> Value {
     let mut object = Map::new();
     object.extend(fields.map(|(name, value)| (name.into(), value)));
     object.into()

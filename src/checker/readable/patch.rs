@@ -2,6 +2,8 @@
 
 use serde_json::{Map, Value};
 
+use super::object_of;
+
 /// Returns the merge patch that turns `before` into `after`, except that it removes fields that become null.
 #[must_use]
 pub fn patch(before: &Value, after: &Value) -> Value {
@@ -17,7 +19,7 @@ pub fn patch(before: &Value, after: &Value) -> Value {
             Some(before) => Some((name.clone(), patch(before, after))),
             None => Some((name.clone(), after.clone())),
         });
-    Value::Object(gone.chain(changed).collect())
+    object_of(gone.chain(changed))
 }
 
 /// Applies a merge patch.

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::NAME;
 use super::changes::FieldPath;
+use super::{NAME, object_of};
 
 /// The placeholder for an omitted list element, so that the other elements keep their indices.
 const OMITTED: &str = "…";
@@ -42,7 +42,7 @@ impl Selection<'_> {
                     NAME => Some((name, field.clone())),
                     _ => Some((name, select(path.field(name), field)?)),
                 });
-                fields.collect()
+                object_of(fields)
             }
             Value::Array(elements) => {
                 let elements = elements.iter().enumerate();

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::sums::Sums;
 use super::{Anomaly, Eventual, Operation, Outcome, Pass};
 use crate::history::values::CounterCall as Action;
+use crate::readable::sorted_by_key;
 
 /// The maximum length of a sub-history that is minimized by deleting one step at a time, in quadratic time.
 const MAX_MINIMIZED: usize = 1_000;
@@ -156,7 +157,7 @@ impl Counter {
         let mut updates = Vec::from_iter(updates);
         let (low, high) = self.possible.bounds();
         for (sign, mut slack) in [(1, value - low), (-1, high - value)] {
-            updates.sort_by_key(|(_, amount)| Reverse(sign * amount));
+            updates = sorted_by_key(updates, |(_, amount)| Reverse(sign * amount));
             let last = updates.iter().position(|(_, amount)| {
                 slack -= sign * amount;
                 slack < 0

@@ -18,7 +18,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{History, Limits, LogError, Model, Operation, Outcome, Report, Stop, Violation};
-use crate::readable::counted;
+use crate::readable::{counted, sorted_by_key};
 use crate::search::limits::Clock;
 
 /// The number of operations between two checks of the limits.
@@ -293,9 +293,7 @@ fn first_violation<'a, P: Pass<'a>>(
             continue;
         };
         let order = |index: &usize| (steps[*index].operation.invoked.position, *index);
-        let mut indices = anomaly.causes;
-        indices.push(index);
-        indices.sort_by_key(order);
+        let indices = sorted_by_key(anomaly.causes.into_iter().chain([index]), order);
         return Ok(Some(Violation {
             message: anomaly.message,
             key: steps[index].operation.key.clone(),

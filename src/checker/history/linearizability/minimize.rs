@@ -3,11 +3,14 @@
 //! Every reduction weakens the history, so the remaining violation is one that the whole history has. In particular, an
 //! update is left out only if the violation remains whether or not, and whenever, that update takes effect.
 
+use std::cmp::Reverse;
+
 use super::Meter;
 use super::plan::Plan;
 use super::search::{Answer, Search};
 use super::view::{Entry, View, without_outcome};
 use crate::history::{Operation, Sequential, Violation};
+use crate::readable::sorted_by_key;
 
 /// Shrinks a non-linearizable history by checking weakened copies of it, within a budget.
 pub(super) struct Reducer<'a, 'b, S> {
@@ -89,13 +92,12 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         let view = self.localize(&refused, suspect).unwrap_or(refused);
         self.is_exact = true;
 
-        let mut ends = view.entries.clone();
-        ends.retain(|entry| entry.deadline.is_some());
-        ends.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.completion()));
+        let ends = view.entries.iter().filter(|entry| entry.deadline.is_some());
+        let ends = sorted_by_key(ends.copied(), |entry| Reverse(entry.completion()));
         let cuts = self.count_refused(&ends[1..], |last| view.until(last));
         let (culprit, is_earliest) = (ends[cuts], self.is_exact);
-        let mut entries = self.causes(whole, view.until(&culprit), &culprit);
-        entries.sort_unstable_by_key(|entry| (entry.start, entry.operation));
+        let entries = self.causes(whole, view.until(&culprit), &culprit);
+        let entries = sorted_by_key(entries, |entry| (entry.start, entry.operation));
         let shown = |entry: &Entry| match &whole.operations[entry.operation] {
             operation if operation.deadline() == entry.deadline => operation.clone(),
             operation => without_outcome(operation),

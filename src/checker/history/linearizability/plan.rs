@@ -150,7 +150,9 @@ impl<'a, S: Sequential> Plan<'a, S> {
         if self.completions.len() == self.steps.len() {
             return;
         }
-        let last_needs = self.is_explicit.then(|| self.last_needs());
+        let last_needs = self
+            .is_explicit
+            .then(|| last_needs(&self.steps, self.states.len()));
         let mut pool_of_call = vec![NONE; self.calls.len()];
         for (index, step) in (0..).zip(&mut self.steps) {
             let expiry = match (&last_needs, step.effect.produced()) {
@@ -171,41 +173,6 @@ impl<'a, S: Sequential> Plan<'a, S> {
             step.pool = *pool;
             self.pools[*pool as usize].steps.push(index);
         }
-    }
-
-    /// Returns, for each object state, the index of the last completion whose operation requires it, directly or
-    /// through compare-and-swaps with unknown outcomes.
-    fn last_needs(&self) -> Vec<Option<u32>> {
-        let mut needs = vec![None; self.states.len()];
-        let mut swaps = Vec::new();
-        for step in &self.steps {
-            match (step.cursor, step.effect) {
-                (NONE, Effect::Swap(old, new)) => swaps.push((new as usize, old as usize)),
-                (NONE, _) => {}
-                (cursor, effect) => {
-                    if let Some(state) = effect.required() {
-                        needs[state as usize] = needs[state as usize].max(Some(cursor));
-                    }
-                }
-            }
-        }
-        swaps.sort_unstable();
-        swaps.dedup();
-        // With the latest need first, no state is raised twice.
-        let mut stack: Vec<_> = swaps.iter().map(|&(new, _)| new).collect();
-        stack.dedup();
-        stack.sort_by_key(|&state| Reverse(needs[state]));
-        stack.reverse();
-        while let Some(state) = stack.pop() {
-            let first = swaps.partition_point(|&(new, _)| new < state);
-            for &(_, old) in swaps[first..].iter().take_while(|&&(new, _)| new == state) {
-                if needs[old] < needs[state] {
-                    needs[old] = needs[state];
-                    stack.push(old);
-                }
-            }
-        }
-        needs
     }
 
     pub(super) fn step(&self, step: u32) -> &Step {
@@ -244,4 +211,39 @@ impl<'a, S: Sequential> Plan<'a, S> {
             }
         }
     }
+}
+
+/// Returns, for each object state, the index of the last completion whose operation requires it, directly or through
+/// compare-and-swaps with unknown outcomes. It is no method of `Plan`, so that its sort is compiled only once.
+fn last_needs(steps: &[Step], states: usize) -> Vec<Option<u32>> {
+    let mut needs = vec![None; states];
+    let mut swaps = Vec::new();
+    for step in steps {
+        match (step.cursor, step.effect) {
+            (NONE, Effect::Swap(old, new)) => swaps.push((new as usize, old as usize)),
+            (NONE, _) => {}
+            (cursor, effect) => {
+                if let Some(state) = effect.required() {
+                    needs[state as usize] = needs[state as usize].max(Some(cursor));
+                }
+            }
+        }
+    }
+    swaps.sort_unstable();
+    swaps.dedup();
+    // With the latest need first, no state is raised twice.
+    let mut stack: Vec<_> = swaps.iter().map(|&(new, _)| new).collect();
+    stack.dedup();
+    stack.sort_by_key(|&state| Reverse(needs[state]));
+    stack.reverse();
+    while let Some(state) = stack.pop() {
+        let first = swaps.partition_point(|&(new, _)| new < state);
+        for &(_, old) in swaps[first..].iter().take_while(|&&(new, _)| new == state) {
+            if needs[old] < needs[state] {
+                needs[old] = needs[state];
+                stack.push(old);
+            }
+        }
+    }
+    needs
 }
