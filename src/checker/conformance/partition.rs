@@ -253,25 +253,14 @@ impl LoadedLog {
         }
         loaded.start_after_causes();
         loaded.events.sort_by_cached_key(Event::sort_key);
-        for (
-            index,
-            Event {
-                line,
-                position,
-                causes,
-                ..
-            },
-        ) in loaded.events.iter().enumerate()
-        {
+        for (index, event) in loaded.events.iter().enumerate() {
+            let line = &event.line;
             if line.has_constraint() {
-                loaded
-                    .keys
-                    .entry(details[*position].0.take())
-                    .or_default()
-                    .push(index);
+                let key = details[event.position].0.take();
+                loaded.keys.entry(key).or_default().push(index);
             }
-            if is_cause[*position]
-                || !causes.is_empty()
+            if is_cause[event.position]
+                || !event.causes.is_empty()
                 || !line.sends.is_empty()
                 || !line.receives.is_empty()
             {
