@@ -54,7 +54,7 @@ impl Host {
     fn open(at: usize, table: Table, neighbours: &[usize], rng: &mut ChaCha8Rng) -> Self {
         let config = Config::new(&at.to_string(), Generation(rng.random()));
         let Ok(mut replica) = Replica::open(config, Disk::default(), &table);
-        // No peer replicates by blocks.
+        // A node prunes an unused log before its first write. Without block peers, the log is always unused.
         replica.pruned();
         for peer in neighbours {
             replica.require(&peer.to_string());
