@@ -45,3 +45,14 @@ fn checking(
     let models = models.into_iter();
     models.map(move |model| model.with_summary(summary).into())
 }
+
+/// Names a model with documented properties. `build` returns the correct model of a budget.
+fn documented_model<M: checker::Checkable>(
+    name: &'static str,
+    build: fn(registry::Budget) -> M,
+    properties: fn(&M) -> Vec<checker::Stated<M>>,
+    variants: Vec<registry::VariantOf<M>>,
+) -> check::Named {
+    let check = move |budget| check::Check::declared(build(budget)).documented(properties);
+    check::erased_model_with(name, check, variants)
+}

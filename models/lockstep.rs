@@ -139,14 +139,10 @@ pub(crate) trait Pair:
     }
 
     /// Returns an action as counterexamples display it.
-    fn describe(action: &Self::Action) -> String {
-        format!("{action:?}")
-    }
+    fn describe(action: &Self::Action) -> String;
 
-    /// Returns the states of the implementation and the reference as counterexamples display them.
-    fn displayed(&self) -> Value {
-        readable::without(readable::of(self), &["strategies", "settings"])
-    }
+    /// Returns the states of the implementation and the reference as an object that counterexamples display.
+    fn displayed(&self) -> Value;
 }
 
 /// Returns the registry entry of the lockstep model for `P`.
@@ -249,18 +245,10 @@ impl<P: Pair> Checkable for Lockstep<P> {
     }
 
     fn displayed(&self, run: &Run<P>) -> Value {
-        let mut parts = run
-            .pair
-            .as_ref()
-            .map_or(Value::Object(Default::default()), P::displayed);
-        if let Some(parts) = parts.as_object_mut() {
-            // The name of the pair's type.
-            parts.remove("is");
-            parts.extend(
-                run.mismatch
-                    .is_some()
-                    .then(|| ("mismatch".to_owned(), true.into())),
-            );
+        let empty = Value::Object(Default::default());
+        let mut parts = run.pair.as_ref().map_or(empty, P::displayed);
+        if run.mismatch.is_some() {
+            parts["mismatch"] = true.into();
         }
         parts
     }

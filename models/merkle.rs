@@ -3,17 +3,19 @@
 //! The oracle for spec CTR-S1 recomputes the entries from the blocks, independently of the store's own merging.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
 
 use concord_systems::merkle::value::decode;
-use concord_systems::merkle::{Block, Disk, Entry, Ids, Write};
+use concord_systems::merkle::{Block, Disk, Entry, Ids, SortedMap, Write};
 use serde_json::Value;
 
 use crate::checker::{Claim, Stated};
 use crate::cluster::{
     ClientProgram, Cluster, ClusterBounds, Protocol, Publications, State, Timers,
 };
-use crate::predicates::{all_equal, invariant, node_images, node_name};
+use crate::predicates::{all_equal, at_some_node, invariant, node_images, node_name};
 use crate::readable;
+use crate::violation::joined;
 
 /// Returns the bounds that workloads start from: two replicas with these clients, and no faults.
 pub(crate) fn pair<P: Protocol>(clients: &[(usize, &[P::Call])]) -> ClusterBounds<P> {
@@ -120,7 +122,7 @@ fn side_by_side<P: Replicated>(cluster: &Cluster<P>, state: &State<P>) -> String
             None => format!("{} is stopped", node_name(node)),
         }
     });
-    let reads = Vec::from_iter(reads).join(", ");
+    let reads = joined(reads, ", ");
     let mut keys = nodes().flat_map(|(_, disk)| P::store(disk).entries.keys());
     let Some(key) =
         keys.find(|key| !all_equal(nodes().map(|(_, disk)| P::store(disk).entries.get(*key))))
@@ -128,16 +130,10 @@ fn side_by_side<P: Replicated>(cluster: &Cluster<P>, state: &State<P>) -> String
         return reads;
     };
     let entries = nodes().map(|(node, disk)| {
-        format!(
-            "{} at {}",
-            entry_text(P::store(disk).entries.get(key)),
-            node_name(node)
-        )
+        let entry = entry_text(P::store(disk).entries.get(key));
+        format!("{entry} at {}", node_name(node))
     });
-    format!(
-        "{reads}; the entry {key:?} is {}",
-        Vec::from_iter(entries).join(", ")
-    )
+    format!("{reads}; the entry {key:?} is {}", joined(entries, ", "))
 }
 
 fn entry_text<I: Ids>(entry: Option<&Entry<I>>) -> String {
@@ -165,6 +161,25 @@ pub(crate) fn fall_text(before: u64, after: Option<u64>) -> String {
     }
 }
 
+/// Returns a key whose last writer has changed, with its writer before and after.
+pub(crate) fn changed_writer<'a, K: Ord, W: PartialEq>(
+    before: &'a SortedMap<K, W>,
+    after: &'a SortedMap<K, W>,
+) -> Option<(&'a K, &'a W, &'a W)> {
+    let mut writers = before
+        .iter()
+        .filter_map(|(key, first)| Some((key, first, after.get(key)?)));
+    writers.find(|(_, first, second)| first != second)
+}
+
+/// Formats the result of reading a counter.
+pub(crate) fn count_text(count: Result<u64, impl Debug>) -> String {
+    match count {
+        Ok(count) => count.to_string(),
+        Err(failure) => format!("error {failure:?}"),
+    }
+}
+
 /// Every name that [`crash_point`] returns.
 pub(crate) const CRASH_POINTS: &[&str] = &[
     "crash_block",
@@ -188,13 +203,7 @@ pub(crate) fn crash_point<I: Ids>(write: &Write<I>) -> &'static str {
 }
 
 fn wrong_merge<P: Replicated>(cluster: &Cluster<P>, state: &State<P>) -> Option<String> {
-    node_images(cluster, state).find_map(|(node, disk)| {
-        Some(format!(
-            "at {}, {}",
-            node_name(node),
-            wrong_entry(P::store(disk))?
-        ))
-    })
+    at_some_node(cluster, state, |_, disk| wrong_entry(P::store(disk)))
 }
 
 /// Describes an entry that is missing, or is not the greatest write among the merged blocks of its key. A crash can

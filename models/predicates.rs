@@ -1,7 +1,8 @@
 //! Predicates and descriptions of violations that the models of several systems share.
 
 use crate::checker::{Claim, Fairness, Predicate, Stated};
-use crate::cluster::{Cluster, Protocol, State, letter};
+use crate::cluster::{Cluster, Effect, Protocol, State, call_of, letter};
+use crate::violation::joined;
 
 /// Declares an invariant by its name, a function that describes a state's violation if there is one, and its statement.
 macro_rules! invariant {
@@ -28,6 +29,12 @@ pub(crate) fn fairness_if(is_fair: bool, fairness: Fairness) -> Fairness {
     } else {
         Fairness::default()
     }
+}
+
+/// Returns the action kinds whose condition is true, in order.
+pub(crate) fn possible_kinds(kinds: &[(&'static str, bool)]) -> Vec<&'static str> {
+    let possible = kinds.iter().filter(|(_, is_possible)| *is_possible);
+    possible.map(|(kind, _)| *kind).collect()
 }
 
 /// Returns the calls of all clients' programs.
@@ -69,6 +76,32 @@ pub(crate) fn node_images<'a, P: Protocol>(
     live.map(|node| (node, image(cluster, state, node)))
 }
 
+/// Returns the first violation that `describe` finds in the [`node_images`], prefixed with the name of its node.
+pub(crate) fn at_some_node<P: Protocol>(
+    cluster: &Cluster<P>,
+    state: &State<P>,
+    describe: impl Fn(usize, &P::Disk) -> Option<String>,
+) -> Option<String> {
+    node_images(cluster, state).find_map(|(node, disk)| {
+        let violation = describe(node, disk)?;
+        Some(format!("at {}, {violation}", node_name(node)))
+    })
+}
+
+/// Returns the writes among a step's effects.
+pub(crate) fn writes<P: Protocol>(effects: &[Effect<P>]) -> impl Iterator<Item = &P::Write> {
+    effects.iter().filter_map(|effect| match effect {
+        Effect::Write(write) => Some(write),
+        _ => None,
+    })
+}
+
+/// Returns the client's call that a token identifies.
+pub(crate) fn call_with<P: Protocol>(cluster: &Cluster<P>, token: u32) -> &P::Call {
+    let (client, index) = call_of(token);
+    &cluster.bounds.clients[client].calls[index]
+}
+
 /// Describes a violation of "every call returns" by the calls that are in progress.
 pub(crate) fn unreturned_calls<P: Protocol>(cluster: &Cluster<P>, state: &State<P>) -> String {
     let clients = cluster.bounds.clients.iter().zip(state.clients());
@@ -84,7 +117,7 @@ pub(crate) fn unreturned_calls<P: Protocol>(cluster: &Cluster<P>, state: &State<
         });
     format!(
         "clients wait forever; the calls in progress are: {}",
-        Vec::from_iter(calls).join("; ")
+        joined(calls, "; ")
     )
 }
 

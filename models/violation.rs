@@ -153,10 +153,14 @@ pub(crate) fn of_steps<M: Checkable>(
     states.iter().zip(actions).filter_map(of_step).collect()
 }
 
+/// Formats items with a separator between them.
+pub(crate) fn joined(items: impl IntoIterator<Item: ToString>, separator: &str) -> String {
+    Vec::from_iter(items.into_iter().map(|item| item.to_string())).join(separator)
+}
+
 /// Formats items as `{a, b}`.
 pub(crate) fn braced(items: impl IntoIterator<Item: ToString>) -> String {
-    let items = Vec::from_iter(items.into_iter().map(|item| item.to_string()));
-    format!("{{{}}}", items.join(", "))
+    format!("{{{}}}", joined(items, ", "))
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use concord_systems::broadcast::{Call, CallId, Input, Output, StateLayout as _};
 
 use crate::predicates::last_step;
+use crate::violation::joined;
 
 use super::oracle::{self, Fate};
 use super::text::{queue_text, thread_text};
@@ -147,7 +148,7 @@ pub(super) fn stuck(
     };
     format!(
         "no progress for {}{cancelled}; {}",
-        Vec::from_iter(stuck).join(" and "),
+        joined(stuck, " and "),
         queue_text(process)
     )
 }

@@ -287,18 +287,10 @@ impl World {
 
     /// Returns the first route and the last commit timestamp.
     fn first_route(&self) -> Result<(Route, u64), String> {
-        let table = ok(durable::snapshot(
-            &self.store,
-            &Settings::strict(Level::Two),
-        ))?;
-        Ok((
-            table
-                .routes
-                .into_iter()
-                .next()
-                .ok_or("the table is empty")?,
-            table.read_ts,
-        ))
+        let settings = Settings::strict(Level::Two);
+        let table = ok(durable::snapshot(&self.store, &settings))?;
+        let first = table.routes.into_iter().next();
+        Ok((first.ok_or("the table is empty")?, table.read_ts))
     }
 
     fn observe(&self) -> Comparison {

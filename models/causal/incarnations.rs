@@ -14,18 +14,19 @@ use serde_json::Value;
 use super::calls::framed::create;
 use super::{Call, Wire, calls, display, group, text};
 use crate::check::Check;
-use crate::checker::{Claim, Fairness, Stated, claims};
+use crate::checker::{Fairness, Stated, claims};
 use crate::cluster::{
     self, Cause, ClientProgram, ClusterBounds, Effect, Event, Faults, Protocol, Seen, Timers,
     call_of, changing,
 };
-use crate::predicates::fairness_if;
+use crate::predicates::{call_with, fairness_if};
 use crate::readable;
 use crate::registry::{Budget, VariantOf};
-use crate::violation::{always, braced, holds, leads_to};
+use crate::violation::{always, braced, holds, joined, leads_to};
 
 pub(super) type Cluster = cluster::Cluster<Lives>;
 type GlobalState = cluster::State<Lives>;
+type Claim = crate::checker::Claim<Cluster>;
 type Effects = Vec<Effect<Lives>>;
 
 /// The handshake as a cluster protocol: each new incarnation of a node greets its peers.
@@ -121,24 +122,40 @@ pub(super) fn check(budget: Budget) -> Check<Cluster> {
         Budget::Quick => (2, 2),
         Budget::Full => (3, 1),
     };
-    let bounds = ClusterBounds {
+    let bounds = bounds(
         replicas,
-        started: true,
-        timers: Timers::AfterDelivery,
-        clients: ClientProgram::of(&[(0, &[create("A", "1"), create("B", "2")][..])]),
-        faults: Faults {
-            crashes,
-            data_losses: 1,
-            ..Faults::default()
-        },
-        ..ClusterBounds::default()
-    };
+        &[&[create("A", "1"), create("B", "2")]],
+        crashes,
+        1,
+    );
     let lives = Lives {
         acquainted: budget == Budget::Full,
         ..Lives::new(group(Profile::Framed, replicas, 0).settings)
     };
     let cluster = Cluster::new(lives, bounds, |cluster| claims(properties(cluster)));
     Check::declared(cluster).documented(properties)
+}
+
+/// Returns the bounds of a running group, in which the first nodes have one client each.
+pub(super) fn bounds<P: Protocol>(
+    replicas: usize,
+    programs: &[&[P::Call]],
+    crashes: u8,
+    data_losses: u8,
+) -> ClusterBounds<P> {
+    let programs: Vec<_> = programs.iter().copied().enumerate().collect();
+    ClusterBounds {
+        replicas,
+        started: true,
+        timers: Timers::AfterDelivery,
+        clients: ClientProgram::of(&programs),
+        faults: Faults {
+            crashes,
+            data_losses,
+            ..Faults::default()
+        },
+        ..ClusterBounds::default()
+    }
 }
 
 const FAIR: Fairness = Fairness {
@@ -169,14 +186,9 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
              fails permanently.",
         )
         .witness("resubmitted"),
-        Claim::sometimes("took_over", |_: &Cluster, state: &GlobalState| {
-            state.ghost().took_over
-        })
-        .stated("A node detects that it lost messages, and adopts its peer's state."),
-        Claim::sometimes("resubmitted", |_: &Cluster, state: &GlobalState| {
-            state.ghost().resubmitted
-        })
-        .stated(
+        Claim::sometimes("took_over", |_, state| state.ghost().took_over)
+            .stated("A node detects that it lost messages, and adopts its peer's state."),
+        Claim::sometimes("resubmitted", |_, state| state.ghost().resubmitted).stated(
             "A node resubmits the messages that it acknowledged before it detected its data loss.",
         ),
     ]
@@ -220,13 +232,10 @@ fn acknowledged_is_everywhere(cluster: &Cluster, state: &GlobalState) -> bool {
         && state.machines().all(|(_, machine)| {
             let record = machine.member.state().record();
             state.ghost().acknowledged.iter().all(|token| {
-                let (client, index) = call_of(*token);
-                let call = &cluster.bounds.clients[client].calls[index];
+                let call = call_with(cluster, *token);
                 let is_visible = text::mailbox_of(call).is_some_and(|(user, name)| {
-                    record
-                        .payload
-                        .user(user)
-                        .is_some_and(|it| it.is_visible(name))
+                    let sets = record.payload.user(user);
+                    sets.is_some_and(|sets| sets.is_visible(name))
                 });
                 holds!(
                     is_visible,
@@ -652,11 +661,8 @@ impl Protocol for Lives {
         let [first, _, _, .., last] = all[..] else {
             return text;
         };
-        let listed = Vec::from_iter(all.iter().map(u64::to_string)).join(" ");
-        text.replace(
-            &listed,
-            &format!("{first} … {last} ({} incarnations)", all.len()),
-        )
+        let abbreviated = format!("{first} … {last} ({} incarnations)", all.len());
+        text.replace(&joined(&all, " "), &abbreviated)
     }
 
     fn displayed_history(&self, history: &History) -> Value {

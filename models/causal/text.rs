@@ -7,6 +7,7 @@ use concord_systems::causal::{
 };
 
 use crate::cluster::letter;
+use crate::violation::joined;
 
 use super::calls::USER;
 use super::{Call, Causal, Packet, display, records};
@@ -32,47 +33,34 @@ pub(super) fn transfer(settings: &Settings, wire: &Bytes) -> String {
         .map(|record| match records::decoded(settings, record) {
             None => format!("{:?}", String::from_utf8_lossy(record)),
             Some(message) => {
-                let stamp = message.stamp.entries().iter().map(u64::to_string);
-                let stamp: Vec<String> = stamp.collect();
+                let stamp = joined(message.stamp.entries(), " ");
                 let sender = name(message.sender);
                 let operation = operation(message.operation.as_ref());
-                format!(
-                    "{sender}{} [{}] {operation}",
-                    message.seq(),
-                    stamp.join(" ")
-                )
+                format!("{sender}{} [{stamp}] {operation}", message.seq())
             }
         });
-    messages.collect::<Vec<_>>().join(", ")
+    joined(messages, ", ")
 }
 
 pub(super) fn greeting(greeting: &Greeting) -> String {
-    let lives = greeting.incarnations.iter().map(u64::to_string);
-    let lives: Vec<String> = lives.collect();
-    let mut text = format!("greeting of {}", lives.join(" "));
-    if greeting.asks {
-        text.push_str(", asks");
-    }
-    held(&mut text, greeting.holdings.as_ref());
-    text
+    let incarnations = joined(&greeting.incarnations, " ");
+    let asks = if greeting.asks { ", asks" } else { "" };
+    let state = held(greeting.holdings.as_ref());
+    format!("greeting of {incarnations}{asks}{state}")
 }
 
 pub(super) fn welcome(welcome: &Welcome) -> String {
-    let mut text = String::from(if welcome.behind {
+    let text = if welcome.behind {
         "you are behind"
     } else {
         "welcome"
-    });
-    held(&mut text, welcome.holdings.as_ref());
-    text
+    };
+    format!("{text}{}", held(welcome.holdings.as_ref()))
 }
 
-fn held(text: &mut String, holdings: Option<&Holdings>) {
-    if let Some(holdings) = holdings {
-        let entries = holdings.clock.values().map(u64::to_string);
-        let entries: Vec<String> = entries.collect();
-        *text += &format!(", state [{}]", entries.join(" "));
-    }
+fn held(holdings: Option<&Holdings>) -> String {
+    let clock = holdings.map(|holdings| joined(holdings.clock.values(), " "));
+    clock.map_or(String::new(), |clock| format!(", state [{clock}]"))
 }
 
 /// Returns the user and mailbox that a call creates.

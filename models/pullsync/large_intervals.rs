@@ -221,24 +221,14 @@ impl Pair for LargeSet {
     fn displayed(&self) -> serde_json::Value {
         // The limit guards against an endless iterator.
         let ranges = Vec::from_iter(self.set.ranges().take(2 * self.reference.len()));
-        let difference = |all: &[(u64, u64)], others: &[(u64, u64)]| {
-            Vec::from_iter(
-                all.iter()
-                    .filter(|it| !others.contains(it))
-                    .copied()
-                    .map(range),
-            )
+        let only_in = |all: &[(u64, u64)], others: &[(u64, u64)]| {
+            let extra = all.iter().filter(|it| !others.contains(it));
+            extra.copied().map(range).collect()
         };
         crate::readable::parts([
             ("number of ranges", ranges.len().into()),
-            (
-                "only in the set",
-                difference(&ranges, &self.reference).into(),
-            ),
-            (
-                "only in the reference",
-                difference(&self.reference, &ranges).into(),
-            ),
+            ("only in the set", only_in(&ranges, &self.reference)),
+            ("only in the reference", only_in(&self.reference, &ranges)),
         ])
     }
 

@@ -120,25 +120,18 @@ fn epoch(value: &Value) -> Option<Epoch> {
 }
 
 fn canonical(message: &Message) -> Vec<u8> {
-    let number = |number, value| {
-        if value == 0 {
-            Vec::new()
-        } else {
-            Field(number, Value::Varint(value)).encode()
-        }
+    // Fields with a default value are omitted.
+    let number = |number, value| match value {
+        0 => Vec::new(),
+        _ => Field(number, Value::Varint(value)).encode(),
     };
-    let bytes = |number, value: &[u8]| {
-        if value.is_empty() {
-            Vec::new()
-        } else {
-            delimited(number, value)
-        }
+    let bytes = |number, value: &[u8]| match value {
+        [] => Vec::new(),
+        _ => delimited(number, value),
     };
     let packed = |number, values: &[u64]| {
-        bytes(
-            number,
-            &Vec::from_iter(values.iter().copied().flat_map(varint)),
-        )
+        let varints = values.iter().copied().flat_map(varint);
+        bytes(number, &Vec::from_iter(varints))
     };
     match message {
         Message::Syn => Vec::new(),

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::lockstep::{Comparison, Pair, compare};
+use crate::merkle::count_text;
 use crate::readable;
 
 use super::display::{self, counter_text};
@@ -401,7 +402,7 @@ impl Pair for Calls {
                 format!("the count of {}", counter_text((stat, id))),
                 core.count(stat, &id, false),
                 reference.count((stat, id), false),
-                |count: &Result<u64, Failure>| display::count_text(*count)
+                |count: &Result<u64, Failure>| count_text(*count)
             );
         }
         Ok(())
@@ -437,21 +438,14 @@ impl Pair for Calls {
             .iter()
             .map(|put| format!("{} = {}", counter_text(put.counter), put.value));
         let calls = reference.calls.iter().map(|(_, op)| op_text(op));
+        let queries = reference.queries.iter().map(|_| "query".to_owned());
         let reference = readable::parts([
             ("counters", readable::parts(counters)),
             ("puts", puts.collect()),
-            (
-                "waiting",
-                calls
-                    .chain(reference.queries.iter().map(|_| "query".to_owned()))
-                    .collect(),
-            ),
+            ("waiting", calls.chain(queries).collect()),
         ]);
         readable::parts([
-            (
-                "local",
-                display::local(&disk.local, |id| format!("t{id}"), |id| format!("u{id}")),
-            ),
+            ("local", display::small_local(&disk.local)),
             ("entries", readable::parts(entries)),
             ("reference", reference),
         ])

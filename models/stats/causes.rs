@@ -3,11 +3,9 @@
 
 use concord_systems::stats::{Op, Returns, Small, State};
 
-use crate::cluster::{
-    Action, ActionOf, Effect, Event, Protocol as _, Publications, call_of, letter, token,
-};
-use crate::merkle::{fall_text, fallen_entries};
-use crate::predicates::{image, last_step, node_images, node_name};
+use crate::cluster::{Action, ActionOf, Effect, Event, Protocol as _, Publications, letter, token};
+use crate::merkle::{changed_writer, fall_text, fallen_entries};
+use crate::predicates::{at_some_node, call_with, image, last_step, node_name};
 
 use super::display::counter_text;
 use super::oracle;
@@ -52,11 +50,8 @@ fn last_replies<'a>(
     while cluster.bounds.publications == Publications::AtOnce
         && let Some((ticket, _)) = machine.publication()
     {
-        protocol.step(
-            &mut machine,
-            Event::Published { ticket, ok: true },
-            &mut effects,
-        );
+        let published = Event::Published { ticket, ok: true };
+        protocol.step(&mut machine, published, &mut effects);
     }
     let replies = effects.into_iter().filter_map(|effect| {
         let Effect::Reply {
@@ -66,8 +61,7 @@ fn last_replies<'a>(
         else {
             return None;
         };
-        let (client, index) = call_of(token);
-        let call = &programs[client].calls[index];
+        let call = call_with(cluster, token);
         let text = format!("{} at {}", protocol.call_text(call), node_name(node));
         Some(Reply {
             token,
@@ -83,20 +77,13 @@ fn last_replies<'a>(
 pub(super) fn wrong_count(cluster: &Cluster, states: &[GlobalState], actions: &Actions) -> String {
     let (_, after) = last_step(states);
     let mut replies = last_replies(cluster, states, actions).into_iter().flatten();
-    let cause = replies.find_map(
-        |Reply {
-             call,
-             node,
-             op,
-             count,
-             ..
-         }| {
-            let (stat, id) = oracle::counter(&[], op)?;
-            let sum = oracle::sum(&image(cluster, after, node).store, stat, *id);
-            (count != sum)
-                .then(|| format!("{call} returned {count}, but the node's entries sum to {sum}"))
-        },
-    );
+    let cause = replies.find_map(|reply| {
+        let (stat, id) = oracle::counter(&[], reply.op)?;
+        let sum = oracle::sum(&image(cluster, after, reply.node).store, stat, *id);
+        let Reply { call, count, .. } = reply;
+        (count != sum)
+            .then(|| format!("{call} returned {count}, but the node's entries sum to {sum}"))
+    });
     cause.unwrap_or_default()
 }
 
@@ -121,30 +108,22 @@ pub(super) fn sum_not_raised(
 
 pub(super) fn second_writer(_: &Cluster, states: &[GlobalState], _: &Actions) -> String {
     let (before, after) = last_step(states);
-    let cause = before.ghost().writers.iter().find_map(|(key, first)| {
-        let second = after
-            .ghost()
-            .writers
-            .get(key)
-            .filter(|second| *second != first)?;
-        Some(format!(
-            "the entry {key:?} was written by {}, and then by {}",
-            letter(*first),
-            letter(*second)
-        ))
+    let writers = changed_writer(&before.ghost().writers, &after.ghost().writers);
+    let cause = writers.map(|(key, first, second)| {
+        let [first, second] = [*first, *second].map(letter);
+        format!("the entry {key:?} was written by {first}, and then by {second}")
     });
     cause.unwrap_or_default()
 }
 
 pub(super) fn entry_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
     let (before, after) = last_step(states);
-    let cause = node_images(cluster, before).find_map(|(node, disk)| {
+    let cause = at_some_node(cluster, before, |node, disk| {
         let mut fallen = fallen_entries(&disk.store, &image(cluster, after, node).store);
         let (key, was, now) = fallen.find(|(key, ..)| !after.ghost().took_back(key))?;
+        let fall = fall_text(was, now);
         Some(format!(
-            "at {}, the entry {key:?} {}, although no user took anything back",
-            node_name(node),
-            fall_text(was, now)
+            "the entry {key:?} {fall}, although no user took anything back"
         ))
     });
     cause.unwrap_or_default()

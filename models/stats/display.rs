@@ -1,6 +1,6 @@
 //! Displays counters, calls and a node's local records with decoded ids.
 
-use concord_systems::stats::{Failure, Local, Space, Stat};
+use concord_systems::stats::{Local, Small, Space, Stat};
 use serde_json::Value;
 
 use crate::readable;
@@ -8,14 +8,6 @@ use crate::readable;
 /// Names a counter of the cluster models, such as `likes of t1`.
 pub(super) fn counter_text((stat, id): (Stat, u8)) -> String {
     format!("{} of t{id}", stat.segment())
-}
-
-/// Returns the result of a count as text.
-pub(super) fn count_text(count: Result<u64, Failure>) -> String {
-    count.map_or_else(
-        |failure| format!("error {failure:?}"),
-        |count| count.to_string(),
-    )
 }
 
 /// Returns a node's local records. `tweet` and `user` turn ids into names.
@@ -50,4 +42,9 @@ pub(super) fn local<S: Space>(
         ("replies", replies.collect()),
         ("counters", readable::parts(counters)),
     ])
+}
+
+/// Returns the local records of a node whose ids are numbers.
+pub(super) fn small_local(records: &Local<Small>) -> Value {
+    local(records, |id| format!("t{id}"), |id| format!("u{id}"))
 }

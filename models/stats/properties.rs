@@ -5,14 +5,15 @@ use concord_systems::stats::{Disk, Op, Small, SmallKey, Space, Stat, State};
 
 use crate::checker::{Fairness, Stated};
 use crate::cluster;
-use crate::merkle::{self, Replicated, agree, at_rest};
+use crate::merkle::{self, Replicated, agree, at_rest, count_text};
 use crate::predicates::{
-    Crashed, all_returned, crashed, crashes_reached, fairness_if, invariant, machines, node_images,
-    node_name, unreturned_calls, workload,
+    Crashed, all_returned, at_some_node, crashed, crashes_reached, fairness_if, invariant,
+    machines, node_images, node_name, unreturned_calls, workload,
 };
 use crate::subset;
+use crate::violation::joined;
 
-use super::display::{count_text, counter_text};
+use super::display::counter_text;
 use super::protocol::{Stats, counter_of, is_current};
 use super::{NESTED, TWEET, causes, oracle};
 
@@ -236,12 +237,8 @@ pub(super) fn stale_entry(node: usize, disk: &Disk<Small>, key: &SmallKey) -> Op
 }
 
 fn negative_counter(cluster: &Cluster, state: &GlobalState) -> Option<String> {
-    node_images(cluster, state).find_map(|(node, disk)| {
-        Some(format!(
-            "at {}, {}",
-            node_name(node),
-            wrapped_counter(disk, |id| format!("t{id}"))?
-        ))
+    at_some_node(cluster, state, |_, disk| {
+        wrapped_counter(disk, |id| format!("t{id}"))
     })
 }
 
@@ -265,10 +262,8 @@ pub(super) fn wrapped_counter<S: Space>(
 fn foreign_entry(_: &Cluster, state: &GlobalState) -> Option<String> {
     state.machines().find_map(|(node, machine)| {
         COUNTERS.into_iter().find_map(|(stat, id)| {
-            let (sum, expected) = (
-                machine.aggregate(stat, &id, false),
-                oracle::sum(&machine.disk().store, stat, id),
-            );
+            let sum = machine.aggregate(stat, &id, false);
+            let expected = oracle::sum(&machine.disk().store, stat, id);
             (sum != Ok(expected)).then(|| {
                 format!(
                     "{} sums the {} to {}, but the entries of that counter add up to {expected}",
@@ -302,7 +297,7 @@ fn wrong_settled_sum(cluster: &Cluster, state: &GlobalState) -> Option<String> {
             format!(
                 "the nodes are in sync and the {} should be {expected}, but {}",
                 counter_text((stat, id)),
-                Vec::from_iter(sums).join(", ")
+                joined(sums, ", ")
             )
         })
     })

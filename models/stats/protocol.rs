@@ -12,10 +12,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::cluster::{Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing, letter};
-use crate::merkle::fallen_entries;
+use crate::merkle::{count_text, fallen_entries};
+use crate::predicates::writes;
 use crate::readable;
+use crate::violation::joined;
 
-use super::display::{self, count_text, counter_text};
+use super::display::{self, counter_text};
 use super::oracle::{self, Done};
 use super::{NESTED, TWEET};
 
@@ -331,9 +333,7 @@ impl Protocol for Stats {
     }
 
     fn readable_disk(&self, disk: &Disk<Small>) -> Value {
-        let store = crate::merkle::readable(&disk.store, |_, block| {
-            format!("{:?}={}@{}", block.key, block.value, block.height)
-        });
+        let store = crate::merkle::readable(&disk.store, |_, block| write_text(block));
         readable::parts([("local", changing(&disk.local)), ("store", store)])
     }
 
@@ -348,15 +348,9 @@ impl Protocol for Stats {
 
     fn displayed_disk(&self, disk: &Disk<Small>) -> Value {
         let store = crate::merkle::readable(&disk.store, |address, block| {
-            format!(
-                "{} ({:?}={}@{})",
-                block_text(address),
-                block.key,
-                block.value,
-                block.height
-            )
+            format!("{} ({})", block_text(address), write_text(block))
         });
-        let local = display::local(&disk.local, |id| format!("t{id}"), |id| format!("u{id}"));
+        let local = display::small_local(&disk.local);
         readable::parts([("local", local), ("store", store)])
     }
 
@@ -365,16 +359,11 @@ impl Protocol for Stats {
             .committed()
             .map(|(call, key, value)| (self.ticket_text(call), format!("{key:?}={value}").into()));
         let store = machine.store();
+        let publishing = machine.publication().map(|(_, block)| block_text(&block));
         let fetching = store.and_then(merkle::Store::fetching);
         readable::flagged(readable::parts([
             ("pending puts", readable::parts(puts)),
-            (
-                "publishing",
-                machine
-                    .publication()
-                    .map(|(_, block)| block_text(&block))
-                    .into(),
-            ),
+            ("publishing", publishing.into()),
             ("fetching", fetching.as_ref().map(block_text).into()),
             ("heard", store.is_some_and(merkle::Store::has_heard).into()),
         ]))
@@ -397,12 +386,11 @@ impl Protocol for Stats {
             .into_iter()
             .filter(|(id, count)| *id == TWEET || *count != Ok(0));
         let counts = counts.map(|(id, count)| format!("likes(t{id})={}", count_text(count)));
-        Some(Vec::from_iter(counts).join(" "))
+        Some(joined(counts, " "))
     }
 
     fn message_text(&self, message: &Announcement) -> String {
-        let blocks: Vec<String> = message.0.iter().map(block_text).collect();
-        format!("{{{}}}", blocks.join(" "))
+        format!("{{{}}}", joined(message.0.iter().map(block_text), " "))
     }
 
     fn query_text(&self, query: &u64) -> String {
@@ -461,6 +449,11 @@ pub(super) fn op_text(op: &Op<u8>) -> String {
         },
         Op::DeleteReply { parent, id, .. } => format!("{name} t{id} to t{parent}"),
     }
+}
+
+/// Formats the write of a block as `key=value@height`.
+fn write_text(block: &Block<Small>) -> String {
+    format!("{:?}={}@{}", block.key, block.value, block.height)
 }
 
 /// Returns a prefix of a block's address that is long enough to distinguish the blocks of one path.
@@ -665,8 +658,8 @@ fn own_write<'a>(seen: &Seen<'a, Stats>) -> Option<&'a Arc<Block<Small>>> {
     if matches!(seen.cause, Cause::Event(Event::Answered { .. })) {
         return None;
     }
-    seen.effects.iter().find_map(|effect| match effect {
-        Effect::Write(Write::Store(merkle::Write::Block(_, block))) => Some(block),
+    writes(seen.effects).find_map(|write| match write {
+        Write::Store(merkle::Write::Block(_, block)) => Some(block),
         _ => None,
     })
 }

@@ -18,7 +18,7 @@ use crate::predicates::{invariant, last_step};
 use crate::registry::{Budget, Status, VariantOf};
 use crate::{merkle, readable};
 
-use super::display::{self, count_text};
+use super::display;
 use super::oracle::{self, Done};
 use super::properties::wrapped_counter;
 use super::protocol::op_name;
@@ -416,18 +416,10 @@ impl Checkable for Repositories {
             let count = oracle::count(&node.done, stat, &Id::from(id));
             (count > 0).then(|| (format!("{} of {id}", stat.segment()), Value::from(count)))
         });
-        let Flags {
-            miscounted,
-            leaked,
-            hidden,
-            ..
-        } = node.flags;
+        let is_wrong = node.flags.miscounted || node.flags.leaked || node.flags.hidden;
         readable::parts([
             ("expected", readable::parts(expected)),
-            (
-                "wrong read",
-                Value::from((miscounted || leaked || hidden).then_some(true)),
-            ),
+            ("wrong read", is_wrong.then_some(true).into()),
             ("runs", runs.into()),
             (
                 "local",
@@ -530,7 +522,7 @@ fn wrong_read(_: &Repositories, nodes: &[Node], actions: &[Action]) -> String {
     };
     let (stat, id) = COUNTERS[usize::from(*counter)];
     let (id, fails) = (Id::from(id), *fault == Fault::Read);
-    let count = count_text(machine.count(stat, &id, fails));
+    let count = merkle::count_text(machine.count(stat, &id, fails));
     let read = format!("the count of {} of {id} is {count}", stat.segment());
     if fails {
         let local = machine
@@ -605,15 +597,15 @@ fn neighbours_liked(_: &Repositories, node: &Node) -> bool {
 
 /// Returns the model without defects.
 pub(super) fn correct(budget: Budget) -> Repositories {
-    let (calls, faults, lives) = match budget {
-        Budget::Quick => (3, 1, 2),
-        Budget::Full => (4, 1, 2),
+    let calls = match budget {
+        Budget::Quick => 3,
+        Budget::Full => 4,
     };
     Repositories {
         strategies: Strategies::CORRECT,
         calls,
-        faults,
-        lives,
+        faults: 1,
+        lives: 2,
         menu: menu(),
     }
 }

@@ -10,16 +10,18 @@ use serde::{Deserialize, Serialize};
 use stateright::Model;
 
 use crate::catalog::display;
-use crate::check::{Check, Named, erased_model_with};
+use crate::check::Named;
+use crate::documented_model;
 use crate::violation::{braced, violates};
 
 use oracle::{KEYS, Moves, group_in};
 use properties::{correct, properties, variants};
 
 pub(super) fn models() -> Vec<Named> {
-    vec![erased_model_with(
+    vec![documented_model(
         "catalog/commits",
-        |budget| Check::declared(correct(budget)).documented(properties),
+        correct,
+        properties,
         variants(),
     )]
 }

@@ -12,18 +12,15 @@ use serde::{Deserialize, Serialize};
 use stateright::Model;
 
 use crate::catalog::display;
-use crate::check::{Check, Named, erased_model_with};
+use crate::check::Named;
+use crate::documented_model;
 use crate::violation::violates;
 
 use properties::{correct, properties, variants};
 
 pub(super) fn models() -> Vec<Named> {
     vec![
-        erased_model_with(
-            "catalog/engine",
-            |budget| Check::declared(correct(budget)).documented(properties),
-            variants(),
-        ),
+        documented_model("catalog/engine", correct, properties, variants()),
         registrations::model(),
     ]
 }

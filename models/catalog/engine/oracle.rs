@@ -2,32 +2,29 @@
 
 use concord_systems::catalog::{EngineRoute, Route};
 
+/// Returns whether a half-open range contains the key.
+pub(super) fn contains(start: &[u8], end: Option<&[u8]>, key: &[u8]) -> bool {
+    start <= key && end.is_none_or(|end| key < end)
+}
+
 /// Returns the last route that starts at or before the key, if it contains the key.
 pub(super) fn owner<'a>(routes: &'a [EngineRoute], key: &[u8]) -> Option<&'a EngineRoute> {
     let started = routes.iter().rfind(|route| &route.start[..] <= key)?;
-    let has_ended = started.end.as_ref().is_some_and(|end| &end[..] <= key);
-    (!has_ended).then_some(started)
+    contains(&started.start, started.end.as_deref(), key).then_some(started)
 }
 
 /// Returns all routes that contain the key, in list order.
 pub(super) fn covering<'a>(routes: &'a [EngineRoute], key: &[u8]) -> Vec<&'a EngineRoute> {
-    let has = |route: &&EngineRoute| {
-        let has_ended = route.end.as_ref().is_some_and(|end| &end[..] <= key);
-        &route.start[..] <= key && !has_ended
-    };
+    let has = |route: &&EngineRoute| contains(&route.start, route.end.as_deref(), key);
     routes.iter().filter(has).collect()
 }
 
 /// Returns the group and state of a key in a table without overlaps.
 pub(super) fn owner_in(table: &[Route], key: &[u8]) -> Option<(u64, u8)> {
-    let mut owner = None;
-    for route in table {
-        let has_ended = route.end.as_ref().is_some_and(|end| &end[..] <= key);
-        if &route.start[..] <= key && !has_ended {
-            owner = Some((route.group, route.state));
-        }
-    }
-    owner
+    let owner = table
+        .iter()
+        .rfind(|route| contains(&route.start, route.end.as_deref(), key))?;
+    Some((owner.group, owner.state))
 }
 
 /// Returns whether the routes have strictly ascending starts and do not overlap.

@@ -108,19 +108,18 @@ fn has_single_owner(process: &Process, key: &[u8]) -> bool {
     let engine = &process.engine;
     let covering = oracle::covering(engine.routes(), key);
     let next = [key, &[0]].concat();
+    let intersecting = || engine.intersecting(key, Some(&next));
     let looked_up = engine.lookup(key).into_iter();
     let is_single = covering.len() <= 1
         && looked_up.eq(covering.iter().copied())
-        && engine
-            .intersecting(key, Some(&next))
-            .eq(covering.iter().copied());
+        && intersecting().eq(covering.iter().copied());
     holds!(
         is_single,
         "key {} lies in {}; a lookup returns {}, and a range query {}",
         display::key(key),
         display::engine_table(covering.iter().copied()),
         display::engine_table(engine.lookup(key)),
-        display::engine_table(engine.intersecting(key, Some(&next)))
+        display::engine_table(intersecting())
     )
 }
 
@@ -176,15 +175,17 @@ impl Checkable for Engines {
     }
 
     fn describe(&self, action: &Action) -> String {
-        let name = |key: &[u8]| String::from_utf8_lossy(key).into_owned();
         match action {
-            Action::Begin(key) => format!("count an access of {}", name(KEYS[usize::from(*key)])),
+            Action::Begin(key) => format!(
+                "count an access of {}",
+                display::key(KEYS[usize::from(*key)])
+            ),
             Action::Finish(at) => format!("run the split phase of waiting access {at}"),
             Action::Prepare(version) => format!("check snapshot {version}"),
             Action::Install(at) => format!("install the checked snapshot at position {at}"),
             Action::Register(range) => {
                 let (start, end) = RANGES[usize::from(*range)];
-                format!("register [{},{})", name(start), name(end))
+                format!("register {}", display::range(start, Some(end)))
             }
         }
     }

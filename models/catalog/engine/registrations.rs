@@ -6,9 +6,11 @@ use concord_systems::catalog::{Engine, Level, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
+use super::oracle::contains;
 use crate::catalog::display;
-use crate::check::{Check, Named, erased_model_with};
+use crate::check::Named;
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
+use crate::documented_model;
 use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
 use crate::violation::{always, braced, holds};
@@ -59,10 +61,7 @@ impl Process {
     /// Returns the start and group of each registered range that contains the key, by start and then registration
     /// order.
     fn covering(&self, key: &[u8]) -> Vec<(&'static [u8], u64)> {
-        let mut covering = self.ranges(|(start, end)| {
-            let has_ended = end.is_some_and(|end| end <= key);
-            start <= key && !has_ended
-        });
+        let mut covering = self.ranges(|(start, end)| contains(start, end, key));
         covering.sort_unstable();
         covering
     }
@@ -79,14 +78,12 @@ impl Process {
         &self,
         is_meant: impl Fn((&[u8], Option<&[u8]>)) -> bool,
     ) -> Vec<(&'static [u8], u64)> {
-        let mut found = Vec::new();
-        for (range, group) in self.registered.iter().zip(1..) {
-            let range = RANGES[usize::from(*range)];
-            if is_meant(range) {
-                found.push((range.0, group));
-            }
-        }
-        found
+        let ranges = self
+            .registered
+            .iter()
+            .map(|range| RANGES[usize::from(*range)]);
+        let meant = ranges.zip(1..).filter(|(range, _)| is_meant(*range));
+        meant.map(|((start, _), group)| (start, group)).collect()
     }
 
     fn looked_up(&self, key: &[u8]) -> Option<u64> {
@@ -174,12 +171,10 @@ impl Checkable for Registry {
     }
 
     fn describe(&self, action: &Action) -> String {
-        let name = |key: &[u8]| String::from_utf8_lossy(key).into_owned();
         match action {
             Action::Register(range) => {
                 let (start, end) = RANGES[usize::from(*range)];
-                let end = end.map_or("∞".to_owned(), name);
-                format!("register [{},{end})", name(start))
+                format!("register {}", display::range(start, end))
             }
             Action::NextTimestamp => "next timestamp".to_owned(),
             Action::Restart => "restart".to_owned(),
@@ -243,18 +238,13 @@ fn properties(_: &Registry) -> Vec<Stated<Registry>> {
         always!("listed_as_registered", |_, process| {
             PROBES.iter().all(|key| {
                 let next = [key, &[0][..]].concat();
-                let listed = process.engine.intersecting(key, Some(&next));
-                let listed = listed.map(|route| (&route.start[..], route.group));
+                let routes = || process.engine.intersecting(key, Some(&next));
+                let listed = routes().map(|route| (&route.start[..], route.group));
                 holds!(
                     listed.eq(process.covering(key)),
                     "a range query for key {} lists the groups {}, expected {} in this order",
                     display::key(key),
-                    braced(
-                        process
-                            .engine
-                            .intersecting(key, Some(&next))
-                            .map(|it| it.group)
-                    ),
+                    braced(routes().map(|route| route.group)),
                     braced(process.covering(key).iter().map(|(_, group)| group))
                 )
             })
@@ -321,9 +311,5 @@ fn variants() -> Vec<Variant> {
 
 /// Returns the model `catalog/registrations`.
 pub(super) fn model() -> Named {
-    erased_model_with(
-        "catalog/registrations",
-        |budget| Check::declared(correct(budget)).documented(properties),
-        variants(),
-    )
+    documented_model("catalog/registrations", correct, properties, variants())
 }

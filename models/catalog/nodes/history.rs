@@ -229,12 +229,8 @@ impl History {
             *self.last_ts
         );
         *self.last_ts = ts.max(*self.last_ts);
-        let none = Vec::new();
-        let (old, new) = (
-            before.routes.as_ref().unwrap_or(&none),
-            after.routes.as_ref(),
-        );
-        let new = new.unwrap_or(&none);
+        let old = before.routes.as_deref().unwrap_or_default();
+        let new = after.routes.as_deref().unwrap_or_default();
         let (expected, base) = intent.map_or((0, &[][..]), |it| (it.expected, it.base));
         wrong!(
             self,
@@ -274,7 +270,7 @@ impl History {
         let at = after.version.saturating_sub(1) as usize;
         let tables = Arc::make_mut(&mut self.tables);
         tables.resize_with(at, Arc::default);
-        tables.push(Arc::new(new.clone()));
+        tables.push(Arc::new(new.to_vec()));
         *self.last = Arc::new(after);
     }
 
@@ -363,12 +359,11 @@ impl History {
 
     /// Checks a snapshot against the table that was committed as its version.
     pub(super) fn read(&mut self, version: u64, routes: &[Route]) {
-        let none = Vec::new();
-        let table = self.table(version).map_or(&none, |table| table);
+        let table = self.table(version).unwrap_or_default();
         wrong!(
             self,
             TornSnapshot,
-            *table != routes,
+            table != routes,
             "a snapshot returns version {version} with {}, but that version is {}",
             display::table(routes),
             display::table(table)
@@ -376,9 +371,9 @@ impl History {
     }
 
     /// Returns the table committed as `version`, or `None` if there is none.
-    pub(super) fn table(&self, version: u64) -> Option<&Vec<Route>> {
+    pub(super) fn table(&self, version: u64) -> Option<&[Route]> {
         let at = version.checked_sub(1)? as usize;
-        self.tables.get(at).map(|table| &**table)
+        self.tables.get(at).map(|table| table.as_slice())
     }
 
     /// Records the new version of a node's engine and checks that it did not decrease. `None` means that the node

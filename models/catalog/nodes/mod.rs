@@ -24,6 +24,7 @@ use stateright::{Model, Property as Peer};
 use crate::catalog::display::{table as table_text, view};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
 use crate::cluster::letter;
+use crate::predicates::possible_kinds;
 use crate::processes::{Part, Parts, Processes};
 
 use history::{History, Intent, Met, wrong};
@@ -473,8 +474,7 @@ fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Re
                 letter(node),
                 began.unwrap_or(0)
             );
-            let none = Vec::new();
-            let table = history.table(version).unwrap_or(&none);
+            let table = history.table(version).unwrap_or_default();
             wrong!(
                 history,
                 Unreadable,
@@ -623,25 +623,20 @@ impl Checkable for Nodes {
     }
 
     fn kinds(&self) -> Vec<&'static str> {
-        let has = |is: bool, kind| is.then_some(kind);
-        let watches = self.watchers.contains(&true);
         let starts = !self.seeded || self.crashes > 0;
-        [
-            has(starts, "start"),
-            has(self.crashes > 0, "crash"),
-            has(starts, "bootstrap"),
-            has(watches, "tick"),
-            has(!self.clients.is_empty(), "read"),
-            has(!self.clients.is_empty(), "edit"),
-            Some("step"),
-            has(!self.writes.is_empty(), "write"),
-            has(self.rollbacks > 0, "checkpoint"),
-            has(self.rollbacks > 0, "roll_back"),
-            has(self.registrations > 0, "register"),
-        ]
-        .into_iter()
-        .flatten()
-        .collect()
+        possible_kinds(&[
+            ("start", starts),
+            ("crash", self.crashes > 0),
+            ("bootstrap", starts),
+            ("tick", self.watchers.contains(&true)),
+            ("read", !self.clients.is_empty()),
+            ("edit", !self.clients.is_empty()),
+            ("step", true),
+            ("write", !self.writes.is_empty()),
+            ("checkpoint", self.rollbacks > 0),
+            ("roll_back", self.rollbacks > 0),
+            ("register", self.registrations > 0),
+        ])
     }
 
     fn knows(&self, kind: &str) -> bool {

@@ -44,36 +44,35 @@ impl Raw {
 fn record(key: &[u8], raw: &[u8]) -> Option<Route> {
     let mut rest = raw;
     let codec = *rest.split_off_first()?;
-    let mut number = || Some(u64::from_be_bytes(rest.split_off(..8)?.try_into().ok()?));
-    let (id, group) = (number()?, number()?);
+    let id = number(&mut rest)?;
+    let group = number(&mut rest)?;
     let state = *rest.split_off_first()?;
-    let parent = u64::from_be_bytes(rest.split_off(..8)?.try_into().ok()?);
-    let start = bytes(&mut rest)?;
+    let parent = number(&mut rest)?;
+    let start = bytes(&mut rest)?.into();
     let end = match *rest.split_off_first()? {
         0 => None,
-        _ => Some(bytes(&mut rest)?),
+        _ => Some(bytes(&mut rest)?.into()),
     };
     let split_at = match codec {
         1 => 0,
-        _ => u64::from_be_bytes(rest.split_off(..8)?.try_into().ok()?),
+        _ => number(&mut rest)?,
     };
     let is_whole = rest.is_empty() && key.ends_with(&id.to_be_bytes());
     is_whole.then(|| Route {
         state,
         parent,
         split_at,
-        ..Route::new(
-            id,
-            start.to_vec().into(),
-            end.map(|end| end.to_vec().into()),
-            group,
-        )
+        ..Route::new(id, start, end, group)
     })
 }
 
-fn bytes<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
-    let length = u64::from_be_bytes(rest.split_off(..8)?.try_into().ok()?);
-    rest.split_off(..usize::try_from(length).ok()?)
+fn number(rest: &mut &[u8]) -> Option<u64> {
+    Some(u64::from_be_bytes(rest.split_off(..8)?.try_into().ok()?))
+}
+
+fn bytes(rest: &mut &[u8]) -> Option<Vec<u8>> {
+    let length = number(rest)?;
+    Some(rest.split_off(..usize::try_from(length).ok()?)?.to_vec())
 }
 
 /// Returns every route that contains `key`.

@@ -357,7 +357,7 @@ fn named_engines(state: &Cluster) -> impl Iterator<Item = (char, &Engine)> {
 /// Formats the table that was committed as `version`.
 fn committed(state: &Cluster, version: u64) -> String {
     let table = state.history.table(version);
-    table.map_or("none".to_owned(), |table| display::table(table))
+    table.map_or("none".to_owned(), display::table)
 }
 
 fn is_disjoint(_: &Nodes, state: &Cluster) -> bool {

@@ -99,6 +99,8 @@ impl Write {
             commit_ts: last_ts + after,
             expire_at: 0,
         };
+        let put_number =
+            |key, number| put(Bytes::from_static(key), codec::encode_number(number), 1);
         match self {
             Self::User => put("user".into(), "x".into(), 2),
             Self::Route(id) => {
@@ -106,16 +108,8 @@ impl Write {
                 put(keys::route(id), record.expect("a valid route"), 1)
             }
             Self::Garbage => put(keys::route(8), "?".into(), 1),
-            Self::Counter(id) => put(
-                Bytes::from_static(keys::NEXT_ROUTE_ID),
-                codec::encode_number(id),
-                1,
-            ),
-            Self::Version(version) => put(
-                Bytes::from_static(keys::VERSION),
-                codec::encode_number(version),
-                1,
-            ),
+            Self::Counter(id) => put_number(keys::NEXT_ROUTE_ID, id),
+            Self::Version(version) => put_number(keys::VERSION, version),
             Self::Compact => StoreCall::Compact {
                 min_ts: last_ts + 5,
             },

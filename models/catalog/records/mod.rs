@@ -15,23 +15,20 @@ use concord_systems::catalog::{Change, Delta, Error, Route};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
-use crate::check::{Check, Named, erased_model_with};
+use crate::check::Named;
 use crate::checker::{self, Bound, Bounds, Checkable, Claim};
+use crate::documented_model;
 
 use properties::{correct, properties, variants, variants_of_level_one};
 use writing::Fields;
 
 /// Returns one model for each of levels 1 and 2.
 pub(super) fn models() -> Vec<Named> {
-    let check =
-        |level| move |budget| Check::declared(correct(level, budget)).documented(properties);
+    let one = |budget| correct(Level::One, budget);
+    let two = |budget| correct(Level::Two, budget);
     vec![
-        erased_model_with(
-            "catalog/records",
-            check(Level::One),
-            variants_of_level_one(),
-        ),
-        erased_model_with("catalog/records_v2", check(Level::Two), variants()),
+        documented_model("catalog/records", one, properties, variants_of_level_one()),
+        documented_model("catalog/records_v2", two, properties, variants()),
     ]
 }
 

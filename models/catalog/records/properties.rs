@@ -176,25 +176,17 @@ pub(super) fn correct(level: Level, budget: Budget) -> Records {
         ends: &[Some("b"), None, Some(""), Some("a\0")],
         ..few
     };
-    let (fields, upserts, combined) = match (level, budget) {
-        (Level::One, Budget::Quick) => (
-            Fields {
-                splits: &[0],
-                ..few
-            },
-            0,
-            true,
-        ),
-        (Level::Two, Budget::Quick) => (few, 1, false),
-        (Level::One, Budget::Full) => (
-            Fields {
-                splits: &[0],
-                ..many
-            },
-            0,
-            true,
-        ),
-        (Level::Two, Budget::Full) => (many, 2, true),
+    let mut fields = match budget {
+        Budget::Quick => few,
+        Budget::Full => many,
+    };
+    if level == Level::One {
+        fields.splits = &[0];
+    }
+    let (upserts, combined) = match (level, budget) {
+        (Level::One, _) => (0, true),
+        (Level::Two, Budget::Quick) => (1, false),
+        (Level::Two, Budget::Full) => (2, true),
     };
     Records {
         settings: Settings::strict(level),

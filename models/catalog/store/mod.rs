@@ -13,8 +13,9 @@ use concord_systems::catalog::{
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
-use crate::check::{Check, Named, erased_model_with};
+use crate::check::Named;
 use crate::checker::{self, Bound, Bounds, Checkable, Mark, MarkKind, Stated};
+use crate::documented_model;
 use crate::predicates::flagged;
 use crate::registry::{Budget, Status, VariantOf};
 use crate::violation::{always, holds, violates};
@@ -234,31 +235,19 @@ impl Process {
             let found = code(self.store.get_at(&key, ts));
             self.judge(("a get of", name, ts), found, self.history.get(&key, ts));
             let found = code(self.store.exists_at(&key, ts));
-            self.judge(
-                ("an existence check of", name, ts),
-                found,
-                self.history.exists(&key, ts),
-            );
+            let expected = self.history.exists(&key, ts);
+            self.judge(("an existence check of", name, ts), found, expected);
             let latest = code(self.store.latest_commit_ts(&key));
-            self.judge(
-                ("a latest-commit query for", name, ts),
-                latest,
-                Ok(self.history.latest_commit_ts(&key)),
-            );
+            let expected = Ok(self.history.latest_commit_ts(&key));
+            self.judge(("a latest-commit query for", name, ts), latest, expected);
         }
         for limit in [1, 2] {
             let found = code(self.store.scan_at(UNBOUNDED, limit, ts));
-            self.judge(
-                ("a scan of", "all keys", ts),
-                found,
-                self.history.scan(b"", None, limit, ts),
-            );
+            let expected = self.history.scan(b"", None, limit, ts);
+            self.judge(("a scan of", "all keys", ts), found, expected);
             let found = code(self.store.reverse_scan_at(UNBOUNDED, limit, ts));
-            self.judge(
-                ("a reverse scan of", "all keys", ts),
-                found,
-                self.history.reverse_scan(b"", None, limit, ts),
-            );
+            let expected = self.history.reverse_scan(b"", None, limit, ts);
+            self.judge(("a reverse scan of", "all keys", ts), found, expected);
         }
     }
 
@@ -617,9 +606,10 @@ fn variants() -> Vec<Variant> {
 
 /// Returns the model `catalog/store`.
 pub(super) fn models() -> Vec<Named> {
-    vec![erased_model_with(
+    vec![documented_model(
         "catalog/store",
-        |budget| Check::declared(correct(budget)).documented(properties),
+        correct,
+        properties,
         variants(),
     )]
 }

@@ -10,11 +10,11 @@ pub(super) mod wire;
 use concord_systems::causal::Profile;
 
 use super::calls::framed::{create, delete};
-use super::incarnations::Lives;
+use super::incarnations::{Lives, bounds};
 use super::{Call, group};
 use crate::check::{Check, Named, erased_model_with};
 use crate::checker::claims;
-use crate::cluster::{self, ClientProgram, ClusterBounds, Faults, Timers};
+use crate::cluster::{self, Timers};
 use crate::registry::{Budget, VariantOf};
 use properties::properties;
 use protocol::{Design, Replicas};
@@ -94,11 +94,9 @@ fn backups(budget: Budget) -> Check<Cluster> {
 /// Returns the check of `causal/lost_disks`: disks are lost in a group whose members may never have connected. The full
 /// budget has two losses and three writers.
 fn lost_disks(budget: Budget) -> Check<Cluster> {
-    let (a, b, c) = (
-        [create("A", "1"), create("B", "2")],
-        [delete("A")],
-        [create("A", "1")],
-    );
+    let a = [create("A", "1"), create("B", "2")];
+    let b = [delete("A")];
+    let c = [create("A", "1")];
     let mut cluster = match budget {
         Budget::Quick => cluster(3, &[&a], 1, 1),
         Budget::Full => cluster(3, &[&a, &b, &c], 2, 2),
@@ -135,19 +133,7 @@ fn restarts(budget: Budget) -> Check<Cluster> {
 }
 
 fn cluster(replicas: usize, programs: &[&[Call]], crashes: u8, data_losses: u8) -> Cluster {
-    let programs: Vec<_> = programs.iter().copied().enumerate().collect();
-    let bounds = ClusterBounds {
-        replicas,
-        started: true,
-        timers: Timers::AfterDelivery,
-        clients: ClientProgram::of(&programs),
-        faults: Faults {
-            crashes,
-            data_losses,
-            ..Faults::default()
-        },
-        ..ClusterBounds::default()
-    };
+    let bounds = bounds(replicas, programs, crashes, data_losses);
     let protocol = Replicas {
         handshake: Lives::new(group(Profile::Framed, replicas, 0).settings),
         design: Design::Replica,

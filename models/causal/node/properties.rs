@@ -9,11 +9,12 @@ use super::Cluster;
 use super::protocol::{Core, Disk, Replicas, Running, Submitted, id_text, request};
 use crate::causal::incarnations::all_run;
 use crate::causal::{display, text};
-use crate::checker::{Checkable as _, Claim, Fairness, Stated};
-use crate::cluster::{self, Protocol as _, call_of, letter};
-use crate::predicates::{fairness_if, node_images};
-use crate::violation::{always, braced, holds, leads_to};
+use crate::checker::{Checkable as _, Fairness, Stated};
+use crate::cluster::{self, Protocol as _, letter};
+use crate::predicates::{call_with, fairness_if, node_images};
+use crate::violation::{always, braced, holds, joined, leads_to};
 
+type Claim = crate::checker::Claim<Cluster>;
 type State = cluster::State<Replicas>;
 
 const FAIR: Fairness = Fairness {
@@ -42,7 +43,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 )
                 .witness("fork_merged"),
             reaches_all.witness("fork_merged"),
-            Claim::sometimes("fork_merged", |cluster: &Cluster, state: &State| {
+            Claim::sometimes("fork_merged", |cluster, state| {
                 stores(cluster, state).all(|store| !store.is_linear())
             })
             .stated(
@@ -65,7 +66,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 )
                 .witness("wrote_after_restart"),
             reaches_all.witness("wrote_after_restart"),
-            Claim::sometimes("wrote_after_restart", |_: &Cluster, state: &State| {
+            Claim::sometimes("wrote_after_restart", |_, state| {
                 let mut messages = state.ghost().messages.iter();
                 messages.any(|it| it.id.incarnation > 1 && !it.past.is_empty())
             })
@@ -87,11 +88,6 @@ fn stores<'a>(cluster: &'a Cluster, state: &'a State) -> impl Iterator<Item = &'
         Disk::Replica(store) => Some(&**store),
         Disk::Handshake(_) => None,
     })
-}
-
-fn request_of(cluster: &Cluster, token: u32) -> Option<&FramedRequest> {
-    let (client, index) = call_of(token);
-    request(&cluster.bounds.clients[client].calls[index])
 }
 
 fn has_same_sets(one: &Disk, other: &Disk) -> bool {
@@ -146,13 +142,9 @@ fn summary((node, disk): (usize, &Disk)) -> String {
     )
 }
 
-fn call_text(cluster: &Cluster, token: u32) -> String {
-    let (client, index) = call_of(token);
-    text::call(&cluster.bounds.clients[client].calls[index])
-}
-
 /// Compares each store with an OR-set that is computed from the calls and their recorded causal order.
 fn causal_exactly_once(cluster: &Cluster, state: &State) -> bool {
+    let call_text = |token| text::call(call_with(cluster, token));
     node_images(cluster, state).all(|(node, disk)| {
         let Disk::Replica(store) = disk else {
             return true;
@@ -161,7 +153,9 @@ fn causal_exactly_once(cluster: &Cluster, state: &State) -> bool {
         let delivered: Vec<&Submitted> = messages.filter(|it| store.contains(it.id)).collect();
         let is_delivered = |call: &u32| delivered.iter().any(|it| it.call == *call);
         let expected = delivered.iter().filter_map(|add| {
-            let FramedRequest::Create { user, mailbox, .. } = request_of(cluster, add.call)? else {
+            let FramedRequest::Create { user, mailbox, .. } =
+                request(call_with(cluster, add.call))?
+            else {
                 return None;
             };
             let removal = FramedRequest::Delete {
@@ -169,7 +163,7 @@ fn causal_exactly_once(cluster: &Cluster, state: &State) -> bool {
                 mailbox: mailbox.clone(),
             };
             let mut later = delivered.iter().filter(|it| it.past.contains(&add.call));
-            let is_removed = later.any(|it| request_of(cluster, it.call) == Some(&removal));
+            let is_removed = later.any(|it| request(call_with(cluster, it.call)) == Some(&removal));
             (!is_removed).then_some((user, mailbox, add.id))
         });
         let mut actual = BTreeSet::new();
@@ -184,7 +178,7 @@ fn causal_exactly_once(cluster: &Cluster, state: &State) -> bool {
             braced(
                 delivered
                     .iter()
-                    .map(|it| format!("{}: {}", id_text(it.id), call_text(cluster, it.call))),
+                    .map(|it| format!("{}: {}", id_text(it.id), call_text(it.call))),
             )
         };
         let past = || delivered.iter().flat_map(|it| &it.past);
@@ -195,7 +189,7 @@ fn causal_exactly_once(cluster: &Cluster, state: &State) -> bool {
             braced(
                 past()
                     .filter(|it| !is_delivered(it))
-                    .map(|it| call_text(cluster, *it))
+                    .map(|it| call_text(*it))
             )
         ) && holds!(
             store.clock().entries().iter().sum::<u64>() == delivered.len() as u64,
@@ -222,7 +216,7 @@ fn agree(cluster: &Cluster, state: &State) -> bool {
     }
     let disks = Vec::from_iter(node_images(cluster, state));
     let history = state.ghost();
-    let has_call = |disk: &Disk, token: &u32| match (disk, request_of(cluster, *token)) {
+    let has_call = |disk: &Disk, token: &u32| match (disk, request(call_with(cluster, *token))) {
         (Disk::Replica(store), _) => {
             let mut messages = history.messages.iter();
             messages.any(|it| it.call == *token && store.contains(it.id))
@@ -243,7 +237,7 @@ fn agree(cluster: &Cluster, state: &State) -> bool {
                 holds!(
                     has_call(disk, it),
                     "`{}` was acknowledged, but {}",
-                    call_text(cluster, *it),
+                    text::call(call_with(cluster, *it)),
                     summary((node, disk))
                 )
             })
@@ -283,7 +277,7 @@ fn no_false_alarm(cluster: &Cluster, state: &State) -> bool {
             "no disk was lost, but after a restart that stands for {} in a row, a node \
                  replaced its state by its peer's: {}",
             cluster.protocol.handshake.starts,
-            Vec::from_iter(node_images(cluster, state).map(summary)).join(", ")
+            joined(node_images(cluster, state).map(summary), ", ")
         ),
     })
 }

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use crate::causal::incarnations::{self, Lives};
 use crate::causal::{Call, Wire, calls, display, text};
 use crate::cluster::{Cause, Effect, Event, Protocol, Seen};
-use crate::violation::braced;
+use crate::predicates::writes;
+use crate::violation::{braced, joined};
 
 type Effects = Vec<Effect<Replicas>>;
 
@@ -114,7 +115,7 @@ impl Disk {
             Self::Replica(store) => {
                 let pairs = store.sets().iter().flat_map(|(user, set)| {
                     set.iter().map(move |(pair, dots)| {
-                        let dots = Vec::from_iter(dots.keys().copied().map(id_text)).join("+");
+                        let dots = joined(dots.keys().copied().map(id_text), "+");
                         let mailbox = display::mailbox(user, &pair.value);
                         format!("{mailbox}#{} from {dots}", pair.tag)
                     })
@@ -229,11 +230,29 @@ impl Replicas {
         result.is_ok()
     }
 
+    fn update_text(&self, wire: &Wire) -> String {
+        let update = match Update::from_bytes(&wire.0) {
+            Ok(update) => update,
+            Err(error) => return error.to_string(),
+        };
+        let kind = if update.is_request() {
+            "request"
+        } else {
+            "reply"
+        };
+        let messages = update.messages().iter();
+        let messages = messages.flat_map(|it| self.settings(0).message_of(it));
+        let ids = messages.map(|it| format!("{}{}", text::name(it.sender), it.seq()));
+        let snapshot = update.has_snapshot().then(|| "snapshot".to_owned());
+        joined(
+            [kind.to_owned()].into_iter().chain(ids).chain(snapshot),
+            " ",
+        )
+    }
+
     fn replay(&self, disk: &mut Disk, effects: &[Effect<Self>]) {
-        for effect in effects {
-            if let Effect::Write(write) = effect {
-                self.apply(disk, write);
-            }
+        for write in writes(effects) {
+            self.apply(disk, write);
         }
     }
 }
@@ -345,12 +364,8 @@ impl Protocol for Replicas {
                 ticks.extend(peers.map(Tick::Offer));
             }
             Core::Handshake(member) if member.node().index() < self.dialers => {
-                ticks.extend(
-                    self.handshake
-                        .ticks(member)
-                        .into_iter()
-                        .map(Tick::Handshake),
-                );
+                let inner = self.handshake.ticks(member);
+                ticks.extend(inner.into_iter().map(Tick::Handshake));
             }
             Core::Handshake(_) => {}
         }
@@ -368,12 +383,8 @@ impl Protocol for Replicas {
             && seen.after.is_none()
             && !seen.crashed;
         history.refused |= u8::from(is_fatal) << seen.node;
-        history.has_taken_over |= seen.effects.iter().any(|effect| {
-            matches!(
-                effect,
-                Effect::Write(Write::Handshake(incarnations::Write::Disk(_)))
-            )
-        });
+        history.has_taken_over |= writes(seen.effects)
+            .any(|write| matches!(write, Write::Handshake(incarnations::Write::Disk(_))));
         let (Cause::Event(Event::Call { token, .. }), Some(before)) = (seen.cause, seen.before)
         else {
             return;
@@ -458,29 +469,10 @@ impl Protocol for Replicas {
     }
 
     fn message_text(&self, packet: &Packet) -> String {
-        let update = match packet {
-            Packet::Update(wire) => Update::from_bytes(&wire.0),
-            Packet::Handshake(packet) => return self.handshake.message_text(packet),
-        };
-        update.map_or_else(
-            |error| error.to_string(),
-            |update| {
-                let kind = if update.is_request() {
-                    "request"
-                } else {
-                    "reply"
-                };
-                let messages = update.messages().iter();
-                let messages = messages.flat_map(|it| self.settings(0).message_of(it));
-                let parts = messages.map(|it| format!(" {}{}", text::name(it.sender), it.seq()));
-                let snapshot = if update.has_snapshot() {
-                    " snapshot"
-                } else {
-                    ""
-                };
-                format!("{kind}{}{snapshot}", parts.collect::<String>())
-            },
-        )
+        match packet {
+            Packet::Update(wire) => self.update_text(wire),
+            Packet::Handshake(packet) => self.handshake.message_text(packet),
+        }
     }
 
     fn readable_disk(&self, disk: &Disk) -> Value {
@@ -518,7 +510,7 @@ impl Protocol for Replicas {
     fn displayed_message(&self, packet: &Packet) -> String {
         match packet {
             Packet::Handshake(packet) => self.handshake.displayed_message(packet),
-            Packet::Update(_) => self.message_text(packet),
+            Packet::Update(wire) => self.update_text(wire),
         }
     }
 
@@ -529,10 +521,7 @@ impl Protocol for Replicas {
                 ..
             } => format!("journal the submitted {}", id_text(*id)),
             Write::Update { wire, .. } => {
-                format!(
-                    "journal the received {}",
-                    self.message_text(&Packet::Update(wire.clone()))
-                )
+                format!("journal the received {}", self.update_text(wire))
             }
             Write::Handshake(write) => self.handshake.displayed_write(write),
         }
@@ -569,6 +558,5 @@ impl Protocol for Replicas {
 
 /// Formats a list as one string, so that a diff shows the whole list.
 fn list(items: impl IntoIterator<Item: ToString>) -> Value {
-    let items: Vec<String> = items.into_iter().map(|it| it.to_string()).collect();
-    format!("[{}]", items.join(" ")).into()
+    format!("[{}]", joined(items, " ")).into()
 }

@@ -271,10 +271,8 @@ impl Pair for Delivery {
             first,
             count,
         } = *transfer;
-        let (messages, sender) = (
-            readable::counted(count as usize, "message"),
-            letter(sender as u8),
-        );
+        let messages = readable::counted(count as usize, "message");
+        let sender = letter(sender as u8);
         format!("receive {messages} from {sender}, the oldest with timestamp {first:?}")
     }
 

@@ -9,9 +9,10 @@ use concord_systems::map::{SortedMap, SortedSet};
 use serde::Serialize;
 
 use crate::cluster::{Cause, Effect, Event, Host, Seen, letter};
+use crate::predicates::writes;
 use crate::violation::{braced, flag, violates};
 
-use super::protocol::{Applies, Call, Causal, Packet, Tick};
+use super::protocol::{Applies, Call, Causal, Durable, Packet, Tick};
 use crate::causal::display::{self, Id};
 use crate::causal::records::{self, decoded};
 use crate::causal::{oracle, text};
@@ -160,17 +161,12 @@ impl History {
         };
         let clock = &machine.record().clock;
         let last = self.clocks[seen.node].replace(clock.clone());
-        let fell = |last: &Clock| {
-            last.entries()
-                .iter()
-                .zip(clock.entries())
-                .any(|(l, c)| c < l)
-        };
         if let Some(last) = &last {
+            let mut entries = last.entries().iter().zip(clock.entries());
             flag!(
                 self.broken,
                 clock_monotone,
-                fell(last),
+                entries.any(|(before, after)| after < before),
                 "the clock of {} fell from {} to {}",
                 letter(seen.node as u8),
                 display::clock(last),
@@ -319,12 +315,9 @@ pub(super) fn may_lose(
     crashed: bool,
     effects: &[Effect<Causal>],
 ) -> bool {
-    let takes = |effect: &Effect<Causal>| match effect {
-        Effect::Write(durable) => !matches!(durable.write, Write::Append { .. }),
-        _ => false,
-    };
+    let takes = |durable: &Durable| !matches!(durable.write, Write::Append { .. });
     protocol.settings[0].strategies.stamping == Stamping::AtSubmit
-        && (crashed || matches!(cause, Cause::Start) || effects.iter().any(takes))
+        && (crashed || matches!(cause, Cause::Start) || writes(effects).any(takes))
 }
 
 /// The messages that each node durably holds: those in its send log, and those that it has received or delivered.
@@ -409,11 +402,7 @@ pub(super) fn is_actionable(machine: &State) -> bool {
 /// Returns the durable writes of a step. After a crash, that is the longest prefix that turns the old disk into the new
 /// one.
 fn durable_writes<'a>(settings: &Settings, seen: &'a Seen<'_, Causal>) -> Vec<&'a Write> {
-    let writes = seen.effects.iter().filter_map(|effect| match effect {
-        Effect::Write(durable) => Some(&durable.write),
-        _ => None,
-    });
-    let mut writes: Vec<&Write> = writes.collect();
+    let mut writes = Vec::from_iter(writes(seen.effects).map(|durable| &durable.write));
     if seen.crashed {
         let mut disk: Disk = seen.disk_before.clone();
         let mut kept = 0;

@@ -17,6 +17,8 @@ use crate::readable;
 use super::history::{self, History};
 use crate::causal::{calls, display, records, text};
 
+type Effects = Vec<Effect<Causal>>;
+
 /// The causal core as a protocol of the cluster model.
 #[derive(Clone, Debug)]
 pub struct Causal {
@@ -115,35 +117,20 @@ enum Point {
 }
 
 impl Point {
-    const ALL: [Self; 11] = [
-        Self::SendTorn,
-        Self::SendAfterLog,
-        Self::SendAfterState,
-        Self::ReceiveTorn,
-        Self::ReceiveAfterLog,
-        Self::ApplyBeforeState,
-        Self::ApplyAfterState,
-        Self::AckBeforeTruncate,
-        Self::AckAfterTruncate,
-        Self::InRecovery,
-        Self::Faulty,
+    /// The name of each crash point, in the order of the variants.
+    const NAMES: [&str; 11] = [
+        "crash_send_torn",
+        "crash_send_after_log",
+        "crash_send_after_state",
+        "crash_receive_torn",
+        "crash_receive_after_log",
+        "crash_apply_before_state",
+        "crash_apply_after_state",
+        "crash_ack_before_truncate",
+        "crash_ack_after_truncate",
+        "crash_in_recovery",
+        "crash_between_faulty_writes",
     ];
-
-    const fn name(self) -> &'static str {
-        match self {
-            Self::SendTorn => "crash_send_torn",
-            Self::SendAfterLog => "crash_send_after_log",
-            Self::SendAfterState => "crash_send_after_state",
-            Self::ReceiveTorn => "crash_receive_torn",
-            Self::ReceiveAfterLog => "crash_receive_after_log",
-            Self::ApplyBeforeState => "crash_apply_before_state",
-            Self::ApplyAfterState => "crash_apply_after_state",
-            Self::AckBeforeTruncate => "crash_ack_before_truncate",
-            Self::AckAfterTruncate => "crash_ack_after_truncate",
-            Self::InRecovery => "crash_in_recovery",
-            Self::Faulty => "crash_between_faulty_writes",
-        }
-    }
 
     /// Returns the crash point after a complete write. Appends can also be torn.
     fn after(during: During, write: &causal::Write) -> Self {
@@ -174,8 +161,8 @@ impl Causal {
         machine: &mut State,
         during: During,
         input: Input,
-        effects: &mut Vec<Effect<Self>>,
-        mut answer: impl FnMut(Output, &mut Vec<Effect<Self>>),
+        effects: &mut Effects,
+        mut answer: impl FnMut(Output, &mut Effects),
     ) {
         let mut outputs = Vec::new();
         machine.step(input, &mut outputs);
@@ -203,14 +190,14 @@ impl Causal {
     }
 
     /// Delivers all deliverable messages of the receive log.
-    fn run(&self, machine: &mut State, effects: &mut Vec<Effect<Self>>) {
+    fn run(&self, machine: &mut State, effects: &mut Effects) {
         let input = Input::Apply { limit: None };
         self.drive(machine, During::Apply, input, effects, |_, _| {});
     }
 
     /// Adds the effects of a write. A crash may tear an append, so it is split after its first byte, before its last
     /// byte and between records. Other offsets give equivalent states.
-    fn write(&self, during: During, write: causal::Write, effects: &mut Vec<Effect<Self>>) {
+    fn write(&self, during: During, write: causal::Write, effects: &mut Effects) {
         let point = Point::after(during, &write);
         let torn = match point {
             Point::SendAfterLog => Point::SendTorn,
@@ -273,7 +260,7 @@ impl Protocol for Causal {
         Disk::new(&self.settings[node])
     }
 
-    fn start(&self, node: usize, _: u8, disk: &Disk, effects: &mut Vec<Effect<Self>>) -> State {
+    fn start(&self, node: usize, _: u8, disk: &Disk, effects: &mut Effects) -> State {
         let mut outputs = Vec::new();
         let settings = Arc::clone(&self.settings[node]);
         let recovered = State::recover(settings, disk.clone(), &mut outputs);
@@ -295,7 +282,7 @@ impl Protocol for Causal {
         disk.apply(&durable.write, &self.settings[0]);
     }
 
-    fn step(&self, machine: &mut State, event: Event<Self>, effects: &mut Vec<Effect<Self>>) {
+    fn step(&self, machine: &mut State, event: Event<Self>, effects: &mut Effects) {
         match event {
             Event::Call { token, call } => {
                 let (during, input) = match call {
@@ -313,18 +300,13 @@ impl Protocol for Causal {
                 message: Packet::Transfer { upto, wire },
             } => {
                 let input = Input::Receive { wire: wire.0 };
-                self.drive(
-                    machine,
-                    During::Receive,
-                    input,
-                    effects,
-                    |output, effects| {
-                        if let Output::Received(Ok(_)) = output {
-                            let message = Packet::Stored { upto };
-                            effects.push(Effect::Send { to: from, message });
-                        }
-                    },
-                );
+                let confirm = |output, effects: &mut Effects| {
+                    if let Output::Received(Ok(_)) = output {
+                        let message = Packet::Stored { upto };
+                        effects.push(Effect::Send { to: from, message });
+                    }
+                };
+                self.drive(machine, During::Receive, input, effects, confirm);
                 if self.applies == Applies::AtOnce {
                     self.run(machine, effects);
                 }
@@ -409,7 +391,7 @@ impl Protocol for Causal {
     }
 
     fn write_name(&self, durable: &Durable) -> &'static str {
-        durable.point.name()
+        Point::NAMES[durable.point as usize]
     }
 
     fn call_name(&self, call: &Call) -> &'static str {
@@ -427,7 +409,7 @@ impl Protocol for Causal {
     }
 
     fn crash_points(&self) -> Vec<&'static str> {
-        Point::ALL.into_iter().map(Point::name).collect()
+        Point::NAMES.to_vec()
     }
 
     fn tick_names(&self) -> Vec<&'static str> {

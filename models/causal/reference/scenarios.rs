@@ -95,7 +95,7 @@ fn stranger_properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     subset::properties(properties::properties(cluster), NAMES)
 }
 
-fn create(profile: Profile, mailbox: &str, tag: &str) -> Call {
+pub(super) fn create(profile: Profile, mailbox: &str, tag: &str) -> Call {
     match profile {
         Profile::Text => text::create(mailbox, tag),
         Profile::Framed => framed::create(mailbox, tag),

@@ -16,6 +16,7 @@ use crate::subset;
 
 use super::properties::Cluster;
 use super::protocol::{Applies, Call};
+use super::scenarios::create;
 use super::{calls, group};
 
 use Status::{Fixed, Present};
@@ -99,11 +100,7 @@ fn common(profile: Profile) -> Vec<Variant> {
                 choose(cluster, |how| how.clock_save = ClockSave::InPlace);
                 allow_one_crash(cluster);
                 // The truncation removes the last member's entry.
-                let create = match profile {
-                    Profile::Text => calls::text::create,
-                    Profile::Framed => calls::framed::create,
-                };
-                let (first, last) = (create("M", "t1"), create("N", "t2"));
+                let (first, last) = (create(profile, "M", "t1"), create(profile, "N", "t2"));
                 cluster.bounds.clients = ClientProgram::of(&[(0, &[first]), (2, &[last])]);
             },
         ),

@@ -9,6 +9,7 @@ use super::block_peer::{self, End, Exchange};
 use super::host::{Ids, NAMES};
 use super::transition::{Action, Cluster, LinkStep, NodeStep};
 use crate::checker::{Checkable as _, Mark, MarkKind};
+use crate::violation::joined;
 
 pub(super) fn name(model: &Transfer, node: u8) -> &'static str {
     if node < model.nodes {
@@ -144,17 +145,14 @@ fn short_key(key: &str) -> Option<String> {
 fn entries<'a>(entries: impl Iterator<Item = (&'a str, Version)>) -> String {
     let entries =
         entries.filter_map(|(key, version)| Some(format!("{}={version:?}", short_key(key)?)));
-    format!("{{{}}}", entries.collect::<Vec<_>>().join(" "))
+    format!("{{{}}}", joined(entries, " "))
 }
 
 fn message(message: &Message) -> String {
     match message {
         Message::Compare(ranges) => {
-            let keys: Vec<String> = ranges
-                .iter()
-                .filter_map(|range| short_key(&range.first))
-                .collect();
-            format!("compare {{{}}}", keys.join(" "))
+            let keys = ranges.iter().filter_map(|range| short_key(&range.first));
+            format!("compare {{{}}}", joined(keys, " "))
         }
         Message::Merge {
             entries: merged,

@@ -18,11 +18,12 @@ use serde_json::Value;
 
 use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
+use crate::predicates::possible_kinds;
 use crate::registry::Budget;
 
 use block_peer::Exchange;
 use host::NAMES;
-use properties::properties;
+use properties::{FAIR, properties};
 use transition::{Action, Cluster, LinkStep, NodeStep};
 
 /// The state-transfer model: a chain of counter nodes with its workload and fault budgets.
@@ -230,11 +231,9 @@ impl Checkable for Transfer {
         let stops = crashes > 0 || closes > 0 || data_losses > 0 || restores > 0;
         let loses_peer = has_blocks && block_peer_losses > 0;
         let interrupts_blocks = has_blocks && (stops || disconnects > 0 || loses_peer);
-        let kinds = [
-            (
-                "increment",
-                self.calls.len() > self.stored_sum().count_ones() as usize,
-            ),
+        let increments = self.calls.len() > self.stored_sum().count_ones() as usize;
+        possible_kinds(&[
+            ("increment", increments),
             ("connect", true),
             ("heartbeat", true),
             ("send", has_links),
@@ -252,20 +251,11 @@ impl Checkable for Transfer {
             ("prune", interrupts_blocks),
             ("release", loses_peer),
             ("crash_in_export", has_blocks && crashes > 0),
-        ];
-        kinds
-            .into_iter()
-            .filter_map(|(kind, occurs)| occurs.then_some(kind))
-            .collect()
+        ])
     }
 
     fn knows(&self, kind: &str) -> bool {
-        properties::FAIR
-            .weak
-            .iter()
-            .chain(properties::FAIR.strong)
-            .any(|fair| *fair == kind)
-            || self.kinds().contains(&kind)
+        FAIR.weak.contains(&kind) || FAIR.strong.contains(&kind) || self.kinds().contains(&kind)
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {

@@ -5,6 +5,7 @@ use super::transition::{Action, Cluster};
 use super::{Faults, Transfer};
 use crate::checker::{Claim, Fairness, Stated};
 use crate::predicates::{fairness_if, invariant, last_step};
+use crate::violation::joined;
 
 pub(super) const FAIR: Fairness = Fairness {
     weak: &["connect", "send", "deliver", "fetch"],
@@ -68,10 +69,7 @@ fn sum_text(sum: u64) -> String {
         .map(|bit| sum & 1 << bit)
         .filter(|amount| *amount > 0);
     match sum.count_ones() {
-        2..=8 => format!(
-            "{sum} ({})",
-            Vec::from_iter(amounts.map(|amount| amount.to_string())).join(" + ")
-        ),
+        2..=8 => format!("{sum} ({})", joined(amounts, " + ")),
         _ => sum.to_string(),
     }
 }
@@ -162,10 +160,7 @@ fn divergence(model: &Transfer, cluster: &Cluster) -> String {
         };
         format!("{} reads {}{note}", name(model, node), sum_text(sum))
     });
-    format!(
-        "the nodes never converge: {}",
-        Vec::from_iter(nodes).join(", ")
-    )
+    format!("the nodes never converge: {}", joined(nodes, ", "))
 }
 
 fn is_converged(cluster: &Cluster) -> bool {

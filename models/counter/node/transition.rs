@@ -398,10 +398,8 @@ impl Cluster {
         if node == 0 {
             self.connect_blocks(false);
         }
-        let (remaining, host) = (
-            &mut self.remaining,
-            Arc::make_mut(&mut self.hosts[usize::from(node)]),
-        );
+        let remaining = &mut self.remaining;
+        let host = Arc::make_mut(&mut self.hosts[usize::from(node)]);
         match step {
             NodeStep::Crash => remaining.crashes -= 1,
             NodeStep::Close | NodeStep::CloseAndBackup => {

@@ -16,6 +16,8 @@ use serde_json::Value;
 use crate::lockstep::{Comparison, Pair, compare};
 use crate::{merkle::totals, readable};
 
+use super::reads::without_generation;
+
 type Keys = Text<u32>;
 type Returned = (CallId, Result<Option<u64>, Failure>);
 
@@ -458,11 +460,7 @@ impl Pair for Calls {
 
     fn displayed(&self) -> Value {
         let reference = &self.reference;
-        let entries = totals(self.core.store().disk(), |key| {
-            key.rsplit_once('/')
-                .map_or(&**key, |(path, _)| path)
-                .to_owned()
-        });
+        let entries = totals(self.core.store().disk(), |key| without_generation(key));
         let by_direction = |[up, down]: [u64; 2]| Value::from(format!("+{up} -{down}"));
         let writes = |writes: &VecDeque<Write>| {
             writes
@@ -470,18 +468,12 @@ impl Pair for Calls {
                 .map(|write| format!("call {}", write.call))
                 .collect()
         };
+        let writing = reference.writing.as_ref().map(|write| write.adds);
         let reference = readable::parts([
             ("durable", by_direction(reference.durable)),
             ("unflushed", by_direction(reference.unflushed)),
             ("waiting", writes(&reference.waiting)),
-            (
-                "writing",
-                reference
-                    .writing
-                    .as_ref()
-                    .map(|write| by_direction(write.adds))
-                    .into(),
-            ),
+            ("writing", writing.map(by_direction).into()),
             ("publishing", writes(&reference.publishing)),
             ("closed", reference.closed.into()),
         ]);

@@ -4,8 +4,8 @@ use concord_systems::counter::{Small, SmallAddress, SmallKey, State};
 use concord_systems::merkle::Block;
 
 use crate::cluster::{Action, letter};
-use crate::merkle::{fall_text, fallen_entries};
-use crate::predicates::{image, last_step, node_images, node_name};
+use crate::merkle::{changed_writer, fall_text, fallen_entries};
+use crate::predicates::{at_some_node, image, last_step, node_name};
 
 use super::grouped::larger_total;
 use super::properties::{Cluster, GlobalState};
@@ -81,46 +81,31 @@ pub(super) fn flushed_total_fell(cluster: &Cluster, states: &[GlobalState], _: &
 
 pub(super) fn sub_counter_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
     let (before, after) = last_step(states);
-    let cause = node_images(cluster, before).find_map(|(node, disk)| {
+    let cause = at_some_node(cluster, before, |node, disk| {
         let (key, was, now) = fallen_entries(disk, image(cluster, after, node)).next()?;
-        Some(format!(
-            "at {}, {} {}",
-            node_name(node),
-            sub_counter(key),
-            fall_text(was, now)
-        ))
+        Some(format!("{} {}", sub_counter(key), fall_text(was, now)))
     });
     cause.unwrap_or_default()
 }
 
 pub(super) fn sum_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
     let (before, after) = last_step(states);
-    let cause = node_images(cluster, before).find_map(|(node, disk)| {
+    let cause = at_some_node(cluster, before, |node, disk| {
         let ((direction, key), was, now) = protocol::fallen_sum(disk, image(cluster, after, node))?;
-        Some(format!(
-            "at {}, the sum of {} {}",
-            node_name(node),
-            bumps_text(direction, key),
-            fall_text(was, now)
-        ))
+        let bumps = bumps_text(direction, key);
+        Some(format!("the sum of {bumps} {}", fall_text(was, now)))
     });
     cause.unwrap_or_default()
 }
 
 pub(super) fn second_writer(_: &Cluster, states: &[GlobalState], _: &Actions) -> String {
     let (before, after) = last_step(states);
-    let cause = before.ghost().writers.iter().find_map(|(key, first)| {
-        let second = after
-            .ghost()
-            .writers
-            .get(key)
-            .filter(|second| *second != first)?;
+    let writers = changed_writer(&before.ghost().writers, &after.ghost().writers);
+    let cause = writers.map(|(key, first, second)| {
         let [first, second] =
             [first, second].map(|(node, life)| format!("{} in life {}", letter(*node), life + 1));
-        Some(format!(
-            "{} was written by {first}, and then by {second}",
-            sub_counter(key)
-        ))
+        let key = sub_counter(key);
+        format!("{key} was written by {first}, and then by {second}")
     });
     cause.unwrap_or_default()
 }
@@ -146,10 +131,8 @@ pub(super) fn promise_broken(cluster: &Cluster, states: &[GlobalState], _: &Acti
         .machines()
         .filter(|(node, _)| after.machine(*node).is_none());
     let cause = crashed.find_map(|(node, machine)| {
-        after
-            .ghost()
-            .promises
-            .lost_total(machine, image(cluster, after, node))
+        let disk = image(cluster, after, node);
+        after.ghost().promises.lost_total(machine, disk)
     });
     cause.unwrap_or_default()
 }

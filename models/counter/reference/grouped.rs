@@ -9,11 +9,12 @@ use serde_json::Value;
 
 use crate::checker::Stated;
 use crate::cluster::{Cause, Effect, Event, Host, Seen, call_of, letter};
+use crate::merkle::count_text;
 use crate::predicates::{invariant, node_name};
 use crate::readable;
 
 use super::properties::{Cluster, DIRECTIONS, GlobalState, KEYS};
-use super::protocol::{Call, Counter, Timer, bumps_text, own_write, read_text};
+use super::protocol::{Call, Counter, Timer, bumps_text, own_write};
 use super::{causes, oracle};
 
 /// The node, direction and key of a sub-counter that the node's current incarnation writes.
@@ -312,7 +313,7 @@ fn wrong_live_value(_: &Cluster, state: &GlobalState) -> Option<String> {
             let (read, expected) = (machine.live_value(key), live[0].saturating_sub(live[1]));
             (read != Ok(expected)).then(|| format!(
                 "the live value of k{key} at {} is {}, expected {expected} (increments {}, decrements {})",
-                node_name(node), read_text(read), live[0], live[1]
+                node_name(node), count_text(read), live[0], live[1]
             ))
         })
     })

@@ -14,12 +14,12 @@ mod variants;
 
 use concord_systems::counter::{Acknowledged, Commit, Strategies};
 
-use crate::check::{Check, Named, erased_model_with};
+use crate::check::{Named, erased_model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Publications};
-use crate::lockstep;
 use crate::merkle::pair;
 use crate::registry::Budget;
+use crate::{documented_model, lockstep};
 
 use properties::{Cluster, properties};
 
@@ -27,8 +27,7 @@ pub use protocol::{Call, Counter, Generations};
 
 pub(super) fn models() -> [Named; 11] {
     let model = |name, build: fn(Budget) -> Cluster, variants| {
-        let check = move |budget| Check::declared(build(budget)).documented(properties);
-        erased_model_with(name, check, variants)
+        documented_model(name, build, properties, variants)
     };
     [
         model("counter/replicated", replicated, variants::replicated()),
@@ -38,9 +37,10 @@ pub(super) fn models() -> [Named; 11] {
         model("counter/publication", publication, variants::publication()),
         model("counter/grouped", grouped, variants::grouped()),
         model("counter/deferred", deferred, variants::deferred()),
-        erased_model_with(
+        documented_model(
             "counter/reads",
-            |budget| Check::declared(reads::correct(budget)).documented(reads::properties),
+            reads::correct,
+            reads::properties,
             reads::variants(),
         ),
         lockstep::model::<calls::Calls>(),

@@ -5,16 +5,16 @@ use concord_systems::merkle::Disk;
 
 use crate::checker::{Fairness, Stated};
 use crate::cluster::{self, Faults, Publications};
-use crate::merkle::{self, Replicated, agree};
+use crate::merkle::{self, Replicated, agree, count_text};
 use crate::predicates::{
-    Crashed, all_equal, all_returned, crashed, crashes_reached, invariant, machines, node_images,
-    node_name, unreturned_calls,
+    Crashed, all_equal, all_returned, at_some_node, crashed, crashes_reached, invariant, machines,
+    node_images, node_name, unreturned_calls,
 };
 
 use super::causes::{self, sub_counter};
 use super::grouped::{self, own_text, owns, stored};
 use super::oracle;
-use super::protocol::{Call, Counter, bumps_text, read_text};
+use super::protocol::{Call, Counter, bumps_text};
 
 /// The cluster model instantiated with the counter protocol.
 pub(super) type Cluster = cluster::Cluster<Counter>;
@@ -275,15 +275,12 @@ fn invented_bump(cluster: &Cluster, state: &GlobalState) -> Option<String> {
         });
         attempts.count() as u64
     };
-    node_images(cluster, state).find_map(|(node, disk)| {
+    at_some_node(cluster, state, |node, disk| {
         owns(node).find_map(|(_, direction, key)| {
             let (sum, attempts) = (oracle::sum(disk, direction, key), attempts(direction, key));
             (sum > attempts).then(|| {
-                format!(
-                    "at {}, the sum of {} is {sum}, but clients attempted only {attempts}",
-                    node_name(node),
-                    bumps_text(direction, key)
-                )
+                let bumps = bumps_text(direction, key);
+                format!("the sum of {bumps} is {sum}, but clients attempted only {attempts}")
             })
         })
     })
@@ -312,7 +309,7 @@ fn wrong_read(_: &Cluster, state: &GlobalState) -> Option<String> {
             let (read, expected) = (machine.value(key), oracle::value(disk, *key));
             (read != Ok(expected)).then(|| {
                 let [up, down] = DIRECTIONS.map(|direction| oracle::sum(disk, direction, *key));
-                format!("{} reads k{key} as {}, expected {expected} (increments {up}, decrements {down})", node_name(node), read_text(read))
+                format!("{} reads k{key} as {}, expected {expected} (increments {up}, decrements {down})", node_name(node), count_text(read))
             })
         })
     })
@@ -400,37 +397,27 @@ fn unmarked_hole(cluster: &Cluster, state: &GlobalState) -> Option<String> {
 }
 
 fn unexpected_key(cluster: &Cluster, state: &GlobalState) -> Option<String> {
-    node_images(cluster, state).find_map(|(node, disk)| {
+    at_some_node(cluster, state, |_, disk| {
         let processed = disk.processed.keys();
         let mut blocks = processed.filter_map(|address| disk.blocks.get(address));
         let lives = |node: u8| state.hosts[usize::from(node)].lives;
         let is_written = |key| disk.blocks.values().any(|block| block.key == key);
         let keys = || disk.entries.keys();
-        let (key, error) =
-            if let Some(block) = blocks.find(|block| !disk.entries.contains(&block.key)) {
-                (
-                    &block.key,
-                    format!(
-                        "has no entry, although a write of {} was merged",
-                        block.value
-                    ),
-                )
-            } else if let Some(key) = keys().find(|key| key.generation >= lives(key.node)) {
-                (
-                    key,
-                    "has an entry, but no process drew that generation".to_owned(),
-                )
-            } else {
-                (
-                    keys().find(|key| !is_written(**key))?,
-                    "has an entry, but no stored block writes it".to_owned(),
-                )
-            };
-        Some(format!(
-            "at {}, {} {error}",
-            node_name(node),
-            sub_counter(key)
-        ))
+        if let Some(block) = blocks.find(|block| !disk.entries.contains(&block.key)) {
+            let key = sub_counter(&block.key);
+            return Some(format!(
+                "{key} has no entry, although a write of {} was merged",
+                block.value
+            ));
+        }
+        let (key, reason) = match keys().find(|key| key.generation >= lives(key.node)) {
+            Some(key) => (key, "no process drew that generation"),
+            None => (
+                keys().find(|key| !is_written(**key))?,
+                "no stored block writes it",
+            ),
+        };
+        Some(format!("{} has an entry, but {reason}", sub_counter(key)))
     })
 }
 

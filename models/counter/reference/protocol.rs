@@ -13,8 +13,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::cluster::{Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing};
-use crate::merkle::fallen_entries;
+use crate::merkle::{count_text, fallen_entries};
+use crate::predicates::writes;
 use crate::readable;
+use crate::violation::joined;
 
 use super::grouped::{self, Promises, flush_token};
 use super::properties::KEYS;
@@ -424,9 +426,7 @@ impl Protocol for Counter {
             Write::Heads { remove, add } if remove.is_empty() => format!("add head {:?}", add.0),
             Write::Heads { remove, add } => format!("replace heads {remove:?} by {:?}", add.0),
             Write::Dirty(dirty) => format!("set dirty to {dirty}"),
-            Write::Batch(writes) => {
-                Vec::from_iter(writes.iter().map(|write| self.displayed_write(write))).join(" + ")
-            }
+            Write::Batch(writes) => joined(writes.iter().map(|it| self.displayed_write(it)), " + "),
         }
     }
 
@@ -481,18 +481,18 @@ impl Protocol for Counter {
             let mut entries = machine.store().disk().entries.keys();
             let is_used =
                 *key == KEYS[0] || live != flushed || entries.any(|entry| entry.key == *key);
-            let read = format!("k{key}={}", read_text(flushed));
+            let read = format!("k{key}={}", count_text(flushed));
             is_used.then(|| match machine.has_unflushed() {
-                true => format!("{read} ({} with unflushed bumps)", read_text(live)),
+                true => format!("{read} ({} with unflushed bumps)", count_text(live)),
                 false => read,
             })
         });
-        Some(Vec::from_iter(reads).join(" "))
+        Some(joined(reads, " "))
     }
 
     fn message_text(&self, message: &Announcement) -> String {
-        let blocks: Vec<String> = message.0.iter().map(|b| format!("{b:?}")).collect();
-        format!("{{{}}}", blocks.join(" "))
+        let blocks = message.0.iter().map(|block| format!("{block:?}"));
+        format!("{{{}}}", joined(blocks, " "))
     }
 
     /// Returns `#CLIENT.CALL`, both counted from 1.
@@ -594,12 +594,8 @@ impl History {
 
     /// Records whether a sub-counter or a sum decreased on the acting node.
     fn note_entries(&mut self, protocol: &Counter, seen: &Seen<'_, Counter>) {
-        let before = seen
-            .before
-            .map_or(seen.disk_before, |machine| machine.store().disk());
-        let after = seen
-            .after
-            .map_or(seen.disk, |machine| machine.store().disk());
+        let before = seen.before.map_or(seen.disk_before, |it| protocol.disk(it));
+        let after = seen.after.map_or(seen.disk, |it| protocol.disk(it));
         self.total_fell |= fallen_entries(before, after).next().is_some();
         self.sum_fell |= protocol.is_compact() && fallen_sum(before, after).is_some();
     }
@@ -703,14 +699,6 @@ pub(super) fn fallen_sum(
     sums.find(|(_, sum, now)| *now < Some(*sum))
 }
 
-/// Returns the result of a read as text.
-pub(super) fn read_text(read: Result<u64, Failure>) -> String {
-    read.map_or_else(
-        |failure| format!("error {failure:?}"),
-        |value| value.to_string(),
-    )
-}
-
 /// Names a counter's increments or decrements, such as `increments of k0`.
 pub(super) fn bumps_text(direction: Direction, key: u8) -> String {
     match direction {
@@ -724,8 +712,8 @@ pub(super) fn own_write<'a>(seen: &Seen<'a, Counter>) -> Option<&'a Arc<Block<Sm
     if matches!(seen.cause, Cause::Event(Event::Answered { .. })) {
         return None;
     }
-    seen.effects.iter().find_map(|effect| match effect {
-        Effect::Write(Write::Block(_, block)) => Some(block),
+    writes(seen.effects).find_map(|write| match write {
+        Write::Block(_, block) => Some(block),
         _ => None,
     })
 }

@@ -17,6 +17,7 @@ use stateright::Model;
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
 use crate::predicates::last_step;
 use crate::registry::{Budget, Status, VariantOf};
+use crate::violation::joined;
 use crate::{merkle, readable};
 
 /// The keys of three distinct counters. The last two are paths below the first, and `a` is also the node's name.
@@ -169,6 +170,12 @@ impl Reads {
     }
 }
 
+/// Removes the generation from the key of an entry, for models in which it is constant.
+pub(super) fn without_generation(key: &str) -> String {
+    let path = key.rsplit_once('/').map_or(key, |(path, _)| path);
+    path.to_owned()
+}
+
 /// Returns the expected value of a counter from its numbers of increments and decrements.
 fn difference((up, down): (u64, u64)) -> u64 {
     up.saturating_sub(down)
@@ -299,12 +306,8 @@ impl Checkable for Reads {
     }
 
     fn displayed(&self, process: &Process) -> Value {
-        // The key of an entry ends with the generation, which is constant here.
-        let entries = merkle::totals(process.machine.store().disk(), |key| {
-            key.rsplit_once('/')
-                .map_or(&**key, |(path, _)| path)
-                .to_owned()
-        });
+        let disk = process.machine.store().disk();
+        let entries = merkle::totals(disk, |key| without_generation(key));
         let values = KEYS
             .into_iter()
             .zip(process.counted)
@@ -399,7 +402,7 @@ fn wrong_read(_: &Reads, states: &[Process], actions: &[Action]) -> String {
         _ => "returned no value".to_owned(),
     };
     let key = KEYS[usize::from(reading.key)];
-    let allowed = Vec::from_iter(reading.values.iter().map(u64::to_string)).join(" or ");
+    let allowed = joined(&reading.values, " or ");
     let bumped = KEYS
         .into_iter()
         .zip(process.counted)

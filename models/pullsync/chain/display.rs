@@ -5,7 +5,7 @@ use concord_systems::pullsync::{
 };
 use serde_json::Value;
 
-use super::history::{is_indexed, is_stamped, worker};
+use super::history::{has_valid_stamp, is_indexed, is_stamped, worker};
 use super::protocol::{BIN, Ids, Member, Stream};
 use super::text;
 use crate::cluster::{changing, letter};
@@ -32,12 +32,7 @@ pub(super) fn view(disk: &Disk<Ids>) -> String {
 
 pub(super) fn disk(disk: &Disk<Ids>) -> Value {
     let cached = disk.held().filter(|address| !is_indexed(disk, **address));
-    let is_restamped = |address: &&u8| {
-        !is_stamped(**address)
-            && disk
-                .chunk(address)
-                .is_ok_and(|it| it.is_some_and(|it| it.stamp))
-    };
+    let is_restamped = |address: &&u8| !is_stamped(**address) && has_valid_stamp(disk, address);
     let restamped = disk.held().filter(is_restamped);
     let epochs = disk.epochs().unwrap_or_default();
     let source = disk.overlay().checked_sub(1);
@@ -118,24 +113,14 @@ pub(super) fn memory(member: &Member, nodes: usize) -> Value {
     // The messages of a step show the progress of its exchanges.
     let state = |which| worker(member, which).map(|it| format!("{it:?}").to_lowercase());
     let workers = state(Worker::Hist).zip(state(Worker::Live));
+    let workers = workers.map(|(hist, live)| format!("hist {hist}, live {live}"));
+    let failing_open = member.unreachable.then(|| "open".to_owned());
     let failing = changing(&member.core)["failing"]
         .as_str()
         .map(str::to_lowercase);
     readable::parts([
-        (
-            "workers",
-            workers
-                .map(|(hist, live)| format!("hist {hist}, live {live}"))
-                .into(),
-        ),
-        (
-            "next failure",
-            member
-                .unreachable
-                .then(|| "open".to_owned())
-                .or(failing)
-                .into(),
-        ),
+        ("workers", workers.into()),
+        ("next failure", failing_open.or(failing).into()),
         ("serves", server.handlers().map(handler).collect()),
         ("pending cancels", pending.collect()),
         ("peer dropped", (!member.listed).then_some(true).into()),

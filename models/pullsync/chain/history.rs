@@ -8,6 +8,7 @@ use concord_systems::pullsync::{
 use serde::Serialize;
 
 use crate::cluster::{Cause, Effect, Event, Seen, letter};
+use crate::predicates::writes;
 use crate::pullsync::display::{number as number_text, range};
 use crate::violation::{braced, flag};
 
@@ -134,11 +135,8 @@ impl History {
         self.deleted[node] = SortedMap::new();
         self.assigned[node] = (cursor_of(disk), cursor_of(disk));
         if node == 0 {
-            let is_stamped = |address: &u8| {
-                let chunk = disk.chunk(address).ok().flatten();
-                chunk.is_some_and(|chunk| chunk.stamp)
-            };
-            self.restamped.retain(|address, ()| is_stamped(address));
+            self.restamped
+                .retain(|address, ()| has_valid_stamp(disk, address));
         }
     }
 
@@ -243,10 +241,7 @@ impl<'a, 'b> Step<'a, 'b> {
     }
 
     fn writes(&self) -> impl Iterator<Item = &'a Write<Ids>> + use<'a, 'b> {
-        self.seen.effects.iter().filter_map(|effect| match effect {
-            Effect::Write(write) => Some(write),
-            _ => None,
-        })
+        writes(self.seen.effects)
     }
 
     /// Returns the chunks that the step stored by syncing.
@@ -380,12 +375,8 @@ impl<'a, 'b> Step<'a, 'b> {
             let outstanding = running.exchange.outstanding();
             let ended = self.part().is_some_and(|part| part.end != End::Open);
             let short = arrived && ended && deliveries < outstanding.len();
-            let worker = self
-                .after
-                .core
-                .node()
-                .puller()
-                .worker(&running.peer, BIN, running.worker);
+            let puller = self.after.core.node().puller();
+            let worker = puller.worker(&running.peer, BIN, running.worker);
             let failed = arrived && worker == Some(WorkerState::Failed);
             let fatal = arrived
                 && self.deliveries().any(|(address, data, stamp)| {
@@ -701,12 +692,10 @@ impl<'a, 'b> Step<'a, 'b> {
         }
         for (_, message) in sent(self.seen) {
             if let Message::Cancel { ruid } = message {
-                let had = before
-                    .exchanges()
-                    .any(|(_, own)| own.exchange.ruid() == *ruid);
-                let has = after
-                    .exchanges()
-                    .any(|(_, own)| own.exchange.ruid() == *ruid);
+                let [had, has] = [before, after].map(|node| {
+                    node.exchanges()
+                        .any(|(_, own)| own.exchange.ruid() == *ruid)
+                });
                 flag!(
                     self.history.broken,
                     cancels_own_failures,
@@ -773,6 +762,11 @@ pub(super) fn runs(server: &Server<Ids>, stream: &Stream) -> bool {
 fn cursor_of(disk: &Disk<Ids>) -> u64 {
     let cursors = disk.cursors().unwrap_or_default();
     cursors.get(usize::from(BIN)).copied().unwrap_or(0)
+}
+
+/// Returns whether a disk holds a chunk with a verifiable stamp.
+pub(super) fn has_valid_stamp(disk: &Disk<Ids>, address: &u8) -> bool {
+    matches!(disk.chunk(address), Ok(Some(chunk)) if chunk.stamp)
 }
 
 /// Returns whether a chunk is in the pull index.

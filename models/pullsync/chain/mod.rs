@@ -17,6 +17,7 @@ use concord_systems::pullsync::{Chunk, Mode, Settings, SmallData, Strategies, Wo
 use crate::check::{Check, Named, erased_model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Links, Order, Timers};
+use crate::documented_model;
 use crate::registry::{Budget, VariantOf};
 
 use properties::{Cluster, properties};
@@ -53,8 +54,7 @@ const fn upload(chunk: Chunk<Ids>) -> Call {
 
 pub(super) fn models() -> Vec<Named> {
     let model = |name, build: fn(Budget) -> Cluster, variants| {
-        let check = move |budget| Check::declared(build(budget)).documented(properties);
-        erased_model_with(name, check, variants)
+        documented_model(name, build, properties, variants)
     };
     vec![
         model("pullsync/cancels", cancels, variants::cancels()),

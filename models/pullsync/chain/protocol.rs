@@ -560,21 +560,18 @@ impl Protocol for Chain {
     }
 
     fn damages(&self, packet: &Packet) -> Vec<Packet> {
-        match &packet.body {
-            Body::Connected => Vec::new(),
-            Body::Part(part) => {
-                let parts = self
-                    .forgeries
-                    .iter()
-                    .flat_map(|kind| forgery::of(*kind, part));
-                parts
-                    .map(|part| Packet {
-                        body: Body::Part(part),
-                        ..packet.clone()
-                    })
-                    .collect()
-            }
-        }
+        let Some(part) = packet.part() else {
+            return Vec::new();
+        };
+        let parts = self
+            .forgeries
+            .iter()
+            .flat_map(|kind| forgery::of(*kind, part));
+        let packets = parts.map(|part| Packet {
+            body: Body::Part(part),
+            ..packet.clone()
+        });
+        packets.collect()
     }
 
     fn damage_name(&self, packet: &Packet) -> &'static str {

@@ -8,6 +8,7 @@ use super::Ids;
 use super::protocol::{Body, CANCEL, Call, End, FETCH, FOREIGN, LIVE, Packet, Stream};
 use crate::cluster::letter;
 use crate::pullsync::display::number;
+use crate::violation::joined;
 
 /// Names a stream by its opener and purpose, with a `'` for each earlier failed exchange.
 pub(super) fn stream((opener, number): Stream) -> String {
@@ -97,8 +98,7 @@ pub(super) fn name(address: u8) -> String {
 }
 
 pub(super) fn names(addresses: &[u8]) -> String {
-    let names: Vec<String> = addresses.iter().map(|address| name(*address)).collect();
-    format!("[{}]", names.join(" "))
+    format!("[{}]", joined(addresses.iter().copied().map(name), " "))
 }
 
 pub(super) fn call(call: &Call) -> String {

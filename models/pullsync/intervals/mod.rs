@@ -10,8 +10,9 @@ use concord_systems::pullsync::{Gap, IntervalSet};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
-use crate::check::{Check, Named, erased_model_with};
+use crate::check::Named;
 use crate::checker::{self, Bounds, Checkable, Mark, MarkKind, Stated};
+use crate::documented_model;
 use crate::pullsync::display::{number, range, ranges};
 use crate::registry::{Budget, Status, VariantOf};
 use crate::violation::{always, holds, violates};
@@ -385,8 +386,8 @@ impl Checkable for Sets {
 
     fn displayed(&self, process: &Process) -> serde_json::Value {
         let sets = process.sets.iter().zip(process.held).map(|(set, held)| {
-serde_json::json!({"ranges": ranges(set.ranges()), "expected": self.expected(held)})
-});
+            serde_json::json!({"ranges": ranges(set.ranges()), "expected": self.expected(held)})
+        });
         let is_wrong = process.seen.wrong || process.seen.reported;
         let result = ("last result", is_wrong.then_some("wrong").into());
         crate::readable::parts(NAMES.into_iter().zip(sets).chain([result]))
@@ -523,9 +524,5 @@ fn variants() -> Vec<Variant> {
 
 /// Returns the model `pullsync/intervals`.
 pub(super) fn model() -> Named {
-    erased_model_with(
-        "pullsync/intervals",
-        |budget| Check::declared(correct(budget)).documented(properties),
-        variants(),
-    )
+    documented_model("pullsync/intervals", correct, properties, variants())
 }

@@ -47,12 +47,8 @@ pub(super) fn chunks(model: &Stream, disk: &Disk<Real>) -> String {
         let stored = disk.chunk(address).ok().flatten();
         let damage = stored.zip(original).and_then(|(stored, original)| {
             let data = difference(&stored.data, &original.data).map(|it| format!("data: {it}"));
-            data.or_else(|| {
-                Some(format!(
-                    "stamp: {}",
-                    difference(&stored.stamp, &original.stamp)?
-                ))
-            })
+            let stamp = difference(&stored.stamp, &original.stamp).map(|it| format!("stamp: {it}"));
+            data.or(stamp)
         });
         damage.map_or_else(|| name.clone(), |damage| format!("{name} ({damage})"))
     }))
@@ -97,15 +93,10 @@ pub(super) fn state(model: &Stream, state: &State) -> Value {
             ("input", ending.unwrap_or_else(|| "open".to_owned()).into()),
         ])
     };
-    let State {
-        client,
-        serving,
-        up,
-        down,
-        ..
-    } = state;
+    let client = &state.client;
+    let serving = &state.serving;
     readable::parts([
-        ("puller", side(&client.line, &client.disk, down)),
-        ("server", side(&serving.line, &serving.disk, up)),
+        ("puller", side(&client.line, &client.disk, &state.down)),
+        ("server", side(&serving.line, &serving.disk, &state.up)),
     ])
 }

@@ -16,8 +16,9 @@ use concord_systems::pullsync::{
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
-use crate::check::{Check, Named, erased_model_with};
+use crate::check::Named;
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind};
+use crate::documented_model;
 
 use pipe::Pipe;
 use properties::{correct, properties, variants};
@@ -29,11 +30,7 @@ const PULLER: Address = Address([0xc0; HASH_SIZE]);
 
 /// Returns the model `pullsync/stream`.
 pub(super) fn model() -> Named {
-    erased_model_with(
-        "pullsync/stream",
-        |budget| Check::declared(correct(budget)).documented(properties),
-        variants(),
-    )
+    documented_model("pullsync/stream", correct, properties, variants())
 }
 
 /// A model of one exchange between a puller and a server.
