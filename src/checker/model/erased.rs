@@ -68,7 +68,13 @@ pub(crate) trait DynModel: Send + Sync {
     ) -> bool;
     /// Returns the state's representative, if symmetry reduction is on.
     fn representative(&self, of: &Description<'_>, state: &dyn AnyValue) -> Option<State>;
-    fn fingerprint(&self, of: &Description<'_>, state: &dyn AnyValue) -> Fingerprint;
+    /// Returns the fingerprint of a state or its representative. `hash` is the state's cached hash, if it has one.
+    fn fingerprint(
+        &self,
+        of: &Description<'_>,
+        state: &dyn AnyValue,
+        hash: Option<u64>,
+    ) -> Fingerprint;
     fn format_action(&self, action: &dyn AnyValue) -> String;
     fn label(&self, state: &dyn AnyValue) -> Option<String>;
 

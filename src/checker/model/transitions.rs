@@ -266,7 +266,9 @@ impl StateSpace for &Description<'_> {
         // A failing representative shows when the state is evaluated.
         let fails = |_| self.catch(|| self.representative(state)).is_err();
         match state.value().filter(|_| !self.guard.is_some_and(fails)) {
-            Some(value) => self.model.fingerprint(self, value),
+            Some(value) => self
+                .model
+                .fingerprint(self, value, Some(state.cached_hash())),
             None => self.options.hashing.fingerprint(state),
         }
     }

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::search::disk::{Reloading, Replayed};
 use crate::search::fairness::{Constraint, Instance, Scope, Strength, UNDECLARED};
-use crate::search::fingerprint::Fingerprint;
+use crate::search::fingerprint::{Fingerprint, Hashing};
 use crate::search::frontier::{Detail, Frontier, Listed, StateSpace};
 use crate::search::invalid::{in_model, refuse};
 use crate::search::lookahead::{Lookahead, Speculation};
@@ -327,8 +327,20 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
         self.space(of).representative(state.get()).map(State::new)
     }
 
-    fn fingerprint(&self, of: &Description<'_>, state: &dyn AnyValue) -> Fingerprint {
-        self.space(of).fingerprint(state.get())
+    fn fingerprint(
+        &self,
+        of: &Description<'_>,
+        state: &dyn AnyValue,
+        hash: Option<u64>,
+    ) -> Fingerprint {
+        let state = state.get();
+        let representative = self.space(of).searched_representative(state);
+        match (&representative, hash) {
+            (None, Some(low)) if of.options.hashing == Hashing::default() => of
+                .states
+                .identify_hashed(Fingerprint { low, high: 0 }, state),
+            _ => of.states.identify(representative.as_ref().unwrap_or(state)),
+        }
     }
 
     fn format_action(&self, action: &dyn AnyValue) -> String {
@@ -583,6 +595,16 @@ impl<'a, M: Searchable> Space<'a, M> {
         };
         Some(representative)
     }
+
+    /// Like [`Space::representative`], but aborts a search that has both symmetry and liveness properties.
+    #[inline(always)]
+    fn searched_representative(self, state: &M::State) -> Option<M::State> {
+        let representative = self.representative(state);
+        if representative.is_some() && self.of.has_liveness {
+            refuse(SYMMETRY_WITH_LIVENESS);
+        }
+        representative
+    }
 }
 
 impl<M: Searchable> StateSpace for Space<'_, M> {
@@ -646,10 +668,7 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
 
     #[inline(always)]
     fn fingerprint(self, state: &M::State) -> Fingerprint {
-        let representative = self.representative(state);
-        if representative.is_some() && self.of.has_liveness {
-            refuse(SYMMETRY_WITH_LIVENESS);
-        }
+        let representative = self.searched_representative(state);
         self.of
             .states
             .identify(representative.as_ref().unwrap_or(state))
@@ -674,7 +693,8 @@ impl<M: Searchable> Inspector for Space<'_, M> {
     }
 
     fn representative_fingerprint(&self, state: &dyn Any) -> Fingerprint {
-        self.typed.fingerprint(self.of, decoded::<M::State>(state))
+        self.typed
+            .fingerprint(self.of, decoded::<M::State>(state), None)
     }
 }
 

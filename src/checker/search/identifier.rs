@@ -90,7 +90,7 @@ impl Identifier {
     /// Returns the state's collision-free fingerprint like [`Identifier::identify`], given its raw hash under
     /// [`Identifier::hashing`].
     #[inline(always)]
-    pub(super) fn identify_hashed<S>(&self, mut fingerprint: Fingerprint, state: &S) -> Fingerprint
+    pub(crate) fn identify_hashed<S>(&self, mut fingerprint: Fingerprint, state: &S) -> Fingerprint
     where
         S: PartialEq + Debug + ToOwned<Owned: Any + Debug + Send + Sync> + ?Sized,
     {
