@@ -33,12 +33,18 @@ pub(crate) struct Memory {
     bytes: usize,
     /// The largest recent increase between two measurements.
     growth: usize,
-    /// Whether part of the memory limit is reserved for a fallback search. `needs_reserve` is set once the rest is
-    /// exceeded.
-    has_reserve: bool,
-    needs_reserve: bool,
+    reserve: Reserve,
     /// The highest measured memory use, in bytes.
     pub(crate) peak_bytes: usize,
+}
+
+/// The part of the memory limit that is set aside for a fallback search.
+#[derive(PartialEq)]
+enum Reserve {
+    Released,
+    Held,
+    /// Held, and the search has exceeded the rest of the limit.
+    Needed,
 }
 
 impl Memory {
@@ -48,8 +54,7 @@ impl Memory {
             looked: None,
             bytes: 0,
             growth: 0,
-            has_reserve: false,
-            needs_reserve: false,
+            reserve: Reserve::Released,
             peak_bytes: 0,
         }
     }
@@ -64,13 +69,13 @@ impl Memory {
 
     /// Reserves an eighth of the memory limit until [`Memory::release_reserve`].
     pub(crate) fn hold_reserve(&mut self) {
-        self.has_reserve = true;
+        self.reserve = Reserve::Held;
     }
 
     /// Releases the reserved part of the memory limit, and returns whether the search had exceeded the rest.
     pub(crate) fn release_reserve(&mut self) -> bool {
-        (self.has_reserve, self.growth) = (false, 0);
-        std::mem::take(&mut self.needs_reserve)
+        self.growth = 0;
+        std::mem::replace(&mut self.reserve, Reserve::Released) == Reserve::Needed
     }
 
     /// Returns whether the process exceeds its memory limit now. For searches that spill, whose tables stop growing.
@@ -80,9 +85,12 @@ impl Memory {
     }
 
     fn exceeds(&mut self, bytes: usize) -> bool {
-        let reserve = |max| if self.has_reserve { max / 8 } else { 0 };
+        let has_reserve = self.reserve != Reserve::Released;
+        let reserve = |max| if has_reserve { max / 8 } else { 0 };
         let exceeds = self.most.is_some_and(|max| bytes > max - reserve(max));
-        self.needs_reserve |= exceeds && self.has_reserve;
+        if exceeds && has_reserve {
+            self.reserve = Reserve::Needed;
+        }
         exceeds
     }
 
