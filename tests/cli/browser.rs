@@ -118,8 +118,7 @@ fn a_manual_walk_survives_reloads_and_can_be_saved() {
 
     page.click("#by-hand .enabled li:nth-child(2) button");
     wait_for_steps(&mut page, 4);
-    page.value("window.isStale = true; location.reload()");
-    page.wait("window.isStale === undefined && document.readyState === 'complete'");
+    page.reload();
     wait_for_steps(&mut page, 4);
     assert!(
         page.text("#by-hand")

@@ -79,6 +79,12 @@ impl Page {
     }
 
     fn ask(&mut self, method: &str, params: Value) -> Value {
+        let result = self.request(method, params);
+        result.unwrap_or_else(|error| panic!("{method}: {error}"))
+    }
+
+    /// Returns the result of a DevTools method, or its protocol error.
+    fn request(&mut self, method: &str, params: Value) -> Result<Value, Value> {
         let id = self.asked.get() + 1;
         self.asked.set(id);
         let mut request = json!({"id": id, "method": method, "params": params});
@@ -93,8 +99,10 @@ impl Page {
             let mut answer: Value = serde_json::from_slice(&answer).unwrap();
             // Ignores events.
             if answer["id"] == id {
-                assert!(answer["error"].is_null(), "{method}: {answer}");
-                return answer["result"].take();
+                return match answer["error"].take() {
+                    Value::Null => Ok(answer["result"].take()),
+                    error => Err(error),
+                };
             }
         }
     }
@@ -110,6 +118,13 @@ impl Page {
         self.wait("document.readyState === 'complete' && location.href !== 'about:blank'");
     }
 
+    /// Reloads the page, and waits for the new document.
+    pub(crate) fn reload(&mut self) {
+        self.value("window.isStale = true");
+        self.ask("Page.reload", json!({}));
+        self.wait("window.isStale === undefined && document.readyState === 'complete'");
+    }
+
     /// Sets the directory for downloaded files.
     pub(crate) fn download_to(&mut self, directory: &Path) {
         let behavior = json!({"behavior": "allow", "downloadPath": directory});
@@ -118,18 +133,26 @@ impl Page {
 
     /// Evaluates a JavaScript expression.
     pub(crate) fn value(&mut self, expression: &str) -> Value {
+        let value = self.evaluate(expression);
+        value.unwrap_or_else(|error| panic!("{expression}: {error}"))
+    }
+
+    /// Returns a protocol error if a navigation replaces the document during the evaluation.
+    fn evaluate(&mut self, expression: &str) -> Result<Value, Value> {
         let evaluate = json!({"expression": expression, "returnByValue": true});
-        let mut result = self.ask("Runtime.evaluate", evaluate);
+        let mut result = self.request("Runtime.evaluate", evaluate)?;
         assert!(
             result["exceptionDetails"].is_null(),
             "{expression}: {result}"
         );
-        result["result"]["value"].take()
+        Ok(result["result"]["value"].take())
     }
 
-    /// Waits until an expression is true.
+    /// Waits until an expression is true, across navigations.
     pub(crate) fn wait(&mut self, expression: &str) {
-        self.wait_until(expression, |page| page.value(expression) == true);
+        self.wait_until(expression, |page| {
+            page.evaluate(expression) == Ok(true.into())
+        });
     }
 
     /// Waits until a condition holds. On a timeout, panics with `description` and the text of the page.
