@@ -51,13 +51,13 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             .id("BRC-S2")
             .witness("overflowed"),
         never!("newest_kept", NewestLost)
-        .stated(
-            "If a Receive call ends before cancellation and close, its message is queued or \
-             already consumed.",
-        )
-        .explains_path(causes::newest_lost)
-        .id("BRC-S3")
-        .witness("overflowed"),
+            .stated(
+                "If a Receive call ends before cancellation and close, its message is queued or \
+                 already consumed.",
+            )
+            .explains_path(causes::newest_lost)
+            .id("BRC-S3")
+            .witness("overflowed"),
         Claim::always("fifo", |_, process| {
             oracle::in_order(&process.history.events)
         })
@@ -84,11 +84,11 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         .id("BRC-S6")
         .witness("every_fate"),
         never!("drop_only_when_full", DroppedWithRoom)
-        .stated("A message is dropped only while the queue is full.")
-        .explains_path(causes::dropped_with_room)
-        .id("BRC-S7")
-        .witness("append_retried")
-        .when(can_fill_again(threads.capacity)),
+            .stated("A message is dropped only while the queue is full.")
+            .explains_path(causes::dropped_with_room)
+            .id("BRC-S7")
+            .witness("append_retried")
+            .when(can_fill_again(threads.capacity)),
         Claim::always("close_final", |_, process| {
             !process.history.saw(Fact::AppendedAfterClose) && !process.history.saw(Fact::Reopened)
         })
@@ -97,10 +97,10 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         .id("BRC-S8")
         .witness("rejected_by_closed"),
         never!("no_phantom", Phantom)
-        .stated("Every Next call returns either a message or an error.")
-        .explains_path(causes::phantom)
-        .id("BRC-S9")
-        .witness("called_after_close"),
+            .stated("Every Next call returns either a message or an error.")
+            .explains_path(causes::phantom)
+            .id("BRC-S9")
+            .witness("called_after_close"),
         Claim::always("close_needs_cancel", |_, process| {
             let channel = process.core.channel();
             !channel.is_closed() || channel.is_cancelled()
@@ -110,12 +110,12 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         .id("BRC-S10")
         .witness("woken_by_cancel"),
         never!("losses_told", Mistold)
-        .stated(
-            "A Next call that returns a message reports how many messages were dropped since the \
-             previous returned message.",
-        )
-        .explains_path(causes::wrong_loss_count)
-        .witness("told_of_losses"),
+            .stated(
+                "A Next call that returns a message reports how many messages were dropped since \
+                 the previous returned message.",
+            )
+            .explains_path(causes::wrong_loss_count)
+            .witness("told_of_losses"),
         Claim::leads_to(
             "receive_returns",
             receive_holds,
@@ -207,13 +207,11 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             account.returned > 0 && account.dropped > 0 && account.rejected > 0
         })
         .stated("Messages were returned, dropped and rejected."),
-        saw!("told_of_losses", ToldOfLosses)
-        .stated("A Next call reported dropped messages."),
+        saw!("told_of_losses", ToldOfLosses).stated("A Next call reported dropped messages."),
         Claim::sometimes("drained_before_removal", drained_before_removal).stated(
             "The queue was emptied before a Receive call that found it full could drop a message.",
         ),
-        saw!("append_retried", AppendRetried)
-        .stated(
+        saw!("append_retried", AppendRetried).stated(
             "A Receive call that had found the queue full appended its message without dropping \
              one.",
         ),
@@ -221,23 +219,20 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             .stated("A Receive call waits for the mutex."),
         Claim::sometimes("next_waited_to_close", next_waits_to_close)
             .stated("A Next call waits for the mutex in order to close the queue."),
-        saw!("two_nexts_closed", ClosedAgain)
-        .stated("Two Next calls closed the queue."),
+        saw!("two_nexts_closed", ClosedAgain).stated("Two Next calls closed the queue."),
         Claim::sometimes("called_after_close", called_after_close)
             .stated("A Next call is about to select on a closed, empty queue."),
         saw!("rejected_by_closed", RejectedByClosed)
-        .stated("A Receive call rejected its message because the queue was closed."),
-        saw!("rejected_by_cancellation", RejectedByCancellation)
-        .stated(
+            .stated("A Receive call rejected its message because the queue was closed."),
+        saw!("rejected_by_cancellation", RejectedByCancellation).stated(
             "A Receive call rejected its message after cancellation, before the queue was closed.",
         ),
-        saw!("woken_by_message", WokenByMessage)
-        .stated("A message woke a blocked Next call."),
+        saw!("woken_by_message", WokenByMessage).stated("A message woke a blocked Next call."),
         saw!("woken_by_cancel", WokenByCancel)
-        .stated("The broadcaster's cancellation woke a blocked Next call."),
+            .stated("The broadcaster's cancellation woke a blocked Next call."),
         saw!("woken_by_caller", WokenByCaller)
-        .stated("A caller's cancellation signal woke its blocked Next call.")
-        .when(threads.has_signals()),
+            .stated("A caller's cancellation signal woke its blocked Next call.")
+            .when(threads.has_signals()),
         Claim::sometimes("caller_gave_up", |_, process| {
             let gave_up = |end| matches!(end, Some(End::Stopped(Stop::Caller(_))));
             consumers(process).any(gave_up)
@@ -249,9 +244,9 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         })
         .stated("One thread's publication blocks forever, and all other threads have ended."),
         saw!("pending_delivered_after_cancel", DeliveredAfterCancel)
-        .stated("A message was returned after the broadcaster was cancelled."),
+            .stated("A message was returned after the broadcaster was cancelled."),
         saw!("pending_withheld_after_cancel", WithheldAfterCancel)
-        .stated("A Next call reported the cancellation while a message was still queued."),
+            .stated("A Next call reported the cancellation while a message was still queued."),
     ]
 }
 

@@ -24,9 +24,16 @@ const FAIR: Fairness = Fairness {
 
 pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let fairness = fairness_if(cluster.protocol.fair, FAIR);
-    let reaches_all = leads_to!("delivered_reaches_all", Cluster::clients_done, agree, fairness).stated(
-        "Eventually all live nodes have the same messages, including every acknowledged one whose disk was not \
-         lost. Assumes that two-way links connect the live nodes, directly or through others.",
+    let reaches_all = leads_to!(
+        "delivered_reaches_all",
+        Cluster::clients_done,
+        agree,
+        fairness
+    )
+    .stated(
+        "Eventually all live nodes have the same messages, including every acknowledged one whose \
+         disk was not lost. Assumes that two-way links connect the live nodes, directly or through \
+         others.",
     );
     if cluster.bounds.faults.data_losses > 0 {
         let mut all = vec![
@@ -52,8 +59,9 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         ];
         if cluster.bounds()["restarts"] != 0 {
             all.push(always!("refusal_is_durable", refusal_is_durable).stated(
-                "A node that stopped with a fatal error does not rejoin the group when it is restarted on the same \
-                 disk. Holds trivially for the replica, which has no such error.",
+                "A node that stopped with a fatal error does not rejoin the group when it is \
+                 restarted on the same disk. Holds trivially for the replica, which has no such \
+                 error.",
             ).witness("fork_merged"));
         }
         all

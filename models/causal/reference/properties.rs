@@ -34,17 +34,18 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let has_strangers = workload(cluster).any(|call| matches!(call, Call::Stranger(_)));
     let named = [
         unbroken!(causal_order)
-        .stated(
-            "No node delivers a message before its causal predecessors: the messages that its \
-             sender had delivered or submitted earlier. Assumes that no disk is lost or restored.",
-        )
-        .witness("waited_for_another"),
+            .stated(
+                "No node delivers a message before its causal predecessors: the messages that its \
+                 sender had delivered or submitted earlier. Assumes that no disk is lost or \
+                 restored.",
+            )
+            .witness("waited_for_another"),
         unbroken!(exactly_once)
-        .stated(
-            "No node delivers a message twice, and its sets equal the result of applying each \
-             delivered message once. Assumes that no disk is lost or restored.",
-        )
-        .witness("duplicate_at_hand"),
+            .stated(
+                "No node delivers a message twice, and its sets equal the result of applying each \
+                 delivered message once. Assumes that no disk is lost or restored.",
+            )
+            .witness("duplicate_at_hand"),
         unbroken!(no_gap)
             .stated("Each node delivers each sender's messages with consecutive sequence numbers.")
             .witness("waited_for_another"),
@@ -56,17 +57,17 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .witness("converged_after_every_fault")
             .when(is_stamped_first),
         unbroken!(clock_monotone)
-        .stated(
-            "No entry of a vector clock decreases, even across a crash. Assumes that no disk is \
-             lost or restored.",
-        )
-        .witness("converged_after_every_fault"),
+            .stated(
+                "No entry of a vector clock decreases, even across a crash. Assumes that no disk \
+                 is lost or restored.",
+            )
+            .witness("converged_after_every_fault"),
         unbroken!(stamp_unique)
-        .stated(
-            "A sender never reuses or skips a sequence number. Assumes that no disk is lost or \
-             restored.",
-        )
-        .witness("converged_after_every_fault"),
+            .stated(
+                "A sender never reuses or skips a sequence number. Assumes that no disk is lost or \
+                 restored.",
+            )
+            .witness("converged_after_every_fault"),
         unbroken!(no_loss)
             .stated(
                 "A message that was acknowledged, or completely written to the send log, stays in \
@@ -82,9 +83,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .witness("converged_after_every_fault"),
         always!("log_drains", log_drains)
             .stated(
-                "After a node applies its receive log, only messages with undelivered \
-                 dependencies remain. When the cluster is quiescent, all send and receive logs \
-                 are empty.",
+                "After a node applies its receive log, only messages with undelivered dependencies \
+                 remain. When the cluster is quiescent, all send and receive logs are empty.",
             )
             .witness("duplicate_at_hand"),
         always!("no_poison", no_poison)
@@ -107,33 +107,30 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .witness("concurrent_messages")
             .when(is_stamped_first),
         unbroken!(codec_round_trip)
-        .stated("Every sent message decodes to the message that was submitted.")
-        .witness("rest_after_work"),
-        always_eventually!("eventual_delivery",
-            delivered_everywhere,
-            fairness,
-        )
-        .stated(
-            "Every message that was acknowledged, or completely written to the send log, is \
-             eventually delivered at all nodes. Assumes that every stopped node, including the \
-             sender, restarts with its disk intact.",
-        )
-        .witness("converged_after_every_fault"),
+            .stated("Every sent message decodes to the message that was submitted.")
+            .witness("rest_after_work"),
+        always_eventually!("eventual_delivery", delivered_everywhere, fairness,)
+            .stated(
+                "Every message that was acknowledged, or completely written to the send log, is \
+                 eventually delivered at all nodes. Assumes that every stopped node, including the \
+                 sender, restarts with its disk intact.",
+            )
+            .witness("converged_after_every_fault"),
         always_eventually!("progress", no_work_left, fairness)
             .stated(
                 "Every deliverable message in a receive log is eventually delivered, every \
                  duplicate is purged, and no node loops forever on one entry.",
             )
             .witness("converged_after_every_fault"),
-        ];
+    ];
     let mut properties = Vec::from(named.map(Stated::named_in_spec));
     properties.extend([
-unbroken!(flush_offers_all)
-        .stated(
-            "A flush sends a transfer to a peer that has unconfirmed messages, regardless of the \
-             other peers' confirmations (spec 6.3).",
-        )
-        .witness("rest_after_work"),
+        unbroken!(flush_offers_all)
+            .stated(
+                "A flush sends a transfer to a peer that has unconfirmed messages, regardless of \
+                 the other peers' confirmations (spec 6.3).",
+            )
+            .witness("rest_after_work"),
         Claim::sometimes("waited_for_another", waited_for_another)
             .stated("A received message waits for a message from a different sender."),
         Claim::sometimes("duplicate_at_hand", duplicate_at_hand)
@@ -141,14 +138,13 @@ unbroken!(flush_offers_all)
         Claim::sometimes("concurrent_messages", concurrent_messages)
             .stated("Two messages are concurrent: neither happened before the other."),
         Claim::sometimes("opaque_delivered", opaque_delivered).stated(
-            "A payload that is not a valid operation is delivered at a node other than its \
-             sender.",
+            "A payload that is not a valid operation is delivered at a node other than its sender.",
         ),
         Claim::sometimes("rest_after_work", rest_after_work)
             .stated("All clients are done and the cluster is quiescent."),
         Claim::sometimes("converged_after_every_fault", converged_after_every_fault).stated(
-            "All budgeted faults have occurred, all clients are done, and every node has \
-             delivered every message.",
+            "All budgeted faults have occurred, all clients are done, and every node has delivered \
+             every message.",
         ),
         Claim::sometimes("crashed_idle", crashed_idle)
             .stated("A node crashed between two operations while one of its logs was not empty.")
@@ -156,7 +152,7 @@ unbroken!(flush_offers_all)
         Claim::sometimes("torn_tail_on_disk", torn_tail_on_disk)
             .stated("A log ends with a torn record.")
             .when(crashes),
-]);
+    ]);
     properties.extend(crashes_reached(
         cluster,
         CRASHED,

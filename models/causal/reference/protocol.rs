@@ -117,20 +117,35 @@ enum Point {
 }
 
 impl Point {
-    /// The name of each crash point, in the order of the variants.
-    const NAMES: [&str; 11] = [
-        "crash_send_torn",
-        "crash_send_after_log",
-        "crash_send_after_state",
-        "crash_receive_torn",
-        "crash_receive_after_log",
-        "crash_apply_before_state",
-        "crash_apply_after_state",
-        "crash_ack_before_truncate",
-        "crash_ack_after_truncate",
-        "crash_in_recovery",
-        "crash_between_faulty_writes",
+    const ALL: [Self; 11] = [
+        Self::SendTorn,
+        Self::SendAfterLog,
+        Self::SendAfterState,
+        Self::ReceiveTorn,
+        Self::ReceiveAfterLog,
+        Self::ApplyBeforeState,
+        Self::ApplyAfterState,
+        Self::AckBeforeTruncate,
+        Self::AckAfterTruncate,
+        Self::InRecovery,
+        Self::Faulty,
     ];
+
+    const fn name(self) -> &'static str {
+        match self {
+            Self::SendTorn => "crash_send_torn",
+            Self::SendAfterLog => "crash_send_after_log",
+            Self::SendAfterState => "crash_send_after_state",
+            Self::ReceiveTorn => "crash_receive_torn",
+            Self::ReceiveAfterLog => "crash_receive_after_log",
+            Self::ApplyBeforeState => "crash_apply_before_state",
+            Self::ApplyAfterState => "crash_apply_after_state",
+            Self::AckBeforeTruncate => "crash_ack_before_truncate",
+            Self::AckAfterTruncate => "crash_ack_after_truncate",
+            Self::InRecovery => "crash_in_recovery",
+            Self::Faulty => "crash_between_faulty_writes",
+        }
+    }
 
     /// Returns the crash point after a complete write. Appends can also be torn.
     fn after(during: During, write: &causal::Write) -> Self {
@@ -391,7 +406,7 @@ impl Protocol for Causal {
     }
 
     fn write_name(&self, durable: &Durable) -> &'static str {
-        Point::NAMES[durable.point as usize]
+        durable.point.name()
     }
 
     fn call_name(&self, call: &Call) -> &'static str {
@@ -409,7 +424,7 @@ impl Protocol for Causal {
     }
 
     fn crash_points(&self) -> Vec<&'static str> {
-        Point::NAMES.to_vec()
+        Point::ALL.into_iter().map(Point::name).collect()
     }
 
     fn tick_names(&self) -> Vec<&'static str> {
