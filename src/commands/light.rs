@@ -57,12 +57,14 @@ pub(super) struct Simulate {
     // Recognized only to explain why they are refused.
     #[arg(long, hide = true, aliases = ["operations", "loss", "churn", "partitions", "plot"])]
     replicas: Vec<String>,
+    #[arg(long, hide = true)]
+    reference: bool,
 }
 
 impl Simulate {
     pub(super) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         ensure!(
-            self.replicas.is_empty(),
+            self.replicas.is_empty() && !self.reference,
             "--replicas is unavailable: {NO_SYSTEMS}"
         );
         self.walks.run(registry, console)

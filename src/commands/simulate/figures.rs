@@ -24,6 +24,9 @@ pub(super) struct Figures {
     schema: &'static str,
     system: &'static str,
     pub(super) runs: Vec<Run>,
+    /// How the simulated replicas differ from nodes, if that affects the figures.
+    #[serde(skip)]
+    pub(super) restriction: Option<&'static str>,
 }
 
 #[derive(Clone, Copy, Serialize)]
@@ -83,6 +86,7 @@ impl Figures {
             schema: "concord.scale/1",
             system,
             runs: Vec::new(),
+            restriction: None,
         }
     }
 
@@ -153,6 +157,9 @@ impl Display for Figures {
             counted(scenario.partitions as usize, "partition")
         )?;
         self.write_table(f)?;
+        if let Some(restriction) = self.restriction {
+            writeln!(f, "  {restriction}")?;
+        }
         let (style, word) = match self.exit_code() {
             exit::HOLDS => (GREEN, "PASS"),
             exit::VIOLATED => {

@@ -114,6 +114,11 @@ impl Replicas {
         let core = core(registry, &common.name)?;
         let scenarios = self.scenarios(core, common.seed)?;
         let mut figures = Figures::new(core.name());
+        if matches!(core, Core::Causal(_)) && !self.reference {
+            figures.restriction = Some(
+                "heartbeats: to one peer about every 5 s; nodes send to every peer twice a second",
+            );
+        }
         // Fail early if the plot file is not writable.
         self.draw(&figures)?;
         console.catch_signals()?;
