@@ -177,7 +177,7 @@ fn list_prints_a_json_document() {
 #[test]
 #[cfg(unix)]
 fn sigint_exits_130_with_partial_results() {
-    let mut command = command(&["check", "counter", "--budget", "full", "-v"]);
+    let mut command = command(&["check", "counter", "-v"]);
     let mut child = command
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -206,7 +206,8 @@ fn sigint_exits_130_with_partial_results() {
 fn ignored_sighup_does_not_stop_the_run() {
     let mut child = Command::new("sh")
         .args(["-c", "trap '' HUP; exec \"$0\" \"$@\""])
-        .args([env!("CARGO_BIN_EXE_concord"), "check", "counter", "-v"])
+        .arg(env!("CARGO_BIN_EXE_concord"))
+        .args(["check", "counter/restarts", "-v"])
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()

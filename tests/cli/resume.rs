@@ -105,7 +105,7 @@ fn liveness_over_the_memory_limit_is_skipped_and_safety_continues() {
         let output = String::from_utf8_lossy(&output.stdout);
         return assert!(output.contains("ok. 1 passed"), "{output}");
     }
-    let ran = toys("check big --memory 200M --disk 15M --threads 1");
+    let ran = toys("check big --memory 120M --disk 8M --threads 1");
     let (_, later) = ran
         .errors
         .split_once("not enough memory to check liveness")

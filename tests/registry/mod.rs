@@ -73,6 +73,15 @@ fn correct() -> impl Iterator<Item = &'static Checked> {
     checked().iter().filter(|checked| checked.variant.is_none())
 }
 
+/// Returns the runs of at most `max_states` states, or all runs in a soak. Tests repeat them with other searches.
+fn up_to(max_states: usize) -> Vec<&'static Checked> {
+    let max_states = common::soak(max_states, usize::MAX);
+    let is_small = |checked: &&Checked| checked.outcome.run.states <= max_states;
+    let small: Vec<_> = checked().iter().filter(is_small).collect();
+    assert!(small.len() > 50, "{} runs", small.len());
+    small
+}
+
 fn counterexamples() -> impl Iterator<Item = (&'static Checked, &'static Counterexample)> {
     checked().iter().flat_map(|checked| {
         let found = checked.outcome.counterexamples.iter();
@@ -398,9 +407,12 @@ fn every_defect_of_the_specs_is_accounted_for() {
 
 #[test]
 fn stateright_finds_the_same_states_and_verdicts() {
+    let runs = up_to(20_000).into_iter();
+    let correct = Vec::from_iter(runs.filter(|checked| checked.variant.is_none()));
+    assert!(correct.len() > 20, "{} models", correct.len());
     for Checked {
         subject, outcome, ..
-    } in correct()
+    } in correct
     {
         let peer = subject.peer(None, Budget::Quick);
         let run = &outcome.run;
@@ -434,21 +446,12 @@ fn results_are_independent_of_thread_count() {
         subject,
         variant,
         outcome,
-    } in checked()
+    } in up_to(10_000)
     {
         let alone = subject.check(*variant, Budget::Quick, &limits(1), &());
         assert_eq!(fixed(&alone.run), fixed(&outcome.run));
         assert_eq!(alone.counterexamples, outcome.counterexamples);
     }
-}
-
-/// Returns the runs that are small enough to repeat with slower searches.
-fn small() -> Vec<&'static Checked> {
-    let is_small =
-        |checked: &&Checked| checked.outcome.run.states as u64 <= common::soak(6_000, u64::MAX);
-    let small: Vec<_> = checked().iter().filter(is_small).collect();
-    assert!(small.len() > 50, "{} runs", small.len());
-    small
 }
 
 #[test]
@@ -462,7 +465,7 @@ fn disk_search_matches_in_memory_search() {
         subject,
         variant,
         outcome,
-    } in small()
+    } in up_to(3_000)
     {
         let disk = Disk::temporary().spill_at(outcome.run.states / 20);
         let spilled = subject.check_on_disk(*variant, Budget::Quick, &limits, &disk, &());
@@ -482,7 +485,7 @@ fn distributed_search_matches_single_process_search() {
                     subject,
                     variant,
                     outcome,
-                } in small()
+                } in up_to(3_000)
                 {
                     let shared = subject.check_distributed(
                         *variant,
@@ -510,7 +513,7 @@ fn random_walks_of_every_model_conform_as_logs() {
         let model = subject
             .specification(None, Budget::Quick)
             .expect("it can be stepped through");
-        for case in Cases::none(&model).and_walks(seed, common::soak(10, 500) as usize, 30) {
+        for case in Cases::none(&model).and_walks(seed, common::soak(4, 500) as usize, 30) {
             let lines: String = case.iter().map(|line| line.to_string() + "\n").collect();
             let log = Log::default().text(subject.name(), lines);
             model

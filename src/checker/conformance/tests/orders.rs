@@ -1,5 +1,6 @@
 //! Tests partially ordered logs against an oracle that tries every permutation of their lines.
 
+use fuzzer::soak;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -8,8 +9,6 @@ use stateright::Model;
 
 use super::{Conformance, Dial, Log, depth_first, dial, judged};
 use crate::Check;
-
-const SEEDS: u64 = 600;
 
 /// Returns whether some order of the remaining lines that respects `precedes` is a behavior of the `Dial` model.
 fn has_order(
@@ -72,8 +71,9 @@ const RULES: &str = "
 /// Asserts that the breadth-first and depth-first searches agree with the oracle on random logs. `write` returns the
 /// text of a log and its happens-before relation.
 fn agree(head: &str, write: impl Fn(&mut Vec<Value>, &mut ChaCha8Rng) -> (String, Vec<Vec<bool>>)) {
+    let seeds = soak(200, 6_000);
     let mut verdicts = [0; 2];
-    for seed in 0..SEEDS {
+    for seed in 0..seeds {
         let mut random = ChaCha8Rng::seed_from_u64(seed);
         let (mut lines, most, has_keys) = (
             random_lines(&mut random),
@@ -118,7 +118,7 @@ fn agree(head: &str, write: impl Fn(&mut Vec<Value>, &mut ChaCha8Rng) -> (String
         verdicts[usize::from(expected)] += 1;
     }
     assert!(
-        verdicts.iter().all(|count| *count > SEEDS / 8),
+        verdicts.iter().all(|count| *count > seeds / 8),
         "{verdicts:?}"
     );
 }
