@@ -3,7 +3,7 @@
 //! concord's time includes converting JSON values and minimizing a violation. The baseline gets typed operations, without
 //! those that failed and without reads whose outcome is unknown.
 
-#[path = "../src/checker/history/tests/workload.rs"]
+#[path = "../tests/checker/history/workload.rs"]
 mod workload;
 
 use std::collections::BTreeMap;

@@ -5,4 +5,5 @@
 mod cluster;
 mod engine;
 mod fixtures;
+mod history;
 mod processes;

@@ -57,8 +57,6 @@ mod schedule;
 pub mod spec;
 mod state;
 mod test_code;
-#[cfg(test)]
-mod tests;
 mod violation;
 
 use std::fmt::Debug;

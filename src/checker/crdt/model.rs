@@ -35,9 +35,8 @@ pub struct ConvergenceModel {
     /// The name and the statement of each specification.
     pub(super) specifications: Vec<(&'static str, &'static str)>,
     pub(super) bounds: Bounds,
-    /// Whether partial-order reduction is enabled. Only the tests of the reduction disable it.
+    /// Whether partial-order reduction is enabled.
     pub(super) is_reduced: bool,
-    /// The number of replica inputs that this model and its clones have executed, not counting replays.
     pub(super) reactions: Arc<AtomicUsize>,
 }
 
@@ -48,6 +47,21 @@ impl ConvergenceModel {
         let name = self.name.clone();
         let check = Check::new(self).named(name);
         check.documented(properties).fail_fast()
+    }
+
+    /// Disables partial-order reduction, for the tests of the reduction.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unreduced(mut self) -> Self {
+        self.is_reduced = false;
+        self
+    }
+
+    /// Returns the number of replica inputs that this model and its clones have executed, not counting replays.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reactions(&self) -> usize {
+        self.reactions.load(Ordering::Relaxed)
     }
 
     pub(super) fn rerun(mut self, recorded: &Counterexample) -> Rerun {

@@ -1,7 +1,6 @@
 //! Runs a CRDT check: exhaustive searches with an increasing number of operations, then random walks.
 
 use std::cell::RefCell;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use super::action::Kind;
@@ -106,8 +105,8 @@ impl Run<'_> {
             if !is_required && timeout.is_some_and(|time| time.as_secs_f64() < estimate) {
                 break;
             }
-            let reactions = || self.model.reactions.load(Ordering::Relaxed);
-            let (before, limits) = (reactions(), self.limits.clone());
+            let before = self.model.reactions();
+            let limits = self.limits.clone();
             let bounds = Bounds {
                 operations,
                 ..self.model.bounds
@@ -135,7 +134,7 @@ impl Run<'_> {
             self.exhaustive = Some(Exhaustive {
                 operations,
                 states,
-                reactions: reactions() - before,
+                reactions: self.model.reactions() - before,
             });
         }
         Ok((!is_compared).then(|| self.nothing_compared()))

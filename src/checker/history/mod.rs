@@ -24,8 +24,6 @@ mod operation;
 mod read;
 mod report;
 mod sequential;
-#[cfg(test)]
-mod tests;
 mod values;
 
 pub use eventual::{Convergence, Eventual};

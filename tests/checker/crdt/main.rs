@@ -5,6 +5,7 @@ extern crate concord_checker as concord;
 
 mod command;
 mod diagnosis;
+mod reductions;
 mod runs;
 mod soundness;
 mod specifications;

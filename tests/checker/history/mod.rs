@@ -1,3 +1,5 @@
+//! Tests of recorded histories: reading them, and checking them for linearizability.
+
 mod oracle;
 mod reading;
 mod workload;
@@ -6,11 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use concord_checker::history::*;
 use fuzzer::soak;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use self::workload::Workload;
-use super::*;
 
 fn workload(model: Model) -> Workload {
     Workload {
@@ -20,6 +22,7 @@ fn workload(model: Model) -> Workload {
             Model::Kv => &["read", "read", "write", "append", "append"],
             Model::Set => &["contains", "add", "remove", "read"],
             Model::Counter => &["read", "add"],
+            _ => panic!("no workload for {model:?}"),
         },
         clients: 5,
         operations: 1_000,

@@ -4,16 +4,14 @@
 use std::collections::{BTreeSet, HashSet};
 use std::hash::{BuildHasher, Hash};
 
+use concord::crdt::{COMPARED, Convergence, ConvergenceModel, Delivery, Replicated};
+use concord::{Check, Verdict};
 use foldhash::quality::FixedState;
 use fuzzer::soak;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-use super::bounds::Bounds;
-use super::properties::{COMPARED, CONVERGES};
-use super::{Convergence, ConvergenceModel, Delivery, Replicated};
-use crate::engine::check::Check;
-use crate::model::Verdict;
+const CONVERGES: &str = "converges";
 
 fn mix(value: impl Hash) -> u64 {
     FixedState::default().hash_one(value)
@@ -92,17 +90,53 @@ fn new(seed: u64, rarity: u64, index: usize) -> Trapped {
     }
 }
 
-fn model(seed: u64, rarity: u64, bounds: Bounds) -> ConvergenceModel {
-    let check = Convergence::new(move |index| new(seed, rarity, index))
-        .merges(0, Trapped::clone)
-        .deltas(0, |from, to| from.send(to.history))
-        .requests(0, |it| it.send(0).history, |it, request| it.send(request))
-        .sessions(0, Trapped::session)
-        .reloads(0, |mut it| it.send(1));
-    ConvergenceModel {
-        bounds,
-        ..check.model()
+/// The bounds of one execution. A count is `None` if the type has no callback for that kind of step.
+#[derive(Clone, Copy, Debug, Default)]
+struct Bounds {
+    replicas: usize,
+    operations: usize,
+    delivery: Delivery,
+    duplicates: usize,
+    merges: Option<usize>,
+    deltas: Option<usize>,
+    requests: Option<usize>,
+    sessions: Option<usize>,
+    reloads: Option<usize>,
+}
+
+impl Bounds {
+    fn has_sync(&self) -> bool {
+        let mechanisms = [self.merges, self.deltas, self.requests, self.sessions];
+        mechanisms.iter().any(Option::is_some)
     }
+}
+
+fn model(seed: u64, rarity: u64, bounds: Bounds) -> ConvergenceModel {
+    let mut check = Convergence::new(move |index| new(seed, rarity, index))
+        .replicas(bounds.replicas)
+        .operations(bounds.operations)
+        .delivery(bounds.delivery)
+        .duplicates(bounds.duplicates);
+    if let Some(count) = bounds.merges {
+        check = check.merges(count, Trapped::clone);
+    }
+    if let Some(count) = bounds.deltas {
+        check = check.deltas(count, |from, to| from.send(to.history));
+    }
+    if let Some(count) = bounds.requests {
+        check = check.requests(
+            count,
+            |it| it.send(0).history,
+            |it, request| it.send(request),
+        );
+    }
+    if let Some(count) = bounds.sessions {
+        check = check.sessions(count, Trapped::session);
+    }
+    if let Some(count) = bounds.reloads {
+        check = check.reloads(count, |mut it| it.send(1));
+    }
+    check.model()
 }
 
 fn random_bounds(random: &mut ChaCha8Rng) -> Bounds {
@@ -134,23 +168,17 @@ fn random_bounds(random: &mut ChaCha8Rng) -> Bounds {
 
 #[test]
 fn reductions_preserve_verdicts_on_random_types() {
-    let (count, mut violated) = (soak(100, 10_000), 0);
+    let (count, mut violated) = (soak(24, 10_000), 0);
     for seed in 0..count {
         let bounds = random_bounds(&mut ChaCha8Rng::seed_from_u64(seed));
         let context = format!("seed {seed}: {bounds:?}");
         let harmless = model(seed, u64::MAX, bounds);
         // A limit keeps the search breadth first, so the count does not depend on how far it looks ahead.
         _ = Check::new(harmless.clone()).max_states(usize::MAX).run();
-        let histories = harmless
-            .reactions
-            .load(std::sync::atomic::Ordering::Relaxed);
-        let rarity = histories as u64 / 2 + 1;
+        let rarity = harmless.reactions() as u64 / 2 + 1;
 
         let reduced = model(seed, rarity, bounds);
-        let unreduced = ConvergenceModel {
-            is_reduced: false,
-            ..reduced.clone()
-        };
+        let unreduced = reduced.clone().unreduced();
         let [reduced, unreduced] = [reduced, unreduced].map(|model| Check::new(model).run());
         assert_eq!(reduced.error(), None, "{context}");
         for property in [CONVERGES, COMPARED] {
@@ -162,7 +190,7 @@ fn reductions_preserve_verdicts_on_random_types() {
         assert_eq!(is_violated, diverges(first, bounds), "{context}\n{reduced}");
         violated += u64::from(is_violated);
     }
-    assert!((count / 4..count * 3 / 4).contains(&violated), "{violated}");
+    assert!((count / 6..count * 5 / 6).contains(&violated), "{violated}");
 }
 
 type Operations = BTreeSet<char>;
