@@ -288,7 +288,10 @@ impl World {
                     it.sent[me].push(Content::Addressed(peer, delta));
                 });
                 add(Some(6), &|it| {
-                    let [one, other] = it.replicas.get_disjoint_mut([me, peer]).unwrap();
+                    let [one, other] = it
+                        .replicas
+                        .get_disjoint_mut([me, peer])
+                        .expect("distinct replicas");
                     one.data.session(&mut other.data);
                 });
                 for (at, content) in self.sent[peer].iter().enumerate() {
