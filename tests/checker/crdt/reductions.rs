@@ -168,7 +168,8 @@ fn random_bounds(random: &mut ChaCha8Rng) -> Bounds {
 
 #[test]
 fn reductions_preserve_verdicts_on_random_types() {
-    let (count, mut violated) = (soak(24, 10_000), 0);
+    let count = soak(24, 10_000);
+    let mut violated = 0;
     for seed in 0..count {
         let bounds = random_bounds(&mut ChaCha8Rng::seed_from_u64(seed));
         let context = format!("seed {seed}: {bounds:?}");
@@ -190,7 +191,9 @@ fn reductions_preserve_verdicts_on_random_types() {
         assert_eq!(is_violated, diverges(first, bounds), "{context}\n{reduced}");
         violated += u64::from(is_violated);
     }
-    assert!((count / 6..count * 5 / 6).contains(&violated), "{violated}");
+    // The share varies more among the few types of a short run.
+    let expected = soak(count / 6..count * 5 / 6, count / 4..count * 3 / 4);
+    assert!(expected.contains(&violated), "{violated}");
 }
 
 type Operations = BTreeSet<char>;

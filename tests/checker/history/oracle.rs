@@ -88,7 +88,8 @@ fn random_history(model: Model, functions: &'static [&'static str], seed: u64) -
 }
 
 fn agrees(model: Model, functions: &'static [&'static str], check: impl Fn(&History) -> Report) {
-    let (cases, mut refused) = (soak(3_000, 100_000), 0);
+    let cases = soak(3_000, 100_000);
+    let mut refused = 0;
     for seed in 0..cases {
         let operations = random_history(model, functions, seed);
         let report = check(&operations.iter().cloned().collect());
