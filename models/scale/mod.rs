@@ -19,6 +19,7 @@ mod topology;
 
 use concord_systems as systems;
 
+pub use causal::CAUSAL_RESTRICTION;
 pub use outcome::{Faults, Outcome, Traffic, Verdict};
 pub use scenario::{Core, DEADLINE_MS, OutOfRange, Scenario, WORKLOAD_MS};
 

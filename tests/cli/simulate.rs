@@ -160,3 +160,13 @@ fn causal_survives_lost_disks_only_in_the_node_core() {
     assert_ne!(disks_lost(""), 0);
     assert_eq!(disks_lost("--reference"), 0);
 }
+
+#[test]
+fn causal_document_states_the_heartbeat_restriction() {
+    let restriction = |core: &str| {
+        let arguments = format!("causal --replicas 3 --format json {core}");
+        simulate(&arguments).document()["restriction"].clone()
+    };
+    assert!(restriction("").as_str().unwrap().starts_with("heartbeats:"));
+    assert!(restriction("--reference").is_null());
+}

@@ -25,7 +25,7 @@ pub(super) struct Figures {
     system: &'static str,
     pub(super) runs: Vec<Run>,
     /// How the simulated replicas differ from nodes, if that affects the figures.
-    #[serde(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) restriction: Option<&'static str>,
 }
 

@@ -115,9 +115,7 @@ impl Replicas {
         let scenarios = self.scenarios(core, common.seed)?;
         let mut figures = Figures::new(core.name());
         if matches!(core, Core::Causal(_)) && !self.reference {
-            figures.restriction = Some(
-                "heartbeats: to one peer about every 5 s; nodes send to every peer twice a second",
-            );
+            figures.restriction = Some(scale::CAUSAL_RESTRICTION);
         }
         // Fail early if the plot file is not writable.
         self.draw(&figures)?;
