@@ -65,7 +65,7 @@ impl Simulate {
     pub(super) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         ensure!(
             self.replicas.is_empty() && !self.reference,
-            "--replicas is unavailable: {NO_SYSTEMS}"
+            "--replicas and its options are unavailable: {NO_SYSTEMS}"
         );
         self.walks.run(registry, console)
     }

@@ -109,7 +109,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         unbroken!(codec_round_trip)
             .stated("Every sent message decodes to the message that was submitted.")
             .witness("rest_after_work"),
-        always_eventually!("eventual_delivery", delivered_everywhere, fairness,)
+        always_eventually!("eventual_delivery", delivered_everywhere, fairness)
             .stated(
                 "Every message that was acknowledged, or completely written to the send log, is \
                  eventually delivered at all nodes. Assumes that every stopped node, including the \
