@@ -137,7 +137,8 @@ impl<P: Protocol> Cluster<P> {
             let changed = serde_json::to_value(call)
                 .ok()
                 .filter(|_| !logged.is_null());
-            let changed = changed.and_then(|json| P::Call::deserialize(overlay(json, logged)).ok());
+            let changed =
+                changed.and_then(|json| P::Call::deserialize(&overlay(json, logged)).ok());
             let call = changed.unwrap_or_else(|| call.clone());
             if !calls.contains(&call) {
                 calls.push(call);
