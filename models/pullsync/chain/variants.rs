@@ -609,7 +609,7 @@ fn only(cluster: &mut Cluster, clients: &[(usize, &[Call])]) {
 
 /// Allows one forged message and no other fault.
 fn forged(cluster: &mut Cluster, kinds: &'static [Forgery]) {
-    assert!(kinds.iter().all(|kind| FORGERIES.contains(kind)));
+    debug_assert!(kinds.iter().all(|kind| FORGERIES.contains(kind)));
     only(cluster, &[]);
     cluster.bounds.faults.damages = 1;
     cluster.protocol.forgeries = kinds;
