@@ -8,7 +8,8 @@ use std::time::Duration;
 use stateright::{Model, Representative};
 
 use super::checked::Checked;
-use super::findings::{Findings, Job};
+use super::deepening::{self, RunSearch};
+use super::findings::Job;
 use super::run::Search;
 #[cfg(feature = "logs")]
 use crate::conformance::{Log, LogError, LogLine, Specification, Validated};
@@ -16,7 +17,7 @@ use crate::counterexample::format::Counterexample;
 use crate::counterexample::rerun::Rerun;
 use crate::model::{
     Checkable, Condition, Definition, Description, DynModel, Frontiers, Kind, Mode, Options,
-    Parameter, Property, PropertyInfo, Searchable, Stated, Typed,
+    Parameter, Premise, Property, PropertyInfo, Searchable, Settings, Stated, Typed,
 };
 use crate::search::backend::{Backend, SearchError};
 use crate::search::disk::Disk;
@@ -232,6 +233,55 @@ impl<M: Model + 'static> Check<M> {
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
         self.definition.termination.push(Arc::new(p));
+        self
+    }
+
+    /// Adds a warning that is given unless some reachable state satisfies `p`. Use it for a situation without which a
+    /// pass would mean nothing. [`Check::strict`] makes it a failure.
+    #[must_use]
+    pub fn warn_unless(
+        mut self,
+        warning: impl Into<String>,
+        p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.definition.premises.push(Premise {
+            property: None,
+            warning: warning.into(),
+            condition: Condition::Added(Arc::new(p)),
+        });
+        self
+    }
+
+    /// Adds a warning like [`Check::warn_unless`], which applies only if the most recently added property is checked.
+    #[must_use]
+    pub fn premise(
+        self,
+        warning: impl Into<String>,
+        p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        let mut check = self.warn_unless(warning, p);
+        let definition = &mut check.definition;
+        if let Some(premise) = definition.premises.last_mut() {
+            premise.property = definition.properties.last().map(|it| it.doc.name);
+        }
+        check
+    }
+
+    /// Declares a way in which the model is smaller than the real system, such as `at most one write per key`. It is
+    /// printed with the verdict.
+    #[must_use]
+    pub fn restriction(mut self, restriction: impl Into<String>) -> Self {
+        self.definition.restrictions.push(restriction.into());
+        self
+    }
+
+    /// Checks the most recently added property whenever any other is selected, because the others hold only on its
+    /// condition.
+    #[must_use]
+    pub fn required(mut self) -> Self {
+        if let Some(added) = self.definition.properties.last_mut() {
+            added.is_required = true;
+        }
         self
     }
 
@@ -621,19 +671,19 @@ impl<M: Searchable> Check<M> {
         self.search(&|search, model| search.run(model, backend))
     }
 
-    fn search(
-        self,
-        run: &dyn Fn(&Search<'_>, &Description<'_>) -> Result<Findings, SearchError>,
-    ) -> Result<Checked<M>, SearchError> {
-        let model = Description::new(Typed::owned(self.model, self.definition), self.options);
+    fn search(self, run: &RunSearch<'_>) -> Result<Checked<M>, SearchError> {
+        let name = self.definition.name.clone();
+        let mut model = Typed::owned(self.model, self.definition);
         let job = Job {
-            model: &model.schema().name,
+            model: &name,
             variant: None,
         };
         let mut search = Search::new(job, &self.limits, &*self.observer);
         search.max_depth = self.max_depth;
         search.wants_examples = true;
-        Ok(Checked::new(&model, job, run(&search, &model)?))
+        let describe = &mut |bound: Option<(&str, u64)>| describe(&mut model, self.options, bound);
+        let (model, findings) = deepening::search(&search, describe, run)?;
+        Ok(Checked::new(&model, job, findings))
     }
 
     /// Sets a function that constructs actions from log lines, for arguments that [`Model::actions`] cannot enumerate.
@@ -689,8 +739,12 @@ impl<M: Searchable> Check<M> {
     /// Replays a recorded counterexample on this model, and reports whether it still violates its property.
     #[must_use]
     pub fn rerun(self, recorded: &Counterexample) -> Rerun {
-        let (model, options) = self.erase();
-        super::reproduce(&Description::new(model, options).guarded(), recorded, None).into()
+        let (mut model, options) = self.erase();
+        let deepening = model.declared().and_then(|it| it.deepening());
+        let bound =
+            deepening.and_then(|it| Some((it.bound, recorded.bounds.get(it.bound)?.as_u64()?)));
+        let model = describe(&mut model, options, bound);
+        super::reproduce(&model.guarded(), recorded, None).into()
     }
 
     /// Returns the type-erased model and its options, and drops the limits.
@@ -705,6 +759,22 @@ impl<M: Searchable> Check<M> {
         let model = Typed::owned_with(self.model, self.definition, frontiers);
         (model, self.options)
     }
+}
+
+/// Describes a model that nothing else refers to, with at most one bound changed.
+fn describe(
+    model: &mut Arc<dyn DynModel>,
+    options: Options,
+    bound: Option<(&str, u64)>,
+) -> Description<'static> {
+    let settings = Settings {
+        bounds: Vec::from_iter(bound.map(|(name, to)| (name.to_owned(), to))),
+        ..Settings::default()
+    };
+    let owned = Arc::get_mut(model).expect("earlier descriptions are dropped");
+    // A rejected bound leaves the model as it was.
+    let _ = owned.configure(&settings);
+    Description::new(Arc::clone(model), options)
 }
 
 /// Converts a model to a check of its own properties, as [`Check::new`] does.

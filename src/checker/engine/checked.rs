@@ -80,7 +80,7 @@ impl<M: Model> Checked<M> {
         self.summary.error()
     }
 
-    /// Returns how states were compared, whether the space was reduced or cut, and any warnings. Returns `None` after
+    /// Returns how states were compared, whether the space was reduced or cut, and any restrictions and warnings. Returns `None` after
     /// an [error](Checked::error).
     #[must_use]
     pub fn assurance(&self) -> Option<&Assurance> {
@@ -283,6 +283,9 @@ impl Display for Summary {
         let has_proof = self.has(Verdict::Holds) || self.has(Verdict::Unreached);
         if has_proof || assurance.symmetry || self.options.is_exact {
             writeln!(f, "{assurance}")?;
+        }
+        if let Some(line) = assurance.restrictions_line().filter(|_| has_proof) {
+            writeln!(f, "{line}")?;
         }
         let mut warnings = assurance.warnings.iter();
         warnings.try_for_each(|warning| writeln!(f, "warning: {warning}"))

@@ -2,6 +2,7 @@
 
 pub(crate) mod check;
 pub(crate) mod checked;
+pub(crate) mod deepening;
 mod exploration;
 pub(crate) mod findings;
 pub(crate) mod report;

@@ -94,6 +94,10 @@ impl Run {
         }
     }
 
+    pub(super) fn has_taken(&self, kind: &str) -> bool {
+        self.actions.get(kind).is_some_and(|count| *count > 0)
+    }
+
     /// Returns the run's overall result. A variant with a seeded bug passes if it violates the expected properties.
     pub fn judgement(&self) -> Judgement {
         if !self.failures().is_empty() {

@@ -2,12 +2,13 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
+use super::deepening::{self, Describe};
 use super::exploration::explore;
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::report::Run;
 use super::{symmetry, vacuity};
 use crate::counterexample::path::Path;
-use crate::model::{BoundaryPolicy, Description, Kind, Mode, PropertyInfo, State, Verdict};
+use crate::model::{Action, BoundaryPolicy, Description, Kind, Mode, PropertyInfo, State, Verdict};
 use crate::readable;
 use crate::search::assurance::{Assurance, Comparison};
 use crate::search::backend::{Backend, SearchError};
@@ -35,7 +36,7 @@ const USE_ACTORS: &str =
 /// The parameters of a check, apart from the model and the backend.
 pub(crate) struct Search<'a> {
     job: Job<'a>,
-    limits: &'a Limits,
+    pub(super) limits: &'a Limits,
     observer: &'a dyn Observer,
     pub(crate) max_depth: Option<usize>,
     /// Whether the search of a variant ends once its expected violations are found.
@@ -58,6 +59,25 @@ impl<'a> Search<'a> {
             stops_at_once: false,
             wants_examples: false,
         }
+    }
+
+    pub(super) fn within(&self, limits: &'a Limits) -> Self {
+        Search { limits, ..*self }
+    }
+
+    /// Runs the check, followed by the model's [deeper search](deepening::search). In memory, an invalid model is
+    /// reported in the outcome instead of as an error.
+    pub(crate) fn deepened_outcome(
+        &self,
+        describe: &mut Describe<'_, '_>,
+        backend: &Backend,
+    ) -> Result<Outcome, SearchError> {
+        let (model, findings) =
+            deepening::search(self, describe, &|search, model| match backend {
+                Backend::Memory => Ok(search.run_in_memory(model)),
+                _ => search.run(model, backend),
+            })?;
+        Ok(findings.outcome(&model, self.job, self.observer))
     }
 
     pub(crate) fn outcome(
@@ -96,10 +116,7 @@ impl<'a> Search<'a> {
             limits.memory.get_or_insert_with(default);
         }
         let phases = Phases {
-            search: Search {
-                limits: &limits,
-                ..*self
-            },
+            search: self.within(&limits),
             clock: Clock::start(&limits),
             speculation: Speculation::new(model.options.is_depth_first),
             backend,
@@ -260,7 +277,10 @@ impl Phases<'_> {
                     Finding::new(model.properties[index], Verdict::Unknown)
                 })
         };
-        let properties: Vec<_> = (0..model.properties.len()).map(finding).collect();
+        let properties: Vec<_> = (0..model.properties.len())
+            .filter(|index| !model.premises.contains(index))
+            .map(finding)
+            .collect();
         let (origin, threads) = (self.search.job.origin(), self.search.limits.threads);
         let (states, seconds) = (
             explored.states() + explored.ahead.states,
@@ -282,6 +302,8 @@ impl Phases<'_> {
             symmetry: has_symmetry,
             cut_transitions: explored.complete.then_some(explored.cut),
             warnings: vacuity::warnings(model, &explored, &run),
+            restrictions: vacuity::restrictions(model, &run),
+            partial_states: None,
         };
         let has_diverged = properties
             .iter()
@@ -389,7 +411,12 @@ impl Phases<'_> {
                 }
                 finding(if_found)
             }
-            Some(path) if path.objection(model, index, cycle_start).is_none() => finding(if_found),
+            Some(path) if path.objection(model, index, cycle_start).is_none() => {
+                match cycle_start.and_then(|start| starvation(model, path, start)) {
+                    Some(why) => finding(Verdict::Unknown).because(why),
+                    None => finding(if_found),
+                }
+            }
             Some(_) if property.kind.is_liveness() && explored.cut > 0 => {
                 finding(Verdict::Unknown).because(STARVES_CUT_ACTION)
             }
@@ -400,6 +427,14 @@ impl Phases<'_> {
             ..finding.with_path(model, path)
         })
     }
+}
+
+/// Returns why the cycle of a path is unfair in the real system, if the model says so.
+fn starvation(model: &Description<'_>, path: &Path, cycle_start: usize) -> Option<String> {
+    let states = path.states[cycle_start..].iter().filter_map(State::value);
+    let actions = path.actions[cycle_start..].iter().filter_map(Action::value);
+    let declared = model.model.declared()?;
+    declared.starvation(&Vec::from_iter(states), &Vec::from_iter(actions))
 }
 
 /// Replays a spanning tree path on the model, to get the states and actions that decide the property at `index`.

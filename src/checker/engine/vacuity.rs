@@ -2,7 +2,7 @@
 
 use super::findings::Job;
 use super::report::Run;
-use crate::model::{COMPUTABLE, Description, Kind, PropertyInfo};
+use crate::model::{COMPUTABLE, Declared, Description, Kind, PropertyInfo};
 use crate::search::bfs::Explored;
 use crate::search::invalid::refuse;
 
@@ -41,7 +41,7 @@ pub(super) fn validate(model: &Description<'_>, job: Job<'_>) {
 /// counterexample.
 pub(super) fn warnings(model: &Description<'_>, explored: &Explored, run: &Run) -> Vec<String> {
     let mut warnings = Vec::new();
-    if run.is_correct() && model.properties.is_empty() {
+    if run.is_correct() && model.properties.len() == model.premises.len() {
         warnings.push("no property is checked".to_owned());
     }
     if !run.is_correct() || !run.complete {
@@ -61,10 +61,39 @@ pub(super) fn warnings(model: &Description<'_>, explored: &Explored, run: &Run) 
             ));
         }
     }
+    for (index, warning) in model.premises.clone().zip(&model.schema().premises) {
+        let is_ahead = explored.ahead.reached & model.compiled.claims[index].mask() != 0;
+        if explored.found[index].is_none() && !is_ahead {
+            warnings.push(warning.clone());
+        }
+    }
+    let declared = model.model.declared();
+    for (bound, kinds) in declared.map_or_else(Vec::new, |it| it.requested_faults()) {
+        if !kinds.iter().any(|kind| run.has_taken(kind)) {
+            let budget = run.bounds.get(bound).map(|budget| format!("={budget}"));
+            let budget = budget.unwrap_or_default();
+            warnings.push(format!("fault never injected: {bound}{budget}"));
+        }
+    }
     let untaken = run.actions.iter().filter(|(_, count)| **count == 0);
     let untaken: Vec<_> = untaken.map(|(kind, _)| kind.as_str()).collect();
     if !untaken.is_empty() {
         warnings.push(format!("actions never taken: {}", untaken.join(", ")));
     }
     warnings
+}
+
+/// Returns the restrictions of a run: those of the model, and the properties that were left out.
+pub(super) fn restrictions(model: &Description<'_>, run: &Run) -> Vec<String> {
+    let schema = model.schema();
+    let own = |declared: &dyn Declared| declared.restrictions(&|kind| run.has_taken(kind));
+    let mut restrictions = model.model.declared().map_or_else(Vec::new, own);
+    restrictions.extend(schema.restrictions.iter().cloned());
+    if !schema.skipped.is_empty() {
+        restrictions.push("only the selected properties".to_owned());
+    }
+    if model.options.safety_only && schema.properties.iter().any(|p| p.kind.is_liveness()) {
+        restrictions.push("no liveness properties".to_owned());
+    }
+    restrictions
 }

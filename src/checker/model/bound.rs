@@ -19,6 +19,15 @@ pub fn bounds<N: Into<serde_json::Value>>(
     bounds
 }
 
+/// A larger value of a bound, under which a search is repeated up to a fixed number of states.
+#[doc(hidden)]
+pub struct Deepening {
+    pub(crate) bound: &'static str,
+    pub(crate) to: u64,
+    /// The action kinds that the bound restricts. If none occurs, a larger bound changes nothing.
+    pub(crate) kinds: Vec<&'static str>,
+}
+
 /// A setter for one bound of a model. It may reject a value with a reason.
 pub struct Bound<'a>(Box<dyn FnOnce(u64) -> Result<(), String> + 'a>);
 

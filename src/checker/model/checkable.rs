@@ -11,7 +11,7 @@ use stateright::Model;
 use super::declared::SERIALIZABLE;
 use super::logged::{Candidates, Request};
 use super::mark::mark_of;
-use super::{Bound, Bounds, Claim, Lane, Mark, Restore, Tabling, Wanted};
+use super::{Bound, Bounds, Claim, Deepening, Lane, Mark, Restore, Tabling, Wanted};
 use crate::digest::to_json;
 use crate::readable;
 use crate::search::identifier::Identifier;
@@ -232,6 +232,31 @@ pub trait Checkable:
     #[doc(hidden)]
     fn confirm(&self, _last: &Self::State, _actions: &[Self::Action]) -> Result<(), String> {
         Ok(())
+    }
+
+    /// Returns the restrictions to print with the verdict. `occurred` tells whether an action kind was taken.
+    #[doc(hidden)]
+    fn restrictions(&self, _occurred: &dyn Fn(&str) -> bool) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Returns the name of each nonzero fault bound, with the action kinds that inject the fault. A complete search
+    /// warns if it takes none of them.
+    #[doc(hidden)]
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        Vec::new()
+    }
+
+    /// Returns the larger bound under which a passing search is repeated in part.
+    #[doc(hidden)]
+    fn deepening(&self) -> Option<Deepening> {
+        None
+    }
+
+    /// Returns why a fair cycle is unfair in the real system, if it relies on a restriction of the model.
+    #[doc(hidden)]
+    fn starvation(&self, _states: &[Self::State], _actions: &[Self::Action]) -> Option<String> {
+        None
     }
 
     /// Returns the memoized form of this model, if it has one.

@@ -8,7 +8,7 @@ use stateright::Model;
 
 use super::erased::AnyValue;
 use super::logged::{self, Candidates, Request};
-use super::{Action, Bound, Bounds, Checkable, Claim, Condition, Lane, Mark};
+use super::{Action, Bound, Bounds, Checkable, Claim, Condition, Deepening, Lane, Mark};
 use crate::digest::{digest, to_json};
 use crate::search::fairness::Instance;
 use crate::search::identifier::Identifier;
@@ -109,6 +109,10 @@ pub(crate) trait Declared {
     fn renumbered(&self, action: &dyn AnyValue, removed: &[&dyn AnyValue]) -> Rc<dyn AnyValue>;
     fn confirm(&self, last: &dyn AnyValue, actions: &[&dyn AnyValue]) -> Result<(), String>;
     fn split(&self, action: &dyn AnyValue) -> Vec<Rc<dyn AnyValue>>;
+    fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String>;
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)>;
+    fn deepening(&self) -> Option<Deepening>;
+    fn starvation(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Option<String>;
 }
 
 /// A sequence diagram: its participants, and the events of each step.
@@ -218,6 +222,22 @@ impl<M: Checkable> Declared for M {
     fn split(&self, action: &dyn AnyValue) -> Vec<Rc<dyn AnyValue>> {
         let parts = Checkable::split(self, action.get()).into_iter();
         parts.map(|part| Rc::new(part) as _).collect()
+    }
+
+    fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String> {
+        Checkable::restrictions(self, occurred)
+    }
+
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        Checkable::requested_faults(self)
+    }
+
+    fn deepening(&self) -> Option<Deepening> {
+        Checkable::deepening(self)
+    }
+
+    fn starvation(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Option<String> {
+        Checkable::starvation(self, &cloned(states), &cloned(actions))
     }
 }
 

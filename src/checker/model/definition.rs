@@ -91,6 +91,14 @@ pub(crate) struct Parameter<M> {
     pub(crate) set: Setter<M>,
 }
 
+/// A condition that some state must satisfy, or else the check is vacuous.
+pub(crate) struct Premise<M: Model> {
+    /// The property that needs the condition, or `None` for the whole check.
+    pub(crate) property: Option<&'static str>,
+    pub(crate) warning: String,
+    pub(crate) condition: Condition<M>,
+}
+
 /// The command-line options that modify a model: bounds, symmetry, deadlock checking and property selection.
 #[derive(Clone, Default, PartialEq)]
 pub(crate) struct Settings {
@@ -112,6 +120,8 @@ pub(crate) struct Definition<M: Model> {
     /// The transition predicate of each action property, by name. Its entry in `predicates` applies to initial states
     /// only.
     pub(crate) transitions: Vec<(&'static str, TransitionFn<M>)>,
+    pub(crate) premises: Vec<Premise<M>>,
+    pub(crate) restrictions: Vec<String>,
     pub(crate) deadlock: bool,
     pub(crate) termination: Vec<StateFn<M, bool>>,
     /// The names of the properties to check; all if empty.
@@ -157,6 +167,8 @@ impl<M: Model + 'static> Definition<M> {
             properties: Vec::new(),
             predicates: Vec::new(),
             transitions: Vec::new(),
+            premises: Vec::new(),
+            restrictions: Vec::new(),
             deadlock: false,
             termination: Vec::new(),
             only: Vec::new(),
@@ -211,6 +223,13 @@ impl<M: Model + 'static> Definition<M> {
         }
         let mut selected = schema.select(&self.only, &settings.only).into_iter();
         conditions.retain(|_| selected.next() == Some(true));
+        for premise in &self.premises {
+            if schema.add_premise(premise.property, &premise.warning) {
+                conditions.push(premise.condition.clone());
+            }
+        }
+        schema.restrictions.clone_from(&self.restrictions);
+        schema.limit_predicates(conditions.len());
         conditions
     }
 

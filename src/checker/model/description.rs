@@ -1,12 +1,13 @@
 //! A type-erased model with its options and compiled properties, as the engine uses it.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use super::action_numbers::ActionNumbers;
 use super::kinds::Kinds;
 use super::schema::{MAX_PREDICATES, Schema};
-use super::{Checkable, DynModel, FairKinds, Kind, PropertyInfo, Typed};
+use super::{Checkable, Deepening, DynModel, FairKinds, Kind, PropertyInfo, Typed};
 use crate::search::disk::{Reloading, Replayed};
 use crate::search::fairness::Strength;
 use crate::search::fingerprint::Hashing;
@@ -85,6 +86,8 @@ pub(crate) struct Description<'a> {
     /// The properties to check, in the order of `compiled`.
     pub(crate) properties: Vec<PropertyInfo>,
     pub(crate) compiled: CompiledProperties,
+    /// The indices of the premises among the properties. Only a search has them, and reports omit them.
+    pub(crate) premises: Range<usize>,
     /// The index of the invariant [`COMPUTABLE`] among the properties, in the modes that catch the model's panics.
     pub(crate) guard: Option<usize>,
     pub(crate) has_liveness: bool,
@@ -127,6 +130,15 @@ impl<'a> Description<'a> {
             }
             bit += property.kind.predicates();
         }
+        let first_premise = properties.len();
+        for _ in schema.premises.iter().filter(|_| schema.mistake.is_none()) {
+            if options.is_search {
+                properties.push(PropertyInfo::new("premise", Kind::Sometimes));
+                expectations.push(Expectation::Sometimes(bit));
+            }
+            bit += 1;
+        }
+        let premises = first_premise..properties.len();
         // Without a spare bit, panics propagate.
         let guard = (options.mode >= Mode::Guarded && bit < MAX_PREDICATES).then(|| {
             properties.push(PropertyInfo::new(COMPUTABLE, Kind::Always));
@@ -141,6 +153,7 @@ impl<'a> Description<'a> {
             options,
             properties,
             compiled,
+            premises,
             guard,
             kinds,
             notes: SharedNotes::default(),
@@ -175,6 +188,10 @@ impl<'a> Description<'a> {
 
     pub(crate) fn schema(&self) -> &Schema {
         self.model.schema()
+    }
+
+    pub(crate) fn deepening(&self) -> Option<Deepening> {
+        self.model.declared()?.deepening()
     }
 
     /// Returns a property's fairness as reports print it, or `None` for a safety property.

@@ -22,13 +22,14 @@ mod stated;
 mod transitions;
 mod typed;
 
+pub(crate) use bound::Deepening;
 pub use bound::{Bound, Bounds, bounds, set_bound};
 pub use checkable::Checkable;
 pub(crate) use checkable::NO_SYMMETRY;
-pub(crate) use declared::Restore;
+pub(crate) use declared::{Declared, Restore};
 pub use declared::{Tabling, Wanted};
 pub(crate) use definition::{
-    Condition, Definition, NO_DEADLOCK, Parameter, Settings, is_within, short_type_name,
+    Condition, Definition, NO_DEADLOCK, Parameter, Premise, Settings, is_within, short_type_name,
 };
 pub(crate) use description::{
     BoundaryPolicy, COMPUTABLE, Description, Mode, Options, SYMMETRY_WITH_LIVENESS,

@@ -181,6 +181,8 @@ pub(crate) struct PropertyInfo {
     /// Whether this `always` is an action property. Its predicate is then false in the source state of a violating
     /// transition.
     pub(crate) is_transition: bool,
+    /// Whether the property is checked whenever any other is.
+    pub(crate) is_required: bool,
     /// The action kinds that the property assumes to be fair, or `None` if it was not declared through `Checkable`.
     pub(crate) fairness: Option<Fairness>,
 }
@@ -207,6 +209,7 @@ impl PropertyInfo {
             kind,
             is_stable: false,
             is_transition: false,
+            is_required: false,
             fairness: None,
         }
     }

@@ -20,6 +20,10 @@ pub(crate) struct Schema {
     pub(crate) properties: Vec<PropertyInfo>,
     /// The properties that `--property` or `Check::only` excludes from the check.
     pub(crate) skipped: Vec<PropertyInfo>,
+    /// The warning of each premise. Their predicates follow those of the properties.
+    pub(crate) premises: Vec<String>,
+    /// The restrictions that were added through `Check`.
+    pub(crate) restrictions: Vec<String>,
     pub(super) checks_deadlock: bool,
     /// The documentation of the properties, as `concord list` shows it.
     pub(crate) documented: Vec<Property>,
@@ -89,7 +93,7 @@ impl Schema {
     }
 
     /// Keeps the properties that both `Check::only` and `--property` select, and records an error for a duplicate or
-    /// unknown name or too many predicates. Returns for each predicate whether it is kept.
+    /// unknown name. Returns for each predicate whether it is kept.
     pub(super) fn select(&mut self, by_program: &[String], by_command: &[String]) -> Vec<bool> {
         let names: Vec<_> = self.properties.iter().map(|p| p.doc.name).collect();
         let mut seen = BTreeSet::from([COMPUTABLE]);
@@ -101,10 +105,14 @@ impl Schema {
         {
             self.mistake = Some(format!("there is no property `{name}`, only {names:?}"));
         }
-        let is_selected = |name| {
+        let is_named = |name| {
             let selects = |only: &[String]| only.is_empty() || only.iter().any(|it| it == name);
             selects(by_program) && selects(by_command)
         };
+        let has_selection = names.iter().any(|name| is_named(*name));
+        let required = self.properties.iter().filter(|p| p.is_required);
+        let required: Vec<_> = required.map(|p| p.doc.name).collect();
+        let is_selected = |name| is_named(name) || has_selection && required.contains(&name);
         let stays =
             |p: &PropertyInfo| repeat_n(is_selected(p.doc.name), p.kind.predicates() as usize);
         let stays: Vec<_> = self.properties.iter().flat_map(stays).collect();
@@ -114,14 +122,24 @@ impl Schema {
             .partition(|p| is_selected(p.doc.name));
         self.documented.retain(|doc| is_selected(doc.name));
         self.omitted.retain(|p| is_selected(p.doc.name));
-        let count = stays.iter().filter(|stays| **stays).count();
+        stays
+    }
+
+    /// Adds a premise, unless its property is not selected. Returns whether it was added.
+    pub(super) fn add_premise(&mut self, property: Option<&str>, warning: &str) -> bool {
+        let is_needed = property.is_none_or(|name| self.bit(name).is_some());
+        self.premises.extend(is_needed.then(|| warning.to_owned()));
+        is_needed
+    }
+
+    /// Records an error if `count` predicates are too many.
+    pub(super) fn limit_predicates(&mut self, count: usize) {
         if count > MAX_PREDICATES as usize {
             self.mistake = Some(format!(
                 "one search checks at most {MAX_PREDICATES} predicates (two for each `leads_to`), got {count}; \
                  select some with `--property` or `Check::only`"
             ));
         }
-        stays
     }
 
     /// Returns the bit index of the named property's first predicate in a state's mask of predicate values.

@@ -10,7 +10,7 @@ use crate::counterexample::format::{CORRECT, Counterexample};
 use crate::counterexample::rerun::{Reproduction, RerunVerdict, decode};
 use crate::counterexample::walk::{explain_found, logged_states};
 use crate::engine::check::Check;
-use crate::engine::findings::Job;
+use crate::engine::findings::{Job, Outcome};
 use crate::engine::reproduce;
 use crate::engine::run::Search;
 use crate::model::{
@@ -18,6 +18,7 @@ use crate::model::{
     Searchable, Settings, Verdict,
 };
 use crate::readable;
+use crate::search::backend::{Backend, SearchError};
 use crate::search::invalid::in_model;
 use crate::search::limits::{Limits, Observer};
 
@@ -30,6 +31,8 @@ pub struct Named {
     pub(super) variants: Vec<Variant>,
     quick: Source,
     full: Option<Source>,
+    /// The model on the simplified network, if it ran on that in earlier releases.
+    former: Option<Source>,
     /// The source of each variant's model, in the order of `variants`.
     faulty: Vec<Source>,
     pub(super) settings: Settings,
@@ -76,6 +79,7 @@ impl Named {
             variants: Vec::new(),
             quick,
             full: None,
+            former: None,
             faulty: Vec::new(),
             settings: Settings::default(),
             options: CheckOptions::default(),
@@ -122,6 +126,14 @@ impl Named {
         self
     }
 
+    /// Sets the model that replays the counterexamples from before this model moved to the real network.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn former<M: Searchable>(mut self, check: Check<M>) -> Self {
+        self.former = Some(Source::shared(check.erase()));
+        self
+    }
+
     /// Adds a variant with a seeded bug, which must violate these properties. It is searched completely.
     #[must_use]
     pub fn variant<M: Searchable>(
@@ -148,7 +160,7 @@ impl Named {
 
     /// Returns the correct model or a variant. A variant ignores the settings that it does not support.
     pub(super) fn describe(&self, variant: Option<&str>, budget: Budget) -> Description<'static> {
-        self.description(self.source(variant, budget).configured(&self.settings))
+        self.describe_with(variant, budget, None)
     }
 
     fn description(&self, configured: Configured) -> Description<'static> {
@@ -187,16 +199,32 @@ impl Named {
         }
     }
 
-    pub(super) fn search<'a>(
+    /// Describes the model like [`Named::describe`], with at most one further bound changed.
+    pub(super) fn describe_with(
         &self,
         variant: Option<&str>,
         budget: Budget,
-        limits: &'a Limits,
-        observer: &'a dyn Observer,
-    ) -> (Search<'a>, Description<'static>) {
+        bound: Option<(&str, u64)>,
+    ) -> Description<'static> {
+        let mut settings = self.settings.clone();
+        (settings.bounds).extend(bound.map(|(name, to)| (name.to_owned(), to)));
+        self.description(self.source(variant, budget).configured(&settings))
+    }
+
+    pub(super) fn search(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        backend: &Backend,
+        observer: &dyn Observer,
+    ) -> Result<Outcome, SearchError> {
         let mut search = Search::new(self.job(variant), limits, observer);
         search.stops_early = matches!(self.source(variant, budget), Source::OnDemand(_));
-        (search, self.describe(variant, budget))
+        search.deepened_outcome(
+            &mut |bound| self.describe_with(variant, budget, bound),
+            backend,
+        )
     }
 
     pub(super) fn change_options(&mut self, options: &CheckOptions) {
@@ -258,7 +286,7 @@ impl Named {
         }
         // A changed model may refuse the saved bounds or lose a step to them, as a cluster with more calls does.
         let mut unbounded = recorded.clone();
-        unbounded.bounds.clear();
+        unbounded.bounds.retain(|name, _| name == "network");
         match best(&unbounded) {
             Ok(changed @ Reproduction::StatesDiffer { .. }) => changed,
             _ => result,
@@ -312,7 +340,9 @@ impl Named {
     /// Returns the model of each budget that accepts a counterexample's bounds. Bounds that only the model or only the
     /// counterexample has are ignored.
     fn candidates(&self, found: &Counterexample) -> Result<Vec<Description<'static>>, String> {
+        let is_former = self.former.is_some() && !found.bounds.contains_key("network");
         let sources = match self.variants.iter().position(|v| v.name == found.variant) {
+            _ if found.variant == CORRECT && is_former => [self.former.as_ref(), None],
             _ if found.variant == CORRECT => [Some(&self.quick), self.full.as_ref()],
             Some(position) => [Some(&self.faulty[position]), None],
             None => {

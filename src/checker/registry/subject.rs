@@ -97,8 +97,8 @@ impl<T: Registered> Subject for T {
         limits: &Limits,
         observer: &dyn Observer,
     ) -> Outcome {
-        let (search, model) = self.named().search(variant, budget, limits, observer);
-        search.outcome_in_memory(&model)
+        let outcome = (self.named()).search(variant, budget, limits, &Backend::Memory, observer);
+        outcome.expect("errors of a search in memory are part of its outcome")
     }
 
     fn check_on_disk(
@@ -109,8 +109,8 @@ impl<T: Registered> Subject for T {
         disk: &Disk,
         observer: &dyn Observer,
     ) -> Result<Outcome, SearchError> {
-        let (search, model) = self.named().search(variant, budget, limits, observer);
-        search.outcome(&model, &Backend::Disk(disk.clone()))
+        let backend = Backend::Disk(disk.clone());
+        (self.named()).search(variant, budget, limits, &backend, observer)
     }
 
     #[cfg(feature = "distributed")]
@@ -122,8 +122,8 @@ impl<T: Registered> Subject for T {
         process: &super::Process,
         observer: &dyn Observer,
     ) -> Result<Outcome, SearchError> {
-        let (search, model) = self.named().search(variant, budget, limits, observer);
-        search.outcome(&model, &Backend::Distributed(process.clone()))
+        let backend = Backend::Distributed(process.clone());
+        (self.named()).search(variant, budget, limits, &backend, observer)
     }
 
     fn simulate(
@@ -134,8 +134,12 @@ impl<T: Registered> Subject for T {
         limits: &Limits,
         observer: &dyn Observer,
     ) -> Option<Simulated> {
-        let model = self.named().describe(variant, budget).guarded();
-        let job = self.named().job(variant);
+        let named = self.named();
+        // A walk costs no more under the larger bound.
+        let deepening = named.describe(variant, budget).deepening();
+        let bound = deepening.map(|it| (it.bound, it.to));
+        let model = named.describe_with(variant, budget, bound).guarded();
+        let job = named.job(variant);
         Some(simulation::simulate(&model, job, walks, limits, observer))
     }
 

@@ -31,9 +31,22 @@ pub struct Assurance {
     pub cut_transitions: Option<u64>,
     /// Warnings that the check may be vacuous.
     pub warnings: Vec<String>,
+    /// The restrictions that make the model smaller than the real system, such as a bound on timers.
+    pub restrictions: Vec<String>,
+    /// The number of states of a further search under a larger bound, if it neither completed nor found a violation.
+    pub partial_states: Option<usize>,
 }
 
-/// Formats the search's settings on one line, without the warnings.
+impl Assurance {
+    /// Returns the line that lists the restrictions, or `None` if there are none.
+    #[must_use]
+    pub fn restrictions_line(&self) -> Option<String> {
+        let line = || format!("restrictions: {}", self.restrictions.join("; "));
+        (!self.restrictions.is_empty()).then(line)
+    }
+}
+
+/// Formats the search's settings on one line, without the warnings and restrictions.
 impl fmt::Display for Assurance {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bits = self.fingerprint_bits;

@@ -170,9 +170,8 @@ impl<'a> Runner<'a> {
                 self.make(bar, events, at, states, earlier)
             }));
             let max_states = self.limits.max_states.unwrap_or(usize::MAX);
-            if let Ok(Ok(assured @ (outcome, _))) = &outcome
-                && outcome.stop == Some(Stop::States)
-                && outcome.run.judgement() == Judgement::Inconclusive
+            if let Ok(Ok(assured)) = &outcome
+                && needs_more_states(assured, states)
                 && states < max_states
             {
                 let more = states.saturating_mul(GROWTH).min(max_states);
@@ -244,6 +243,13 @@ impl<'a> Runner<'a> {
             (outcome, None) => Ok((outcome?, watcher.assurance.take())),
         }
     }
+}
+
+/// Returns whether the limit of `states` left a run undecided, or cut its deeper search short.
+fn needs_more_states((outcome, assurance): &Assured, states: usize) -> bool {
+    let partial = assurance.as_ref().and_then(|it| it.partial_states);
+    outcome.stop == Some(Stop::States) && outcome.run.judgement() == Judgement::Inconclusive
+        || partial.is_some_and(|partial| partial >= states)
 }
 
 /// The observer of one run, which forwards its progress and violations to the console.

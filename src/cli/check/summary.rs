@@ -111,7 +111,7 @@ pub(crate) fn text(report: &Report, all: usize) -> String {
     format!("{style}{word}{style:#}  {details}\n")
 }
 
-/// Renders the weakest guarantees, such as the fingerprint size, among the complete searches of correct models and the
+/// Renders the weakest guarantees, such as the fingerprint size and all restrictions, among the complete searches of correct models and the
 /// searches with symmetry reduction. `with_odds` adds the probability of a fingerprint collision.
 pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
     let all = done
@@ -124,10 +124,17 @@ pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
         all.comparison = all.comparison.max(other.comparison);
         all.fingerprint_bits = all.fingerprint_bits.min(other.fingerprint_bits);
         all.symmetry |= other.symmetry;
+        for restriction in other.restrictions {
+            if !all.restrictions.contains(&restriction) {
+                all.restrictions.push(restriction);
+            }
+        }
         *all.cut_transitions.get_or_insert(0) += other.cut_transitions.unwrap_or(0);
         all
     });
+    let restrictions = weakest.as_ref().and_then(Assurance::restrictions_line);
     let mut text = weakest.map_or_else(String::new, |it| format!("{DIM}{it}{DIM:#}\n"));
+    text.extend(restrictions.map(|line| format!("{DIM}{line}{DIM:#}\n")));
     if with_odds {
         let odds = all.map(collision_odds).fold(0.0, |sum, odds| sum + odds);
         let odds = if odds > 0.0 {

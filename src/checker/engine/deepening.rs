@@ -1,0 +1,75 @@
+//! Follows a complete search with a partial one under a larger bound.
+
+use std::time::Duration;
+
+use super::findings::Findings;
+use super::run::Search;
+use super::vacuity::NO_WARNINGS;
+use crate::model::{Description, Verdict};
+use crate::search::backend::SearchError;
+use crate::search::limits::{Limits, Stop};
+
+/// The maximum number of states of the second search.
+const MAX_STATES: usize = 1_000_000;
+
+/// Returns the model, with one bound changed if there is one. The previous result has been dropped.
+pub(crate) type Describe<'f, 'm> = dyn FnMut(Option<(&str, u64)>) -> Description<'m> + 'f;
+
+/// Runs one search of a model.
+pub(crate) type RunSearch<'f> =
+    dyn Fn(&Search<'_>, &Description<'_>) -> Result<Findings, SearchError> + 'f;
+
+/// Runs a search. If it completes without a violation and the model has a [`Deepening`], searches again in memory
+/// under the larger bound. Returns the second result if that completes or finds a violation, otherwise the first.
+///
+/// [`Deepening`]: crate::model::Deepening
+pub(crate) fn search<'m>(
+    search: &Search<'_>,
+    describe: &mut Describe<'_, 'm>,
+    run: &RunSearch<'_>,
+) -> Result<(Description<'m>, Findings), SearchError> {
+    let model = describe(None);
+    let mut first = run(search, &model)?;
+    let deepening = model.deepening().filter(|deepening| {
+        let is_bounded = deepening.kinds.iter().any(|kind| first.run.has_taken(kind));
+        is_bounded && first.run.complete && !has_violation(&first)
+    });
+    let Some(deepening) = deepening else {
+        return Ok((model, first));
+    };
+    drop(model);
+
+    let elapsed = Duration::from_secs_f64(first.run.seconds);
+    let limits = Limits {
+        max_states: Some(MAX_STATES.min(search.limits.max_states.unwrap_or(MAX_STATES))),
+        timeout: search.limits.timeout.map(|it| it.saturating_sub(elapsed)),
+        ..search.limits.clone()
+    };
+    let deeper = describe(Some((deepening.bound, deepening.to)));
+    let mut second = search.within(&limits).run_in_memory(&deeper);
+    second.run.seconds += first.run.seconds;
+    second.run.peak_bytes = second.run.peak_bytes.max(first.run.peak_bytes);
+    let is_invalid = second.assurance.is_none();
+    let is_interrupted = second.stop == Some(Stop::Interrupt);
+    if second.run.complete || has_violation(&second) || is_invalid || is_interrupted {
+        return Ok((deeper, second));
+    }
+    drop(deeper);
+
+    first.run.seconds = second.run.seconds;
+    first.run.peak_bytes = second.run.peak_bytes;
+    if let Some(assurance) = &mut first.assurance {
+        let states = second.run.states;
+        assurance.partial_states = Some(states);
+        assurance.restrictions.push(format!(
+            "{}={} searched only up to {states} states",
+            deepening.bound, deepening.to
+        ));
+    }
+    Ok((describe(None), first))
+}
+
+fn has_violation(findings: &Findings) -> bool {
+    let mut properties = findings.properties.iter();
+    properties.any(|it| it.verdict == Verdict::Violated && it.property.doc.name != NO_WARNINGS)
+}
