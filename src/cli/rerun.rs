@@ -23,11 +23,11 @@ Examples:
   concord rerun --expect holds repaired             regression test for fixed bugs
 
 Exit codes: 0 if every counterexample still violates its property, 1 if one no longer does, 2 if one
-cannot be used. `--expect holds` swaps 0 and 1.";
+cannot be used. `--expect holds` swaps 0 and 1. Steps that now violate another invariant give 1.";
 
 /// Replay saved counterexamples on the current code.
 ///
-/// The verdict depends only on the property. If the states differ from the saved ones, a note says where.
+/// A bug counts as fixed only if its steps violate no invariant. If the states differ from the saved ones, a note says where.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Rerun {
@@ -39,7 +39,7 @@ pub struct Rerun {
     #[arg(long, value_enum, default_value_t)]
     expect: Expected,
 
-    /// How much of each state to print. With several files, steps are printed only with --states, --show or --hide.
+    /// How much of each state to print. For a fixed bug or several files, steps are printed only with --states, --show or --hide.
     #[arg(long, value_enum)]
     states: Option<StatesShown>,
 
@@ -65,7 +65,7 @@ impl Rerun {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         let is_json = |file: &Path| file.extension() == Some("json".as_ref());
         let files = files::expand(&self.files, "counterexamples", is_json)?;
-        let is_shown = files.len() == 1 || self.states.is_some() || !self.filter.is_empty();
+        let is_requested = self.states.is_some() || !self.filter.is_empty();
         let (mut worst, mut is_inconclusive) = (exit::HOLDS, false);
         let (mut all, mut explanations) = (Vec::new(), Vec::new());
         for path in &files {
@@ -99,6 +99,9 @@ impl Rerun {
                 }
                 Format::Human => {
                     console.print(self.verdict(&file, &reproduction))?;
+                    // The steps of a fixed bug would read like a failure.
+                    let is_fixed = reproduction.verdict() == RerunVerdict::NotReproduced;
+                    let is_shown = is_requested || files.len() == 1 && !is_fixed;
                     if let Some(found) = found.ok().filter(|_| is_shown) {
                         let layout = Layout {
                             states: self.states.unwrap_or_default().states(),
@@ -111,12 +114,16 @@ impl Rerun {
                     }
                 }
             }
-            worst = worst.max(self.exit_code(reproduction.verdict()));
+            worst = worst.max(self.exit_code(&reproduction));
             all.push(reproduction);
         }
         self.filter.warn_unmatched(&explanations, console);
         if self.format == Format::Human && all.len() > 1 {
             console.print(summary(&all))?;
+        }
+        let is_fixed = |it: &Reproduction| it.verdict() == RerunVerdict::NotReproduced;
+        if self.expect == Expected::Violated && all.iter().any(is_fixed) {
+            console.note("to confirm a fix, pass `--expect holds`, which exits with 0 for it");
         }
         Ok(match worst {
             exit::HOLDS if is_inconclusive => exit::INCONCLUSIVE,
@@ -124,8 +131,11 @@ impl Rerun {
         })
     }
 
-    fn exit_code(&self, verdict: RerunVerdict) -> u8 {
-        match (verdict, self.expect) {
+    fn exit_code(&self, reproduction: &Reproduction) -> u8 {
+        if matches!(reproduction, Reproduction::OtherViolation { .. }) {
+            return exit::VIOLATED;
+        }
+        match (reproduction.verdict(), self.expect) {
             (RerunVerdict::Unusable, _) => exit::USAGE,
             (RerunVerdict::Confirmed, Expected::Violated)
             | (RerunVerdict::NotReproduced, Expected::Holds) => exit::HOLDS,
@@ -134,9 +144,9 @@ impl Rerun {
     }
 
     fn verdict(&self, file: &str, reproduction: &Reproduction) -> String {
-        let style = match self.exit_code(reproduction.verdict()) {
+        let style = match self.exit_code(reproduction) {
             exit::HOLDS => GREEN,
-            exit::VIOLATED => RED,
+            exit::VIOLATED if reproduction.verdict() != RerunVerdict::NotReproduced => RED,
             _ => YELLOW,
         };
         let word = word(reproduction);
@@ -159,6 +169,7 @@ fn word(reproduction: &Reproduction) -> &'static str {
         Reproduction::StatesDiffer { .. } | Reproduction::OtherPath => "still violated",
         Reproduction::NotViolated { .. } => "no longer violated",
         Reproduction::NotPossible { .. } => "no longer occurs",
+        Reproduction::OtherViolation { .. } => "failing differently",
         _ => "unusable",
     }
 }
@@ -170,6 +181,7 @@ fn summary(all: &[Reproduction]) -> String {
         "still violated",
         "no longer violated",
         "no longer occurs",
+        "failing differently",
         "unusable",
     ];
     let mut parts = vec![counted(all.len(), "counterexample")];
@@ -247,11 +259,11 @@ impl Loaded {
         let recorded = &self.saved.counterexample;
         let property = &*recorded.property;
         let (tense, violates) = match reproduction {
-            Reproduction::NotViolated { .. } | Reproduction::OtherPath => ("once violated", None),
             Reproduction::Confirmed | Reproduction::StatesDiffer { .. } => {
                 ("violates", Some(property))
             }
-            _ => ("once violated", Some(property)),
+            Reproduction::Unusable { .. } => ("once violated", Some(property)),
+            _ => ("once violated", None),
         };
         let (model, variant) = (&recorded.model, &recorded.variant);
         let steps = explained(recorded, explanation, layout, violates);

@@ -36,23 +36,23 @@ pub(super) fn cause(
     if path.objection(model, property, found.cycle_start).is_some() {
         return None;
     }
-    let own = own_cause(model, path, found, property).filter(|cause| !cause.is_empty());
+    let own = own_cause(model, path, property, found.cycle_start);
     own.or_else(|| default_cause(found, explanation))
 }
 
 /// Returns the cause as the property's `explains` function describes it, or `None` if it has no such function.
-fn own_cause(
+pub(super) fn own_cause(
     model: &Description<'_>,
     path: &Path,
-    found: &Counterexample,
     property: usize,
+    cycle_start: Option<usize>,
 ) -> Option<String> {
     let misses_goal = |at: &usize| match model.compiled.claims[property] {
         Expectation::Stays(goal) => !model.holds(goal, &path.states[*at]),
         _ => true,
     };
     let last = path.actions.len();
-    let end = (found.cycle_start.unwrap_or(last)..last)
+    let end = (cycle_start.unwrap_or(last)..last)
         .find(misses_goal)
         .unwrap_or(last);
     let states: Option<Vec<_>> = path.states[..=end].iter().map(State::value).collect();
@@ -63,7 +63,9 @@ fn own_cause(
         .filter_map(|(action, state)| Some((action.value()?, *state)))
         .unzip();
     let states = [&states[..1], &targets].concat();
-    model.model.cause(&found.property, &states, &actions)
+    let name = model.properties[property].doc.name;
+    let cause = model.model.cause(name, &states, &actions);
+    cause.filter(|cause| !cause.is_empty())
 }
 
 fn default_cause(found: &Counterexample, explanation: &Explanation) -> Option<String> {

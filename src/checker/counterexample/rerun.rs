@@ -3,16 +3,20 @@
 use serde::Serialize;
 use serde_json::Value;
 
+use super::cause::own_cause;
 use super::explanation::Explanation;
 use super::format::{Counterexample, SCHEMA};
 use super::matching::{Matcher, Reading};
 use super::path::Path;
 use crate::model::logged::CONSTRUCTED;
-use crate::model::{Action, Description, RecordedAction, State};
+use crate::model::{Action, Description, Kind, RecordedAction, State};
 use crate::readable;
 
 /// The name of the pseudo-property under which the accepted prefix of a rejected log is saved as a counterexample.
 pub(crate) const EXPLAINED: &str = "next_line_is_explained";
+
+/// The beginning of the reason why a counterexample on which the model's code fails is unusable.
+const MODEL_FAILS: &str = "the model fails";
 
 /// A function that returns whether a saved log line is a possible step of the model from a state.
 pub(crate) type Explains = fn(&Description<'_>, &State, &Value) -> bool;
@@ -25,7 +29,8 @@ pub enum RerunVerdict {
     Confirmed,
     /// The model has changed, and the steps no longer violate the property.
     NotReproduced,
-    /// The file cannot be read, or names an unknown model, property or action.
+    /// The file cannot be read, or names an unknown model, property or action. Steps that now fail in another way, by a
+    /// panic or by violating another invariant, are unusable too: they show neither the bug nor its repair.
     Unusable,
 }
 
@@ -64,6 +69,15 @@ pub enum Reproduction {
     },
     /// A step is no longer enabled.
     NotPossible { step: usize, text: String },
+    /// The saved steps violate another invariant instead, for example because a node now raises an exception.
+    OtherViolation {
+        /// Index of the violating step, or `None` for the initial state.
+        step: Option<usize>,
+        /// The name of the violated invariant.
+        property: String,
+        /// The invariant's description of the violation, if it has one.
+        cause: Option<String>,
+    },
     /// The file cannot be read, or names an unknown model, property or action.
     Unusable { step: Option<usize>, why: String },
 }
@@ -82,6 +96,7 @@ impl Rerun {
             verdict: self.verdict,
             step: self.step,
             result: None,
+            violates: None,
             message: None,
         }
     }
@@ -115,7 +130,18 @@ impl Reproduction {
             Reproduction::NotViolated { .. } | Reproduction::NotPossible { .. } => {
                 RerunVerdict::NotReproduced
             }
-            Reproduction::Unusable { .. } => RerunVerdict::Unusable,
+            Reproduction::Unusable { .. } | Reproduction::OtherViolation { .. } => {
+                RerunVerdict::Unusable
+            }
+        }
+    }
+
+    /// Returns whether the steps fail in another way than the saved one.
+    pub(crate) fn fails_otherwise(&self) -> bool {
+        match self {
+            Reproduction::OtherViolation { .. } => true,
+            Reproduction::Unusable { why, .. } => why.starts_with(MODEL_FAILS),
+            _ => false,
         }
     }
 
@@ -125,6 +151,7 @@ impl Reproduction {
         match self {
             Reproduction::StatesDiffer { step, .. }
             | Reproduction::NotViolated { step, .. }
+            | Reproduction::OtherViolation { step, .. }
             | Reproduction::Unusable { step, .. } => *step,
             Reproduction::NotPossible { step, .. } => Some(*step),
             Reproduction::Confirmed | Reproduction::OtherPath => None,
@@ -154,6 +181,19 @@ impl Reproduction {
                 Some(why.clone())
             }
             Reproduction::NotPossible { text, .. } => Some(format!("`{text}` is not enabled")),
+            Reproduction::OtherViolation {
+                step,
+                property,
+                cause,
+            } => {
+                let place = match step {
+                    Some(step) => format!("step {}", step + 1),
+                    None => "the initial state".to_owned(),
+                };
+                let cause = cause.as_ref().map(|cause| format!(": {cause}"));
+                let cause = cause.unwrap_or_default();
+                Some(format!("{place} violates `{property}`{cause}"))
+            }
         }
     }
 
@@ -169,8 +209,12 @@ impl Reproduction {
                 Reproduction::StatesDiffer { .. } | Reproduction::OtherPath => "states_differ",
                 Reproduction::NotViolated { .. } => "not_violated",
                 Reproduction::NotPossible { .. } => "not_possible",
-                Reproduction::Unusable { .. } => "unusable",
+                Reproduction::Unusable { .. } | Reproduction::OtherViolation { .. } => "unusable",
             }),
+            violates: match self {
+                Reproduction::OtherViolation { property, .. } => Some(property.clone()),
+                _ => None,
+            },
             message: self.message(),
         }
     }
@@ -210,6 +254,8 @@ struct Document<'a> {
     step: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
     result: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    violates: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     message: Option<String>,
 }
@@ -269,17 +315,19 @@ pub(crate) fn reproduce(
         Some(Reading::Violating(path)) => return compare(&matcher, &path, explanation),
         Some(Reading::Harmless(path)) => path,
     };
+    if let Some(why) = failure(model, &path, matcher.is_whole(&path), property.is_some()) {
+        return Reproduction::unusable(format!("{MODEL_FAILS}: {why}"));
+    }
+    if let Some(violation) = property.and_then(|_| other_violation(&matcher)) {
+        return violation;
+    }
     let step = path.actions.len();
-    match (
-        failure(model, &path, matcher.is_whole(&path), property.is_some()),
-        recorded.steps.get(step),
-    ) {
-        (Some(why), _) => Reproduction::unusable(format!("the model fails: {why}")),
-        (None, Some(stuck)) => Reproduction::NotPossible {
+    match recorded.steps.get(step) {
+        Some(stuck) => Reproduction::NotPossible {
             step,
             text: readable::visible(&stuck.text),
         },
-        (None, None) => Reproduction::NotViolated {
+        None => Reproduction::NotViolated {
             step: step.checked_sub(1),
             why: objection(&path).unwrap_or_default(),
         },
@@ -304,6 +352,34 @@ fn failure(
     states
         .filter(|state| evaluates || state.value().is_none())
         .find_map(|state| model.failure(&state))
+}
+
+/// Returns the first violation of any invariant by a path that matches the saved steps. It must not count as a repair:
+/// a node that has failed takes no more steps, so it satisfies most other properties.
+fn other_violation(matcher: &Matcher<'_>) -> Option<Reproduction> {
+    let model = matcher.model;
+    let invariants =
+        (0..model.properties.len()).filter(|at| model.properties[*at].kind == Kind::Always);
+    let first_violation = |path: &Path| {
+        (0..path.states.len()).find_map(|at| {
+            let violates = |property: &usize| path.violates_at(model, *property, at);
+            Some((at, invariants.clone().find(violates)?))
+        })
+    };
+    let Reading::Violating(mut path) = matcher.read(&|path| first_violation(path).is_some())?
+    else {
+        return None;
+    };
+    let (at, property) = first_violation(&path)?;
+    path.actions.truncate(at);
+    path.states.truncate(at + 1);
+    let cause = model.failure(path.last());
+    let cause = cause.or_else(|| own_cause(model, &path, property, None));
+    Some(Reproduction::OtherViolation {
+        step: at.checked_sub(1),
+        property: model.properties[property].doc.name.to_owned(),
+        cause: cause.map(|cause| readable::visible_lines(&cause)),
+    })
 }
 
 /// Compares the states of a violating path with the recorded ones.

@@ -265,7 +265,7 @@ impl Named {
         Ok(())
     }
 
-    /// Replays a counterexample under the first budget that confirms it.
+    /// Replays a counterexample under the first budget that confirms it, or else on which it fails in another way.
     pub(super) fn replay(
         &self,
         recorded: &Counterexample,
@@ -277,7 +277,7 @@ impl Named {
             let results = Vec::from_iter(self.candidates(recorded)?.iter().map(replay));
             let best = results
                 .into_iter()
-                .min_by_key(|result| !is_confirmed(result));
+                .min_by_key(|result| (!is_confirmed(result), !result.fails_otherwise()));
             best.ok_or_else(|| format!("no budget of {} has these bounds", self.name))
         };
         let result = best(recorded).unwrap_or_else(Reproduction::unusable);
@@ -307,8 +307,17 @@ impl Named {
         let (model, _) = decode(&model, &recorded.actions(), false).ok()?;
         let model = model.with(|options| options.fails_fast = false);
         let outcome = Search::new(self.job(None), limits, &()).outcome_in_memory(&model);
-        let mut properties = outcome.run.properties.iter();
-        Some(properties.find(|it| it.name == recorded.property)?.verdict)
+        let verdict = |name: &str| {
+            let mut properties = outcome.run.properties.iter();
+            Some(properties.find(|it| it.name == name)?.verdict)
+        };
+        // The property holds only on the condition of the required ones.
+        let mut required = model.properties.iter().filter(|it| it.is_required);
+        let is_vacuous = required.any(|it| verdict(it.doc.name) == Some(Verdict::Violated));
+        match verdict(&recorded.property)? {
+            Verdict::Holds if is_vacuous => Some(Verdict::Unknown),
+            verdict => Some(verdict),
+        }
     }
 
     pub(super) fn explanation(&self, found: &Counterexample) -> Option<Explanation> {

@@ -269,6 +269,12 @@ fn rerun_of_a_node_counterexample_requires_the_node_flag() {
         &["confirmed", "standard error ends with:\npid "],
     );
     assert_ran(&rerun(" --expect holds", "snapshot"), 0, &["no longer"]);
+    for (variant, property) in [
+        ("exception", "`no_exception`"),
+        ("assertion", "`assertions`"),
+    ] {
+        assert_ran(&rerun(" --expect holds", variant), 1, &[property]);
+    }
     assert_ran(
         &project.run("simulate --walks 50", Some("exception")),
         1,
