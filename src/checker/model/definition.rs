@@ -218,7 +218,7 @@ impl<M: Model + 'static> Definition<M> {
         let own = own.into_iter().map(Condition::Own);
         let mut conditions: Vec<_> = own.chain(self.predicates.iter().cloned()).collect();
         if self.deadlock || settings.deadlock {
-            schema.add_no_deadlock();
+            schema.add_no_deadlock(settings.deadlock);
             conditions.push(self.no_deadlock());
         }
         let mut selected = schema.select(&self.only, &settings.only).into_iter();

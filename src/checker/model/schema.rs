@@ -83,8 +83,10 @@ impl Schema {
         self.omitted.retain(|omitted| !is_stated(omitted.doc.name));
     }
 
-    pub(super) fn add_no_deadlock(&mut self) {
+    /// Adds `no_deadlock`. If the command line asks for it, a selection of other properties keeps it.
+    pub(super) fn add_no_deadlock(&mut self, is_requested: bool) {
         let mut property = PropertyInfo::new(NO_DEADLOCK, Kind::Always);
+        property.is_required = is_requested;
         property.doc.statement =
             "Every state has an enabled action, unless the system has terminated.";
         self.documented.push(property.doc);
