@@ -126,6 +126,10 @@ impl HistoryCommand {
                 Some(options) => history.check_eventual(self.model, options, &limits)?,
                 None => history.check(self.model, &limits)?,
             };
+            if exit_code(report.verdict) == exit::HOLDS && !history.has_read() {
+                let warning = "no read succeeded, so the history cannot show a violation";
+                console.warning(format_args!("{}: {warning}", input.name));
+            }
             cases.push(junit::FileCase {
                 name: input.name,
                 code: exit_code(report.verdict),
