@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use concord_checker::checker::{Judgement, Limits, Outcome, Stop};
+use concord_checker::checker::{Assurance, Judgement, Limits, Outcome, Stop};
 use concord_checker::registry::Budget;
 
 use crate::check::{Backend, Next, OnOutcome, Runner, verdict};
@@ -36,7 +36,10 @@ impl Page {
         files::create(file)?;
         let mut shown: Vec<ModelView<'_>> = Vec::new();
         let mut worst = exit::HOLDS;
-        let mut add = |console: &mut Console<'_>, selected, variant, outcome: Outcome| {
+        let mut add = |console: &mut Console<'_>,
+                       selected,
+                       variant,
+                       (outcome, assurance): (Outcome, Option<Assurance>)| {
             if outcome.run.judgement() != Judgement::Pass {
                 let (name, word) = (outcome.run.name(), verdict(&outcome.run).0);
                 console.error(format_args!("{name}: {word}"));
@@ -46,7 +49,7 @@ impl Page {
                 shown.push(ModelView::new(selected));
             }
             if let Some(last) = shown.last_mut() {
-                last.add(variant, outcome);
+                last.add(variant, outcome, assurance.as_ref());
             }
         };
         if !check_quick(&selected, console, &mut add)? {
@@ -64,7 +67,7 @@ impl Page {
 pub fn check_quick<'a>(
     selected: &'a [Selected],
     console: &mut Console<'_>,
-    each: &mut OnOutcome<'_, 'a, Outcome, ()>,
+    each: &mut OnOutcome<'_, 'a, (Outcome, Option<Assurance>), ()>,
 ) -> Result<bool> {
     console.catch_signals()?;
     let limits = Limits {
@@ -74,10 +77,13 @@ pub fn check_quick<'a>(
     };
     let runner = Runner::new(Budget::Quick, limits, Backend::Memory, selected);
     let mut is_complete = true;
-    runner.run(console, &mut |console, selected, variant, (outcome, _)| {
-        is_complete &= outcome.stop != Some(Stop::Interrupt);
-        each(console, selected, variant, outcome);
-        Ok(Next::Continue)
-    })?;
+    runner.run(
+        console,
+        &mut |console, selected, variant, (outcome, assurance)| {
+            is_complete &= outcome.stop != Some(Stop::Interrupt);
+            each(console, selected, variant, (outcome, assurance));
+            Ok(Next::Continue)
+        },
+    )?;
     Ok(is_complete)
 }

@@ -3,7 +3,9 @@
 use std::fmt::Write as _;
 
 use anstyle::{AnsiColor, Style};
-use concord_checker::checker::{self, Bounds, Counterexample, Explanation, Line, States};
+use concord_checker::checker::{
+    self, Assurance, Bounds, Counterexample, Explanation, Line, Run, States,
+};
 use concord_checker::readable::visible;
 use concord_checker::registry::{Origin, Status, Variant};
 use serde_json::Value;
@@ -49,6 +51,16 @@ pub fn grouped(number: u64) -> String {
 pub fn counted(number: usize, noun: &str) -> String {
     let plural = if number == 1 { "" } else { "s" };
     format!("{} {noun}{plural}", grouped(number as u64))
+}
+
+/// Returns the lines that qualify the verdict on a correct model: its restrictions and its warnings.
+pub(crate) fn caveats(run: &Run, assurance: Option<&Assurance>) -> Vec<String> {
+    let Some(assurance) = assurance.filter(|_| run.is_correct()) else {
+        return Vec::new();
+    };
+    let warnings = assurance.warnings.iter().map(|it| format!("warning: {it}"));
+    let restrictions = assurance.restrictions_line().into_iter();
+    restrictions.chain(warnings).collect()
 }
 
 /// Formats a duration: `0.4 s`, `123 s`.

@@ -149,7 +149,10 @@ impl Summary {
         report: &Report,
     ) -> Result<Self, fmt::Error> {
         let (word, _, details) = summary::verdict_of(report, done.len());
-        let verdict = format!("## {}: {word}\n\n{details}\n\n", check.program);
+        let mut verdict = format!("## {}: {word}\n\n{details}\n\n", check.program);
+        if let Some(line) = summary::restrictions(done) {
+            writeln!(verdict, "{}\n", escaped(&cut(line, MAX_MESSAGE)))?;
+        }
         let mut table = String::from(
             "| system | passed | failed | inconclusive | states |\n|---|---:|---:|---:|---:|\n",
         );

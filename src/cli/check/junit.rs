@@ -10,6 +10,7 @@ use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
 use super::failures::{stop_reason, unexpected, why};
 use super::{Check, Finished};
+use crate::text::caveats;
 use crate::{exit, files};
 
 /// The result of checking a log or a history.
@@ -55,6 +56,10 @@ pub(crate) fn write_files(
         };
         let mut test = TestCase::new(&case.name, status);
         test.set_classname(model).set_time(case.time);
+        // The report of a pass says what was left unchecked.
+        if case.code == exit::HOLDS {
+            test.set_system_out(&case.text);
+        }
         suite.add_test_case(test);
     }
     let mut report = quick_junit::Report::new(command);
@@ -90,6 +95,10 @@ fn case(check: &Check, done: &Finished) -> TestCase {
     let mut case = TestCase::new(&run.variant, status);
     case.set_classname(&run.model);
     case.set_time(Duration::from_secs_f64(run.seconds));
+    let caveats = caveats(run, done.assurance.as_ref());
+    if !caveats.is_empty() {
+        case.set_system_out(caveats.join("\n"));
+    }
     case
 }
 

@@ -13,6 +13,7 @@ mod runner;
 pub(crate) mod saved;
 pub(crate) mod summary;
 mod table;
+mod waiver;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -24,9 +25,8 @@ use clap::Args;
 use concord_checker::check::Named;
 use concord_checker::checker::{
     Assurance, Disk, Explanation, Judgement, Limits, Outcome, Report, Run, SearchError, Stop,
-    Verdict,
 };
-use concord_checker::registry::{CheckOptions, Reduction};
+use concord_checker::registry::{Budget, CheckOptions, Reduction};
 use serde::{Deserialize, Serialize};
 
 use crate::options::{
@@ -183,7 +183,7 @@ pub struct Check {
     #[arg(short, long, conflicts_with = "quiet")]
     verbose: bool,
 
-    /// Print only the verdict.
+    /// Print only the verdict and its restrictions.
     #[arg(short, long)]
     quiet: bool,
 
@@ -348,6 +348,8 @@ impl Check {
                     self.filter.warn_unmatched(explanations, console);
                     console.print(summary::assurances(&done, verbosity == Verbosity::All))?;
                     console.print(summary::audit(audit.as_ref()))?;
+                } else if let Some(line) = summary::restrictions(&done) {
+                    console.print(format_args!("{line}\n"))?;
                 }
                 let all = selected.iter().map(|selected| selected.variants.len());
                 console.print(summary::text(&report, all.sum()))?;
@@ -393,21 +395,17 @@ impl Check {
         let is_alone = runner.is_alone();
         let runs: usize = selected.iter().map(|it| it.variants.len()).sum();
         let (mut all, mut audit) = (Vec::new(), None);
+        let started = Instant::now();
         runner.run(
             console,
-            &mut |console, selected, _, (mut outcome, assurance)| {
+            &mut |console, selected, _, (mut outcome, mut assurance)| {
                 outcome.run.seconds = rounded(outcome.run.seconds);
+                if !self.bound.is_empty() && !self.strict {
+                    let elapsed = started.elapsed();
+                    self.waive(registry, &mut outcome, &mut assurance, elapsed, console);
+                }
                 for warning in assurance.iter().flat_map(|it| &it.warnings) {
                     console.warning(format_args!("{}: {warning}", outcome.run.name()));
-                }
-                if !self.bound.is_empty() && !self.strict {
-                    let silent = relax(&mut outcome.run);
-                    if !silent.is_empty() {
-                        let (name, silent) = (outcome.run.name(), silent.join(", "));
-                        console.note(format_args!(
-                            "{name}: never taken or reached within these bounds: {silent}"
-                        ));
-                    }
                 }
                 let has_failed = outcome.run.judgement() == Judgement::Fail;
                 if all.len() + 1 == runs || has_failed && self.fail_fast {
@@ -443,13 +441,48 @@ impl Check {
         Ok((all, audit))
     }
 
+    /// Stops requiring what `--bound` rules out, and reports that in a note and in the run's assurance.
+    fn waive(
+        &self,
+        registry: &Registry,
+        outcome: &mut Outcome,
+        assurance: &mut Option<Assurance>,
+        elapsed: Duration,
+        console: &mut Console<'_>,
+    ) {
+        let model = outcome.run.model.clone();
+        let limits = Limits {
+            timeout: self.timeout.map(|timeout| timeout.saturating_sub(elapsed)),
+            ..self.limits(console)
+        };
+        let default = || registry.find(&model);
+        let waiver = waiver::apply(outcome, default, self.budget.budget(), &limits);
+        if waiver.names.is_empty() {
+            return;
+        }
+        let names = waiver.names.join(", ");
+        console.note(format_args!(
+            "{model}: never taken or reached within these bounds: {names}"
+        ));
+        if let Some(assurance) = assurance {
+            assurance.warnings.extend(waiver.warnings);
+            let restriction = format!("--bound waives {names}");
+            assurance.restrictions.push(restriction);
+        }
+    }
+
     /// Applies `--bound`. Fails if no selected model has one of the bounds.
     fn change_bounds(&self, selected: &mut [Selected], console: &mut Console<'_>) -> Result<()> {
         for BoundChange { name, to } in &self.bound {
             let mut objections = Vec::new();
             for selected in selected.iter_mut() {
+                let model = selected.subject.name();
                 if let Err(why) = selected.subject.set_bound(name, *to) {
-                    objections.push(format!("{}: {why}", selected.subject.name()));
+                    objections.push(format!("{model}: {why}"));
+                } else if self.budget == BudgetName::Full && is_ignored_in_full(selected, name) {
+                    let warning = format!("{model}: --budget full ignores --bound {name}={to}");
+                    ensure!(!self.strict, warning);
+                    console.warning(warning);
                 }
             }
             if objections.len() == selected.len() {
@@ -609,21 +642,10 @@ impl Check {
     }
 }
 
-/// Stops requiring the actions and witnesses that custom bounds make unreachable, and returns their names.
-fn relax(run: &mut Run) -> Vec<String> {
-    let silent = run.actions.iter().filter(|(_, number)| **number == 0);
-    let mut silent: Vec<String> = silent.map(|(kind, _)| kind.clone()).collect();
-    run.actions.retain(|_, number| *number > 0);
-    for property in &mut run.properties {
-        // A CRDT check that compared nothing is no pass under any bounds.
-        if property.verdict == Verdict::Unreached
-            && property.name != concord_checker::crdt::COMPARED
-        {
-            property.expected = None;
-            silent.push(property.name.clone());
-        }
-    }
-    silent
+/// Returns whether the full model is checked without a bound that was set. Only the quick model can reject a bound.
+fn is_ignored_in_full(selected: &Selected, bound: &str) -> bool {
+    let value = |budget| selected.subject.bounds(budget).remove(bound);
+    selected.variants.contains(&None) && value(Budget::Full) != value(Budget::Quick)
 }
 
 /// Rounds to milliseconds.

@@ -111,16 +111,18 @@ pub(crate) fn text(report: &Report, all: usize) -> String {
     format!("{style}{word}{style:#}  {details}\n")
 }
 
-/// Renders the weakest guarantees, such as the fingerprint size and all restrictions, among the complete searches of correct models and the
-/// searches with symmetry reduction. `with_odds` adds the probability of a fingerprint collision.
-pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
-    let all = done
-        .iter()
-        .filter_map(|done| Some((&done.outcome.run, done.assurance.as_ref()?)));
-    let relevant = all
-        .clone()
-        .filter(|(run, it)| it.symmetry || run.complete && run.is_correct());
-    let weakest = relevant.map(|(_, it)| it.clone()).reduce(|mut all, other| {
+/// Returns each run with its assurance.
+fn assured(done: &[Finished]) -> impl Iterator<Item = (&Run, &Assurance)> {
+    let all = done.iter();
+    all.filter_map(|done| Some((&done.outcome.run, done.assurance.as_ref()?)))
+}
+
+/// Returns the weakest guarantees, such as the fingerprint size and all restrictions, among the complete searches of
+/// correct models and the searches with symmetry reduction.
+fn weakest(done: &[Finished]) -> Option<Assurance> {
+    let relevant =
+        assured(done).filter(|(run, it)| it.symmetry || run.complete && run.is_correct());
+    relevant.map(|(_, it)| it.clone()).reduce(|mut all, other| {
         all.comparison = all.comparison.max(other.comparison);
         all.fingerprint_bits = all.fingerprint_bits.min(other.fingerprint_bits);
         all.symmetry |= other.symmetry;
@@ -131,12 +133,22 @@ pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
         }
         *all.cut_transitions.get_or_insert(0) += other.cut_transitions.unwrap_or(0);
         all
-    });
-    let restrictions = weakest.as_ref().and_then(Assurance::restrictions_line);
-    let mut text = weakest.map_or_else(String::new, |it| format!("{DIM}{it}{DIM:#}\n"));
-    text.extend(restrictions.map(|line| format!("{DIM}{line}{DIM:#}\n")));
+    })
+}
+
+/// Returns the line with the restrictions of all runs, if there are any.
+pub(super) fn restrictions(done: &[Finished]) -> Option<String> {
+    weakest(done)?.restrictions_line()
+}
+
+/// Renders the [`weakest`] guarantees. `with_odds` adds the probability of a fingerprint collision.
+pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
+    let mut text = weakest(done).map_or_else(String::new, |it| format!("{DIM}{it}{DIM:#}\n"));
+    text.extend(restrictions(done).map(|line| format!("{DIM}{line}{DIM:#}\n")));
     if with_odds {
-        let odds = all.map(collision_odds).fold(0.0, |sum, odds| sum + odds);
+        let odds = assured(done)
+            .map(collision_odds)
+            .fold(0.0, |sum, odds| sum + odds);
         let odds = if odds > 0.0 {
             format!("{odds:.0e}")
         } else {

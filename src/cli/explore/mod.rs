@@ -11,7 +11,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
-use concord_checker::checker::{CORRECT, Kind, Limits, Observer, Progress, Run, Verdict};
+use concord_checker::checker::{
+    Assurance, CORRECT, Kind, Limits, Observer, Progress, Run, Verdict,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tiny_http::{Method, Server};
@@ -81,6 +83,8 @@ struct PartialResults {
     /// The name of the variant that is being checked.
     variant: &'static str,
     states: usize,
+    /// The assurance of that variant's search, once it has finished.
+    assurance: Option<Assurance>,
 }
 
 /// The results after all checks have finished.
@@ -180,6 +184,7 @@ impl Explore {
                 finished,
                 variant: variant.unwrap_or("the correct model"),
                 states: 0,
+                assurance: None,
             };
             let check = || {
                 selected
@@ -193,7 +198,8 @@ impl Explore {
             if variant == requested {
                 run = Some(outcome.run.clone());
             }
-            model.add(variant, outcome);
+            let assurance = explorer.partial().assurance.take();
+            model.add(variant, outcome, assurance.as_ref());
         }
         let page = render(&model, false);
         Checked { page, run }
@@ -203,6 +209,10 @@ impl Explore {
 impl Observer for Explorer<'_> {
     fn progress(&self, progress: &Progress) {
         self.partial().states = progress.states;
+    }
+
+    fn finished(&self, assurance: &Assurance) {
+        self.partial().assurance = Some(assurance.clone());
     }
 }
 

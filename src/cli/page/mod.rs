@@ -13,11 +13,14 @@ mod views;
 
 use std::collections::BTreeMap;
 
-use concord_checker::checker::{Counterexample, Explanation, Judgement, Outcome, Sequence};
+use concord_checker::checker::{
+    Assurance, Counterexample, Explanation, Judgement, Outcome, Sequence,
+};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use crate::check::saved;
 use crate::registry::Selected;
+use crate::text::caveats;
 
 pub(crate) use histories::{HistoryView, histories};
 pub(crate) use logs::logs;
@@ -51,6 +54,8 @@ pub(crate) struct ModelView<'a> {
 pub(crate) struct Run {
     variant: Option<&'static str>,
     outcome: Outcome,
+    /// The restrictions and warnings that qualify the verdict.
+    caveats: Vec<String>,
     /// The explanation of each counterexample, by property name.
     explanations: BTreeMap<String, Explanation>,
 }
@@ -58,6 +63,10 @@ pub(crate) struct Run {
 impl Run {
     fn has_passed(&self) -> bool {
         self.outcome.run.judgement() == Judgement::Pass
+    }
+
+    fn caveats(&self) -> Markup {
+        html! { @for line in &self.caveats { div .quiet { (line) } } }
     }
 
     fn shortest(&self) -> Option<&Counterexample> {
@@ -78,9 +87,15 @@ impl<'a> ModelView<'a> {
         std::ptr::eq(self.selected, selected)
     }
 
-    pub(crate) fn add(&mut self, variant: Option<&'static str>, outcome: Outcome) {
+    pub(crate) fn add(
+        &mut self,
+        variant: Option<&'static str>,
+        outcome: Outcome,
+        assurance: Option<&Assurance>,
+    ) {
         self.runs.push(Run {
             variant,
+            caveats: caveats(&outcome.run, assurance),
             explanations: saved::explain(&*self.selected.subject, &outcome),
             outcome,
         });

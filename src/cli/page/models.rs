@@ -152,6 +152,7 @@ fn model_section(model: &ModelView<'_>) -> Markup {
                     (mark(run)) ": " (counted(found.states, "state")) ", "
                     (grouped(found.transitions)) " transitions, depth " (found.depth)
                 }
+                (run.caveats())
                 h3 { "Bounds" }
                 p { (bounds(&found.bounds, "", usize::MAX)) }
             }

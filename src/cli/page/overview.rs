@@ -77,7 +77,7 @@ fn model_row(model: &ModelView<'_>, mode: Mode<'_>) -> Markup {
         tr {
             th scope="row" { a href={ "#" (id(name)) } { (name) } }
             td {
-                @if let Some(run) = model.correct() { (mark(run)) }
+                @if let Some(run) = model.correct() { (mark(run)) (run.caveats()) }
                 @else if mode.is_running { span .quiet { "pending" } }
                 @else { span .quiet { "not checked" } }
             }

@@ -153,22 +153,26 @@ fn read(file: &Path) -> Result<Option<String>> {
 fn check_all(registry: &Registry, console: &mut Console<'_>) -> Result<Option<Vec<CheckedModel>>> {
     let selected = registry.select(&[], Which::All)?;
     let mut checked: Vec<CheckedModel> = Vec::new();
-    let is_complete = check_quick(&selected, console, &mut |_, selected, variant, outcome| {
-        let subject = &selected.subject;
-        let mut faults = subject.faults().iter();
-        let fault = faults.find(|fault| Some(fault.name) == variant);
-        match (fault, checked.last_mut()) {
-            (Some(fault), Some(model)) => model.faults.push(VariantRun {
-                fault: *fault,
-                outcome,
-            }),
-            _ => checked.push(CheckedModel {
-                model: subject.name(),
-                correct: outcome,
-                faults: Vec::new(),
-            }),
-        }
-    })?;
+    let is_complete = check_quick(
+        &selected,
+        console,
+        &mut |_, selected, variant, (outcome, _)| {
+            let subject = &selected.subject;
+            let mut faults = subject.faults().iter();
+            let fault = faults.find(|fault| Some(fault.name) == variant);
+            match (fault, checked.last_mut()) {
+                (Some(fault), Some(model)) => model.faults.push(VariantRun {
+                    fault: *fault,
+                    outcome,
+                }),
+                _ => checked.push(CheckedModel {
+                    model: subject.name(),
+                    correct: outcome,
+                    faults: Vec::new(),
+                }),
+            }
+        },
+    )?;
     Ok(is_complete.then_some(checked))
 }
 

@@ -1,0 +1,138 @@
+//! Tests that `--bound` waives the requirements that it rules out, and no others.
+
+use concord_checker::checker::{Bounds, Checkable, Claim};
+use concord_checker::model;
+
+use super::*;
+
+fn overflowing(name: &'static str, items: u32, capacity: u32) -> Named {
+    let check = queue(items, capacity);
+    model(
+        name,
+        check.sometimes("overflows", |queue, offered| *offered > queue.capacity),
+    )
+}
+
+impl Checkable for Queue {
+    fn claims(&self) -> Vec<Claim<Self>> {
+        Vec::new()
+    }
+
+    fn kinds(&self) -> Vec<&'static str> {
+        vec!["push", "drop"]
+    }
+
+    fn kind_of(&self, action: &Offer) -> &'static str {
+        if *action == Offer::Push {
+            "push"
+        } else {
+            "drop"
+        }
+    }
+
+    fn describe(&self, action: &Offer) -> String {
+        self.kind_of(action).to_owned()
+    }
+
+    fn bounds(&self) -> Bounds {
+        Bounds::new()
+    }
+}
+
+#[test]
+fn lowered_bound_waives_only_what_the_default_reaches() {
+    let check = || queue(3, 2).sometimes("full", |queue, offered| *offered == queue.capacity);
+    let text = command(&[model("q", check())], "check --bound items=1", 0);
+    assert_contains(&text, "never taken or reached within these bounds: full\n");
+    assert_contains(&text, "restrictions: --bound waives full");
+    assert!(!text.contains("warning"), "{text}");
+    command(&[model("q", check())], "check --bound items=1 --strict", 1);
+
+    let broken = [model("q", check().sometimes("dead", |_, _| false))];
+    let text = command(&broken, "check --bound items=1", 1);
+    assert_contains(&text, "dead is never reached");
+    assert!(!text.contains("full is never reached"), "{text}");
+}
+
+#[test]
+fn unchanged_model_gets_no_waiver() {
+    let fixed = Check::new(Queue {
+        items: 1,
+        capacity: 1,
+    })
+    .sometimes("dead", |_, _| false);
+    let models = [model("fixed", fixed), overflowing("q", 3, 2)];
+    for bound in ["items=1", "items=3"] {
+        let text = command(&models, &format!("check --bound {bound}"), 1);
+        assert_contains(&text, "dead is never reached");
+    }
+    command(&[overflowing("q", 2, 2)], "check --bound items=2", 1);
+}
+
+#[test]
+fn raised_bound_waives_with_a_warning() {
+    let text = command(&[overflowing("q", 3, 2)], "check --bound capacity=3", 0);
+    assert_contains(
+        &text,
+        "`overflows` is never reached, although no bound is lowered",
+    );
+    command(&[overflowing("q", 2, 2)], "check --bound capacity=3", 1);
+}
+
+#[test]
+fn untaken_action_is_waived_only_if_the_default_takes_it() {
+    let declared = |items| {
+        let check = Check::declared(Queue { items, capacity: 2 })
+            .parameter("items", |queue| &mut queue.items);
+        [model("q", check.always("true", |_, _| true))]
+    };
+    let text = command(&declared(3), "check --bound items=1", 0);
+    assert_contains(&text, "--bound waives drop");
+    let text = command(&declared(2), "check --bound items=1", 1);
+    assert_contains(&text, "action drop never fired");
+}
+
+#[test]
+fn search_of_an_endless_default_ends_at_the_witness() {
+    let models = [overflowing("q", u32::MAX, 5_000)];
+    let text = command(&models, "check --bound items=1 --max-states 10", 0);
+    assert!(!text.contains("warning"), "{text}");
+}
+
+#[test]
+fn timeout_in_the_default_search_is_inconclusive() {
+    let slow = queue(u32::MAX, 1).sometimes("dead", |_, offered| {
+        std::thread::sleep(std::time::Duration::from_micros((*offered).min(100).into()));
+        false
+    });
+    let text = command(
+        &[model("q", slow)],
+        "check --bound items=1 --timeout 0.5",
+        3,
+    );
+    assert_contains(&text, "1 inconclusive");
+}
+
+#[test]
+fn waiver_compares_with_the_selected_budget() {
+    let full = queue(4, 4).sometimes("overflows", |queue, offered| *offered > queue.capacity);
+    let models = [overflowing("q", 3, 2).full(full)];
+    command(&models, "check --bound items=1", 0);
+    command(&models, "check --bound items=1 --budget full", 1);
+}
+
+#[test]
+fn bound_that_the_full_model_rejects_is_reported() {
+    let full = Check::new(Queue {
+        items: 3,
+        capacity: 2,
+    })
+    .always("true", |_, _| true);
+    let models = [overflowing("q", 3, 2).full(full)];
+    let arguments = "check --budget full --bound items=9";
+    assert_contains(
+        &command(&models, arguments, 0),
+        "--budget full ignores --bound items=9",
+    );
+    command(&models, &format!("{arguments} --strict"), 2);
+}

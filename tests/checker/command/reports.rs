@@ -1,0 +1,59 @@
+//! Tests that every report of a pass says what was left unchecked.
+
+use std::fs;
+
+use concord_checker::model;
+
+use super::*;
+
+#[test]
+fn restrictions_and_warnings_appear_in_every_report() {
+    let check = queue(2, 2).always("true", |_, _| true);
+    let check = check
+        .restriction("one producer")
+        .warn_unless("no overflow", |_, _| false);
+    let models = [model("q", check)];
+    assert_contains(
+        &command(&models, "check -q", 0),
+        "restrictions: one producer",
+    );
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("report");
+    for arguments in ["check --junit", "report --html"] {
+        command(&models, &format!("{arguments} {}", file.display()), 0);
+        let report = fs::read_to_string(&file).unwrap();
+        assert_contains(&report, "restrictions: one producer");
+        assert_contains(&report, "warning: no overflow");
+    }
+}
+
+#[test]
+fn property_selection_keeps_the_deadlock_flag() {
+    let check = || queue(2, 2).always("true", |_, _| true);
+    for (check, flags) in [(check(), "--property true"), (check().only("true"), "")] {
+        let text = command(
+            &[model("q", check)],
+            &format!("check --deadlock {flags}"),
+            1,
+        );
+        assert_contains(&text, "no_deadlock is violated");
+    }
+}
+
+#[test]
+fn history_without_a_successful_read_gets_a_warning() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("history.jsonl");
+    let arguments = format!("history --model register {}", file.display());
+    for (outcome, is_vacuous) in [("ok", false), ("info", true)] {
+        let write = r#"{"process":0,"f":"write","input":1,"call":0,"return":1}"#;
+        let read = r#"{"process":0,"f":"read","output":1,"call":2,"return":3,"type":"OUTCOME"}"#;
+        fs::write(
+            &file,
+            format!("{write}\n{}\n", read.replace("OUTCOME", outcome)),
+        )
+        .unwrap();
+        let text = command(&[], &arguments, 0);
+        assert_eq!(text.contains("no read succeeded"), is_vacuous, "{text}");
+    }
+}

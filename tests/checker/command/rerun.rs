@@ -1,0 +1,98 @@
+//! Tests that `rerun` counts a bug as fixed only if its steps fail in no other way.
+
+use concord_checker::checker::RerunVerdict;
+use concord_checker::model;
+use tempfile::TempDir;
+
+use super::*;
+
+fn limited(items: u32, limit: u32) -> Check<Queue> {
+    queue(items, 9).always("limited", move |_, offered| *offered < limit)
+}
+
+/// Returns a directory with the counterexamples of a model, and the command that expects them to be fixed.
+fn saved(check: Check<Queue>) -> (TempDir, String) {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().display().to_string();
+    command(&[model("q", check)], &format!("check --out {path}"), 1);
+    (directory, format!("rerun {path} --expect holds"))
+}
+
+#[test]
+fn violation_of_another_invariant_is_no_fix() {
+    let (_directory, rerun) = saved(limited(3, 3));
+    let changed = || {
+        let check = limited(3, 9).always("not_two", |_, offered| *offered != 2);
+        check.explains(|_, offered| format!("{offered} were offered"))
+    };
+    let models = [model("q", changed())];
+    let text = command(&models, &rerun, 1);
+    assert_contains(&text, "step 2 violates `not_two`: 2 were offered");
+    command(&models, &rerun.replace("holds", "violated"), 1);
+    let json = command(&models, &format!("{rerun} --format json"), 1);
+    assert_contains(&json, r#""violates":"not_two""#);
+
+    let checked = limited(3, 3).run();
+    let found = checked.counterexample("limited").unwrap();
+    assert_eq!(changed().rerun(found).verdict, RerunVerdict::Unusable);
+}
+
+#[test]
+fn violation_of_an_action_property_before_a_disabled_step_is_no_fix() {
+    let (_directory, rerun) = saved(limited(3, 3));
+    let short = || {
+        Check::new(Queue {
+            items: 1,
+            capacity: 9,
+        })
+        .always("limited", |_, _| true)
+    };
+    assert_contains(
+        &command(&[model("q", short())], &rerun, 0),
+        "no longer occurs",
+    );
+    let frozen = short().always_step("frozen", |_, from, _, to| from == to);
+    assert_contains(
+        &command(&[model("q", frozen)], &rerun, 1),
+        "step 1 violates `frozen`",
+    );
+}
+
+#[test]
+fn failure_under_the_full_budget_is_no_fix() {
+    let (_directory, rerun) = saved(limited(3, 3));
+    let violated = limited(3, 9).always("positive", |_, offered| *offered > 0);
+    let panicking = limited(3, 9).always("divides", |_, offered| 6 / (2 - offered) > 0);
+    for (full, code, text) in [
+        (violated, 1, "the initial state violates `positive`"),
+        (panicking, 2, "the model fails"),
+    ] {
+        let models = [model("q", limited(3, 9)).full(full)];
+        assert_contains(&command(&models, &rerun, code), text);
+    }
+}
+
+#[test]
+fn liveness_that_holds_only_through_a_later_failure_is_inconclusive() {
+    let ends = |items| Check::new(Queue { items, capacity: 9 }).eventually("ends", |_, n| *n == 3);
+    let (_directory, rerun) = saved(ends(1));
+    command(&[model("q", ends(3))], &rerun, 0);
+    let failing = ends(3)
+        .always("alive", |_, offered| *offered < 3)
+        .required();
+    command(&[model("q", failing)], &rerun, 3);
+}
+
+#[test]
+fn fixed_bug_is_reported_without_its_old_steps() {
+    let (_directory, rerun) = saved(limited(3, 3));
+    let fixed = [model("q", limited(3, 9))];
+    let text = command(&fixed, &rerun, 0);
+    assert_eq!(text.lines().count(), 1, "{text}");
+    assert_contains(
+        &command(&fixed, &format!("{rerun} --states none"), 0),
+        "Push",
+    );
+    let text = command(&fixed, &rerun.replace("holds", "violated"), 1);
+    assert_contains(&text, "pass `--expect holds`");
+}
