@@ -33,8 +33,8 @@ pub use crate::graph::drawing::{Drawing, Edge, Node};
 pub use crate::graph::picture::{Picture, Pictured};
 pub use crate::model::baseline::{Peer, explore, peer, peer_depth_first, peer_with};
 pub use crate::model::{
-    Bound, Bounds, Checkable, Claim, FairKinds, Fairness, Goal, Kind, Lane, Mark, MarkKind,
-    Predicate, Stated, Tabling, Verdict, Wanted, bounds, claims, safety, set_bound,
+    Assumption, Bound, Bounds, Checkable, Claim, FairKinds, Fairness, Goal, Kind, Lane, Mark,
+    MarkKind, Predicate, Stated, Tabling, Verdict, Wanted, bounds, claims, safety, set_bound,
 };
 pub use crate::search::assurance::{Assurance, Comparison};
 pub use crate::search::backend::SearchError;

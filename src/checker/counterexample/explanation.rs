@@ -13,6 +13,8 @@ use crate::readable::{self, Selection};
 #[non_exhaustive]
 pub struct Explanation {
     /// The values that violate the property, such as `a reads 2, b reads 1`. Empty if nothing is violated.
+    ///
+    /// One line for each [assumption](crate::checker::Assumption) that the path breaks comes first.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause: String,
     /// A one-sentence description of the violated property.

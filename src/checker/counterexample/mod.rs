@@ -1,5 +1,6 @@
 //! Counterexamples: their file format, replay, text and diagrams.
 
+mod breach;
 mod cause;
 pub(crate) mod explanation;
 pub(crate) mod format;

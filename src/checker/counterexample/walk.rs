@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde_json::Value;
 
+use super::breach::breaches;
 use super::cause::cause;
 use super::explanation::{Explained, Explanation};
 use super::format::{Counterexample, Step};
@@ -112,6 +113,12 @@ pub(crate) fn explain_violation(
     let mut runs = explanation.conclusion.windows(cause.len().max(1));
     if let Some(start) = runs.position(|run| run == cause) {
         explanation.conclusion.drain(start..start + cause.len());
+    }
+    // Without a cause, the path violates nothing.
+    if !explanation.cause.is_empty() {
+        let mut lines = breaches(model, path, &found.property);
+        lines.push(explanation.cause);
+        explanation.cause = lines.join("\n");
     }
     explanation
 }

@@ -16,8 +16,8 @@ use crate::conformance::{Log, LogError, LogLine, Specification, Validated};
 use crate::counterexample::format::Counterexample;
 use crate::counterexample::rerun::Rerun;
 use crate::model::{
-    Checkable, Condition, Definition, Description, DynModel, Frontiers, Kind, Mode, Options,
-    Parameter, Premise, Property, PropertyInfo, Searchable, Settings, Stated, Typed,
+    Assumption, Checkable, Condition, Definition, Description, DynModel, Frontiers, Kind, Mode,
+    Options, Parameter, Premise, Property, PropertyInfo, Searchable, Settings, Stated, Typed,
 };
 use crate::search::backend::{Backend, SearchError};
 use crate::search::disk::Disk;
@@ -311,11 +311,31 @@ impl<M: Model + 'static> Check<M> {
         mut self,
         explain: impl Fn(&M, &[M::State], &[M::Action]) -> String + Send + Sync + 'static,
     ) -> Self {
-        let added = self.definition.properties.last().map(|it| it.doc.name);
-        if let Some(name) = added.or_else(|| Some(self.model.properties().last()?.name)) {
+        if let Some(name) = self.last_property() {
             self.definition.explainers.push((name, Arc::new(explain)));
         }
         self
+    }
+
+    /// Adds an [`Assumption`] of the most recently added property. A counterexample that breaks it opens by saying so.
+    #[must_use]
+    pub fn assumes(mut self, assumption: Assumption<M>) -> Self {
+        if let Some(name) = self.last_property() {
+            self.definition.assumptions.push((Some(name), assumption));
+        }
+        self
+    }
+
+    /// Adds an [`Assumption`] of every property.
+    #[must_use]
+    pub fn all_assume(mut self, assumption: Assumption<M>) -> Self {
+        self.definition.assumptions.push((None, assumption));
+        self
+    }
+
+    fn last_property(&self) -> Option<&'static str> {
+        let added = self.definition.properties.last().map(|it| it.doc.name);
+        added.or_else(|| Some(self.model.properties().last()?.name))
     }
 
     /// Sets the specification id, such as `CTR-S3`, of the most recently added property.

@@ -9,7 +9,10 @@ use super::declared::{Diagram, Hooks, Tabling, Wanted};
 use super::logged::{LineActions, LineConstraint};
 use super::probe::probe;
 use super::schema::Schema;
-use super::{Bound, Checkable, Goal, Predicate, Property, PropertyInfo, Stated};
+use super::{
+    Action, Assumption, Bound, Breach, Checkable, Goal, Predicate, Property, PropertyInfo, State,
+    Stated,
+};
 use crate::search::fairness::Strength;
 use crate::search::identifier::Identifier;
 
@@ -131,6 +134,8 @@ pub(crate) struct Definition<M: Model> {
     pub(crate) last_own: Option<Property>,
     /// The functions that describe violations, by the name of their property.
     pub(crate) explainers: Vec<(&'static str, Explainer<M>)>,
+    /// The assumptions added through `Check`, each with the name of its property, or `None` for all.
+    pub(crate) assumptions: Vec<(Option<&'static str>, Assumption<M>)>,
     pub(crate) weak: Vec<Selector<M>>,
     pub(crate) strong: Vec<Selector<M>>,
     pub(crate) groups: Vec<(Strength, Grouping<M::Action>)>,
@@ -175,6 +180,7 @@ impl<M: Model + 'static> Definition<M> {
             documentation: None,
             last_own: None,
             explainers: Vec::new(),
+            assumptions: Vec::new(),
             weak: Vec::new(),
             strong: Vec::new(),
             groups: Vec::new(),
@@ -247,6 +253,28 @@ impl<M: Model + 'static> Definition<M> {
         let stated = self.documentation?(model);
         let mut named = stated.iter().filter(|it| it.claim.name == property);
         named.find_map(|it| it.cause(model, states, actions))
+    }
+
+    /// Returns the assumptions of a property that a path breaks.
+    pub(super) fn breaches(
+        &self,
+        model: &M,
+        property: &str,
+        states: &[State],
+        actions: &[Action],
+    ) -> Vec<Breach> {
+        let mut breaches = Vec::new();
+        for stated in self.documentation.map_or_else(Vec::new, |it| it(model)) {
+            for assumption in stated.assumptions_of(property) {
+                breaches.extend(assumption.breach(model, states, actions));
+            }
+        }
+        for (name, assumption) in &self.assumptions {
+            if name.is_none_or(|name| name == property) {
+                breaches.extend(assumption.breach(model, states, actions));
+            }
+        }
+        breaches
     }
 
     /// Returns the predicate of the `no_deadlock` invariant. A transition that leaves the boundary counts as enabled.

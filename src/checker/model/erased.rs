@@ -11,7 +11,7 @@ use stateright::Model;
 use super::declared::{Declared, Diagram};
 use super::logged::{Candidates, LogLine};
 use super::schema::Schema;
-use super::{Description, Settings};
+use super::{Breach, Description, Settings};
 use crate::search::disk::Reloading;
 use crate::search::fairness::Instance;
 use crate::search::fingerprint::{Fingerprint, hash};
@@ -85,6 +85,9 @@ pub(crate) trait DynModel: Send + Sync {
         states: &[&dyn AnyValue],
         actions: &[&dyn AnyValue],
     ) -> Option<String>;
+
+    /// Returns the assumptions of a property that a path breaks.
+    fn breaches(&self, property: &str, states: &[State], actions: &[Action]) -> Vec<Breach>;
 
     /// Returns the actions that the user's `Check::line_actions` function constructs from a log line, if any.
     fn line_actions(&self, state: &dyn AnyValue, line: &LogLine<'_>) -> Option<Candidates<Action>>;

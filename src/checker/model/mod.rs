@@ -4,6 +4,7 @@
 //! [`Description`], which adds options and compiled properties. Only the code in [`typed`] is compiled for each model.
 
 mod action_numbers;
+mod assumption;
 pub(crate) mod baseline;
 mod bound;
 mod checkable;
@@ -22,6 +23,8 @@ mod stated;
 mod transitions;
 mod typed;
 
+pub use assumption::Assumption;
+pub(crate) use assumption::Breach;
 pub(crate) use bound::Deepening;
 pub use bound::{Bound, Bounds, bounds, set_bound};
 pub use checkable::Checkable;

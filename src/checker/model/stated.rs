@@ -2,7 +2,7 @@
 
 use stateright::Model;
 
-use super::{Claim, Property};
+use super::{Assumption, Claim, Property};
 
 /// A property with its documentation.
 ///
@@ -36,6 +36,7 @@ pub struct Stated<M: Model> {
     is_claimed: bool,
     explains: Option<fn(&M, &M::State) -> String>,
     explains_path: Option<PathExplainer<M>>,
+    assumptions: Vec<Assumption<M>>,
 }
 
 type PathExplainer<M> = fn(&M, &[<M as Model>::State], &[<M as Model>::Action]) -> String;
@@ -51,6 +52,7 @@ impl<M: Model> Claim<M> {
             is_claimed: true,
             explains: None,
             explains_path: None,
+            assumptions: Vec::new(),
         }
     }
 }
@@ -98,6 +100,22 @@ impl<M: Model> Stated<M> {
     pub fn explains_path(mut self, explain: PathExplainer<M>) -> Self {
         self.explains_path = Some(explain);
         self
+    }
+
+    /// Adds an assumption of the property, as [`Check::assumes`](crate::Check::assumes) does.
+    #[must_use]
+    pub fn assumes(mut self, assumption: Assumption<M>) -> Self {
+        self.assumptions.push(assumption);
+        self
+    }
+
+    /// Returns the assumptions, if this is the enabled property with that name.
+    pub(super) fn assumptions_of(&self, property: &str) -> &[Assumption<M>] {
+        if self.is_claimed && self.claim.name == property {
+            &self.assumptions
+        } else {
+            &[]
+        }
     }
 
     pub(super) fn cause(

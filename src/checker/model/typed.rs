@@ -14,7 +14,7 @@ use super::kinds::variant_index;
 use super::logged::{self, CONSTRUCTED, Candidates, LogLine};
 use super::schema::Schema;
 use super::{
-    Action, Checkable, Condition, Definition, Description, DynModel, Mode, NO_DEADLOCK,
+    Action, Breach, Checkable, Condition, Definition, Description, DynModel, Mode, NO_DEADLOCK,
     NO_SYMMETRY, Restore, SYMMETRY_WITH_LIVENESS, Searchable, Settings, State, Tabling, Wanted,
     is_within,
 };
@@ -364,6 +364,13 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
         in_model("`explains`", || {
             self.definition
                 .cause(self.model.get(), property, &states, &actions)
+        })
+    }
+
+    fn breaches(&self, property: &str, states: &[State], actions: &[Action]) -> Vec<Breach> {
+        in_model("`assumes`", || {
+            self.definition
+                .breaches(self.model.get(), property, states, actions)
         })
     }
 

@@ -2,6 +2,7 @@
 
 #![expect(deprecated, reason = "`check` takes a borrowed model")]
 
+mod assumptions;
 mod builder;
 mod clusters;
 mod differential;
