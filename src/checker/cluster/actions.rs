@@ -6,10 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use super::Cluster;
 use super::bounds::{Faults, Timers};
-use super::outage::{BACK_UP, CUT_LINK, DIE, Outage, encode};
+use super::interruption::{Interruption, LOSE_DATA, split_point};
+use super::link_fault::{DROP, LOSE, LinkFault, PARTITION, link_fault};
+use super::outage::{BACK_UP, CUT_LINK, DIE, Outage};
 use super::protocol::Protocol;
 use super::state::{Host, State};
-use super::transition::{Interruption, Step, Workload};
+use super::transition::{Step, Workload};
 use crate::search::fingerprint::hash;
 use crate::search::identifier::Identifier;
 
@@ -37,8 +39,8 @@ pub enum ActionOf<C, M, Q, T> {
     Deliver { to: u8, from: u8, message: M },
     /// A message is delivered, and a copy of it stays in flight.
     Duplicate { to: u8, from: u8, message: M },
-    /// A message is lost. In an ordered network, only the next message of a link can be lost, because losing a later
-    /// one can wait until its turn.
+    /// A message is lost. In a simplified ordered network, only the next message of a link can be lost, because losing
+    /// a later one can wait until its turn.
     Lose { to: u8, from: u8, message: M },
     /// A message arrives damaged.
     Damage {
@@ -76,29 +78,34 @@ pub enum ActionOf<C, M, Q, T> {
     },
     /// A node crashes during a step.
     ///
-    /// Three reserved values of `point` encode other faults, such as those of [`Cluster::with_backups`]:
+    /// Reserved values of `point` encode other faults, such as those of [`Cluster::with_backups`]:
     ///
     /// | `point` | `action` | meaning |
     /// |---|---|---|
     /// | `back_up` | a step, or `Crash` at rest | the node keeps running; backs up the disk that a crash would leave |
     /// | `die` | `LoseData` | the node never starts again |
     /// | `cut_link` | `Crash` | the link from node number `effects` to that node fails |
+    /// | `lose_data` | a step | the crash also erases the disk |
+    /// | `drop`, `lose` | `Lose` | copy number `effects` of the message is dropped at no cost, or lost |
+    /// | `partition` | `Partition` | cuts the links out of the nodes in the bit mask `effects`, and into them if `kept` is 1 |
     CrashDuring {
         action: Box<Self>,
         /// The number of the step's effects that are executed before the crash.
         effects: u8,
         /// The number of unsynced writes that survive the crash, oldest first.
         kept: u8,
-        /// The crash point, named after the step's last write that reached the disk.
+        /// The crash point, named after the step's last write that reached the disk. On the real network, the numbers of
+        /// the messages and replies that have not left follow, as in `crash_write, unsent outputs 1 3`.
         point: Cow<'static, str>,
     },
-    /// The disk of a stopped node is wiped, or restored from a backup ([`Protocol::has_backups`]).
+    /// The disk of a stopped node is wiped, or restored from a backup ([`Protocol::has_backups`]). On the real
+    /// network, a running node crashes first.
     LoseData { node: u8 },
     /// A node shuts down gracefully.
     Close { node: u8 },
     /// A node is isolated from all others.
     Partition { node: u8 },
-    /// An isolated node is reconnected.
+    /// An isolated node is reconnected. On the real network, all cut links are repaired.
     Heal { node: u8 },
 }
 
@@ -163,6 +170,12 @@ impl<P: Protocol> Cluster<P> {
     /// Appends the enabled local actions and faults of a node, except those that end a query.
     pub(super) fn own_actions(&self, state: &State<P>, node: u8, actions: &mut Vec<Action<P>>) {
         let host = &state.hosts[usize::from(node)];
+        if let Some(busy) = self.busy_node(state) {
+            let machine = (busy == node).then(|| host.machine.as_ref()).flatten();
+            let ticks = machine.map_or_else(Vec::new, |it| self.protocol.ticks(it));
+            actions.extend(ticks.into_iter().map(|tick| ActionOf::Tick { node, tick }));
+            return;
+        }
         let open = state.node_faults();
         match &host.machine {
             None => {
@@ -192,12 +205,19 @@ impl<P: Protocol> Cluster<P> {
                     let kept = 0..=host.unsynced().len() as u8;
                     actions.extend(kept.map(|kept| ActionOf::Crash { node, kept }));
                 }
+                if open.data_losses > 0 && self.is_real() {
+                    actions.push(ActionOf::LoseData { node });
+                }
                 if open.closes > 0 {
                     actions.push(ActionOf::Close { node });
                 }
             }
         }
-        if state.isolated() & (1 << node) != 0 {
+        if self.is_real() {
+            if node == 0 {
+                self.partition_actions(state, actions);
+            }
+        } else if state.isolated() & (1 << node) != 0 {
             actions.push(ActionOf::Heal { node });
         } else if open.partitions > 0 && self.may_isolate(state, node) {
             actions.push(ActionOf::Partition { node });
@@ -205,10 +225,13 @@ impl<P: Protocol> Cluster<P> {
         self.outage_actions(state, node, actions);
     }
 
-    /// Returns whether the [`Timers`] bound lets a node's pending timer fire now.
+    /// Returns whether the bounds on timers let a node's pending timer fire now.
     pub(super) fn fires(&self, state: &State<P>, node: u8, tick: &P::Tick) -> bool {
         if !self.protocol.is_timer(tick) {
             return true;
+        }
+        if self.is_throttled(state, node, tick) {
+            return false;
         }
         match self.bounds.timers {
             Timers::Anytime => true,
@@ -257,6 +280,9 @@ impl<P: Protocol> Cluster<P> {
 
     /// Appends the enabled client calls.
     pub(super) fn call_actions(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {
+        if self.busy_node(state).is_some() || !self.has_calls_left(state) {
+            return;
+        }
         let clients = state.clients();
         for (client, (program, at)) in self.bounds.clients.iter().zip(clients).enumerate() {
             let next = program.calls.get(usize::from(at.made));
@@ -281,6 +307,9 @@ impl<P: Protocol> Cluster<P> {
         to: u8,
         actions: &mut Vec<Action<P>>,
     ) {
+        if self.is_real() && (state.network.to(to).is_empty() || self.busy_node(state).is_some()) {
+            return;
+        }
         for packet in state.network.next(to, self.bounds.order, self.stream()) {
             let (from, message) = (packet.from, &packet.message);
             let open = state.message_faults();
@@ -301,16 +330,20 @@ impl<P: Protocol> Cluster<P> {
                     actions.push(ActionOf::Duplicate { to, from, message });
                 }
             }
-            if open.losses > 0 && self.protocol.may_lose(message) {
+            if open.losses > 0 && !self.is_real() && self.protocol.may_lose(message) {
                 let message = message.clone();
                 actions.push(ActionOf::Lose { to, from, message });
             }
+        }
+        if self.is_real() {
+            self.removal_actions(state, to, actions);
         }
     }
 
     /// Returns whether a crash or a backup may happen within a step.
     pub(super) fn may_interrupt(&self, state: &State<P>) -> bool {
-        state.node_faults().crashes > 0 || self.may_back_up(state)
+        let open = state.node_faults();
+        open.crashes > 0 || self.is_real() && open.data_losses > 0 || self.may_back_up(state)
     }
 
     /// Returns the crashes and backups within a step, in a state where [`Self::may_interrupt`] holds.
@@ -321,9 +354,16 @@ impl<P: Protocol> Cluster<P> {
         step: &Step<P>,
     ) -> Vec<Interruption> {
         let mut open = Vec::new();
-        // Without backups the state is not read, so the result is memoized per step.
-        if self.outages.backups == 0 || state.node_faults().crashes > 0 {
-            open = self.interruptions(host, step);
+        if self.is_real() {
+            let faults = state.node_faults();
+            for (budget, erases) in [(faults.crashes, false), (faults.data_losses, true)] {
+                if budget > 0 {
+                    open.extend(self.real_interruptions(host, step, erases));
+                }
+            }
+        } else if self.outages.backups == 0 || state.node_faults().crashes > 0 {
+            // Without backups the state is not read, so the result is memoized per step.
+            open = self.atomic_interruptions(host, step);
         }
         if self.may_back_up(state) {
             open.extend(Self::backups_during(host, step));
@@ -393,8 +433,8 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::CrashDuring { point, .. } => self
                 .crash_points
                 .iter()
-                .chain(&[BACK_UP, DIE, CUT_LINK])
-                .find(|name| **name == *point)
+                .chain(&[BACK_UP, DIE, CUT_LINK, LOSE_DATA, DROP, LOSE, PARTITION])
+                .find(|name| **name == split_point(point).0)
                 .map_or("crash", |name| name),
             ActionOf::LoseData { .. } => "lose_data",
             ActionOf::Close { .. } => "close",
@@ -407,7 +447,30 @@ impl<P: Protocol> Cluster<P> {
     pub(super) fn text(&self, action: &Action<P>) -> String {
         let kind = self.kind(action);
         let protocol = &self.protocol;
+        match link_fault(action) {
+            Some(LinkFault::Partition {
+                group,
+                is_symmetric,
+            }) => {
+                return self.partition_text(group, is_symmetric);
+            }
+            Some(LinkFault::Remove {
+                to,
+                from,
+                message,
+                copy,
+                ..
+            }) => {
+                let link = link_text(&protocol.displayed_message(message), from, to);
+                return match copy {
+                    0 => format!("{kind} {link}"),
+                    _ => format!("{kind} {link}, copy {}", u16::from(copy) + 1),
+                };
+            }
+            None => {}
+        }
         match action {
+            ActionOf::Heal { .. } if self.is_real() => kind.to_owned(),
             ActionOf::Start { node }
             | ActionOf::LoseData { node }
             | ActionOf::Close { node }
@@ -445,7 +508,12 @@ impl<P: Protocol> Cluster<P> {
                 format!("{} at {}", protocol.tick_text(tick), letter(*node))
             }
             ActionOf::Crash { node, kept } => at_rest_text(kind, *node, *kept),
-            ActionOf::CrashDuring { action: step, .. } => match self.outage(action) {
+            ActionOf::CrashDuring {
+                action: step,
+                point,
+                ..
+            } => match self.outage(action) {
+                None if self.is_real() => format!("{}, cut short: {point}", self.text(step)),
                 None => format!("{}, cut short: {kind}", self.text(step)),
                 Some(Outage::BackUpDuring(_)) => {
                     format!("{}, between two writes: {kind}", self.text(step))
@@ -498,10 +566,11 @@ pub(super) fn link_text(subject: &str, from: u8, to: u8) -> String {
     format!("{subject} {} -> {}", letter(from), letter(to))
 }
 
-impl Interruption {
-    /// Returns the action that interrupts the step of `action` at this point.
-    pub(super) fn of<C, M, Q, T>(&self, action: ActionOf<C, M, Q, T>) -> ActionOf<C, M, Q, T> {
-        encode(self.point, action, self.effects as u8, self.kept as u8)
+/// Returns the step that a crash interrupts, or else the action itself.
+pub(super) fn step_within<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> &ActionOf<C, M, Q, T> {
+    match action {
+        ActionOf::CrashDuring { action, .. } => action,
+        _ => action,
     }
 }
 
@@ -509,13 +578,23 @@ impl Interruption {
 pub(super) fn cost<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> Faults {
     let mut cost = Faults::default();
     match action {
+        ActionOf::CrashDuring {
+            action: inner,
+            point,
+            ..
+        } => match link_fault(action) {
+            Some(LinkFault::Remove { is_free: true, .. }) => {}
+            Some(_) => return self::cost(inner),
+            None if split_point(point).0 == LOSE_DATA => cost.data_losses = 1,
+            None => cost.crashes = 1,
+        },
         ActionOf::Duplicate { .. } => cost.duplicates = 1,
         ActionOf::Lose { .. } => cost.losses = 1,
         ActionOf::Damage { .. } => cost.damages = 1,
         ActionOf::CorruptAnswer { .. } => cost.corrupt_answers = 1,
         ActionOf::FailQuery { .. } => cost.failed_queries = 1,
         ActionOf::FailPublish { .. } => cost.failed_publications = 1,
-        ActionOf::Crash { .. } | ActionOf::CrashDuring { .. } => cost.crashes = 1,
+        ActionOf::Crash { .. } => cost.crashes = 1,
         ActionOf::LoseData { .. } => cost.data_losses = 1,
         ActionOf::Close { .. } => cost.closes = 1,
         ActionOf::Partition { .. } => cost.partitions = 1,

@@ -4,6 +4,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::Cluster;
+use super::environment::TIMER_MESSAGES;
+use super::link_fault::DROP;
 use super::outage::{BACK_UP, CUT_LINK, DIE};
 use super::protocol::Protocol;
 use super::structural::structural;
@@ -46,11 +48,12 @@ pub struct ClientProgram<P: Protocol> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Order {
-    /// Messages arrive in any order, and identical messages in flight are merged into one.
+    /// Messages arrive in any order. The simplified network merges identical messages in flight; for a
+    /// [`Replica`](super::Replica), only retransmissions.
     #[default]
     Unordered,
     /// Each stream of a link ([`Protocol::stream`]) delivers in the order of sending, and identical messages are not
-    /// merged. A protocol that resends on a timer has an infinite state space under this order.
+    /// merged. On the simplified network, a protocol that resends on a timer then has an infinite state space.
     Fifo,
 }
 
@@ -128,7 +131,7 @@ macro_rules! faults {
 faults! {
     /// The maximum number of node crashes.
     crashes,
-    /// The maximum number of times that a stopped node loses its disk.
+    /// The maximum number of times that a node loses its disk. On the simplified network, it must be stopped.
     data_losses,
     /// The maximum number of graceful shutdowns.
     closes,
@@ -138,7 +141,7 @@ faults! {
     damages,
     /// The maximum number of duplicated messages: deliveries that leave a copy in flight.
     duplicates,
-    /// The maximum number of times that a node is isolated from all others.
+    /// The maximum number of partitions. On the simplified network, each isolates one node from all others.
     partitions,
     /// The maximum number of queries that fail although a peer could answer.
     failed_queries,
@@ -322,7 +325,7 @@ impl<P: Protocol> Cluster<P> {
         let mut printed = vec![
             ("replicas", bounds.replicas.into()),
             ("clients", bounds.clients.len().into()),
-            ("calls", calls.into()),
+            ("calls", self.protocol.max_calls().unwrap_or(calls).into()),
             ("started", bounds.started.into()),
             ("order", json!(bounds.order)),
             ("links", json!(bounds.links)),
@@ -342,6 +345,10 @@ impl<P: Protocol> Cluster<P> {
                 .named()
                 .map(|(name, budget)| (name, (*budget).into())),
         );
+        if self.is_real() {
+            printed.push(("network", "real".into()));
+            printed.push((TIMER_MESSAGES, self.environment.timer_messages.into()));
+        }
         printed.extend(self.protocol.bounds());
         model::bounds::<Value>(printed)
     }
@@ -351,6 +358,35 @@ impl<P: Protocol> Cluster<P> {
         let possible =
             |point: &&&str| self.bounds.faults.crashes > 0 && !self.bounds.never.contains(point);
         self.crash_points.iter().filter(possible).copied().collect()
+    }
+
+    /// Returns the name of each nonzero fault budget, with the action kinds that spend it.
+    pub(super) fn fault_kinds(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        let mut outages = self.outages;
+        let outages = outages.named().map(|(name, budget)| (name, *budget));
+        let budgets = self.bounds.faults.named().into_iter().chain(outages);
+        let requested = budgets.filter(|(_, budget)| *budget > 0);
+        let kinds = |name| {
+            Some(match name {
+                "crashes" => [&["crash"], &*self.crash_points].concat(),
+                "data_losses" => vec!["lose_data"],
+                "closes" => vec!["close"],
+                "losses" => vec!["lose"],
+                "damages" => self.protocol.damage_names(),
+                "duplicates" => vec!["duplicate"],
+                "partitions" => vec!["partition"],
+                "failed_queries" => vec!["fail_query"],
+                "corrupt_answers" => vec!["corrupt_answer"],
+                "failed_publications" => vec!["fail_publish"],
+                "backups" => vec![BACK_UP],
+                "deaths" => vec![DIE],
+                "one_way_links" => vec![CUT_LINK],
+                _ => return None,
+            })
+        };
+        requested
+            .filter_map(|(name, _)| Some((name, kinds(name)?)))
+            .collect()
     }
 
     /// Returns the action kinds that must not occur.
@@ -371,18 +407,21 @@ impl<P: Protocol> Cluster<P> {
         let answers = queries && peers && self.bounds.exchange;
         let publications =
             self.protocol.has_publications() && self.bounds.publications == Publications::Awaited;
-        let stops = faults.crashes > 0 || faults.closes > 0;
+        let is_real = self.is_real();
+        let stops = faults.crashes > 0 || faults.closes > 0 || is_real && faults.data_losses > 0;
+        let messages = peers || is_real;
         let has_stopped_nodes = !self.bounds.started || stops || self.outages.restarts > 0;
 
         let calls = self
             .program_calls()
             .map(|call| self.protocol.call_name(call));
-        let kinds: [(bool, &[&str]); 21] = [
+        let kinds: [(bool, &[&str]); 22] = [
             (has_stopped_nodes, &["start"]),
             (true, &Vec::from_iter(calls)),
-            (peers, &["deliver"]),
-            (peers && faults.duplicates > 0, &["duplicate"]),
-            (peers && faults.losses > 0, &["lose"]),
+            (messages, &["deliver"]),
+            (messages && faults.duplicates > 0, &["duplicate"]),
+            (messages && faults.losses > 0, &["lose"]),
+            (is_real, &[DROP]),
             (peers && faults.damages > 0, &self.protocol.damage_names()),
             (answers, &["answer"]),
             (answers && faults.corrupt_answers > 0, &["corrupt_answer"]),

@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use super::bounds::{ClientProgram, Faults, Order, node_of};
-use super::network::{Network, Packet};
+use super::bounds::{ClientProgram, Faults, node_of};
+use super::network::{Packet, Timer, links_to};
 use super::protocol::{Protocol, call_of, token};
 use super::state::{Counts, Host};
 
@@ -14,6 +14,8 @@ use super::state::{Counts, Host};
 pub(super) struct Change<P: Protocol> {
     /// The changed node and its new state.
     pub(super) host: Option<(usize, Host<P>)>,
+    /// The node between its crash and the loss of its disk, if the action does both.
+    pub(super) crashed: Option<Arc<Host<P>>>,
     pub(super) traffic: NetworkChange<P::Message>,
     pub(super) tally: CountsChange,
 }
@@ -23,8 +25,18 @@ pub(super) struct Change<P: Protocol> {
 pub(super) struct NetworkChange<M> {
     /// The packet that is removed from the network.
     pub(super) taken: Option<Packet<M>>,
+    /// The index of `taken` among the equal packets, oldest first.
+    pub(super) copy: u8,
     /// The packets that are added to the network, in the order of sending.
     pub(super) sent: Vec<Packet<M>>,
+    /// The timer to which the sent packets belong.
+    pub(super) owner: Option<Timer>,
+    /// Whether each sent packet is merged with an equal one in flight.
+    pub(super) merges: bool,
+    /// The set of the links that are cut.
+    pub(super) cuts: u64,
+    /// The set of the links that are repaired.
+    pub(super) heals: u64,
     /// A node, and the bit mask of the senders whose packets to it are dropped.
     pub(super) silenced: Option<(u8, u8)>,
 }
@@ -72,44 +84,31 @@ impl<M> Default for NetworkChange<M> {
     fn default() -> Self {
         NetworkChange {
             taken: None,
+            copy: 0,
             sent: Vec::new(),
+            owner: None,
+            merges: false,
+            cuts: 0,
+            heals: 0,
             silenced: None,
         }
     }
 }
 
 impl<M: Clone + Ord> NetworkChange<M> {
-    /// Applies the change to a network.
-    pub(super) fn apply(
-        &self,
-        network: &mut Arc<Network<M>>,
-        order: Order,
-        stream: impl Fn(&M) -> u64 + Copy,
-        is_dropped: impl Fn(&Packet<M>) -> bool,
-        coalesces: impl Fn(&M) -> bool,
-    ) {
-        if let Some((to, senders)) = self.silenced {
-            Arc::make_mut(network).silence(to, senders);
-        }
-        if let Some(Packet { to, from, message }) = &self.taken
-            && let Some(place) = network.find(order, stream, *to, *from, message)
-        {
-            Arc::make_mut(network).remove(place);
-        }
-        for packet in self.sent.iter().filter(|packet| !is_dropped(packet)) {
-            let is_absorbed = coalesces(&packet.message) && network.to(packet.to).contains(packet);
-            if !is_absorbed && let Some(place) = network.place(order, stream, packet) {
-                Arc::make_mut(network).insert(place, packet.clone());
-            }
-        }
-    }
-
     /// Returns the change to one node's inbox, or `None` if the inbox is unchanged.
     pub(super) fn to(&self, node: u8) -> Option<Self> {
         let is_to = |packet: &&Packet<M>| packet.to == node;
+        let taken = self.taken.as_ref().filter(is_to).cloned();
+        let sent: Vec<_> = self.sent.iter().filter(is_to).cloned().collect();
         let traffic = NetworkChange {
-            taken: self.taken.as_ref().filter(is_to).cloned(),
-            sent: self.sent.iter().filter(is_to).cloned().collect(),
+            copy: if taken.is_some() { self.copy } else { 0 },
+            owner: self.owner.filter(|_| !sent.is_empty()),
+            merges: self.merges && !sent.is_empty(),
+            taken,
+            sent,
+            cuts: self.cuts & links_to(node),
+            heals: self.heals & links_to(node),
             silenced: self.silenced.filter(|(to, _)| *to == node),
         };
         (traffic != NetworkChange::default()).then_some(traffic)

@@ -5,7 +5,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::Cluster;
-use super::actions::{Action, ActionOf, cost};
+use super::actions::{Action, ActionOf, cost, step_within};
 use super::bounds::{Faults, Links, Timers, node_of};
 use super::protocol::Protocol;
 use super::state::{Client, State};
@@ -31,7 +31,9 @@ impl<P: Protocol> Cluster<P> {
         let is_free = |kind| {
             FREE.contains(&kind)
                 || kind == "deliver" && self.bounds.links == Links::Concurrent
-                || ticks.contains(&kind) && self.bounds.timers == Timers::Anytime
+                || ticks.contains(&kind)
+                    && self.bounds.timers == Timers::Anytime
+                    && self.environment.timer_messages == 0
         };
         // Hidden steps stay within the workload, or they could explain almost any state.
         if kinds().all(is_free) || request.is_hidden && !request.lifts_bounds {
@@ -94,11 +96,7 @@ impl<P: Protocol> Cluster<P> {
                 for pair in pairs.filter(|pair| *pair != turn) {
                     self.arrivals(state, pair, node, &mut arrivals);
                 }
-                actions.extend(
-                    arrivals
-                        .into_iter()
-                        .filter(|it| !matches!(it, ActionOf::Lose { .. })),
-                );
+                actions.extend(arrivals.into_iter().filter(|it| self.actor(it).is_some()));
             }
         }
     }
@@ -182,16 +180,9 @@ impl<P: Protocol> Cluster<P> {
             let mut budgets = cost.named().into_iter().zip(state.left.named());
             budgets.find_map(|((name, cost), (_, left))| (cost > left).then_some(name))
         };
-        let own = exhausted(cost(action)).or_else(|| exhausted(cost(step)));
+        let inner = || exhausted(cost(step)).filter(|_| self.actor(step).is_some());
+        let own = exhausted(cost(action)).or_else(inner);
         own.filter(|_| self.outage(action).is_none())
-    }
-}
-
-/// Returns the step that a crash interrupts, or else the action itself.
-fn step_within<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> &ActionOf<C, M, Q, T> {
-    match action {
-        ActionOf::CrashDuring { action, .. } => action,
-        _ => action,
     }
 }
 

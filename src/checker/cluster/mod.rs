@@ -15,13 +15,18 @@
 //!   budget.
 //! - **Lasting faults** are enabled by [`Cluster::with_backups`], [`Cluster::with_deaths`],
 //!   [`Cluster::with_one_way_links`] and [`Cluster::with_restarts`].
+//!
+//! That network is simplified, and a pass lists its restrictions. [`Cluster::with_real_network`] lifts them.
+
+use std::sync::atomic::AtomicBool;
 
 use serde_json::Value;
 use stateright::{Model, Path, Property};
 
 use crate::model::logged::{Candidates, Request};
 use crate::model::{
-    Bound, Bounds, Checkable, Claim, Lane, Mark, Restore, Tabling, Wanted, probe, safety,
+    Bound, Bounds, Checkable, Claim, Deepening, Lane, Mark, Predicate, Restore, Tabling, Wanted,
+    probe, safety,
 };
 use crate::readable;
 use crate::search::identifier::Identifier;
@@ -30,6 +35,9 @@ use crate::search::memo::Machine;
 mod actions;
 mod bounds;
 mod change;
+mod environment;
+mod interruption;
+mod link_fault;
 mod logged;
 mod memo;
 mod network;
@@ -55,6 +63,7 @@ pub use state::{Client, Counts, Host, Running, State};
 #[deprecated(note = "history is a field of `State`")]
 pub type Past<P> = State<P>;
 
+use environment::{Environment, TIMER_MESSAGES};
 use memo::Memoized;
 use outage::Outages;
 use shown::Audience;
@@ -72,6 +81,9 @@ pub struct Cluster<P: Protocol> {
     /// The nodes that symmetry reduction treats as interchangeable.
     listeners: Vec<u8>,
     outages: Outages,
+    environment: Environment,
+    /// Whether a message was ever merged with an equal one, which the restrictions report.
+    has_merged: AtomicBool,
     /// Nonzero if a raised `calls` bound repeats calls unchanged, as counterexamples saved by earlier releases expect.
     identical_calls: u8,
     /// Whether a bound was set by name. The kinds in [`ClusterBounds::never`] may then occur, so they are optional.
@@ -122,6 +134,8 @@ impl<P: Protocol> Cluster<P> {
             crash_points,
             listeners: Vec::new(),
             outages: Outages::default(),
+            environment: Environment::default(),
+            has_merged: AtomicBool::new(false),
             identical_calls: 0,
             has_changed_bounds: false,
         }
@@ -148,6 +162,7 @@ const KINDS: &[&str] = &[
     outage::BACK_UP,
     outage::DIE,
     outage::CUT_LINK,
+    link_fault::DROP,
 ];
 
 impl<P: Protocol> Model for Cluster<P> {
@@ -203,7 +218,11 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn is_optional(&self, kind: &str) -> bool {
-        self.protocol.is_optional(kind) || self.bounds.never.contains(&kind)
+        // A single node can only send to itself.
+        let is_idle = self.bounds.replicas == 1 && ["deliver", "duplicate", "lose"].contains(&kind);
+        self.protocol.is_optional(kind)
+            || self.bounds.never.contains(&kind)
+            || self.is_real() && (is_idle || kind == link_fault::DROP)
     }
 
     fn kind_of(&self, action: &Action<P>) -> &'static str {
@@ -301,7 +320,35 @@ impl<P: Protocol> Checkable for Cluster<P> {
         changeable.push(("identical_calls", Bound::number(&mut self.identical_calls)));
         changeable
             .extend((self.outages.named()).map(|(name, budget)| (name, Bound::number(budget))));
+        if self.environment.is_real {
+            changeable.push((TIMER_MESSAGES, self.environment.timer_bound()));
+        }
         changeable
+    }
+
+    fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String> {
+        self.network_restrictions(occurred)
+    }
+
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        self.fault_kinds()
+    }
+
+    fn premises(&self) -> Vec<(String, Predicate<Self>)> {
+        // A restart has no action kind of its own.
+        let restarts = self.outages.restarts;
+        let has_restarted: Predicate<Self> =
+            |_, state| state.hosts.iter().any(|host| host.outages().restarts > 0);
+        let warning = format!("fault never injected: restarts={restarts}");
+        Vec::from_iter((restarts > 0).then_some((warning, has_restarted)))
+    }
+
+    fn deepening(&self) -> Option<Deepening> {
+        self.timer_deepening()
+    }
+
+    fn starvation(&self, states: &[State<P>], actions: &[Action<P>]) -> Option<String> {
+        self.starved_timer(states, actions)
     }
 
     fn use_symmetry(&mut self) -> Result<(), String> {
@@ -318,6 +365,7 @@ impl<P: Protocol> Checkable for Cluster<P> {
             self.bounds.clone(),
             self.listeners.clone(),
             self.outages,
+            self.environment,
             self.identical_calls,
             self.has_changed_bounds,
         );
@@ -326,6 +374,7 @@ impl<P: Protocol> Checkable for Cluster<P> {
                 cluster.bounds,
                 cluster.listeners,
                 cluster.outages,
+                cluster.environment,
                 cluster.identical_calls,
                 cluster.has_changed_bounds,
             ) = saved.clone()

@@ -2,6 +2,7 @@
 
 use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
+use std::ops::Range;
 
 use serde::{Serialize, Serializer};
 
@@ -16,14 +17,34 @@ pub struct Packet<M> {
     pub message: M,
 }
 
+/// The identity of a timer: its node and the hash of its tick.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Timer {
+    pub(super) node: u8,
+    pub(super) id: u64,
+}
+
+/// Returns the bit of a link in a set of links.
+pub(super) const fn link_bit(from: u8, to: u8) -> u64 {
+    1 << (8 * to + from)
+}
+
+/// Returns the set of the links to a node.
+pub(super) const fn links_to(node: u8) -> u64 {
+    0xff << (8 * node)
+}
+
 /// The messages in flight.
 ///
-/// An unordered network is a set: resending a message that is in flight adds nothing. A receiver that must tolerate
-/// duplicates cannot observe this (the duplicate budget covers it), and a node that repeats an announcement forever
-/// still has finitely many states.
+/// The simplified unordered network merges equal messages, so that a node that repeats an announcement forever still
+/// has finitely many states. The real network keeps them apart.
 pub struct Network<M> {
-    /// The packets, sorted by link, then by message or, in an ordered network, by stream and age.
+    /// The packets, sorted by link, then by message or, in an ordered network, by stream, and then by age.
     packets: Vec<Packet<M>>,
+    /// The timer to which each packet belongs. Empty if none belongs to one.
+    owners: Vec<Option<Timer>>,
+    /// The links that partitions have cut; see [`link_bit`].
+    cuts: u64,
     /// The number of nodes if this network records its reads for memoization, otherwise 0.
     watched: u8,
 }
@@ -32,6 +53,8 @@ impl<M> Default for Network<M> {
     fn default() -> Self {
         Self {
             packets: Vec::new(),
+            owners: Vec::new(),
+            cuts: 0,
             watched: 0,
         }
     }
@@ -42,6 +65,8 @@ impl<M: Clone> Clone for Network<M> {
     fn clone(&self) -> Self {
         Self {
             packets: self.packets().to_vec(),
+            owners: self.owners.clone(),
+            cuts: self.cuts,
             watched: self.watched,
         }
     }
@@ -52,6 +77,10 @@ impl<M: Debug> Debug for Network<M> {
         // The text must not depend on whether reads are recorded, and saved digests include the field.
         let mut network = f.debug_struct("Network");
         network.field("packets", &self.packets());
+        if !self.owners.is_empty() || self.cuts != 0 {
+            network.field("owners", &self.owners);
+            network.field("cuts", &self.cuts);
+        }
         network.field("watched", &0).finish()
     }
 }
@@ -64,7 +93,7 @@ impl<M: Serialize> Serialize for Network<M> {
 
 impl<M: PartialEq> PartialEq for Network<M> {
     fn eq(&self, other: &Self) -> bool {
-        self.packets() == other.packets()
+        self.packets() == other.packets() && self.owners == other.owners && self.cuts == other.cuts
     }
 }
 
@@ -73,6 +102,10 @@ impl<M: Eq> Eq for Network<M> {}
 impl<M: Hash> Hash for Network<M> {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.packets().hash(hasher);
+        // The fingerprints in checkpoints of the simplified network do not include these fields.
+        if !self.owners.is_empty() || self.cuts != 0 {
+            (&self.owners, self.cuts).hash(hasher);
+        }
     }
 }
 
@@ -108,7 +141,76 @@ impl<M> Network<M> {
             [packet.to, packet.from] =
                 [packet.to, packet.from].map(|node| numbers[usize::from(node)]);
         }
+        let rename = |node: u8| numbers[usize::from(node)];
+        let cuts = self
+            .cut_links()
+            .map(|(from, to)| link_bit(rename(from), rename(to)));
+        self.cuts = cuts.sum();
+        for owner in self.owners.iter_mut().flatten() {
+            owner.node = rename(owner.node);
+        }
+        let mut owned: Vec<_> = self.packets.iter().zip(&self.owners).collect();
+        owned.sort_by_key(|(packet, _)| (packet.to, packet.from));
+        self.owners = owned.into_iter().map(|(_, owner)| *owner).collect();
         self.packets.sort_by_key(|packet| (packet.to, packet.from));
+    }
+
+    /// Returns the timers of which some link holds at least `max` messages, in order.
+    pub(super) fn throttled(&self, max: u8) -> Vec<Timer> {
+        if self.watched > 0 {
+            note(View::SENDERS);
+        }
+        let owned = self.packets.iter().zip(&self.owners);
+        let owned = owned.filter_map(|(packet, owner)| Some(((*owner)?, packet.to, packet.from)));
+        let mut owned: Vec<_> = owned.collect();
+        owned.sort_unstable();
+        let full = owned
+            .chunk_by(PartialEq::eq)
+            .filter(|it| it.len() >= max.into());
+        let mut timers: Vec<_> = full.map(|it| it[0].0).collect();
+        timers.dedup();
+        timers
+    }
+
+    /// Returns whether a partition has cut a link.
+    pub(super) fn is_cut(&self, from: u8, to: u8) -> bool {
+        self.note_inbox(to);
+        self.cuts & link_bit(from, to) != 0
+    }
+
+    /// Returns whether a partition into groups lasts, but leaves both links between two nodes intact.
+    pub(super) fn spares(&self, one: u8, other: u8) -> bool {
+        self.cuts != 0 && !self.is_cut(one, other) && !self.is_cut(other, one)
+    }
+
+    /// Returns the sender and the receiver of each cut link.
+    pub(super) fn cut_links(&self) -> impl Iterator<Item = (u8, u8)> + use<M> {
+        let cuts = self.cuts;
+        let links = (0..64).map(|bit| (bit / 8, bit % 8));
+        links.filter(move |(from, to)| cuts & link_bit(*from, *to) != 0)
+    }
+
+    /// Cuts the links in the set `cut`, and repairs those in `healed`.
+    pub(super) const fn change_cuts(&mut self, cut: u64, healed: u64) {
+        self.cuts = (self.cuts | cut) & !healed;
+    }
+
+    fn owner_at(&self, index: usize) -> Option<Timer> {
+        self.owners.get(index).copied().flatten()
+    }
+
+    /// Restores the invariant of `owners`.
+    fn normalize(&mut self) {
+        if self.owners.iter().all(Option::is_none) {
+            self.owners.clear();
+        }
+    }
+
+    /// Returns the indices of the packets in flight to a node.
+    fn range(&self, node: u8) -> Range<usize> {
+        self.note_inbox(node);
+        let first = self.packets.partition_point(|packet| packet.to < node);
+        first..self.packets.partition_point(|packet| packet.to <= node)
     }
 
     fn note_inbox(&self, node: u8) {
@@ -119,20 +221,22 @@ impl<M> Network<M> {
 
     /// Returns the packets in flight to a node.
     pub(super) fn to(&self, node: u8) -> &[Packet<M>] {
-        self.note_inbox(node);
-        let first = self.packets.partition_point(|packet| packet.to < node);
-        let end = self.packets.partition_point(|packet| packet.to <= node);
-        &self.packets[first..end]
+        &self.packets[self.range(node)]
     }
 }
 
 impl<M: Clone> Network<M> {
     /// Returns a network with only the packets to this node.
     pub(super) fn inbox(&self, node: u8) -> Self {
-        Network {
-            packets: self.to(node).to_vec(),
+        let range = self.range(node);
+        let mut inbox = Network {
+            packets: self.packets[range.clone()].to_vec(),
+            owners: self.owners.get(range).unwrap_or_default().to_vec(),
+            cuts: self.cuts & links_to(node),
             watched: 0,
-        }
+        };
+        inbox.normalize();
+        inbox
     }
 
     /// Joins the nodes' inboxes into a network that records its reads for memoization.
@@ -140,34 +244,67 @@ impl<M: Clone> Network<M> {
     where
         M: 'a,
     {
-        let watched = inboxes.len() as u8;
-        let packets = inboxes.flat_map(|inbox| inbox.packets.iter().cloned());
-        Network {
-            packets: packets.collect(),
-            watched,
+        let mut network = Network {
+            watched: inboxes.len() as u8,
+            ..Network::default()
+        };
+        for inbox in inboxes {
+            network.packets.extend_from_slice(&inbox.packets);
+            let owners = (0..inbox.packets.len()).map(|index| inbox.owner_at(index));
+            network.owners.extend(owners);
+            network.cuts |= inbox.cuts;
         }
+        network.normalize();
+        network
     }
 }
 
 impl<M: Ord> Network<M> {
-    /// Returns the index at which to insert a packet, or `None` if inserting it would add nothing.
-    pub(super) fn place(
-        &self,
+    /// Adds a packet behind the equal ones or, in an ordered network, behind its stream.
+    pub(super) fn insert(
+        &mut self,
         order: Order,
         stream: impl Fn(&M) -> u64,
-        packet: &Packet<M>,
-    ) -> Option<usize> {
-        self.note_inbox(packet.to);
+        packet: Packet<M>,
+        owner: Option<Timer>,
+    ) {
         let place = |p: &Packet<M>| (p.to, p.from, stream(&p.message));
-        match order {
-            Order::Unordered => self.packets.binary_search(packet).err(),
-            Order::Fifo => Some(self.packets.partition_point(|p| place(p) <= place(packet))),
+        let index = match order {
+            Order::Unordered => self.packets.partition_point(|p| *p <= packet),
+            Order::Fifo => self.packets.partition_point(|p| place(p) <= place(&packet)),
+        };
+        if owner.is_some() || !self.owners.is_empty() {
+            self.owners.resize(self.packets.len(), None);
+            self.owners.insert(index, owner);
         }
+        self.packets.insert(index, packet);
     }
 
-    /// Inserts a packet at the index returned by [`Network::place`].
-    pub(super) fn insert(&mut self, place: usize, packet: Packet<M>) {
-        self.packets.insert(place, packet);
+    /// Returns the indices of the equal messages on a link, oldest first.
+    pub(super) fn copies(&self, to: u8, from: u8, message: &M) -> impl Iterator<Item = usize> {
+        self.range(to).filter(move |index| {
+            let packet = &self.packets[*index];
+            packet.from == from && packet.message == *message
+        })
+    }
+
+    /// Returns the timer to which the oldest of the equal messages on a link belongs.
+    pub(super) fn owner(&self, to: u8, from: u8, message: &M) -> Option<Timer> {
+        self.owner_at(self.copies(to, from, message).next()?)
+    }
+
+    /// Returns the packets to a node whose removal leaves different networks, each with its index among its
+    /// [copies](Network::copies).
+    pub(super) fn removable(&self, to: u8) -> impl Iterator<Item = (&Packet<M>, u8)> {
+        self.range(to).filter_map(move |index| {
+            let packet = &self.packets[index];
+            let copies = self.copies(to, packet.from, &packet.message);
+            let copy = copies.take_while(|earlier| *earlier < index).count();
+            let is_repeated = copy > 0
+                && self.packets[index - 1] == *packet
+                && self.owner_at(index - 1) == self.owner_at(index);
+            Some((packet, u8::try_from(copy).ok().filter(|_| !is_repeated)?))
+        })
     }
 
     /// Returns the index of a matching packet, if one is in flight and the order allows its delivery.
@@ -205,11 +342,19 @@ impl<M: Ord> Network<M> {
     /// Removes the packet at index `place`.
     pub(super) fn remove(&mut self, place: usize) {
         self.packets.remove(place);
+        if !self.owners.is_empty() {
+            self.owners.remove(place);
+            self.normalize();
+        }
     }
 
     /// Drops the packets to a node from the nodes in the bit mask `senders`.
     pub(super) fn silence(&mut self, to: u8, senders: u8) {
-        (self.packets).retain(|packet| packet.to != to || senders >> packet.from & 1 == 0);
+        for index in self.range(to).rev() {
+            if senders >> self.packets[index].from & 1 == 1 {
+                self.remove(index);
+            }
+        }
     }
 
     /// Returns the packets to a node that `order` allows to be delivered next.
@@ -224,7 +369,11 @@ impl<M: Ord> Network<M> {
         let packets = all.iter().enumerate();
         packets
             .filter(move |&(index, packet)| {
-                order == Order::Unordered || index == 0 || place(&all[index - 1]) != place(packet)
+                index == 0
+                    || match order {
+                        Order::Unordered => all[index - 1] != *packet,
+                        Order::Fifo => place(&all[index - 1]) != place(packet),
+                    }
             })
             .map(|(_, packet)| packet)
     }

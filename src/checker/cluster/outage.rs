@@ -10,9 +10,10 @@ use serde::Serialize;
 use super::Cluster;
 use super::actions::{Action, ActionOf};
 use super::change::{Change, CountsChange, NetworkChange};
+use super::interruption::Interruption;
 use super::protocol::{Effect, Protocol};
 use super::state::{Host, State, Writes};
-use super::transition::{Interruption, Step};
+use super::transition::Step;
 
 pub(super) const BACK_UP: &str = "back_up";
 pub(super) const DIE: &str = "die";
@@ -69,7 +70,7 @@ impl Outages {
 }
 
 impl HostOutages {
-    /// Packs the fields into one integer, without loss. The lowest bit is always clear.
+    /// Packs the fields into one integer, without loss. Bits 0 and 3 are always clear.
     pub(super) fn packed(self) -> u32 {
         let flags = u8::from(self.is_dead) << 1 | u8::from(self.has_failed) << 2;
         u32::from_le_bytes([flags, self.backups, self.restarts, self.cut_from])
@@ -205,10 +206,9 @@ impl<P: Protocol> Cluster<P> {
     pub(super) fn backups_during(host: &Host<P>, step: &Step<P>) -> Vec<Interruption> {
         let effects = (1..).zip(&step.effects);
         let writes = effects.filter(|(_, effect)| matches!(effect, Effect::Write(_)));
-        let points = writes.map(|(effects, _)| Interruption {
-            effects,
-            kept: Writes::of(host, &step.effects[..effects]).unsynced(),
-            point: BACK_UP,
+        let points = writes.map(|(effects, _)| {
+            let kept = Writes::of(host, &step.effects[..effects]).unsynced();
+            Interruption::new(effects, kept, BACK_UP)
         });
         let mut points: Vec<_> = points.collect();
         points.pop();
@@ -246,6 +246,7 @@ impl<P: Protocol> Cluster<P> {
         };
         Some(Change {
             host: Some((node.into(), after.with_outages(outages))),
+            crashed: None,
             traffic: NetworkChange {
                 silenced: (silenced != 0).then_some((node, silenced)),
                 ..NetworkChange::default()

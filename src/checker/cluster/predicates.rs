@@ -43,12 +43,21 @@ impl<P: Protocol> Cluster<P> {
 
     /// Returns whether every client has finished all its calls, unless its node is dead.
     pub fn clients_done(&self, state: &State<P>) -> bool {
+        if !self.has_calls_left(state) {
+            return !self.some_client_waits(state);
+        }
         let at = state.clients();
         let mut clients = self.bounds.clients.iter().zip(at);
         clients.all(|(program, client)| {
             (!client.waiting && usize::from(client.made) == program.calls.len())
                 || self.is_dead(state, program.node)
         })
+    }
+
+    /// Returns whether the clients have made fewer calls than [`Protocol::max_calls`].
+    pub(super) fn has_calls_left(&self, state: &State<P>) -> bool {
+        let made = || state.clients().iter().map(|it| usize::from(it.made));
+        (self.protocol.max_calls()).is_none_or(|max| made().sum::<usize>() < max)
     }
 
     /// Returns the disk image of each live node: its machine's image, or its durable disk while it is stopped.

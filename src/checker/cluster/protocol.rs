@@ -242,9 +242,41 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     }
 
     /// Returns whether `message` is dropped if an equal one is in flight on its link, even under
-    /// [`Order::Fifo`](super::Order::Fifo). That keeps the state space of retransmissions finite.
+    /// [`Order::Fifo`](super::Order::Fifo). That keeps the state space of retransmissions finite. On the real network it
+    /// applies only if [timers never wait](super::Cluster::with_timer_messages).
     fn coalesces(&self, _message: &Self::Message) -> bool {
         false
+    }
+
+    /// Returns the test of whether a step retransmits, given its cause, resulting machine and effects. The simplified
+    /// unordered network then merges only the messages of such steps. With `None`, it merges all equal messages.
+    #[doc(hidden)]
+    fn retransmissions(&self) -> Option<Retransmits<Self>> {
+        None
+    }
+
+    /// Returns whether [`Protocol::is_busy`] can return `true`.
+    #[doc(hidden)]
+    fn has_unfinished_steps(&self) -> bool {
+        false
+    }
+
+    /// Returns whether a machine is within a step, which one of its ticks continues. Nothing else happens meanwhile.
+    #[doc(hidden)]
+    fn is_busy(&self, _machine: &Self::Machine) -> bool {
+        false
+    }
+
+    /// Returns the maximum number of calls of all clients together, if that is less than their programs have.
+    #[doc(hidden)]
+    fn max_calls(&self) -> Option<usize> {
+        None
+    }
+
+    /// Returns the names of the ticks that are timers.
+    #[doc(hidden)]
+    fn timer_names(&self) -> Vec<&'static str> {
+        self.tick_names()
     }
 
     /// Returns whether the sender's timers wait for `message` under
@@ -474,6 +506,8 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         self.tick_name(tick).to_owned()
     }
 }
+
+type Retransmits<P> = fn(&Cause<P>, &<P as Protocol>::Machine, &[Effect<P>]) -> bool;
 
 /// Returns the default readable form of a node's memory or history. Omits the fields `disk`, `settings`,
 /// `strategies`, `how`, `overlay`, `profile` and `layout`, which repeat the disk or never change.

@@ -32,7 +32,7 @@ impl View {
     pub(super) const CLIENTS: View = View(5);
     /// The view of the crash points that were hit.
     pub(super) const STRUCK: View = View(6);
-    /// The view of which nodes have sent messages that are in flight.
+    /// The view of which nodes have sent messages that are in flight, and which timers wait for them.
     pub(super) const SENDERS: View = View(7);
     /// The view of the first pair of nodes that has a message to deliver.
     pub(super) const NEXT_PAIR: View = View(8);
@@ -54,7 +54,7 @@ impl View {
         View(10 + 2 * N + node as u8)
     }
 
-    /// Returns the view of whether a node is running, and of its outages.
+    /// Returns the view of whether a node is running or within a step, and of its outages.
     pub(super) const fn runs(node: usize) -> View {
         View(10 + 3 * N + node as u8)
     }

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 
 use super::Cluster;
 use super::bounds::{ClusterBounds, Faults};
-use super::protocol::{Effect, Event, Protocol, Seen};
+use super::protocol::{Cause, Effect, Event, Protocol, Seen};
 
 /// A node that handles client calls, messages from other nodes, and one timer.
 ///
@@ -145,6 +145,18 @@ impl<R: Replica> Protocol for Replicas<R> {
 
     fn ticks(&self, replica: &R) -> Vec<()> {
         Vec::from_iter((R::TIMER.is_some() && replica.awaits_timer()).then_some(()))
+    }
+
+    fn retransmissions(&self) -> Option<fn(&Cause<Self>, &R, &[Effect<Self>]) -> bool> {
+        Some(|cause, replica, effects| {
+            let is_unchanged = !matches!(effects.first(), Some(Effect::Write(_)));
+            match cause {
+                // A timer that does not stay set sends something new, such as a batch.
+                Cause::Event(Event::Tick(())) => replica.awaits_timer(),
+                Cause::Event(Event::Deliver { .. }) => is_unchanged && R::TIMER.is_some(),
+                _ => false,
+            }
+        })
     }
 
     fn observe(&self, (): &mut (), _: &Seen<'_, Self>) {}

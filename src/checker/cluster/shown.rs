@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::Cluster;
 use super::actions::{Action, ActionOf, letter, link_text};
+use super::link_fault::link_fault;
 use super::network::Packet;
 use super::outage::Outage;
 use super::protocol::{Cause, Protocol};
@@ -76,7 +77,7 @@ impl<P: Protocol> Cluster<P> {
             });
         let others = [
             (readable::IN_FLIGHT, packets.collect()),
-            ("isolated", letters(state.isolated).into()),
+            ("isolated", isolated(state).into()),
             ("unanswered", open.collect()),
             ("history", history),
         ];
@@ -197,11 +198,19 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::Tick { node, .. }
             | ActionOf::Heal { node } => at(MarkKind::Local, node),
             ActionOf::Close { node } => at(MarkKind::Stop, node),
+            ActionOf::LoseData { node }
+                if states[states.len() - 1].hosts[usize::from(*node)].runs() =>
+            {
+                at(MarkKind::Crash, node)
+            }
             ActionOf::FailQuery { node, .. }
             | ActionOf::FailPublish { node, .. }
             | ActionOf::Partition { node }
             | ActionOf::LoseData { node } => at(MarkKind::Fault, node),
             ActionOf::Crash { node, .. } => at(MarkKind::Crash, node),
+            ActionOf::CrashDuring { action: inner, .. } if link_fault(action).is_some() => {
+                return self.mark(states, inner, marks);
+            }
             ActionOf::CrashDuring { action: step, .. } => {
                 let kind = match self.outage(action) {
                     None => MarkKind::Crash,
@@ -218,6 +227,18 @@ impl<P: Protocol> Cluster<P> {
             }
         };
         marks.push(mark);
+    }
+}
+
+/// Returns the names of the isolated nodes or, on the real network, the cut links.
+fn isolated<P: Protocol>(state: &State<P>) -> Vec<String> {
+    let cuts = state.network.cut_links();
+    let cuts = cuts.map(|(from, to)| format!("{} -/-> {}", letter(from), letter(to)));
+    let cuts: Vec<_> = cuts.collect();
+    if cuts.is_empty() {
+        letters(state.isolated)
+    } else {
+        cuts
     }
 }
 
@@ -257,7 +278,7 @@ impl<P: Protocol> Debug for State<P> {
         let packets = packets.map(|Packet { to, from, message }| {
             Plain(link_text(&format!("{message:?}"), *from, *to))
         });
-        let isolated = letters(self.isolated).into_iter().map(Plain);
+        let isolated = isolated(self).into_iter().map(Plain);
         parts.entry(&format_args!("in flight"), &packets.collect::<Vec<_>>());
         parts.entry(&format_args!("isolated"), &isolated.collect::<Vec<_>>());
         parts.entry(&format_args!("history"), &self.ghost);

@@ -9,7 +9,8 @@ use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
 
 use super::bounds::Faults;
-use super::network::Network;
+use super::link_fault::SPLIT;
+use super::network::{Network, Timer};
 use super::outage::HostOutages;
 use super::protocol::{Effect, Protocol};
 use super::reads::{View, note};
@@ -29,7 +30,8 @@ pub struct State<P: Protocol> {
     pub clients: Vec<Client>,
     /// The remaining fault budgets.
     pub left: Faults,
-    /// The bit mask of the isolated nodes.
+    /// The bit mask of the isolated nodes. On the real network, all bits are set while a partition lasts, and
+    /// [`State::connected`] tells which nodes it separates.
     pub isolated: u8,
     /// The bit mask of the crash points at which a node with pending work crashed, in the order of
     /// [`Protocol::crash_points`]. The highest bit is a crash between steps. Starting a node clears the mask, which
@@ -72,6 +74,8 @@ pub struct Host<P: Protocol> {
     /// The backup of the disk, which a data loss restores.
     backup: Option<Arc<P::Disk>>,
     outages: HostOutages,
+    /// The timer to which the messages of an unfinished step belong.
+    owner: Option<Timer>,
     /// The node's number plus 1 if this host records its reads for memoization, otherwise 0.
     watched: u8,
 }
@@ -135,6 +139,7 @@ impl<P: Protocol> Clone for Host<P> {
             stored: self.stored.clone(),
             backup: self.backup.clone(),
             outages: self.outages,
+            owner: self.owner,
             watched: self.watched,
         }
     }
@@ -146,6 +151,7 @@ impl<P: Protocol> PartialEq for Host<P> {
             && self.stored == other.stored
             && self.backup == other.backup
             && self.outages == other.outages
+            && self.owner == other.owner
     }
 }
 
@@ -161,6 +167,9 @@ impl<P: Protocol> Hash for Host<P> {
         }
         if self.outages != HostOutages::default() {
             self.outages.hash(hasher);
+        }
+        if let Some(owner) = &self.owner {
+            owner.hash(hasher);
         }
     }
 }
@@ -272,7 +281,9 @@ impl<P: Protocol> State<P> {
     /// Returns whether no partition separates two nodes. A node always reaches itself.
     #[must_use]
     pub fn connected(&self, a: usize, b: usize) -> bool {
-        a == b || self.isolated() & (1 << a | 1 << b) == 0
+        a == b
+            || self.isolated() & (1 << a | 1 << b) == 0
+            || self.isolated == SPLIT && self.network.spares(a as u8, b as u8)
     }
 }
 
@@ -298,6 +309,7 @@ impl<P: Protocol> Host<P> {
             stored: Some(Stored::at_rest(protocol.blank(node))),
             backup: None,
             outages: HostOutages::default(),
+            owner: None,
             watched: 0,
         }
     }
@@ -309,6 +321,7 @@ impl<P: Protocol> Host<P> {
             stored,
             backup: self.backup.clone(),
             outages: self.outages,
+            owner: None,
             watched: 0,
         }
     }
@@ -342,6 +355,21 @@ impl<P: Protocol> Host<P> {
 
     pub(super) fn with_outages(self, outages: HostOutages) -> Self {
         Self { outages, ..self }
+    }
+
+    /// Returns whether the node is within a step; see [`Protocol::is_busy`].
+    pub(super) fn is_busy(&self, protocol: &P) -> bool {
+        self.note(View::runs);
+        (self.running.machine.as_ref()).is_some_and(|machine| protocol.is_busy(machine))
+    }
+
+    pub(super) fn owner(&self) -> Option<Timer> {
+        self.note(View::host);
+        self.owner
+    }
+
+    pub(super) fn with_owner(self, owner: Option<Timer>) -> Self {
+        Self { owner, ..self }
     }
 
     pub(super) fn backup(&self) -> Option<&P::Disk> {

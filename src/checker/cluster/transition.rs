@@ -1,12 +1,15 @@
 //! The transition function of a cluster.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use super::Cluster;
-use super::actions::{Action, ActionOf, cost};
-use super::bounds::{Links, Publications};
+use super::actions::{Action, ActionOf, cost, step_within};
+use super::bounds::{Links, Order, Publications};
 use super::change::{Change, CountsChange, CrashUpdate, NetworkChange};
-use super::network::{Network, Packet};
+use super::interruption::{Interruption, LOSE_DATA};
+use super::link_fault::{SPLIT, link_fault};
+use super::network::{Network, Packet, Timer};
 use super::outage::{BACK_UP, Outage};
 use super::protocol::{Cause, Effect, Event, Protocol, Seen, token};
 use super::state::{Client, Host, State, StepEnd, Writes};
@@ -20,6 +23,8 @@ pub(super) struct Step<P: Protocol> {
     machine: P::Machine,
     /// The effects to execute, in order.
     pub(super) effects: Vec<Effect<P>>,
+    /// The timer to which the step's messages belong.
+    owner: Option<Timer>,
 }
 
 /// The set of calls, timeouts and deliveries that are allowed: those within the bounds, or any.
@@ -31,17 +36,6 @@ pub(super) enum Workload {
     Any,
 }
 
-/// The point at which a crash interrupts a step.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Interruption {
-    /// The number of effects that are executed before the crash.
-    pub(super) effects: usize,
-    /// The number of unsynced writes that survive, oldest first.
-    pub(super) kept: usize,
-    /// Name of the crash point.
-    pub(super) point: &'static str,
-}
-
 /// The details of a transition that the history variables observe.
 pub(super) struct Observation<'a, P: Protocol> {
     pub(super) cause: &'a Cause<P>,
@@ -50,6 +44,8 @@ pub(super) struct Observation<'a, P: Protocol> {
     pub(super) effects: &'a [Effect<P>],
     /// The tokens of the abandoned calls.
     pub(super) abandoned: &'a [u32],
+    /// The crashed node before its disk was erased, if the transition does both. They are observed in turn.
+    pub(super) before_data_loss: Option<&'a Arc<Host<P>>>,
 }
 
 impl<P: Protocol> Cluster<P> {
@@ -89,14 +85,18 @@ impl<P: Protocol> Cluster<P> {
         action: &Action<P>,
         workload: Workload,
     ) -> Option<State<P>> {
+        if let Some(busy) = self.busy_node(last) {
+            matches!(step_within(action), ActionOf::Tick { node, .. } if *node == busy)
+                .then_some(())?;
+        }
         if let Some(outage) = self.outage(action) {
             return self.execute_outage(last, action, &outage, workload);
         }
+        if self.actor(action).is_none() {
+            self.may_befall(last, action).then_some(())?;
+            return self.apply(last, self.outside(action), None, &[]);
+        }
         match action {
-            ActionOf::Lose { .. } | ActionOf::Partition { .. } | ActionOf::Heal { .. } => {
-                self.may_befall(last, action).then_some(())?;
-                self.apply(last, self.outside(action), None, &[])
-            }
             ActionOf::LoseData { node } | ActionOf::Crash { node, .. } => {
                 let host = last.hosts.get(usize::from(*node))?;
                 let change = self.at_rest(host, action)?;
@@ -110,18 +110,11 @@ impl<P: Protocol> Cluster<P> {
             } => {
                 let step = self.step_in(last, action, workload)?;
                 let host = &last.hosts[step.node];
-                let (effects, kept) = (usize::from(*effects), usize::from(*kept));
-                let done = step.effects.get(..effects)?;
-                let writes = Writes::of(host, done);
-                let name = writes.point(&self.protocol, kept.min(writes.unsynced()));
-                (kept <= writes.unsynced() && name == *point).then_some(())?;
-                let interruption = Interruption {
-                    effects,
-                    kept,
-                    point: name,
-                };
+                let place = (usize::from(*effects), usize::from(*kept));
+                let interruption = self.decode_interruption(host, &step, place, point)?;
                 let change = self.cut_short(host, action, &step, &interruption);
-                self.apply(last, change, Some(&step.cause), done)
+                let executed = self.executed(&step, &interruption);
+                self.apply(last, change, Some(&step.cause), &executed)
             }
             _ => {
                 let step = self.step_in(last, action, workload)?;
@@ -167,6 +160,9 @@ impl<P: Protocol> Cluster<P> {
 
     /// Returns whether a network fault or a heal is enabled, ignoring its budget.
     fn may_befall(&self, state: &State<P>, action: &Action<P>) -> bool {
+        if self.is_real() {
+            return self.is_link_action_enabled(state, action);
+        }
         match action {
             ActionOf::Lose { to, from, message } => {
                 let order = self.bounds.order;
@@ -190,6 +186,7 @@ impl<P: Protocol> Cluster<P> {
     pub(super) fn outside(&self, action: &Action<P>) -> Change<P> {
         let mut change = Change {
             host: None,
+            crashed: None,
             traffic: NetworkChange::default(),
             tally: CountsChange {
                 cost: cost(action),
@@ -201,8 +198,15 @@ impl<P: Protocol> Cluster<P> {
                 change.traffic.taken = Some(packet(*to, *from, message));
             }
             ActionOf::Partition { node } => change.tally.isolates = 1 << node,
+            ActionOf::Heal { .. } if self.is_real() => {
+                change.traffic.heals = u64::MAX;
+                change.tally.heals = SPLIT;
+            }
             ActionOf::Heal { node } => change.tally.heals = 1 << node,
             _ => {}
+        }
+        if let Some(fault) = link_fault(action) {
+            self.apply_link_fault(&fault, &mut change);
         }
         change
     }
@@ -213,13 +217,14 @@ impl<P: Protocol> Cluster<P> {
             return self.outage_change(host, &outage);
         }
         let (node, after, strikes) = match (action, &host.machine) {
-            (ActionOf::LoseData { node }, None) => {
-                let mut wiped = host.wiped(&self.protocol, usize::from(*node));
-                // A restored backup is spent. Otherwise it would keep equal later states apart.
-                if self.outages.backups > 0 {
-                    wiped = wiped.with_backup(None);
-                }
-                (*node, wiped, CrashUpdate::Kept)
+            (ActionOf::LoseData { node }, None) => (
+                *node,
+                self.wiped(host, usize::from(*node)),
+                CrashUpdate::Kept,
+            ),
+            (&ActionOf::LoseData { node }, Some(_)) if self.is_real() => {
+                let crash = self.at_rest(host, &ActionOf::Crash { node, kept: 0 })?;
+                return Some(self.erasing(crash));
             }
             (ActionOf::Crash { node, kept }, Some(machine)) => {
                 let kept = usize::from(*kept);
@@ -235,6 +240,7 @@ impl<P: Protocol> Cluster<P> {
         };
         Some(Change {
             host: Some((usize::from(node), after)),
+            crashed: None,
             traffic: NetworkChange::default(),
             tally: CountsChange {
                 cost: cost(action),
@@ -243,6 +249,27 @@ impl<P: Protocol> Cluster<P> {
                 ..CountsChange::default()
             },
         })
+    }
+
+    fn wiped(&self, host: &Host<P>, node: usize) -> Host<P> {
+        let wiped = host.wiped(&self.protocol, node);
+        // A restored backup is spent. Otherwise it would keep equal later states apart.
+        if self.outages.backups > 0 {
+            return wiped.with_backup(None);
+        }
+        wiped
+    }
+
+    /// Turns the change of a crash into that of a data loss.
+    fn erasing(&self, mut crash: Change<P>) -> Change<P> {
+        if let Some((node, crashed)) = crash.host.take() {
+            crash.host = Some((node, self.wiped(&crashed, node)));
+            crash.crashed = Some(Arc::new(crashed));
+        }
+        crash.tally.cost.crashes -= 1;
+        crash.tally.cost.data_losses += 1;
+        crash.tally.strikes = CrashUpdate::During(0);
+        crash
     }
 
     /// Returns whether a node has an unsynced write, a query or a publication pending. Client calls do not count.
@@ -278,8 +305,8 @@ impl<P: Protocol> Cluster<P> {
         step: &Step<P>,
         interruption: &Interruption,
     ) -> Change<P> {
-        let effects = &step.effects[..interruption.effects];
         if self.is_backup(interruption) {
+            let effects = &step.effects[..interruption.effects];
             let mut change = self.whole(host, action, step);
             change.host = change.host.map(|(node, after)| {
                 let mut outages = after.outages();
@@ -291,46 +318,17 @@ impl<P: Protocol> Cluster<P> {
         }
         let strikes = CrashUpdate::During(self.struck_bit(interruption.point));
         let end = StepEnd::Crashed(interruption.kept);
-        let mut change = self.conclude(host, action, step, effects, end, strikes);
+        let effects = self.executed(step, interruption);
+        let mut change = self.conclude(host, action, step, &effects, end, strikes);
         change.tally.cost.crashes += 1;
+        if self.is_real() && interruption.point == LOSE_DATA {
+            return self.erasing(change);
+        }
         change
     }
 
     pub(super) fn is_backup(&self, interruption: &Interruption) -> bool {
         self.outages.backups > 0 && interruption.point == BACK_UP
-    }
-
-    /// Returns the points at which a crash may interrupt a step.
-    ///
-    /// There is a point after each write, with all writes so far on the disk, and a point before a sync, with earlier
-    /// messages sent but the unsynced writes lost. Any other point does no more harm than a crash before or after the
-    /// step.
-    pub(super) fn interruptions(&self, host: &Host<P>, step: &Step<P>) -> Vec<Interruption> {
-        let mut interruptions = Vec::new();
-        let mut sent = false;
-        for (done, effect) in step.effects.iter().enumerate() {
-            let (effects, kept) = match effect {
-                Effect::Write(_) => {
-                    let writes = Writes::of(host, &step.effects[..=done]);
-                    (done + 1, writes.unsynced()..writes.unsynced() + 1)
-                }
-                Effect::Sync if sent => {
-                    (done, 0..Writes::of(host, &step.effects[..done]).unsynced())
-                }
-                Effect::Sync => continue,
-                Effect::Send { .. } | Effect::Broadcast(_) | Effect::Reply { .. } => {
-                    sent = true;
-                    continue;
-                }
-            };
-            let writes = Writes::of(host, &step.effects[..effects]);
-            interruptions.extend(kept.map(|kept| Interruption {
-                effects,
-                kept,
-                point: writes.point(&self.protocol, kept),
-            }));
-        }
-        interruptions
     }
 
     fn conclude(
@@ -343,7 +341,16 @@ impl<P: Protocol> Cluster<P> {
         strikes: CrashUpdate,
     ) -> Change<P> {
         let node = step.node as u8;
-        let mut traffic = NetworkChange::default();
+        let mut traffic = NetworkChange {
+            owner: step.owner,
+            merges: !self.is_real()
+                && self.bounds.order == Order::Unordered
+                && self
+                    .protocol
+                    .retransmissions()
+                    .is_none_or(|test| test(&step.cause, &step.machine, &step.effects)),
+            ..NetworkChange::default()
+        };
         let mut tally = CountsChange {
             cost: cost(action),
             stopped: (end != StepEnd::Runs).then_some(node),
@@ -390,9 +397,10 @@ impl<P: Protocol> Cluster<P> {
             }
         }
         outages.has_failed = end == StepEnd::Closed && self.protocol.has_failed(&step.machine);
-        let after = after.with_outages(outages);
+        let owner = step.owner.filter(|_| after.is_busy(&self.protocol));
         Change {
-            host: Some((step.node, after)),
+            host: Some((step.node, after.with_outages(outages).with_owner(owner))),
+            crashed: None,
             traffic,
             tally,
         }
@@ -432,10 +440,11 @@ impl<P: Protocol> Cluster<P> {
                 crashed,
                 effects,
                 abandoned: &abandoned,
+                before_data_loss: change.crashed.as_ref(),
             };
             let before = &last.hosts[node];
             let mut ghost = self.remember(&state.ghost, node, before, &state.hosts, &told);
-            if self.protocol.surveys(cause, crashed, effects) {
+            if self.surveys(&told) {
                 self.protocol.survey(&mut ghost, &state.hosts);
             }
             if ghost != *state.ghost {
@@ -452,15 +461,40 @@ impl<P: Protocol> Cluster<P> {
         traffic: &NetworkChange<P::Message>,
         network: &mut Arc<Network<P::Message>>,
     ) {
-        let is_dropped = |it: &Packet<P::Message>| self.drops(last, it.from, it.to);
-        let coalesces = |message: &P::Message| self.protocol.coalesces(message);
-        traffic.apply(
-            network,
-            self.bounds.order,
-            self.stream(),
-            is_dropped,
-            coalesces,
-        );
+        if let Some((to, senders)) = traffic.silenced {
+            Arc::make_mut(network).silence(to, senders);
+        }
+        if traffic.cuts | traffic.heals != 0 {
+            Arc::make_mut(network).change_cuts(traffic.cuts, traffic.heals);
+        }
+        if let Some(Packet { to, from, message }) = &traffic.taken {
+            let place = network.copies(*to, *from, message).nth(traffic.copy.into());
+            place
+                .into_iter()
+                .for_each(|it| Arc::make_mut(network).remove(it));
+        }
+        let is_absorbed = |network: &Network<P::Message>, packet: &Packet<P::Message>| {
+            let coalesces =
+                self.environment.timer_messages == 0 && self.protocol.coalesces(&packet.message);
+            (traffic.merges || coalesces) && network.to(packet.to).contains(packet)
+        };
+        // Merging only some messages of a step would leave a gap in a real FIFO link.
+        let mut unmerged = 0_u8;
+        if self.is_real() && self.bounds.order == Order::Fifo {
+            let new = traffic.sent.iter().filter(|it| !is_absorbed(network, it));
+            unmerged = new.fold(0, |receivers, packet| receivers | 1 << packet.to);
+        }
+        for packet in &traffic.sent {
+            if self.drops(last, packet.from, packet.to) {
+                continue;
+            }
+            if unmerged >> packet.to & 1 == 1 || !is_absorbed(network, packet) {
+                let order = self.bounds.order;
+                Arc::make_mut(network).insert(order, self.stream(), packet.clone(), traffic.owner);
+            } else if !self.has_merged.load(Ordering::Relaxed) {
+                self.has_merged.store(true, Ordering::Relaxed);
+            }
+        }
     }
 
     /// Returns the history variables after `node` changed from `before` to its state in `hosts`.
@@ -472,6 +506,27 @@ impl<P: Protocol> Cluster<P> {
         hosts: &[Arc<Host<P>>],
         told: &Observation<'_, P>,
     ) -> P::Ghost {
+        if let Some(crashed) = told.before_data_loss {
+            let crash = Observation {
+                cause: match told.cause {
+                    Cause::DataLoss => &Cause::Crash,
+                    cause => cause,
+                },
+                before_data_loss: None,
+                ..*told
+            };
+            let loss = Observation {
+                cause: &Cause::DataLoss,
+                crashed: false,
+                effects: &[],
+                abandoned: &[],
+                before_data_loss: None,
+            };
+            let mut between = hosts.to_vec();
+            between[node] = Arc::clone(crashed);
+            let ghost = self.remember(ghost, node, before, &between, &crash);
+            return self.remember(&ghost, node, crashed, hosts, &loss);
+        }
         let after = &hosts[node];
         let mut ghost = ghost.clone();
         let seen = Seen {
@@ -489,6 +544,15 @@ impl<P: Protocol> Cluster<P> {
         };
         self.protocol.observe(&mut ghost, &seen);
         ghost
+    }
+
+    /// Returns whether [`Protocol::survey`] follows a transition.
+    pub(super) fn surveys(&self, told: &Observation<'_, P>) -> bool {
+        self.protocol
+            .surveys(told.cause, told.crashed, told.effects)
+            || told.before_data_loss.is_some()
+                && (self.protocol.surveys(&Cause::Crash, true, &[])
+                    || self.protocol.surveys(&Cause::DataLoss, false, &[]))
     }
 
     /// Returns the node's step for `action`, or `None` if the action is not enabled or is not a node's step.
@@ -515,6 +579,7 @@ impl<P: Protocol> Cluster<P> {
             cause,
             machine,
             effects,
+            owner: self.owner(state, action),
         })
     }
 
@@ -524,16 +589,20 @@ impl<P: Protocol> Cluster<P> {
             return None;
         }
         let takes = (0..state.hosts.len() as u8).map(|to| self.takes(state, to));
-        first_pair(takes, |to, from| state.connected(to, from))
+        first_pair(takes, |to, from| {
+            self.is_real() || state.connected(to, from)
+        })
     }
 
-    /// Returns the bit mask of the senders from which `to` can receive a message now, ignoring partitions.
+    /// Returns the bit mask of the senders from which `to` can receive a message now, ignoring isolation.
     pub(super) fn takes(&self, state: &State<P>, to: u8) -> u8 {
         let Some(machine) = state.machine(usize::from(to)) else {
             return 0;
         };
         let packets = state.network.to(to).iter();
-        let ready = packets.filter(|packet| self.protocol.ready(machine, &packet.message));
+        let ready = packets.filter(|packet| {
+            self.protocol.ready(machine, &packet.message) && !state.network.is_cut(packet.from, to)
+        });
         ready.fold(0, |senders, packet| senders | 1 << packet.from)
     }
 
@@ -550,11 +619,17 @@ impl<P: Protocol> Cluster<P> {
             Links::Concurrent => true,
             Links::InTurn => next == Some(pair(to, from)),
         };
-        let (to, from) = (usize::from(to), usize::from(from));
+        let is_connected = || {
+            if self.is_real() {
+                !state.network.is_cut(from, to)
+            } else {
+                state.connected(to.into(), from.into())
+            }
+        };
         is_on
-            && state.connected(to, from)
+            && is_connected()
             && state
-                .machine(to)
+                .machine(to.into())
                 .is_some_and(|machine| self.protocol.ready(machine, message))
     }
 
@@ -599,7 +674,8 @@ impl<P: Protocol> Cluster<P> {
                 let program = self.bounds.clients.get(usize::from(*client));
                 let next = program.and_then(|program| program.calls.get(usize::from(at.made)));
                 !at.waiting
-                    && (workload == Workload::Any || next == Some(call))
+                    && (workload == Workload::Any
+                        || next == Some(call) && self.has_calls_left(state))
                     && state
                         .machine(self.node_of(*client))
                         .is_some_and(|machine| self.protocol.may_call(machine, call))

@@ -11,7 +11,7 @@ use stateright::Model;
 use super::declared::SERIALIZABLE;
 use super::logged::{Candidates, Request};
 use super::mark::mark_of;
-use super::{Bound, Bounds, Claim, Deepening, Lane, Mark, Restore, Tabling, Wanted};
+use super::{Bound, Bounds, Claim, Deepening, Lane, Mark, Predicate, Restore, Tabling, Wanted};
 use crate::digest::to_json;
 use crate::readable;
 use crate::search::identifier::Identifier;
@@ -244,6 +244,12 @@ pub trait Checkable:
     /// warns if it takes none of them.
     #[doc(hidden)]
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        Vec::new()
+    }
+
+    /// Returns the model's own conditions for [`Check::warn_unless`](crate::Check::warn_unless), with their warnings.
+    #[doc(hidden)]
+    fn premises(&self) -> Vec<(String, Predicate<Self>)> {
         Vec::new()
     }
 

@@ -8,7 +8,7 @@ use stateright::Model;
 
 use super::erased::AnyValue;
 use super::logged::{self, Candidates, Request};
-use super::{Action, Bound, Bounds, Checkable, Claim, Condition, Deepening, Lane, Mark};
+use super::{Action, Bound, Bounds, Checkable, Claim, Condition, Deepening, Lane, Mark, Predicate};
 use crate::digest::{digest, to_json};
 use crate::search::fairness::Instance;
 use crate::search::identifier::Identifier;
@@ -39,12 +39,14 @@ type Classifier<'a, A> = Box<dyn Fn(&A) -> (u16, Option<Instance>) + 'a>;
 #[doc(hidden)]
 pub struct Tabling<'a>(pub(crate) Box<dyn Learner + 'a>, pub(crate) Machine);
 
+type Premises<M> = fn(&M) -> Vec<(String, Predicate<M>)>;
 type Step<M, S = <M as Model>::State> = fn(&M, &S, <M as Model>::Action) -> Option<S>;
 
 /// Function pointers to the [`Checkable`] methods that the search loop calls or that mention the model's type, for code
 /// that knows only `M: Model`.
 pub(super) struct Hooks<M: Model> {
     pub(super) claims: fn(&M) -> Vec<Claim<M>>,
+    pub(super) premises: Premises<M>,
     pub(super) is_for_good: fn(&M, usize) -> bool,
     pub(super) kind_of: fn(&M, &M::Action) -> &'static str,
     pub(super) instance_of: fn(&M, &M::Action, &Identifier) -> u64,
@@ -63,6 +65,7 @@ impl<M: Checkable> Hooks<M> {
     pub(super) fn new() -> Self {
         Hooks {
             claims: M::claims,
+            premises: M::premises,
             is_for_good: M::is_for_good,
             kind_of: M::kind_of,
             instance_of: M::exact_instance_of,

@@ -234,6 +234,10 @@ impl<M: Model + 'static> Definition<M> {
                 conditions.push(premise.condition.clone());
             }
         }
+        for (warning, predicate) in self.hooks.iter().flat_map(|hooks| (hooks.premises)(model)) {
+            schema.add_premise(None, &warning);
+            conditions.push(Condition::Own(predicate));
+        }
         schema.restrictions.clone_from(&self.restrictions);
         schema.limit_predicates(conditions.len());
         conditions

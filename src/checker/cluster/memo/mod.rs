@@ -6,6 +6,7 @@
 
 mod parts;
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -16,7 +17,9 @@ use super::Cluster;
 use super::actions::{Action, ActionOf};
 use super::bounds::Links;
 use super::change::{Change, CountsChange, NetworkChange};
-use super::protocol::Protocol;
+use super::interruption::Interruption;
+use super::network::Timer;
+use super::protocol::{Cause, Protocol};
 use super::reads::{View, add_view, note, reads_of};
 use super::state::Host;
 use super::transition::{Observation, Step, first_pair};
@@ -40,9 +43,9 @@ pub(super) struct Memoized<'a, P: Protocol> {
     loaded: LoadedState<P>,
     asks: HashMap<Question, Rc<ComputationOf<P>>>,
     questions: HashMap<Rc<ComputationOf<P>>, Question, FixedState>,
-    /// The ids of the memoized transitions (moves), keyed by action, node state and number of calls made. A node's step
-    /// depends on nothing else, unless it receives a query's answer.
-    moves: HashMap<(Action<P>, u32, u8), u32, FixedState>,
+    /// The ids of the memoized transitions (moves), keyed by action, node state, number of calls made and owning
+    /// timer. A node's step depends on nothing else, unless it receives a query's answer.
+    moves: HashMap<MoveKey<P>, u32, FixedState>,
     events: Vec<Option<Rc<Event<P>>>>,
     survey: Question,
 }
@@ -82,6 +85,8 @@ enum Computation<A, Q, M> {
     Holds(u64),
 }
 
+type MoveKey<P> = (Action<P>, u32, u8, Option<Timer>);
+
 type ComputationOf<P> = Computation<Action<P>, <P as Protocol>::Query, <P as Protocol>::Message>;
 
 /// A transition of one node, kept to compute the history variables and the crashes during the step.
@@ -92,9 +97,34 @@ struct Event<P: Protocol> {
     after: Arc<Host<P>>,
     /// The node's step, or `None` if the node took none.
     step: Option<Rc<Step<P>>>,
-    /// The number of the step's effects that were executed.
-    effects: usize,
+    interruption: Option<Interruption>,
+    /// The node between its crash and the loss of its disk, if the transition does both.
+    crashed: Option<Arc<Host<P>>>,
     tally: CountsChange,
+}
+
+impl<P: Protocol> Event<P> {
+    /// Passes the transition to `read` as the history variables observe it, if they do.
+    fn observed<R>(
+        &self,
+        cluster: &Cluster<P>,
+        abandoned: &[u32],
+        read: impl FnOnce(&Observation<'_, P>) -> R,
+    ) -> Option<R> {
+        let at_rest = cluster.at_rest_cause(&self.action);
+        let (cause, effects): (&Cause<P>, _) = match (&self.step, &self.interruption) {
+            (Some(step), Some(point)) => (&step.cause, cluster.executed(step, point)),
+            (Some(step), None) => (&step.cause, Cow::from(&step.effects)),
+            (None, _) => (at_rest.as_ref()?, Cow::default()),
+        };
+        Some(read(&Observation {
+            cause,
+            crashed: self.tally.strikes.is_crash(),
+            effects: &effects,
+            abandoned,
+            before_data_loss: self.crashed.as_ref(),
+        }))
+    }
 }
 
 impl<'a, P: Protocol> Memoized<'a, P> {
@@ -111,7 +141,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             open: 0,
             footprints: vec![0; wanted.conditions.len()],
             wanted,
-            parts: Parts::new(&cluster.bounds, state.clone(), machine),
+            parts: Parts::new(cluster, state.clone(), machine),
             loaded: LoadedState::new(state),
             asks: HashMap::new(),
             questions: HashMap::default(),
@@ -141,7 +171,10 @@ impl<'a, P: Protocol> Memoized<'a, P> {
     }
 
     fn has_interruptions(&self) -> bool {
-        self.cluster.bounds.faults.crashes > 0 || self.cluster.outages.backups > 0
+        let faults = self.cluster.bounds.faults;
+        faults.crashes > 0
+            || self.cluster.is_real() && faults.data_losses > 0
+            || self.cluster.outages.backups > 0
     }
 
     /// Returns the memoization table of a computation, creating it if necessary.
@@ -219,7 +252,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             ActionOf::Call { client, .. } => self.loaded.state.clients[usize::from(*client)].made,
             _ => 0,
         };
-        let key = (action, host.map_or(0, |(_, host)| host), made);
+        let owner = cluster.owner(&self.loaded.state, &action);
+        let key = (action, host.map_or(0, |(_, host)| host), made, owner);
         if let Some(known) = self.moves.get(&key) {
             return *known;
         }
@@ -238,8 +272,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
                 cluster.whole(&self.loaded.state.hosts[node], action, step)
             }
         };
-        let effects = step.as_ref().map_or(0, |step| step.effects.len());
-        let added = self.add(action, action.clone(), change, step, effects, machine);
+        let added = self.add(action, action.clone(), change, step, None, machine);
         self.moves.insert(key, added);
         added
     }
@@ -252,7 +285,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         cause: Action<P>,
         change: Change<P>,
         step: Option<Rc<Step<P>>>,
-        effects: usize,
+        interruption: Option<Interruption>,
         machine: &mut Machine,
     ) -> u32 {
         let mut changes = Vec::new();
@@ -273,29 +306,29 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             let protocol = &self.cluster.protocol;
             let after = self.parts.number_host(protocol, node, after, machine);
             changes.push((self.parts.host(node), NewValue::Value(after)));
-            let at_rest = self.cluster.at_rest_cause(&cause);
-            let observed = step.as_ref().map(|it| (&it.cause, &it.effects[..effects]));
-            if let Some((why, done)) = observed.or(at_rest.as_ref().map(|why| (why, &[][..]))) {
-                let ghost = self.ask(Computation::Ghost(number), machine);
-                changes.push((self.parts.ghost(), NewValue::Answer(ghost)));
-                let crashed = change.tally.strikes.is_crash();
-                if self.cluster.protocol.surveys(why, crashed, done) {
-                    changes.push((self.parts.ghost(), NewValue::Then(self.survey)));
-                }
-            }
             let is_whole = !matches!(action, ActionOf::CrashDuring { .. });
             if step.is_some() && is_whole && self.has_interruptions() {
                 later = Some(self.ask(Computation::Crashes(number), machine));
             }
-            event = Some(Rc::new(Event {
+            let added = Event {
                 action: cause,
                 node,
                 before: Arc::clone(&self.loaded.state.hosts[node]),
                 after: Arc::clone(&self.parts.hosts[node][after]),
                 step,
-                effects,
+                interruption,
+                crashed: change.crashed,
                 tally: change.tally,
-            }));
+            };
+            let cluster = self.cluster;
+            if let Some(surveys) = added.observed(cluster, &[], |told| cluster.surveys(told)) {
+                let ghost = self.ask(Computation::Ghost(number), machine);
+                changes.push((self.parts.ghost(), NewValue::Answer(ghost)));
+                if surveys {
+                    changes.push((self.parts.ghost(), NewValue::Then(self.survey)));
+                }
+            }
+            event = Some(Rc::new(added));
         }
         self.events.push(event);
         let (kind, label) = self.wanted.kind_and_label(action, machine);
@@ -317,16 +350,12 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let before = Host::clone(&event.before).unwatched();
         let (interruptions, reads) = reads_of(|| cluster.open_interruptions(state, &before, step));
         let list = interruptions.into_iter().map(|interruption| {
-            let effects = match cluster.is_backup(&interruption) {
-                true => step.effects.len(),
-                false => interruption.effects,
-            };
             let change = self
                 .cluster
                 .cut_short(&event.before, &event.action, step, &interruption);
             let action = interruption.of(event.action.clone());
             let (cause, step) = (event.action.clone(), Some(Rc::clone(step)));
-            Entry::Move(self.add(&action, cause, change, step, effects, machine))
+            Entry::Move(self.add(&action, cause, change, step, Some(interruption), machine))
         });
         let list = Vec::from_iter(list);
         (machine.add_list(&list), reads)
@@ -341,12 +370,6 @@ impl<'a, P: Protocol> Memoized<'a, P> {
     fn ghost(&mut self, number: u32) -> (u32, Vec<u8>) {
         let event = self.event(number);
         let (cluster, node) = (self.cluster, event.node);
-        let at_rest = cluster.at_rest_cause(&event.action);
-        let (cause, effects) = match (&event.step, &at_rest) {
-            (Some(step), _) => (&step.cause, &step.effects[..event.effects]),
-            (None, Some(cause)) => (cause, &[][..]),
-            (None, None) => unreachable!("only observed moves ask for the history"),
-        };
         self.loaded.state.hosts[node] = Arc::clone(&event.after);
         let state = &self.loaded.state;
         let (ghost, mut reads) = reads_of(|| {
@@ -359,13 +382,10 @@ impl<'a, P: Protocol> Memoized<'a, P> {
                 }
                 None => Vec::new(),
             };
-            let told = Observation {
-                cause,
-                crashed: event.tally.strikes.is_crash(),
-                effects,
-                abandoned: &abandoned,
-            };
-            cluster.remember(state.ghost(), node, &event.before, &state.hosts, &told)
+            let ghost = event.observed(cluster, &abandoned, |told| {
+                cluster.remember(state.ghost(), node, &event.before, &state.hosts, told)
+            });
+            ghost.expect("only observed moves ask for the history")
         });
         // The move determines its own node's state before and after.
         let own = [View::host(node), View::disk(node), View::runs(node)];
@@ -434,13 +454,15 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
         let cluster = self.cluster;
         let nodes = cluster.bounds.replicas;
         let asks = Rc::clone(&self.asks[&question]);
-        if matches!(
-            *asks,
-            Computation::Node(_)
-                | Computation::Arrivals(_)
-                | Computation::Takes(_)
-                | Computation::Holds(_)
-        ) {
+        if cluster.is_real()
+            || matches!(
+                *asks,
+                Computation::Node(_)
+                    | Computation::Arrivals(_)
+                    | Computation::Takes(_)
+                    | Computation::Holds(_)
+            )
+        {
             self.loaded.load_network(&self.parts, row);
         }
         let state = &self.loaded.state;
@@ -468,9 +490,8 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 let (step, reads) = reads_of(|| cluster.step(state, action));
                 let step = step.expect("only enabled actions are memoized");
                 let change = cluster.whole(&state.hosts[step.node], action, &step);
-                let effects = step.effects.len();
                 let step = Some(Rc::new(step));
-                let added = self.add(action, action.clone(), change, step, effects, machine);
+                let added = self.add(action, action.clone(), change, step, None, machine);
                 (machine.add_list(&[Entry::Move(added)]), reads)
             }
             Computation::Calls => {
@@ -527,14 +548,11 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 (self.number_ghost(ghost), reads)
             }
             Computation::Senders => {
-                let inboxes = (0..nodes).map(|node| {
-                    let number = row[usize::from(self.parts.inbox(node))];
-                    self.parts.inboxes[node][number]
-                        .senders(|it| cluster.protocol.delays_timers(it))
-                });
-                let senders = inboxes.fold(0, |all, senders| all | senders);
+                let inbox = |node| (node, row[usize::from(self.parts.inbox(node))]);
+                let inboxes = Vec::from_iter((0..nodes).map(inbox));
+                let senders = self.parts.number_senders(&cluster.protocol, &inboxes);
                 let reads = (0..nodes).map(|node| View::senders(node).number());
-                (senders.into(), reads.collect())
+                (senders, reads.collect())
             }
             Computation::Takes(to) => {
                 let (takes, reads) = reads_of(|| cluster.takes(state, *to));
@@ -545,7 +563,9 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 let takes: Vec<u8> = takes.collect();
                 let state = &self.loaded.state;
                 let (pair, mut reads) = reads_of(|| {
-                    first_pair(takes.iter().copied(), |to, from| state.connected(to, from))
+                    first_pair(takes.iter().copied(), |to, from| {
+                        cluster.is_real() || state.connected(to, from)
+                    })
                 });
                 let answer = pair.map_or(0, |(one, other)| {
                     1 + (u32::from(one) << 8 | u32::from(other))

@@ -3,8 +3,9 @@
 use std::any::Any;
 use std::sync::Arc;
 
-use super::super::bounds::{ClusterBounds, Faults};
-use super::super::network::Network;
+use super::super::Cluster;
+use super::super::bounds::Faults;
+use super::super::network::{Network, Timer};
 use super::super::protocol::Protocol;
 use super::super::reads::{MAX_NODES, View};
 use super::super::state::{Client, Counts, Host, State};
@@ -25,6 +26,9 @@ pub(super) struct Parts<P: Protocol> {
     pub(super) counts: Interner<Counts>,
     left: Interner<Faults>,
     clients: Interner<Vec<Client>>,
+    /// The sets of timers that wait for their messages.
+    throttled: Interner<Vec<Timer>>,
+    timer_messages: u8,
 }
 
 /// The first of the indices under which the memoization tables store values derived from hosts, inboxes and counts.
@@ -40,7 +44,8 @@ const MESSAGE_FAULTS: usize = LEFT + 5;
 const CLASSES: usize = LEFT + 6;
 
 impl<P: Protocol> Parts<P> {
-    pub(super) fn new(bounds: &ClusterBounds<P>, initial: State<P>, machine: &mut Machine) -> Self {
+    pub(super) fn new(cluster: &Cluster<P>, initial: State<P>, machine: &mut Machine) -> Self {
+        let bounds = &cluster.bounds;
         let nodes = bounds.replicas;
         let parts = Parts {
             nodes,
@@ -52,6 +57,8 @@ impl<P: Protocol> Parts<P> {
             counts: Interner::default(),
             left: Interner::default(),
             clients: Interner::default(),
+            throttled: Interner::default(),
+            timer_messages: cluster.environment.timer_messages,
         };
         machine.tables.classes = vec![Vec::new(); CLASSES];
         let views = &mut machine.tables.views;
@@ -128,7 +135,8 @@ impl<P: Protocol> Parts<P> {
             let (disk, _) = self.disks[node].insert(host.durable(protocol).clone());
             let classes = &mut machine.tables.classes;
             classes[DISK + node].push(disk);
-            classes[RUNS + node].push(u32::from(host.runs()) | host.outages().packed());
+            let flags = u32::from(host.runs()) | u32::from(host.is_busy(protocol)) << 3;
+            classes[RUNS + node].push(flags | host.outages().packed());
         }
         number
     }
@@ -142,10 +150,24 @@ impl<P: Protocol> Parts<P> {
     ) -> u32 {
         let (number, is_new) = self.inboxes[node].insert(inbox);
         if is_new {
-            let senders = self.inboxes[node][number].senders(|it| protocol.delays_timers(it));
-            machine.tables.classes[SENDERS + node].push(senders.into());
+            let senders = self.number_senders(protocol, &[(node, number)]);
+            machine.tables.classes[SENDERS + node].push(senders);
         }
         number
+    }
+
+    /// Returns the id of all that timers read of these inboxes: the senders, and the timers that wait.
+    pub(super) fn number_senders(&mut self, protocol: &P, inboxes: &[(usize, u32)]) -> u32 {
+        let mut senders = 0;
+        let mut throttled = Vec::new();
+        for (node, number) in inboxes {
+            let inbox = &self.inboxes[*node][*number];
+            senders |= inbox.senders(|it| protocol.delays_timers(it));
+            throttled.extend(inbox.throttled(self.timer_messages));
+        }
+        throttled.sort_unstable();
+        throttled.dedup();
+        u32::from(senders) | self.throttled.intern(throttled) << 9
     }
 
     pub(super) fn number_counts(&mut self, counts: Counts, machine: &mut Machine) -> u32 {

@@ -1,0 +1,276 @@
+//! The points at which a crash can cut a step short, and the outputs that have left by then.
+
+use std::borrow::Cow;
+use std::fmt::Write as _;
+
+use super::Cluster;
+use super::actions::ActionOf;
+use super::bounds::Order;
+use super::protocol::{Effect, Protocol};
+use super::state::{Host, Writes};
+use super::transition::Step;
+use crate::search::invalid::refuse;
+
+/// The name of a crash that also erases the disk.
+pub(super) const LOSE_DATA: &str = "lose_data";
+
+/// The text between the name of a crash point and the numbers of the unsent outputs.
+const UNSENT: &str = ", unsent outputs";
+
+/// The maximum number of subsets of one step's outputs.
+const MAX_SUBSETS: usize = 1 << 16;
+
+/// The point at which a crash interrupts a step.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Interruption {
+    /// The number of effects that are executed before the crash.
+    pub(super) effects: usize,
+    /// The number of unsynced writes that survive, oldest first.
+    pub(super) kept: usize,
+    /// Name of the crash point.
+    pub(super) point: &'static str,
+    /// The messages and replies among the executed effects that have not left, numbered from 1 in ascending order.
+    pub(super) unsent: Vec<usize>,
+}
+
+impl Interruption {
+    pub(super) const fn new(effects: usize, kept: usize, point: &'static str) -> Self {
+        Interruption {
+            effects,
+            kept,
+            point,
+            unsent: Vec::new(),
+        }
+    }
+
+    /// Returns the action that interrupts the step of `action` at this point.
+    pub(super) fn of<C, M, Q, T>(&self, action: ActionOf<C, M, Q, T>) -> ActionOf<C, M, Q, T> {
+        let mut point = Cow::Borrowed(self.point);
+        if !self.unsent.is_empty() {
+            let point = point.to_mut();
+            point.push_str(UNSENT);
+            for output in &self.unsent {
+                _ = write!(point, " {output}");
+            }
+        }
+        ActionOf::CrashDuring {
+            action: Box::new(action),
+            effects: self.effects as u8,
+            kept: self.kept as u8,
+            point,
+        }
+    }
+}
+
+/// Splits the `point` of an action into the name of the crash point and the numbers of the unsent outputs.
+pub(super) fn split_point(point: &str) -> (&str, &str) {
+    point.split_once(UNSENT).unwrap_or((point, ""))
+}
+
+impl<P: Protocol> Cluster<P> {
+    /// Returns the points at which a crash may interrupt a step on the simplified network.
+    ///
+    /// There is a point after each write, with all writes so far on the disk, and a point before a sync, with earlier
+    /// messages sent but the unsynced writes lost.
+    pub(super) fn atomic_interruptions(&self, host: &Host<P>, step: &Step<P>) -> Vec<Interruption> {
+        let mut interruptions = Vec::new();
+        let mut sent = false;
+        for (done, effect) in step.effects.iter().enumerate() {
+            let (effects, kept) = match effect {
+                Effect::Write(_) => {
+                    let writes = Writes::of(host, &step.effects[..=done]);
+                    (done + 1, writes.unsynced()..writes.unsynced() + 1)
+                }
+                Effect::Sync if sent => {
+                    (done, 0..Writes::of(host, &step.effects[..done]).unsynced())
+                }
+                Effect::Sync => continue,
+                Effect::Send { .. } | Effect::Broadcast(_) | Effect::Reply { .. } => {
+                    sent = true;
+                    continue;
+                }
+            };
+            let writes = Writes::of(host, &step.effects[..effects]);
+            let point = |kept| Interruption::new(effects, kept, writes.point(&self.protocol, kept));
+            interruptions.extend(kept.map(point));
+        }
+        interruptions
+    }
+
+    /// Returns the crashes during a step on the real network, or the data losses if `erases`.
+    pub(super) fn real_interruptions(
+        &self,
+        host: &Host<P>,
+        step: &Step<P>,
+        erases: bool,
+    ) -> Vec<Interruption> {
+        let mut all = Vec::new();
+        for point in self.disk_outcomes(host, step, erases) {
+            let queues = self.queues(step, point.effects);
+            let sizes = queues.iter().map(|queue| queue.len() + 1);
+            let subsets = sizes.fold(1, usize::saturating_mul);
+            if subsets > MAX_SUBSETS {
+                refuse(format_args!(
+                    "a crash can leave more than {MAX_SUBSETS} subsets of one step's messages; send fewer at once, \
+                     use FIFO order, or allow no crashes and data losses"
+                ));
+            }
+            for mut subset in 0..subsets {
+                let mut unsent = Vec::new();
+                for queue in &queues {
+                    unsent.extend(&queue[subset % (queue.len() + 1)..]);
+                    subset /= queue.len() + 1;
+                }
+                unsent.sort_unstable();
+                let interruption = Interruption {
+                    unsent,
+                    ..point.clone()
+                };
+                if !self.is_redundant(host, step, &interruption, &queues) {
+                    all.push(interruption);
+                }
+            }
+        }
+        all
+    }
+
+    /// Returns the interruption that an action encodes, or `None` if the step has no such point.
+    pub(super) fn decode_interruption(
+        &self,
+        host: &Host<P>,
+        step: &Step<P>,
+        (effects, kept): (usize, usize),
+        point: &str,
+    ) -> Option<Interruption> {
+        if !self.is_real() {
+            let writes = Writes::of(host, step.effects.get(..effects)?);
+            let name = writes.point(&self.protocol, kept.min(writes.unsynced()));
+            return (kept <= writes.unsynced() && name == point)
+                .then(|| Interruption::new(effects, kept, name));
+        }
+        let (name, unsent) = split_point(point);
+        let mut points = self
+            .disk_outcomes(host, step, name == LOSE_DATA)
+            .into_iter();
+        let point = points.find(|it| (it.effects, it.kept, it.point) == (effects, kept, name))?;
+        let unsent = unsent.split_whitespace().map(|output| output.parse().ok());
+        let unsent: Vec<usize> = unsent.collect::<Option<_>>()?;
+        let queues = self.queues(step, effects);
+        let suffix = |queue: &Vec<usize>| {
+            let outputs = queue.iter().rev();
+            outputs.take_while(|output| unsent.contains(output)).count()
+        };
+        let is_valid = queues.iter().map(suffix).sum::<usize>() == unsent.len();
+        is_valid.then_some(Interruption { unsent, ..point })
+    }
+
+    /// Returns one point for each number of writes that can survive: the last point of the step at which it can.
+    fn disk_outcomes(&self, host: &Host<P>, step: &Step<P>, erases: bool) -> Vec<Interruption> {
+        let end = step.effects.len();
+        if erases {
+            return vec![Interruption::new(end, 0, LOSE_DATA)];
+        }
+        let mut points = Vec::new();
+        let is_sync = |index: &usize| matches!(step.effects[*index], Effect::Sync);
+        for effects in (0..end).filter(is_sync).chain([end]) {
+            let writes = Writes::of(host, &step.effects[..effects]);
+            // Later points cover the case in which a sync finds all writes on the disk.
+            let outcomes = writes.unsynced() + usize::from(effects == end);
+            let point = |kept| Interruption::new(effects, kept, writes.point(&self.protocol, kept));
+            points.extend((0..outcomes).map(point));
+        }
+        points
+    }
+
+    /// Returns whether a crash before or after the step has the same outcome as an interruption.
+    fn is_redundant(
+        &self,
+        host: &Host<P>,
+        step: &Step<P>,
+        interruption: &Interruption,
+        queues: &[Vec<usize>],
+    ) -> bool {
+        let writes = Writes::of(host, &step.effects[..interruption.effects]);
+        let has_written = writes.synced + interruption.kept > writes.earlier;
+        if queues.is_empty() {
+            // A step without outputs keeps its crash points, which are action kinds.
+            return !has_written || interruption.point == LOSE_DATA;
+        }
+        interruption.effects == step.effects.len() && interruption.unsent.is_empty()
+    }
+
+    /// Groups the outputs of the first `effects` effects into queues, of which only a prefix can have left: the
+    /// streams of ordered links, the equal messages of unordered ones, and single replies.
+    fn queues(&self, step: &Step<P>, effects: usize) -> Vec<Vec<usize>> {
+        let mut queues: Vec<(Option<(usize, &P::Message)>, Vec<usize>)> = Vec::new();
+        let outputs = (step.effects[..effects].iter()).flat_map(|it| self.outputs(step.node, it));
+        for (number, output) in (1..).zip(outputs) {
+            let shares_queue = |other: Option<(usize, &P::Message)>| {
+                let Some(((to, message), (other_to, other))) = output.zip(other) else {
+                    return false;
+                };
+                to == other_to
+                    && match self.bounds.order {
+                        Order::Unordered => message == other,
+                        Order::Fifo => self.protocol.stream(message) == self.protocol.stream(other),
+                    }
+            };
+            match queues.iter_mut().find(|(first, _)| shares_queue(*first)) {
+                Some((_, queue)) => queue.push(number),
+                None => queues.push((output, vec![number])),
+            }
+        }
+        queues.into_iter().map(|(_, queue)| queue).collect()
+    }
+
+    /// Returns the outputs of an effect: each message with its receiver, or `None` for a reply.
+    fn outputs<'a>(
+        &self,
+        node: usize,
+        effect: &'a Effect<P>,
+    ) -> Vec<Option<(usize, &'a P::Message)>> {
+        match effect {
+            Effect::Send { to, message } => vec![Some((*to, message))],
+            Effect::Broadcast(message) => {
+                let others = (0..self.bounds.replicas).filter(|to| *to != node);
+                others.map(|to| Some((to, message))).collect()
+            }
+            Effect::Reply { .. } => vec![None],
+            Effect::Write(_) | Effect::Sync => Vec::new(),
+        }
+    }
+
+    /// Returns the effects of a step that are executed despite an interruption.
+    pub(super) fn executed<'a>(
+        &self,
+        step: &'a Step<P>,
+        interruption: &Interruption,
+    ) -> Cow<'a, [Effect<P>]> {
+        if self.is_backup(interruption) {
+            return Cow::Borrowed(&step.effects);
+        }
+        let effects = &step.effects[..interruption.effects];
+        if interruption.unsent.is_empty() {
+            return Cow::Borrowed(effects);
+        }
+        let mut executed = Vec::new();
+        let mut number = 0;
+        for effect in effects {
+            let mut outputs = self.outputs(step.node, effect);
+            let all = outputs.len();
+            outputs.retain(|_| {
+                number += 1;
+                !interruption.unsent.contains(&number)
+            });
+            if outputs.len() == all {
+                executed.push(effect.clone());
+                continue;
+            }
+            executed.extend(outputs.into_iter().flatten().map(|(to, message)| {
+                let message = message.clone();
+                Effect::Send { to, message }
+            }));
+        }
+        Cow::Owned(executed)
+    }
+}
