@@ -24,6 +24,14 @@ pub(crate) struct Nodes {
     pub(crate) table: &'static Table,
     pub(crate) count: u8,
     pub(crate) is_fifo: bool,
+    /// Whether the nodes run on the simplified network, on which earlier releases saved their counterexamples.
+    pub(crate) is_simplified: bool,
+    /// Whether timers never wait, so that retransmissions must be merged.
+    pub(crate) has_fast_timers: bool,
+    /// The number of calls that any nodes may take, unless the scenario lists each node's calls.
+    pub(crate) max_calls: Option<usize>,
+    /// Each of those calls.
+    pub(crate) any_call: Call,
     /// Whether a property reads [`Ghost::operations`]. Recording them enlarges the state space.
     pub(crate) records_operations: bool,
     /// Whether a property reads [`Ghost::has_unknown_outcome`].
@@ -61,10 +69,10 @@ pub(crate) enum Phase {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Message {
     body: Json,
-    /// Whether a timer's handler sent the message.
+    /// Whether a timer's handler sent the message. Only the simplified network reads this.
     by_timer: bool,
     /// Whether the message can be sent any number of times: by a timer, or in response to such a message, in a step
-    /// that leaves the sender unchanged.
+    /// that leaves the sender unchanged. It is set only where such messages are merged.
     is_repeated: bool,
 }
 
@@ -127,7 +135,8 @@ impl Nodes {
             return;
         };
         let by_timer = matches!(step.input.event, Event::Timer { .. });
-        let is_repeated = (by_timer || is_repeated) && before == Some(state);
+        let merges = self.is_simplified || self.has_fast_timers;
+        let is_repeated = merges && (by_timer || is_repeated) && before == Some(state);
         if by_timer && !state.is_identified() {
             self.check_timer_ends(state, &step.input.event);
         }
@@ -141,7 +150,7 @@ impl Nodes {
             to: usize::from(*to),
             message: Message {
                 body: body.clone(),
-                by_timer,
+                by_timer: by_timer && self.is_simplified,
                 is_repeated,
             },
         }));
@@ -272,10 +281,10 @@ impl Protocol for Nodes {
         self.handle(machine, input, is_repeated, effects);
     }
 
-    /// Assigns each distinct message its own ordered stream. `Order::Unordered` would merge equal messages in flight,
-    /// and so lose one of two increments.
+    /// Assigns each distinct message its own ordered stream, because the simplified `Order::Unordered` would merge equal
+    /// messages.
     fn stream(&self, message: &Message) -> u64 {
-        if self.is_fifo {
+        if self.is_fifo || !self.is_simplified {
             0
         } else {
             stable_hash(message)
@@ -298,8 +307,21 @@ impl Protocol for Nodes {
         machine.phase == Phase::Idle
     }
 
-    fn may_call(&self, machine: &Machine, _: &Call) -> bool {
-        machine.phase == Phase::Idle
+    fn may_call(&self, machine: &Machine, call: &Call) -> bool {
+        let has_offers = machine.state.is_some_and(|state| !state.ops.is_empty());
+        machine.phase == Phase::Idle && (*call != Call::Offered || has_offers || self.is_simplified)
+    }
+
+    fn max_calls(&self) -> Option<usize> {
+        self.max_calls
+    }
+
+    fn has_unfinished_steps(&self) -> bool {
+        !self.is_simplified
+    }
+
+    fn is_busy(&self, machine: &Machine) -> bool {
+        matches!(machine.phase, Phase::Offering(_) | Phase::Choosing(..))
     }
 
     fn ticks(&self, machine: &Machine) -> Vec<Tick> {
@@ -331,8 +353,8 @@ impl Protocol for Nodes {
 
     fn observe(&self, ghost: &mut Ghost, seen: &Seen<'_, Self>) {
         if self.records_unknown_outcomes {
-            ghost.has_unknown_outcome |=
-                seen.abandoned.iter().any(|id| !self.would_reply(seen, *id));
+            let is_unknown = |id: &u32| !(self.is_simplified && self.would_reply(seen, *id));
+            ghost.has_unknown_outcome |= seen.abandoned.iter().any(is_unknown);
         }
         if !self.records_operations {
             return;
@@ -378,6 +400,10 @@ impl Protocol for Nodes {
 
     fn tick_names(&self) -> Vec<&'static str> {
         vec!["timer", "operation", "choose"]
+    }
+
+    fn timer_names(&self) -> Vec<&'static str> {
+        vec!["timer"]
     }
 
     fn is_optional(&self, kind: &str) -> bool {

@@ -84,8 +84,9 @@ impl ForeignNode {
         }
         let mut models = Vec::new();
         if scenario.has_cluster() {
-            let check = properties::check(table, scenario, &features);
-            models.push(model("node/cluster", check));
+            let check =
+                |is_simplified| properties::check(table, scenario, &features, is_simplified);
+            models.push(model("node/cluster", check(false)).former(check(true)));
         }
         if let Some(options) = &scenario.crdt {
             let check = crdt::check(table, scenario, options, features.has_ops);
@@ -95,7 +96,7 @@ impl ForeignNode {
         if !features.has_ops && scenario.listed_calls().is_none() {
             notes.push("the node offers no `ops` and no scenario lists `calls`, so each call is the number 1");
         }
-        if !features.has_view && scenario.converges {
+        if !features.has_view && scenario.converges && !scenario.has_cluster() {
             notes.push("the node has no `view` at its start, so convergence is not checked");
         }
         Ok((models, notes))

@@ -60,6 +60,18 @@ impl Operations {
         })
     }
 
+    /// Returns whether a call whose reply depends on the state has returned: a read or a `cas`.
+    pub(crate) fn has_read(&self) -> bool {
+        self.calls().any(|((_, call), reply)| {
+            let operation = operation(call).ok().zip(reply);
+            operation.is_some_and(|(operation, (_, reply))| {
+                let operation = with_reply(operation, &reply.body);
+                operation.outcome == Outcome::Ok
+                    && matches!(&*operation.function, "read" | "get" | "contains" | "cas")
+            })
+        })
+    }
+
     /// Returns a line for each call that has returned.
     pub(crate) fn replies(&self) -> impl Iterator<Item = String> {
         self.calls().filter_map(|((_, call), reply)| {

@@ -1,6 +1,7 @@
 //! Builds the cluster check of a scenario: its bounds, properties and fairness.
 
 use std::collections::BTreeSet;
+use std::iter::repeat_n;
 
 use concord_checker::Check;
 use concord_checker::cluster::{
@@ -11,6 +12,7 @@ use crate::Scenario;
 use crate::cluster::{Call, Nodes, Phase};
 use crate::json::Json;
 use crate::protocol::{Answer, Failure};
+use crate::scenario::MAX_CALLS;
 use crate::table::Table;
 
 type Model = Cluster<Nodes>;
@@ -20,6 +22,8 @@ type State = cluster::State<Nodes>;
 #[derive(Default)]
 pub(crate) struct Features {
     pub(crate) has_ops: bool,
+    /// Whether some node's `ops` are not empty.
+    has_offers: bool,
     pub(crate) has_view: bool,
     invariants: BTreeSet<String>,
 }
@@ -27,33 +31,45 @@ pub(crate) struct Features {
 impl Features {
     pub(crate) fn add(&mut self, start: &Answer) {
         self.has_ops |= start.has_ops;
+        self.has_offers |= !start.status.ops.is_empty();
         self.has_view |= start.status.view.is_some();
         self.invariants.extend(start.invariants.iter().cloned());
     }
 }
 
+/// Returns the check on the real network or, to replay earlier releases' counterexamples, on the simplified one.
 pub(crate) fn check(
     table: &'static Table,
     scenario: &Scenario,
     features: &Features,
+    is_simplified: bool,
 ) -> Check<Model> {
-    let mut check = Check::new(model(table, scenario, features))
+    let model = model(table, scenario, features, is_simplified);
+    let has_free_calls = model.protocol.max_calls.is_some();
+    let mut check = Check::new(model)
         .parameter_fn("replicas", |model| model.protocol.count.into(), resize)
         // Otherwise a remaining fault would have to strike, and a restart could hide a divergence.
         .may_stop()
         .weakly_fair(|action| matches!(action, ActionOf::Start { .. } | ActionOf::Heal { .. }))
-        .strongly_fair(|action| {
-            matches!(
-                action,
-                ActionOf::Call { .. } | ActionOf::Deliver { .. } | ActionOf::Tick { .. }
-            )
+        .strongly_fair(move |action| match action {
+            ActionOf::Call { .. } | ActionOf::Deliver { .. } | ActionOf::Tick { .. } => true,
+            // Another node's random choice disables these for a moment.
+            ActionOf::Start { .. } | ActionOf::Heal { .. } => !is_simplified,
+            _ => false,
         })
         .always("no_exception", |_, state| exception(state).is_none())
         .stated("No handler raises an exception.")
+        // A node that has failed takes no more steps, which could hide any other violation.
+        .required()
         .explains(|_, state| exception(state).unwrap_or_default())
         .always("assertions", |_, state| assertion(state).is_none())
         .stated("No assertion of a node fails.")
+        .required()
         .explains(|_, state| assertion(state).unwrap_or_default());
+    if has_free_calls {
+        let calls = |model: &Model| model.protocol.max_calls.unwrap_or_default() as u64;
+        check = check.parameter_fn("calls", calls, set_calls);
+    }
     for name in &features.invariants {
         let name: &'static str = name.clone().leak();
         let violation = move |state: &State| table.violation((name, views(state)));
@@ -73,6 +89,9 @@ pub(crate) fn check(
         check = check
             .always("linearizable", move |_, state| violation(state).is_none())
             .stated("The calls and their replies are linearizable.")
+            .premise("`linearizable` is vacuous: no read returns", |_, state| {
+                state.ghost().operations.has_read()
+            })
             .explains(move |_, state| violation(state).unwrap_or_default());
     }
     // A node that has failed takes no more steps. That is reported once, not as a failure of liveness too.
@@ -83,6 +102,9 @@ pub(crate) fn check(
             })
             .stated("Eventually all nodes run and have equal views forever.")
             .explains(|_, state| readings(state));
+    } else if scenario.converges {
+        let warning = "`converges` is not checked: the node has no `view` at its start; set `converges = false`";
+        check = check.warn_unless(warning, |_, _| false);
     }
     if let Some(expected) = scenario.expect.as_deref().map(Json::view) {
         let text = expected.to_string();
@@ -95,66 +117,121 @@ pub(crate) fn check(
             .stated("Eventually all nodes have the expected view forever.")
             .explains(move |_, state| format!("expected {text}, but {}", readings(state)));
     }
-    check
-        .eventually("calls_return", |model, state| {
+    check = if has_free_calls {
+        // A node need not offer as many calls as the scenario allows.
+        check.eventually_always("calls_return", |model, state| {
+            !model.some_client_waits(state) || has_failed(state)
+        })
+    } else {
+        check.eventually("calls_return", |model, state| {
             model.clients_done(state) || has_failed(state)
         })
+    };
+    check
         .stated("Every call eventually returns, unless its node crashes.")
         .explains(unanswered)
 }
 
-fn model(table: &'static Table, scenario: &Scenario, features: &Features) -> Model {
+fn model(
+    table: &'static Table,
+    scenario: &Scenario,
+    features: &Features,
+    is_simplified: bool,
+) -> Model {
     let count = scenario.nodes();
-    let calls = match scenario.listed_calls() {
-        Some(lists) => Vec::from_iter(
-            lists
-                .into_iter()
-                .map(|it| it.into_iter().map(Call::Body).collect()),
-        ),
-        None => {
-            let call = if features.has_ops {
-                Call::Offered
-            } else {
-                Call::Body(Json::new(1))
-            };
-            let (total, nodes) = (scenario.call_count(), usize::from(count));
-            let share = |node| vec![call.clone(); (total + nodes - 1 - node) / nodes];
-            (0..nodes).map(share).collect()
-        }
-    };
-    let clients = calls.into_iter().enumerate();
-    let clients = clients.map(|(node, calls)| ClientProgram { node, calls });
-    let bounds = ClusterBounds {
-        replicas: count.into(),
-        started: true,
-        order: Order::Fifo,
-        timers: match (scenario.slow_timers, scenario.fast_timers) {
-            (true, _) => Timers::AfterDelivery,
-            (_, true) => Timers::Anytime,
-            _ => Timers::AfterOwnDelivery,
-        },
-        clients: clients.filter(|client| !client.calls.is_empty()).collect(),
-        faults: scenario.faults(),
-        ..ClusterBounds::default()
+    let listed = scenario.listed_calls();
+    let total = scenario.call_count();
+    let any_call = if features.has_offers || features.has_ops && !is_simplified {
+        Call::Offered
+    } else {
+        Call::Body(Json::new(1))
     };
     let nodes = Nodes {
         table,
         count,
         is_fifo: scenario.is_fifo(),
+        is_simplified,
+        has_fast_timers: scenario.fast_timers,
+        max_calls: (listed.is_none() && !is_simplified).then_some(total),
+        any_call: any_call.clone(),
         records_operations: scenario.linearizable().is_some(),
         records_unknown_outcomes: scenario.expect.is_some(),
     };
-    Cluster::new(nodes, bounds, |_| Vec::new())
+    let clients = match listed {
+        Some(lists) => clients(
+            lists
+                .into_iter()
+                .map(|it| it.into_iter().map(Call::Body).collect()),
+        ),
+        None if is_simplified => {
+            let count = usize::from(count);
+            let share = |node| vec![any_call.clone(); (total + count - 1 - node) / count];
+            clients((0..count).map(share))
+        }
+        None => free_clients(&nodes),
+    };
+    let bounds = ClusterBounds {
+        replicas: count.into(),
+        started: true,
+        order: if is_simplified || scenario.is_fifo() {
+            Order::Fifo
+        } else {
+            Order::Unordered
+        },
+        timers: if scenario.slow_timers {
+            Timers::AfterDelivery
+        } else if is_simplified && !scenario.fast_timers {
+            Timers::AfterOwnDelivery
+        } else {
+            Timers::Anytime
+        },
+        clients,
+        faults: scenario.faults(),
+        ..ClusterBounds::default()
+    };
+    let cluster = Cluster::new(nodes, bounds, |_| Vec::new());
+    match scenario.timer_messages {
+        _ if is_simplified => cluster,
+        Some(count) => cluster.with_timer_messages(count),
+        None if scenario.slow_timers || scenario.fast_timers => cluster.with_timer_messages(0),
+        None => cluster.with_real_network(),
+    }
+}
+
+/// Returns a client for each node that has calls.
+fn clients(calls: impl Iterator<Item = Vec<Call>>) -> Vec<ClientProgram<Nodes>> {
+    let clients = calls
+        .enumerate()
+        .map(|(node, calls)| ClientProgram { node, calls });
+    clients.filter(|client| !client.calls.is_empty()).collect()
+}
+
+/// Returns the clients with which any node can take all of [`Nodes::max_calls`].
+fn free_clients(nodes: &Nodes) -> Vec<ClientProgram<Nodes>> {
+    let calls = vec![nodes.any_call.clone(); nodes.max_calls.unwrap_or_default().min(MAX_CALLS)];
+    clients(repeat_n(calls, nodes.count.into()))
+}
+
+fn set_calls(model: &mut Model, count: u64) -> Result<(), String> {
+    let max = MAX_CALLS * model.bounds.replicas;
+    let count = usize::try_from(count).ok().filter(|it| *it <= max);
+    model.protocol.max_calls = Some(count.ok_or(format!("at most {max}"))?);
+    model.bounds.clients = free_clients(&model.protocol);
+    Ok(())
 }
 
 /// Changes the number of nodes, which the requests carry too.
 fn resize(model: &mut Model, count: u64) -> Result<(), String> {
-    let clients = model.bounds.clients.iter();
-    let least = clients.fold(1, |least, client| least.max(client.node as u64 + 1));
+    let has_free_calls = model.protocol.max_calls.is_some();
+    let listed = model.bounds.clients.iter().filter(|_| !has_free_calls);
+    let least = listed.fold(1, |least, client| least.max(client.node as u64 + 1));
     if !(least..=8).contains(&count) {
         return Err(format!("the scenario's calls allow {least} to 8"));
     }
     (model.protocol.count, model.bounds.replicas) = (count as u8, count as usize);
+    if has_free_calls {
+        model.bounds.clients = free_clients(&model.protocol);
+    }
     Ok(())
 }
 

@@ -152,7 +152,7 @@ impl Answer {
         timers.extend((fields.take("timer", "true or false")? == Some(true)).then_some(None));
         let ops: Option<Vec<Json>> = fields.take("ops", "a list")?;
         let answer = Answer {
-            has_ops: ops.as_ref().is_some_and(|ops| !ops.is_empty()),
+            has_ops: ops.is_some(),
             status: Status {
                 state: fields.take("state", "any value")?,
                 key: fields.take("key", "any value")?,

@@ -1,5 +1,6 @@
 //! The workload, faults and properties of a check, as read from TOML or JSON.
 
+use std::collections::BTreeMap;
 use std::io::BufRead;
 use std::time::Duration;
 
@@ -7,14 +8,17 @@ use concord_checker::cluster::Faults;
 use concord_checker::history;
 use concord_checker::readable::visible_lines;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use crate::json::Json;
 use crate::{Error, specifications};
 
 const MAX_NODES: usize = 8;
 /// The maximum number of calls of one client.
-const MAX_CALLS: usize = 255;
+pub(crate) const MAX_CALLS: usize = 255;
 const DEFAULT_CALLS: usize = 3;
+
+type Keys = BTreeMap<String, IgnoredAny>;
 
 /// A scenario file.
 #[derive(Deserialize)]
@@ -30,6 +34,7 @@ pub struct Scenario {
     order: Order,
     pub(crate) slow_timers: bool,
     pub(crate) fast_timers: bool,
+    pub(crate) timer_messages: Option<u8>,
     #[serde(deserialize_with = "crate::json::present")]
     pub(crate) expect: Option<Json>,
     pub(crate) converges: bool,
@@ -82,6 +87,7 @@ impl Default for Scenario {
             order: Order::Any,
             slow_timers: false,
             fast_timers: false,
+            timer_messages: None,
             expect: None,
             converges: true,
             linearizable: None,
@@ -111,7 +117,17 @@ impl Scenario {
     /// If the text is in neither format, or a key is unknown or has an invalid value.
     pub fn read(source: impl BufRead) -> Result<Self, Error> {
         let text = concord_trace::read_text(source).map_err(|it| Error::Invalid(it.to_string()))?;
-        let parsed: Result<Self, _> = match text.trim_start().starts_with('{') {
+        let is_json = text.trim_start().starts_with('{');
+        let is_empty = if is_json {
+            serde_json::from_str(&text).is_ok_and(|keys: Keys| keys.is_empty())
+        } else {
+            toml::from_str(&text).is_ok_and(|keys: Keys| keys.is_empty())
+        };
+        if is_empty {
+            let why = "the scenario is empty; set at least one key, or omit it for the default with faults";
+            return Err(Error::Invalid(why.to_owned()));
+        }
+        let parsed: Result<Self, _> = match is_json {
             true => serde_json::from_str(&text).map_err(|error| error.to_string()),
             false => toml::from_str(&text).map_err(|error| error.to_string()),
         };
@@ -148,6 +164,13 @@ impl Scenario {
         )?;
         let why = "`slow_timers` and `fast_timers` exclude each other".to_owned();
         ensure(!(self.slow_timers && self.fast_timers), why)?;
+        let why = "`timer_messages` excludes `slow_timers` and `fast_timers`".to_owned();
+        ensure(
+            self.timer_messages.is_none() || !(self.slow_timers || self.fast_timers),
+            why,
+        )?;
+        let why = "`timer_messages` must be at least 1; `fast_timers` lifts the bound".to_owned();
+        ensure(self.timer_messages != Some(0), why)?;
         let why = "`timeout` must be a positive number of seconds".to_owned();
         ensure(!self.timeout().is_zero(), why)?;
         let why = "`expect` and `linearizable` need `calls`; without them only `crdt` is checked";
