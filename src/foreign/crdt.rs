@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use concord_checker::Check;
-use concord_checker::checker::set_bound;
+use concord_checker::checker::{Checkable as _, set_bound};
 use concord_checker::crdt::{self, Convergence, ConvergenceModel, Replicated};
 
-use crate::json::Json;
+use crate::json::{Json, excerpt};
+use crate::properties::Features;
 use crate::protocol::{Event, Failure};
 use crate::scenario::{CrdtOptions, Delivery};
+use crate::side_messages::{Point, SideMessages};
 use crate::table::{NodeState, Reaction, Step, Table, inputs};
 use crate::{Scenario, specifications};
 
@@ -18,7 +20,7 @@ pub(crate) fn check(
     table: &'static Table,
     scenario: &Scenario,
     options: &CrdtOptions,
-    has_ops: bool,
+    features: &Features,
 ) -> Check<ConvergenceModel> {
     let listed = scenario
         .listed_calls()
@@ -26,41 +28,46 @@ pub(crate) fn check(
     let mut calls = listed.concat();
     calls.sort();
     calls.dedup();
-    let fixed_ops: Option<Arc<[Json]>> = (!has_ops).then(|| calls.into());
+    let fixed_ops: Option<Arc<[Json]>> = (!features.has_ops).then(|| calls.into());
     // The constructor gets only an index, but requests carry the number of nodes, which `--bound` can change.
     let nodes = Arc::new(AtomicU8::new(scenario.nodes()));
     let (for_new, for_get) = (Arc::clone(&nodes), Arc::clone(&nodes));
     let syncs = options.merges.or(options.requests).is_some();
+    let delivery = match options.delivery {
+        None if options.merges.max(options.requests) > Some(0) => crdt::Delivery::Never,
+        None | Some(Delivery::Causal) => crdt::Delivery::Causal,
+        Some(Delivery::PerSender) => crdt::Delivery::PerSender,
+        Some(Delivery::Any) => crdt::Delivery::Any,
+        Some(Delivery::Never) => crdt::Delivery::Never,
+    };
+    let side_messages = Arc::new(SideMessages::new(table));
     let new = move |node: usize| {
         let start = Step::start(node as u8, for_new.load(Ordering::Relaxed));
         let (state, fixed_ops) = (react(table, &start).0, fixed_ops.clone());
         Replica {
             table,
             state,
+            side_messages: Arc::clone(&side_messages),
+            calls: 0,
             fixed_ops,
             syncs,
+            is_causal: delivery == crdt::Delivery::Causal,
         }
     };
     let mut check = Convergence::new(new)
         .replicas(scenario.nodes().into())
         .operations(options.operations.unwrap_or(3))
         .duplicates(options.duplicates)
-        .delivery(match options.delivery {
-            None if syncs => crdt::Delivery::Never,
-            None | Some(Delivery::Causal) => crdt::Delivery::Causal,
-            Some(Delivery::PerSender) => crdt::Delivery::PerSender,
-            Some(Delivery::Any) => crdt::Delivery::Any,
-            Some(Delivery::Never) => crdt::Delivery::Never,
-        })
+        .delivery(delivery)
         .reloads(options.reloads, |mut replica: Replica| {
-            replica.state = react(replica.table, &replica.state.restart()).0;
+            replica.take(&replica.state.restart());
             replica
         });
     if let Some(count) = options.merges {
-        check = check.merges(count, |replica| replica.clone().fire_timers());
+        check = check.merges(count, Replica::send_state);
     }
     if let Some(count) = options.requests {
-        check = check.requests(count, Replica::fire_timers, Replica::deliver);
+        check = check.requests(count, Replica::fire_timers, Replica::reply);
     }
     for name in options.specifications() {
         check = check.satisfies(specifications::named(
@@ -74,23 +81,79 @@ pub(crate) fn check(
         Ok(())
     };
     let get = move |_: &ConvergenceModel| for_get.load(Ordering::Relaxed).into();
-    Check::from(check).parameter_fn("replicas", get, set)
+    let mut check = with_invariants(check.model(), table, features)
+        .parameter_fn("replicas", get, set)
+        .restriction("atomic sends, which arrive together")
+        .restriction("messages of starts and restarts are lost");
+    if options.merges.is_some() {
+        check = check.restriction("a merge leaves its sender unchanged");
+    }
+    check.restriction(if syncs {
+        "timers fire only to sync, all at once"
+    } else {
+        "no timers"
+    })
+}
+
+/// Returns the check of the model and of the node's invariants.
+fn with_invariants(
+    mut model: ConvergenceModel,
+    table: &'static Table,
+    features: &Features,
+) -> Check<ConvergenceModel> {
+    if !features.invariants.is_empty() {
+        // An invariant reads all nodes at once, so it needs every interleaving.
+        model = model.unreduced();
+    }
+    let mut check = model.check();
+    for name in &features.invariants {
+        let name: &'static str = name.clone().leak();
+        let violation = move |model: &ConvergenceModel, state: &_| {
+            let readings = model.views(state);
+            // A node that has failed has no view, and violates `no_panic` instead.
+            let views = readings
+                .iter()
+                .map(|(_, text)| serde_json::from_str(text).ok().map(Some));
+            let why = table.violation((name, views.collect::<Option<_>>()?))?;
+            let readings = readings
+                .iter()
+                .map(|(node, text)| format!("{node} reads {}", excerpt(text)));
+            let readings = Vec::from_iter(readings).join(", ");
+            Some(if why.is_empty() {
+                readings
+            } else {
+                format!("{why} ({readings})")
+            })
+        };
+        check = check
+            .always(name, move |model, state| violation(model, state).is_none())
+            .stated("This invariant of the node holds for the views of all nodes.")
+            .explains(move |model, state| violation(model, state).unwrap_or_default());
+    }
+    check
 }
 
 #[derive(Clone)]
 struct Replica {
     table: &'static Table,
     state: NodeState,
+    side_messages: Arc<SideMessages>,
+    /// The number of calls so far, also across restarts.
+    calls: u32,
     /// The operations to use if the node offers no `ops` itself.
     fixed_ops: Option<Arc<[Json]>>,
     /// Whether the check fires timers.
     syncs: bool,
+    /// Whether the messages of a call arrive before any message that they cause.
+    is_causal: bool,
 }
 
 /// The messages of one call, of one round of timers, or of one reply.
 struct Batch {
-    from: u8,
+    /// The state in which the sender continues.
+    sender: NodeState,
     sends: Vec<(u8, Json)>,
+    is_call: bool,
 }
 
 /// Returns the result of a step. An exception of the node becomes a panic, which the check reports with its steps.
@@ -113,16 +176,27 @@ impl Replica {
         self.state.origin().node
     }
 
+    /// Takes a step, and returns the messages that it sends.
+    fn take(&mut self, step: &Step) -> &'static [(u8, Json)] {
+        let (after, sends) = react(self.table, step);
+        self.side_messages.connect(Point::State(self.state), after);
+        self.state = after;
+        sends
+    }
+
     fn handle(&mut self, events: impl IntoIterator<Item = Event>) -> Batch {
         let mut sends = Vec::new();
         for event in events {
-            let (after, sent) = react(self.table, &self.state.step(event));
-            self.state = after;
-            sends.extend_from_slice(sent);
+            sends.extend_from_slice(self.take(&self.state.step(event)));
+        }
+        for (_, body) in sends.extract_if(.., |(to, _)| *to == self.node()) {
+            self.side_messages
+                .send(self.node(), &body, Point::State(self.state));
         }
         Batch {
-            from: self.node(),
+            sender: self.state,
             sends,
+            is_call: false,
         }
     }
 
@@ -136,9 +210,47 @@ impl Replica {
         batch
     }
 
+    /// Returns the messages of the timers, without the timers' effect on the node.
+    fn send_state(&self) -> Batch {
+        let batch = self.clone().fire_timers();
+        if batch.sender.view != self.state.view {
+            self.table.abort(format_args!(
+                "`merges` needs timers that only send the state, but these change the view\n{}",
+                inputs(&batch.sender.origin().history())
+            ));
+        }
+        Batch {
+            sender: self.state,
+            ..batch
+        }
+    }
+
+    /// Delivers a request, and returns the messages for its sender.
+    fn reply(&mut self, request: &Batch) -> Batch {
+        let mut reply = self.deliver(request);
+        let requester = request.sender.origin().node;
+        let others = Vec::from_iter(reply.sends.extract_if(.., |(to, _)| *to != requester));
+        self.send_aside(&others, request);
+        reply
+    }
+
+    /// Sends messages that the model has no steps for, in response to `cause`.
+    fn send_aside(&self, sends: &[(u8, Json)], cause: &Batch) {
+        for (to, body) in sends {
+            let earliest = if *to == cause.sender.origin().node {
+                Point::State(cause.sender)
+            } else if cause.is_call && self.is_causal {
+                Point::Receipt(cause.sender, *to)
+            } else {
+                self.side_messages.start(self.state, *to)
+            };
+            self.side_messages.send(self.node(), body, earliest);
+        }
+    }
+
     /// Delivers the messages for this node, and returns those that it sends in response.
     fn deliver(&mut self, batch: &Batch) -> Batch {
-        let (node, from) = (self.node(), batch.from);
+        let (node, from) = (self.node(), batch.sender.origin().node);
         let own = batch.sends.iter().filter(|(to, _)| *to == node);
         self.handle(own.map(|(_, body)| Event::Receive {
             from,
@@ -175,10 +287,13 @@ impl Replicated for Replica {
 
     fn apply(&mut self, op: &Json) -> Option<Batch> {
         let before = self.state;
-        let batch = self.handle([Event::Call {
-            id: 0,
+        let id = self.calls * u32::from(before.origin().nodes) + u32::from(self.node());
+        self.calls += 1;
+        let mut batch = self.handle([Event::Call {
+            id,
             body: op.clone(),
         }]);
+        batch.is_call = true;
         if batch.sends.is_empty() {
             if !self.syncs && !self.state.timers.is_empty() && self.state.view != before.view {
                 self.table.abort("a call sends nothing and a timer is set, so the scenario's table `crdt` needs `merges` or `requests`");
@@ -190,7 +305,12 @@ impl Replicated for Replica {
     }
 
     fn receive(&mut self, batch: &Batch) {
-        self.deliver(batch);
+        let responses = self.deliver(batch);
+        if batch.is_call {
+            self.side_messages
+                .connect(Point::Receipt(batch.sender, self.node()), self.state);
+        }
+        self.send_aside(&responses.sends, batch);
     }
 
     fn value(&self) -> Json {

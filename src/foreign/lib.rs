@@ -12,6 +12,7 @@ mod process;
 mod properties;
 mod protocol;
 mod scenario;
+mod side_messages;
 mod specifications;
 mod table;
 
@@ -89,7 +90,7 @@ impl ForeignNode {
             models.push(model("node/cluster", check(false)).former(check(true)));
         }
         if let Some(options) = &scenario.crdt {
-            let check = crdt::check(table, scenario, options, features.has_ops);
+            let check = crdt::check(table, scenario, options, &features);
             models.push(model("node/crdt", check));
         }
         let mut notes = Vec::new();

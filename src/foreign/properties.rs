@@ -25,7 +25,7 @@ pub(crate) struct Features {
     /// Whether some node's `ops` are not empty.
     has_offers: bool,
     pub(crate) has_view: bool,
-    invariants: BTreeSet<String>,
+    pub(crate) invariants: BTreeSet<String>,
 }
 
 impl Features {

@@ -125,10 +125,20 @@ impl Bounds {
         OPERATION_SLOTS / self.replicas.max(1)
     }
 
+    fn syncs(&self) -> impl Iterator<Item = usize> {
+        [self.merges, self.deltas, self.requests, self.sessions]
+            .into_iter()
+            .flatten()
+    }
+
     /// Returns whether operations can also travel in states, deltas or sync messages.
     pub(super) fn has_sync(&self) -> bool {
-        let mechanisms = [self.merges, self.deltas, self.requests, self.sessions];
-        mechanisms.iter().any(Option::is_some)
+        self.syncs().any(|count| count > 0)
+    }
+
+    /// Returns whether the type has a sync mechanism, even if the bounds allow no use of it.
+    pub(super) fn has_sync_callback(&self) -> bool {
+        self.syncs().next().is_some()
     }
 
     /// Returns the bit index in an `OpSet` of a replica's operation with this number, counted from 1.

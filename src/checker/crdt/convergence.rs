@@ -94,7 +94,7 @@ impl<R: Replicated + 'static> Convergence<R> {
     /// Lets replicas merge `count` full states, each sent by another replica at any earlier time. `state` must not
     /// change the replica.
     ///
-    /// With a count of 0, states only serve to test whether a divergence [heals](Violation::heals).
+    /// A count of 0 changes no verdict. States then only serve to test whether a divergence [heals](Violation::heals).
     #[must_use]
     pub fn merges(
         mut self,
@@ -220,6 +220,13 @@ impl<R: Replicated + 'static> Convergence<R> {
         self
     }
 
+    /// Makes a run with [warnings](Report::warnings) inconclusive, so that it does not [hold](Report::holds).
+    #[must_use]
+    pub fn strict(mut self) -> Self {
+        self.plan.is_strict = true;
+        self
+    }
+
     /// Searches every execution with 1 operation, then 2, and so on, and stops at the first violation.
     #[must_use = "call `assert_holds` or inspect the report"]
     pub fn run(&self) -> Report {
@@ -241,7 +248,7 @@ impl<R: Replicated + 'static> Convergence<R> {
     ///
     /// # Panics
     ///
-    /// If the bounds are unsupported, or the type is not deterministic.
+    /// If the bounds are unsupported or let no replicas communicate, or the type is not deterministic.
     pub fn replay(&self, schedule: &Schedule) -> Result<(), Violation> {
         let mut model = self.model();
         model.bounds.operations = (self.plan.operations).unwrap_or(model.bounds.max_operations());
@@ -262,7 +269,7 @@ impl<R: Replicated + 'static> Convergence<R> {
         ConvergenceModel {
             name: self.name.clone(),
             data_type: Arc::new(self.callbacks.clone()),
-            specifications: specifications.map(|it| (it.name, it.statement)).collect(),
+            specifications: specifications.map(|it| it.info).collect(),
             bounds: self.bounds,
             is_reduced: true,
             reactions: Arc::default(),
@@ -273,6 +280,11 @@ impl<R: Replicated + 'static> Convergence<R> {
 /// Lets `concord::model` register a `Convergence`, so that the command line can check it.
 impl<R: Replicated + 'static> From<Convergence<R>> for Check<ConvergenceModel> {
     fn from(convergence: Convergence<R>) -> Self {
-        convergence.model().check()
+        let check = convergence.model().check();
+        if convergence.plan.is_strict {
+            check.strict()
+        } else {
+            check
+        }
     }
 }

@@ -65,6 +65,7 @@ pub(super) fn conclusion(
     if lines.is_empty() {
         return lines;
     }
+    lines.extend(unsent_operation(states, actions));
     lines.push("histories:".to_owned());
     let history = |r| format!("  {} {}", letter(r), inputs(table, last.id(r)));
     lines.extend(last.replicas().map(history));
@@ -72,6 +73,19 @@ pub(super) fn conclusion(
     lines.push(format!("network needed: {network}"));
     lines.extend(heal(model, last).map(|healing| healing.text));
     lines
+}
+
+/// Names an operation that was delivered as an empty message, if a sync could have carried it under other bounds.
+fn unsent_operation(states: &[State], actions: &[Action]) -> Option<String> {
+    let is_unsent = |(state, action): &(&State, &Action)| {
+        let input = state.step(action).map(|step| step.input);
+        state.bounds().has_sync_callback()
+            && matches!(input, Some(Input::Receive(id)) if !state.table[id].has_message)
+    };
+    let name = states.iter().zip(actions).find(is_unsent)?.1.receives?;
+    Some(format!(
+        "{name} sent no message, and the bounds allow no sync that could carry it"
+    ))
 }
 
 /// Returns the cause of a violation of `no_panic`, or an empty string.
@@ -85,7 +99,7 @@ pub(super) fn panic(state: &State) -> String {
 
 /// Returns the cause of a violation of the specification with this index, or an empty string.
 pub(super) fn mismatch(model: &ConvergenceModel, state: &State, index: usize) -> String {
-    let specification = model.specifications[index].0;
+    let specification = model.specifications[index].name;
     let mut lines = Vec::new();
     for replica in state.replicas() {
         let (name, value) = (letter(replica), state.text(replica));
@@ -186,7 +200,7 @@ pub(super) fn heal(model: &ConvergenceModel, last: &State) -> Option<Healing> {
     }
     // Nondeterminism that shows only now must not hide the counterexample.
     let synced = catch_unwind(AssertUnwindSafe(|| sync_all(model, last))).ok()?;
-    let method = match last.bounds().has_sync() {
+    let method = match last.bounds().has_sync_callback() {
         true => "a further full sync",
         false => "delivering every operation again",
     };
@@ -224,7 +238,7 @@ fn sync_all(model: &ConvergenceModel, last: &State) -> State {
         }
         table.child(parent, input).unwrap_or(parent)
     };
-    if !bounds.has_sync() {
+    if !bounds.has_sync_callback() {
         let mut operations = last.messages();
         operations.sort_by_key(|id| table.causal_rank(*id));
         for id in operations {

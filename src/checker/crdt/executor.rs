@@ -9,14 +9,17 @@ use std::cell::RefCell;
 use std::hash::BuildHasher;
 use std::mem::ManuallyDrop;
 use std::rc::Rc;
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use foldhash::HashMap;
 use foldhash::quality::FixedState;
 
-use super::history::{Failure, Histories, History, HistoryId, Input, Inputs, Value, ValueId};
+use super::history::{
+    Failure, Histories, History, HistoryId, Input, Inputs, OpSet, Value, ValueId,
+};
 use super::panics::catch;
-use super::spec::{Event, Specification};
+use super::spec::{Event, Read, Specification};
 use super::{Replicated, diagnosis};
 use crate::search::invalid::refuse;
 
@@ -109,9 +112,18 @@ struct TypedExecutor<R: Replicated> {
     values: HashMap<ValueId, Rc<R::Value>>,
     value_ids: HashMap<Rc<R::Value>, ValueId>,
     op_texts: HashMap<Vec<R::Op>, Arc<[Arc<str>]>>,
-    /// The last operations and value that satisfied the specifications, cached because consecutive steps often share
-    /// them.
-    satisfying: (Vec<HistoryId>, Option<ValueId>),
+    /// The last case that satisfied the specifications, with the set of those that constrained it. Consecutive steps
+    /// often share a case.
+    satisfying: (Case, u8),
+}
+
+/// Everything that the verdicts of the specifications on a history depend on.
+#[derive(Default, PartialEq)]
+struct Case {
+    operations: Vec<HistoryId>,
+    value: Option<ValueId>,
+    /// The fields of each distinct [`Read`], if a specification uses them.
+    reads: Vec<(OpSet, OpSet, ValueId)>,
 }
 
 /// A replica instance, with its current value and its possible operations.
@@ -277,6 +289,7 @@ impl<R: Replicated> TypedExecutor<R> {
             ops: None,
             value: OnceLock::new(),
             failure: OnceLock::new(),
+            constrained: AtomicU8::new(0),
         };
         let Reaction { live, output, .. } = match reaction {
             Ok(reaction) => reaction,
@@ -407,12 +420,22 @@ impl<R: Replicated> TypedExecutor<R> {
         if self.callbacks.specifications.is_empty() || !inputs.is_closed() {
             return None;
         }
-        let checked = (table.operations(id), table[id].value.get().copied());
-        if checked == self.satisfying {
+        let case = self.case(table, id);
+        if case == self.satisfying.0 {
+            table[id]
+                .constrained
+                .store(self.satisfying.1, Ordering::Relaxed);
             return None;
         }
+        let values = Vec::from_iter(case.reads.iter().map(|read| self.value(table, read.2)));
+        let reads = case.reads.iter().zip(&values);
+        let reads = Vec::from_iter(reads.map(|(&(visible, seen, _), value)| Read {
+            visible,
+            seen,
+            value: &**value,
+        }));
         let mut parts = Vec::new();
-        for &id in &checked.0 {
+        for &id in &case.operations {
             let inputs = &table[id].inputs;
             let before = self.value(table, *table[inputs.parent].value.get()?);
             let after = self.value(table, *table[id].value.get()?);
@@ -432,22 +455,45 @@ impl<R: Replicated> TypedExecutor<R> {
             })
         });
         let (events, mut violated) = (Vec::from_iter(events), Vec::new());
+        let mut constrained = 0;
         for (index, specification) in self.callbacks.specifications.iter().enumerate() {
             // An author with a gap may have buffered an operation, so its visibility is unknown.
-            if inputs.is_causal || !specification.uses_visibility {
-                let result = catch(|| (specification.check)(&events, value));
+            if inputs.is_causal || !specification.info.uses_visibility {
+                let result = catch(|| (specification.check)(&events, &reads, value));
                 let result = result.unwrap_or_else(|panic| {
-                    let name = specification.name;
+                    let name = specification.info.name;
                     refuse(format_args!("the specification `{name}` panicked: {panic}"))
                 });
+                constrained |= u8::from(result != Ok(false)) << index;
                 violated.extend(result.err().map(|why| (index, why)));
             }
         }
+        table[id].constrained.store(constrained, Ordering::Relaxed);
         if !violated.is_empty() {
             return Some(Failure::Specifications(violated));
         }
-        self.satisfying = checked;
+        self.satisfying = (case, constrained);
         None
+    }
+
+    fn case(&self, table: &Histories, id: HistoryId) -> Case {
+        let mut reads = Vec::new();
+        if self.callbacks.specifications.iter().any(|it| it.uses_reads) {
+            reads.extend(table.reads(id).into_iter().filter_map(|id| {
+                Some((
+                    table.visible(id),
+                    table[id].inputs.seen,
+                    *table[id].value.get()?,
+                ))
+            }));
+            reads.sort_unstable();
+            reads.dedup();
+        }
+        Case {
+            operations: table.operations(id),
+            value: table[id].value.get().copied(),
+            reads,
+        }
     }
 }
 

@@ -5,14 +5,14 @@
 use std::hash::BuildHasher;
 use std::iter::successors;
 use std::ops::Index;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use foldhash::HashMap;
 use foldhash::fast::FixedState;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::bounds::Bounds;
+use super::bounds::{Bounds, MAX_REPLICAS};
 use super::executor;
 
 const SHARDS: usize = 64;
@@ -97,6 +97,8 @@ pub(super) struct History {
     /// panicked.
     pub(super) value: OnceLock<ValueId>,
     pub(super) failure: OnceLock<Box<Failure>>,
+    /// The specifications that constrain the value, one bit each. It is set before other threads see the history.
+    pub(super) constrained: AtomicU8,
 }
 
 pub(super) enum Failure {
@@ -111,6 +113,10 @@ impl History {
             Failure::Panic(message) => Some(message),
             Failure::Specifications(_) => None,
         }
+    }
+
+    pub(super) fn is_constrained_by(&self, specification: usize) -> bool {
+        self.constrained.load(Ordering::Relaxed) >> specification & 1 == 1
     }
 
     pub(super) fn violated(&self) -> &[(usize, String)] {
@@ -256,6 +262,37 @@ impl Histories {
         }
         operations.sort_unstable_by_key(|id| self.causal_rank(*id));
         operations
+    }
+
+    /// Returns the reads in a history's causal past: its own, and those of each sender before it sent. Each is given as
+    /// the history that ends with it.
+    pub(super) fn reads(&self, id: HistoryId) -> Vec<HistoryId> {
+        // The number of each replica's inputs that were visited.
+        let mut visited = [0; MAX_REPLICAS];
+        let mut reads = Vec::new();
+        let mut pending = vec![id];
+        while let Some(id) = pending.pop() {
+            let id = self.continuation(id);
+            let Inputs { replica, len, .. } = self[id].inputs;
+            let visited = &mut visited[usize::from(replica)];
+            for prefix in self.prefixes(id).take(len.saturating_sub(*visited).into()) {
+                reads.push(prefix);
+                if let Input::Receive(source) | Input::Session(source, _) = self[prefix].inputs.last
+                {
+                    pending.push(source);
+                }
+            }
+            *visited = len.max(*visited);
+        }
+        reads
+    }
+
+    /// Returns the operations of a history's longest causally closed prefix. The replica cannot have buffered any of them.
+    pub(super) fn visible(&self, id: HistoryId) -> OpSet {
+        let mut prefixes = self.prefixes(id).map(|id| &self[id].inputs);
+        prefixes
+            .find(|inputs| inputs.is_closed())
+            .map_or(0, |inputs| inputs.seen)
     }
 
     /// Returns a key that sorts an operation after all that its author had seen.

@@ -43,6 +43,7 @@
 mod action;
 mod bounds;
 mod convergence;
+mod coverage;
 mod diagnosis;
 mod executor;
 mod history;

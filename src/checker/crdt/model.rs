@@ -10,9 +10,10 @@ use super::action::{Action, Kind};
 use super::bounds::{Bounds, Delivery};
 use super::executor::{self, DataType};
 use super::history::{Histories, HistoryId, Input};
-use super::properties::{SPECIFICATIONS, properties};
+use super::properties::{COMPARED, NO_PANIC, SPECIFICATIONS, properties};
+use super::spec::SpecificationInfo;
 use super::state::{State, Step};
-use super::{diagnosis, reduction};
+use super::{coverage, diagnosis, reduction};
 use crate::cluster::letter;
 use crate::counterexample::format::Counterexample;
 use crate::counterexample::rerun::Rerun;
@@ -32,8 +33,7 @@ const MAX_REPEATS: usize = 4;
 pub struct ConvergenceModel {
     pub(super) name: String,
     pub(super) data_type: Arc<dyn DataType>,
-    /// The name and the statement of each specification.
-    pub(super) specifications: Vec<(&'static str, &'static str)>,
+    pub(super) specifications: Vec<SpecificationInfo>,
     pub(super) bounds: Bounds,
     /// Whether partial-order reduction is enabled.
     pub(super) is_reduced: bool,
@@ -45,11 +45,15 @@ impl ConvergenceModel {
     #[must_use]
     pub fn check(self) -> Check<Self> {
         let name = self.name.clone();
-        let check = Check::new(self).named(name);
+        let premises = coverage::premises(&self);
+        let mut check = Check::new(self).named(name);
+        check.definition.premises = premises;
+        // A panic ends an execution, so no other property can hold without these.
+        check.definition.required = &[NO_PANIC, COMPARED];
         check.documented(properties).fail_fast()
     }
 
-    /// Disables partial-order reduction, for the tests of the reduction.
+    /// Disables partial-order reduction, which preserves only the properties of the model itself.
     #[doc(hidden)]
     #[must_use]
     pub fn unreduced(mut self) -> Self {
@@ -219,6 +223,14 @@ impl Checkable for ConvergenceModel {
         let kinds = Kind::ALL.into_iter().filter(is_possible);
         let kinds = kinds.filter(|kind| has_messages || *kind != Kind::Receive);
         kinds.map(Kind::name).collect()
+    }
+
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
+        coverage::restrictions(self)
+    }
+
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        coverage::requested_faults(&self.bounds)
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {

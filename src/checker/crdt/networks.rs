@@ -99,8 +99,19 @@ impl Display for NetworkTable {
         writeln!(f, "{} ({replicas})", first.name)?;
         for (network, report) in &self.rows {
             writeln!(f, "  {network:<35} {}", report.summary())?;
+            for warning in report.warnings() {
+                writeln!(f, "    warning: {warning}")?;
+            }
         }
-        let weakest = Vec::from_iter(self.weakest().iter().map(Network::to_string));
+        let weakest = self.weakest();
+        for (_, report) in self
+            .rows
+            .iter()
+            .filter(|(network, _)| weakest.contains(network))
+        {
+            writeln!(f, "restrictions: {}", report.restrictions().join("; "))?;
+        }
+        let weakest = Vec::from_iter(weakest.iter().map(Network::to_string));
         match first.verdict() {
             _ if !weakest.is_empty() => writeln!(f, "weakest network: {}", weakest.join("; or ")),
             Verdict::Violated => writeln!(f, "the type tolerates none of these networks"),

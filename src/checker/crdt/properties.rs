@@ -43,9 +43,8 @@ pub(super) fn properties(model: &ConvergenceModel) -> Vec<Stated<ConvergenceMode
             !state.has_panicked()
         }).explains(|_, state| diagnosis::panic(state)),
     ];
-    for ((name, statement), (predicate, explain)) in model.specifications.iter().zip(SPECIFICATIONS)
-    {
-        properties.push(invariant(name, statement, predicate).explains(explain));
+    for (info, (predicate, explain)) in model.specifications.iter().zip(SPECIFICATIONS) {
+        properties.push(invariant(info.name, info.statement, predicate).explains(explain));
     }
     let compared = Claim::sometimes(COMPARED, |_, state| is_compared(state));
     let statement = "Two replicas have the same operations after an exchange.";
@@ -97,7 +96,7 @@ pub(super) fn divergence(state: &State) -> Option<Divergence> {
 }
 
 /// Returns the pairs of replicas that have the same causally closed set of operations.
-fn comparable(state: &State) -> impl Iterator<Item = (u8, u8)> {
+pub(super) fn comparable(state: &State) -> impl Iterator<Item = (u8, u8)> {
     let pairs = state.replicas().flat_map(|b| (0..b).map(move |a| (a, b)));
     pairs.filter(|(a, b)| {
         let (a, b) = (state.history(*a), state.history(*b));

@@ -35,8 +35,7 @@ pub(super) fn actions(model: &ConvergenceModel, state: &State, actions: &mut Vec
         path: Vec::new(),
         found: BTreeMap::new(),
     };
-    let mut sends = Kind::ALL.into_iter().filter(|kind| !kind.is_local());
-    if sends.any(|kind| state.has_budget(kind)) || lookahead.visit(state).is_none() {
+    if can_send(state) || lookahead.visit(state).is_none() {
         let steps = steps(state, lookahead.messages).into_iter();
         actions.extend(steps.map(|step| state.action(step)));
         lookahead.visit_witness(state);
@@ -47,6 +46,38 @@ pub(super) fn actions(model: &ConvergenceModel, state: &State, actions: &mut Vec
             actions.push(action);
         }
     }
+}
+
+fn can_send(state: &State) -> bool {
+    let mut sends = Kind::ALL.into_iter().filter(|kind| !kind.is_local());
+    sends.any(|kind| state.has_budget(kind))
+}
+
+/// Returns whether a state satisfies a predicate, or one of its descendants that the search does not store.
+pub(super) fn reaches(
+    model: &ConvergenceModel,
+    state: &State,
+    holds: &dyn Fn(&State) -> bool,
+) -> bool {
+    if holds(state) {
+        return true;
+    }
+    if !model.is_reduced || can_send(state) {
+        return false;
+    }
+    let messages = state.messages();
+    let mut pending = vec![state.clone()];
+    for _ in 0..MAX_LOOKAHEAD {
+        let Some(state) = pending.pop() else { break };
+        for step in steps(&state, &messages) {
+            let next = model.take(&state, step);
+            if holds(&next) {
+                return true;
+            }
+            pending.push(next);
+        }
+    }
+    false
 }
 
 fn steps(state: &State, messages: &[HistoryId]) -> Vec<Step> {
@@ -76,7 +107,7 @@ fn receivers(state: &State, messages: &[HistoryId]) -> ReplicaSet {
     }
 }
 
-fn are_deliverable(state: &State, messages: &[HistoryId]) -> bool {
+pub(super) fn are_deliverable(state: &State, messages: &[HistoryId]) -> bool {
     let deliverable = |id: &&HistoryId| state.is_deliverable_operation(**id);
     messages.iter().filter(deliverable).count() == usize::from(state.taken[Kind::Apply as usize])
 }

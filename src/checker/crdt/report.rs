@@ -14,6 +14,8 @@ pub struct Report {
     pub(super) bounds: Bounds,
     pub(super) exhaustive: Option<Exhaustive>,
     pub(super) sampled: Option<Sampled>,
+    pub(super) restrictions: Vec<String>,
+    pub(super) warnings: Vec<String>,
     pub(super) outcome: Outcome,
 }
 
@@ -21,7 +23,8 @@ pub struct Report {
 pub(super) enum Outcome {
     Holds,
     Violated(Violation),
-    /// The check is inconclusive for this reason: a limit ended the search, or no two replicas were compared.
+    /// The check is inconclusive for this reason: a limit ended the search, no two replicas were compared, or a strict
+    /// check has warnings.
     Inconclusive(String),
     /// The type or the bounds cannot be checked.
     Error(String),
@@ -67,8 +70,8 @@ impl Report {
         assert!(self.holds(), "{self}");
     }
 
-    /// Returns `Holds` or `Violated`. Returns `Unknown` after a limit or an [error](Report::error), or if no two
-    /// replicas were compared.
+    /// Returns `Holds` or `Violated`. Returns `Unknown` after a limit or an [error](Report::error), if no two
+    /// replicas were compared, or if a [strict](super::Convergence::strict) check has warnings.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         match self.outcome {
@@ -108,6 +111,27 @@ impl Report {
         self.sampled
     }
 
+    /// Returns the restrictions of the [exhaustive search](Report::exhaustive), such as its delivery order. A violation
+    /// has none.
+    #[must_use]
+    pub fn restrictions(&self) -> &[String] {
+        self.unless_violated(&self.restrictions)
+    }
+
+    /// Returns the warnings that a pass is vacuous, such as a fault that was never injected. A violation has none.
+    #[must_use]
+    pub fn warnings(&self) -> &[String] {
+        self.unless_violated(&self.warnings)
+    }
+
+    fn unless_violated<'a>(&self, caveats: &'a [String]) -> &'a [String] {
+        if self.violation().is_some() {
+            &[]
+        } else {
+            caveats
+        }
+    }
+
     /// Returns the verdict with its reason or extent, in one line.
     pub(super) fn summary(&self) -> String {
         match &self.outcome {
@@ -143,6 +167,12 @@ impl Display for Report {
             let walks = counted(sampled.walks as usize, "random walk");
             let (operations, seed) = (counted(sampled.operations, "operation"), sampled.seed);
             writeln!(f, "  sampled: {walks} of up to {operations}, seed {seed}")?;
+        }
+        if !self.restrictions().is_empty() {
+            writeln!(f, "  restrictions: {}", self.restrictions().join("; "))?;
+        }
+        for warning in self.warnings() {
+            writeln!(f, "  warning: {warning}")?;
         }
         self.violation().map_or(Ok(()), |it| writeln!(f, "{it}"))
     }

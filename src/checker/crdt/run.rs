@@ -14,6 +14,7 @@ use crate::engine::run::Search;
 use crate::engine::simulation::{Walks, simulate};
 use crate::model::{Description, Verdict};
 use crate::readable::counted;
+use crate::search::assurance::Assurance;
 use crate::search::invalid::catch_mistake;
 use crate::search::limits::{Limits, Notice, Observer, Progress, Stop};
 
@@ -41,6 +42,7 @@ pub(super) struct Plan {
     pub(super) limits: Limits,
     pub(super) walks: Option<u64>,
     pub(super) seed: u64,
+    pub(super) is_strict: bool,
 }
 
 pub(super) fn run(model: &ConvergenceModel, plan: &Plan) -> Report {
@@ -57,6 +59,8 @@ pub(super) fn run(model: &ConvergenceModel, plan: &Plan) -> Report {
         started: Instant::now(),
         exhaustive: None,
         sampled: None,
+        restrictions: Vec::new(),
+        warnings: Vec::new(),
     };
     let result = catch_mistake(|| run.run());
     let result = result.unwrap_or_else(|error| Err(Outcome::Error(error.to_string())));
@@ -65,6 +69,8 @@ pub(super) fn run(model: &ConvergenceModel, plan: &Plan) -> Report {
         bounds: model.bounds,
         exhaustive: run.exhaustive,
         sampled: run.sampled,
+        restrictions: run.restrictions,
+        warnings: run.warnings,
         outcome: result.err().unwrap_or(Outcome::Holds),
     }
 }
@@ -76,6 +82,8 @@ struct Run<'a> {
     started: Instant,
     exhaustive: Option<Exhaustive>,
     sampled: Option<Sampled>,
+    restrictions: Vec<String>,
+    warnings: Vec<String>,
 }
 
 impl Run<'_> {
@@ -83,6 +91,8 @@ impl Run<'_> {
         self.model.validate().map_err(Outcome::Error)?;
         let doubt = self.deepen()?;
         self.walk()?;
+        let is_denied = self.plan.is_strict && !self.warnings.is_empty();
+        let doubt = doubt.or_else(|| is_denied.then(|| "a strict check has warnings".to_owned()));
         doubt.map_or(Ok(()), |why| Err(Outcome::Inconclusive(why)))
     }
 
@@ -111,7 +121,7 @@ impl Run<'_> {
                 operations,
                 ..self.model.bounds
             };
-            let outcome = self.check(bounds, |model, job, observer| {
+            let (outcome, assurance) = self.check(bounds, |model, job, observer| {
                 let limits = Limits { timeout, ..limits };
                 let mut search = Search::new(job, &limits, observer);
                 search.stops_at_once = true;
@@ -128,6 +138,10 @@ impl Run<'_> {
             let (states, properties) = (outcome.run.states, &outcome.run.properties);
             is_compared =
                 (properties.iter()).any(|p| p.name == COMPARED && p.verdict == Verdict::Reached);
+            if let Some(assurance) = assurance {
+                self.restrictions = assurance.restrictions;
+                self.warnings = assurance.warnings;
+            }
             let growth = states as f64 / self.exhaustive.map_or(1, |last| last.states) as f64;
             // Half the expected time: a search that may just finish is worth starting.
             estimate = outcome.run.seconds * growth / 2.0;
@@ -137,19 +151,7 @@ impl Run<'_> {
                 reactions: self.model.reactions() - before,
             });
         }
-        Ok((!is_compared).then(|| self.nothing_compared()))
-    }
-
-    fn nothing_compared(&self) -> String {
-        let remedy = match (self.model.bounds.replicas, self.model.bounds.has_sync()) {
-            (1, _) => "use at least 2 replicas",
-            (_, true) => "`ops` must offer an operation, and the bounds must allow a sync",
-            (_, false) => {
-                "`ops` must offer an operation, and either `apply` must return a message that is delivered, or \
-                 `merges`, `deltas`, `requests` or `sessions` must be set"
-            }
-        };
-        format!("no two replicas were compared after an exchange; {remedy}")
+        Ok((!is_compared).then(|| nothing_compared(&self.model.bounds)))
     }
 
     fn walk(&mut self) -> Result<(), Outcome> {
@@ -160,11 +162,17 @@ impl Run<'_> {
             ..Limits::default()
         };
         for (batch, operations) in (0..count.div_ceil(BATCH)).zip(WALK_OPERATIONS.iter().cycle()) {
+            let (made, longest) = self.sampled.map_or((0, 0), |it| (it.walks, it.operations));
             if self.remaining(1.0).is_some_and(|time| time.is_zero()) {
+                // Without `operations`, the timeout is a budget that the walks are meant to use up.
+                if self.plan.operations.is_some() {
+                    self.warnings.push(format!(
+                        "the timeout ended the walks after {made} of {count}"
+                    ));
+                }
                 break;
             }
             let bounds = walk_bounds(self.model.bounds, *operations);
-            let (made, longest) = self.sampled.map_or((0, 0), |it| (it.walks, it.operations));
             let size = BATCH.min(count - made);
             self.sampled = Some(Sampled {
                 walks: made + size,
@@ -186,23 +194,24 @@ impl Run<'_> {
         &self,
         bounds: Bounds,
         engine: impl FnOnce(&Description<'_>, Job<'_>, &dyn Observer) -> findings::Outcome,
-    ) -> Result<findings::Outcome, Outcome> {
+    ) -> Result<(findings::Outcome, Option<Assurance>), Outcome> {
         let model = ConvergenceModel {
             bounds,
             ..self.model.clone()
         };
-        let (description, errors) = (describe(&model), Errors::default());
+        let description = describe(&model);
+        let recorder = Recorder::default();
         let job = Job {
             model: &model.name,
             variant: None,
         };
-        let outcome = engine(&description, job, &errors);
-        if let Some(why) = errors.0.take() {
+        let outcome = engine(&description, job, &recorder);
+        if let Some(why) = recorder.error.take() {
             return Err(Outcome::Error(why));
         }
         let shortest = outcome.counterexamples.iter();
         let Some(found) = shortest.min_by_key(|found| found.steps.len()) else {
-            return Ok(outcome);
+            return Ok((outcome, recorder.assurance.take()));
         };
         Err(match Violation::new(&model, &description, found.clone()) {
             Some(violation) => Outcome::Violated(violation),
@@ -217,6 +226,18 @@ impl Run<'_> {
 pub(super) fn describe(model: &ConvergenceModel) -> Description<'static> {
     let (model, options) = model.clone().check().erase();
     Description::new(model, options)
+}
+
+pub(super) fn nothing_compared(bounds: &Bounds) -> String {
+    let remedy = match (bounds.replicas, bounds.has_sync_callback()) {
+        (1, _) => "use at least 2 replicas",
+        (_, true) => "`ops` must offer an operation, and the bounds must allow a sync",
+        (_, false) => {
+            "`ops` must offer an operation, and either `apply` must return a message that is delivered, or \
+             `merges`, `deltas`, `requests` or `sessions` must be set"
+        }
+    };
+    format!("no two replicas were compared after an exchange; {remedy}")
 }
 
 fn walk_bounds(bounds: Bounds, operations: usize) -> Bounds {
@@ -242,16 +263,23 @@ fn stopped(stop: Stop, operations: usize) -> String {
     format!("{limit} ended the search with {operations}")
 }
 
-/// An observer that keeps the first error that the engine reports about the model.
+/// An observer that keeps the first error that the engine reports about the model, and the assurance of the search.
 #[derive(Default)]
-struct Errors(RefCell<Option<String>>);
+struct Recorder {
+    error: RefCell<Option<String>>,
+    assurance: RefCell<Option<Assurance>>,
+}
 
-impl Observer for Errors {
+impl Observer for Recorder {
     fn progress(&self, _: &Progress) {}
+
+    fn finished(&self, assurance: &Assurance) {
+        self.assurance.replace(Some(assurance.clone()));
+    }
 
     fn notice(&self, notice: &Notice) {
         if let Notice::Invalid(why) | Notice::Reason { why, .. } = notice {
-            self.0.borrow_mut().get_or_insert_with(|| why.clone());
+            self.error.borrow_mut().get_or_insert_with(|| why.clone());
         }
     }
 }

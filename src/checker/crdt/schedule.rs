@@ -1,8 +1,9 @@
 //! Runs single executions of a replicated type, chosen by a property test or a fuzzer.
 
 use super::action::Kind;
+use super::bounds::Delivery;
 use super::model::ConvergenceModel;
-use super::run::describe;
+use super::run::{describe, nothing_compared};
 use super::violation::Violation;
 use crate::counterexample::format::{CORRECT, Counterexample, Origin};
 use crate::engine::simulation::shrink::shrink;
@@ -33,6 +34,10 @@ pub fn schedules(max_steps: usize) -> impl proptest::strategy::Strategy<Value = 
 
 /// Takes the steps that a schedule chooses, and then delivers every outstanding message. Fails at the first violation.
 pub(super) fn replay(model: &ConvergenceModel, schedule: &Schedule) -> Result<(), Violation> {
+    let bounds = &model.bounds;
+    if bounds.replicas == 1 || bounds.delivery == Delivery::Never && !bounds.has_sync() {
+        refuse(nothing_compared(bounds));
+    }
     let description = describe(model);
     let claims = model.claims();
     let (mut state, mut choices) = (model.start(), schedule.0.iter());

@@ -125,6 +125,8 @@ pub(crate) struct Definition<M: Model> {
     pub(crate) transitions: Vec<(&'static str, TransitionFn<M>)>,
     pub(crate) premises: Vec<Premise<M>>,
     pub(crate) restrictions: Vec<String>,
+    /// The names of the model's own properties that are checked whenever any other is.
+    pub(crate) required: &'static [&'static str],
     pub(crate) deadlock: bool,
     pub(crate) termination: Vec<StateFn<M, bool>>,
     /// The names of the properties to check; all if empty.
@@ -174,6 +176,7 @@ impl<M: Model + 'static> Definition<M> {
             transitions: Vec::new(),
             premises: Vec::new(),
             restrictions: Vec::new(),
+            required: &[],
             deadlock: false,
             termination: Vec::new(),
             only: Vec::new(),
@@ -226,6 +229,9 @@ impl<M: Model + 'static> Definition<M> {
         if self.deadlock || settings.deadlock {
             schema.add_no_deadlock(settings.deadlock);
             conditions.push(self.no_deadlock());
+        }
+        for property in &mut schema.properties {
+            property.is_required |= self.required.contains(&property.doc.name);
         }
         let mut selected = schema.select(&self.only, &settings.only).into_iter();
         conditions.retain(|_| selected.next() == Some(true));

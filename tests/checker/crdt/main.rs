@@ -4,6 +4,7 @@
 extern crate concord_checker as concord;
 
 mod command;
+mod coverage;
 mod diagnosis;
 mod reductions;
 mod runs;

@@ -88,14 +88,9 @@ fn result_is_independent_of_threads_and_disk() {
 
 #[test]
 fn violation_beyond_the_lookahead_is_found() {
-    let sends = |bag: &Bag, item| Some(String::from(item)).filter(|_| bag.index == 0);
-    let check = Convergence::new(move |index| Bag {
-        sends,
-        on_receipt: |bag, _| bag.items.retain(|_| bag.receipts != 14),
-        ..Bag::new(index)
-    });
-    let check = check.replicas(2).operations(2).merges(0, Bag::value);
-    assert_eq!(violation(check.duplicates(12)).operations(), 2);
+    let check = Bag::check(|bag, _| bag.items.retain(|_| bag.receipts != 14));
+    let check = check.replicas(2).operations(2).duplicates(12);
+    assert_eq!(violation(check).operations(), 2);
 }
 
 #[test]

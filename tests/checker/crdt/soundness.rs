@@ -37,7 +37,8 @@ fn run_without_comparisons_is_inconclusive() {
     assert_unknown(&bag().replicas(1).run(), "use at least 2 replicas");
     assert_unknown(&bag().operations(0).run(), text);
     assert_unknown(&bag().delivery(Delivery::Never).run(), text);
-    assert_unknown(&silent_bag().merges(0, Bag::value).run(), text);
+    let unsynced = silent_bag().delivery(Delivery::Never);
+    assert_unknown(&unsynced.merges(0, Bag::value).run(), text);
     silent_bag().merges(1, Bag::value).run().assert_holds();
     bag().operations(1).run().assert_holds();
 }

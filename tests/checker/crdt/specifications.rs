@@ -156,6 +156,45 @@ fn last_writer_wins_rejects_an_overwritten_value() {
 }
 
 #[test]
+fn last_writer_wins_rejects_a_value_that_returns() {
+    // Three concurrent writes hand the lead back to the first. No author has read two writes.
+    let value = |log: &Log<char>| match log.len() {
+        3 if log.keys().all(|(time, _)| *time == 0) => log.values().next().copied(),
+        _ => log.values().last().copied(),
+    };
+    let reason = "no order of the writes explains both it and the earlier reads";
+    assert_rejected(folded(writes, value), spec::last_writer_wins(), reason);
+}
+
+#[test]
+fn last_writer_wins_accepts_a_buffered_write() {
+    let without_gaps = |log: &Log<char>| {
+        let has_time = |time: &usize| log.keys().any(|stamp| stamp.0 == *time);
+        let gap = (0..).find(|time| !has_time(time))?;
+        log.range(..(gap, 0)).last().map(|(_, item)| *item)
+    };
+    let check = folded(writes, without_gaps).delivery(Delivery::Any);
+    check
+        .satisfies(spec::last_writer_wins())
+        .run()
+        .assert_holds();
+}
+
+#[test]
+fn list_rejects_an_order_that_changes_between_receipts() {
+    let value = |log: &Log<Edit>| match log.len() {
+        3 if log.keys().all(|(time, _)| *time == 0) => untransformed(log).chars().rev().collect(),
+        _ => untransformed(log),
+    };
+    let prepends = |_: &String, fresh| vec![Edit::Insert(0, fresh)];
+    folded(prepends, untransformed)
+        .satisfies(spec::list())
+        .run()
+        .assert_holds();
+    assert_rejected(folded(prepends, value), spec::list(), "reads had");
+}
+
+#[test]
 fn last_writer_wins_accepts_repeated_values() {
     let last = |log: &Log<bool>| log.values().last().copied();
     let check = folded(|_, _| vec![false, true], last);

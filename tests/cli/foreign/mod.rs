@@ -4,6 +4,7 @@
 #[path = "../../../examples/counter.rs"]
 #[expect(dead_code, reason = "the example's `main`")]
 mod counter;
+mod crdt;
 mod node;
 
 use std::collections::BTreeSet;

@@ -20,6 +20,7 @@ pub(super) fn serve(variant: &str) -> ! {
                 json!({ "holds": !views.contains(&json!(3)), "why": "3 is too much" })
             }
             Some(("register", variant)) => register(&request, variant),
+            Some(("ids", variant)) => super::crdt::answer(&request, variant),
             Some(("operations", _)) => operations(&request),
             _ => counter(&request, variant),
         };

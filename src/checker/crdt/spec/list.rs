@@ -1,6 +1,6 @@
 //! Specifications of lists and text. A value is a string of distinct characters.
 
-use super::{Event, Specification, ensure};
+use super::{Event, Read, Specification, ensure};
 
 /// An operation on a list. Indices count characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -23,11 +23,11 @@ type ListEvent<'a> = Event<'a, Edit, String>;
 /// Returns the strong list specification (Attiya et al., 2016). The list may start with any items.
 #[must_use]
 pub fn list() -> Specification<Edit, String> {
-    let check = |events: &[ListEvent<'_>], value: &String| {
+    let check = |events: &[ListEvent<'_>], reads: &[Read<'_, String>], value: &String| {
         check_items(events, value)?;
-        check_order(events, value)
+        check_order(events, reads)
     };
-    Specification::new("list", check)
+    Specification::with_reads("list", check)
         .stated(
             "An edit takes effect at its index, only deleted items are missing, and all reads agree on one order.",
         )
@@ -68,10 +68,10 @@ fn check_items(events: &[ListEvent<'_>], value: &str) -> Result<(), String> {
 }
 
 /// Checks that all reads agree on one order of the items: the graph of adjacent items has no cycle.
-fn check_order(events: &[ListEvent<'_>], value: &str) -> Result<(), String> {
-    let reads = events.iter().flat_map(|it| [&**it.before, &**it.after]);
+fn check_order(events: &[ListEvent<'_>], reads: &[Read<'_, String>]) -> Result<(), String> {
+    let initial = events.first().map(|event| event.before);
     let mut pairs = Vec::new();
-    for read in reads.chain([value]) {
+    for read in reads.iter().map(|read| read.value).chain(initial) {
         pairs.extend(read.chars().zip(read.chars().skip(1)));
     }
     pairs.sort_unstable();
@@ -94,15 +94,24 @@ fn check_order(events: &[ListEvent<'_>], value: &str) -> Result<(), String> {
 /// Sets of operations with a delete are skipped, because an insert's left neighbor may then be a tombstone.
 #[must_use]
 pub fn non_interleaving() -> Specification<Edit, String> {
-    let check = |events: &[ListEvent<'_>], value: &String| {
+    let check = |events: &[ListEvent<'_>], _: &[Read<'_, String>], value: &String| {
         // Each inserted item with its left neighbor at the time.
         let mut origins = Vec::new();
+        let mut can_interleave = false;
         for event in events {
             let Edit::Insert(index, item) = *event.op else {
-                return Ok(());
+                return Ok(false);
             };
-            let left = index.checked_sub(1).map(|at| event.before.chars().nth(at));
-            origins.extend(left.flatten().map(|left| (left, item)));
+            if let Some(left) = index
+                .checked_sub(1)
+                .and_then(|at| event.before.chars().nth(at))
+            {
+                origins.push((left, item));
+                let is_concurrent = |other: &ListEvent<'_>| {
+                    other.id != event.id && !other.saw(event) && !event.saw(other)
+                };
+                can_interleave |= events.iter().any(is_concurrent);
+            }
         }
         for (left, item) in &origins {
             let next = value.chars().skip_while(|it| it != left).nth(1);
@@ -115,9 +124,9 @@ pub fn non_interleaving() -> Specification<Edit, String> {
                 },
             )?;
         }
-        Ok(())
+        Ok(can_interleave)
     };
-    Specification::new("non_interleaving", check)
-        .stated("If items were inserted directly after an item, one of them directly follows it.")
+    Specification::partial("non_interleaving", check)
+        .stated("Until an item is deleted: if items were inserted directly after an item, one of them directly follows it.")
         .without_visibility()
 }

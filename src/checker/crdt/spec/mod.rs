@@ -4,7 +4,8 @@
 //! [`Convergence::satisfies`](super::Convergence::satisfies). Each built-in one has a standard operation and value
 //! type; [`Specification::project`] adapts it to other types.
 //!
-//! A specification is checked whenever a replica's set of operations is causally closed.
+//! A specification is checked whenever a replica's set of operations is causally closed. If that set never has an
+//! operation that the specification constrains, the check gives a [warning](super::Report::warnings).
 
 mod list;
 mod map;
@@ -43,7 +44,26 @@ impl<O, V> Event<'_, O, V> {
     }
 }
 
-type CheckFn<O, V> = dyn Fn(&[Event<'_, O, V>], &V) -> Result<(), String> + Send + Sync;
+/// A value that a replica read, now or earlier in its causal past.
+pub(super) struct Read<'a, V> {
+    /// The operations that the value must reflect.
+    pub(super) visible: OpSet,
+    /// The operations that the replica had. Those that are not `visible` may have been buffered.
+    pub(super) seen: OpSet,
+    pub(super) value: &'a V,
+}
+
+/// Returns why a value is wrong, or else whether the specification constrained it.
+type CheckFn<O, V> =
+    dyn Fn(&[Event<'_, O, V>], &[Read<'_, V>], &V) -> Result<bool, String> + Send + Sync;
+
+/// The part of a specification that does not depend on the user's types.
+#[derive(Clone, Copy)]
+pub(super) struct SpecificationInfo {
+    pub(super) name: &'static str,
+    pub(super) statement: &'static str,
+    pub(super) uses_visibility: bool,
+}
 
 /// A condition on a replica's value, given its operations as [`Event`]s in an order that respects visibility.
 ///
@@ -51,9 +71,9 @@ type CheckFn<O, V> = dyn Fn(&[Event<'_, O, V>], &V) -> Result<(), String> + Send
 /// operations is unknown. Sets with such an operation are skipped, except by [`counter`], [`list()`] and
 /// [`non_interleaving`].
 pub struct Specification<O, V> {
-    pub(super) name: &'static str,
-    pub(super) statement: &'static str,
-    pub(super) uses_visibility: bool,
+    pub(super) info: SpecificationInfo,
+    /// Whether `check` needs the reads, which are expensive to collect.
+    pub(super) uses_reads: bool,
     pub(super) check: Arc<CheckFn<O, V>>,
 }
 
@@ -72,12 +92,43 @@ impl<O: 'static, V: 'static> Specification<O, V> {
         name: &'static str,
         check: impl Fn(&[Event<'_, O, V>], &V) -> Result<(), String> + Send + Sync + 'static,
     ) -> Self {
+        Self::partial(name, move |events, _, value| {
+            check(events, value).map(|()| !events.is_empty())
+        })
+    }
+
+    /// Creates a specification from a function that also returns whether it constrained the value.
+    fn partial(
+        name: &'static str,
+        check: impl Fn(&[Event<'_, O, V>], &[Read<'_, V>], &V) -> Result<bool, String>
+        + Send
+        + Sync
+        + 'static,
+    ) -> Self {
         Specification {
-            name,
-            statement: "The value is correct for the operations that the replica has.",
-            uses_visibility: true,
+            info: SpecificationInfo {
+                name,
+                statement: "The value is correct for the operations that the replica has.",
+                uses_visibility: true,
+            },
+            uses_reads: false,
             check: Arc::new(check),
         }
+    }
+
+    /// Creates a specification from a function that also gets every read in the replica's causal past.
+    fn with_reads(
+        name: &'static str,
+        check: impl Fn(&[Event<'_, O, V>], &[Read<'_, V>], &V) -> Result<(), String>
+        + Send
+        + Sync
+        + 'static,
+    ) -> Self {
+        let mut specification = Self::partial(name, move |events, reads, value| {
+            check(events, reads, value).map(|()| !events.is_empty())
+        });
+        specification.uses_reads = true;
+        specification
     }
 
     /// Creates a specification from a function that computes the only correct value from a replica's operations.
@@ -97,14 +148,14 @@ impl<O: 'static, V: 'static> Specification<O, V> {
     /// Sets the name of the property. The specifications of one check need distinct names.
     #[must_use]
     pub fn named(mut self, name: &'static str) -> Self {
-        self.name = name;
+        self.info.name = name;
         self
     }
 
     /// Describes the specification in one sentence, which reports show.
     #[must_use]
     pub fn stated(mut self, statement: &'static str) -> Self {
-        self.statement = statement;
+        self.info.statement = statement;
         self
     }
 
@@ -114,7 +165,7 @@ impl<O: 'static, V: 'static> Specification<O, V> {
         op: impl Fn(&P) -> Option<O> + Send + Sync + 'static,
         value: impl Fn(&W) -> V + Send + Sync + 'static,
     ) -> Specification<P, W> {
-        let check = move |events: &[Event<'_, P, W>], read: &W| {
+        let check = move |events: &[Event<'_, P, W>], reads: &[Read<'_, W>], read: &W| {
             let parts = events.iter().filter_map(|event| {
                 let op = op(event.op)?;
                 Some((event, op, value(event.before), value(event.after)))
@@ -128,18 +179,27 @@ impl<O: 'static, V: 'static> Specification<O, V> {
                 id: event.id,
                 seen: event.seen,
             });
-            (self.check)(&Vec::from_iter(events), &value(read))
+            let values = Vec::from_iter(reads.iter().map(|read| value(read.value)));
+            let reads = reads.iter().zip(&values).map(|(read, value)| Read {
+                visible: read.visible,
+                seen: read.seen,
+                value,
+            });
+            (self.check)(
+                &Vec::from_iter(events),
+                &Vec::from_iter(reads),
+                &value(read),
+            )
         };
         Specification {
-            name: self.name,
-            statement: self.statement,
-            uses_visibility: self.uses_visibility,
+            info: self.info,
+            uses_reads: self.uses_reads,
             check: Arc::new(check),
         }
     }
 
     fn without_visibility(mut self) -> Self {
-        self.uses_visibility = false;
+        self.info.uses_visibility = false;
         self
     }
 }

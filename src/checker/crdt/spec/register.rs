@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
-use super::{Event, Specification, ensure, latest};
+use super::{Event, Read, Specification, ensure, latest};
 
 /// Returns the specification of a multi-value register, which holds the values of all causally latest writes.
 #[must_use]
@@ -18,7 +18,7 @@ pub fn multi_value_register<T: Clone + Ord + Debug + 'static>() -> Specification
 /// Returns the specification of a last-writer-wins register. It accepts any rule for ordering concurrent writes.
 #[must_use]
 pub fn last_writer_wins<T: PartialEq + Debug + 'static>() -> Specification<T, Option<T>> {
-    Specification::new("last_writer_wins", has_write_order).stated(
+    Specification::with_reads("last_writer_wins", has_write_order).stated(
         "Every read returns its last write, in one total order of writes that respects visibility.",
     )
 }
@@ -27,18 +27,18 @@ pub fn last_writer_wins<T: PartialEq + Debug + 'static>() -> Specification<T, Op
 /// first, which suffices because placing a write only removes constraints.
 fn has_write_order<T: PartialEq + Debug>(
     events: &[Event<'_, T, Option<T>>],
+    reads: &[Read<'_, Option<T>>],
     value: &Option<T>,
 ) -> Result<(), String> {
     let mut unplaced = events.iter().fold(0, |all, event| all | event.id);
-    // The writes that each read had, with its result.
-    let mut reads = vec![(unplaced, value)];
-    reads.extend(events.iter().map(|it| (it.seen & unplaced, it.before)));
+    // The reads that no placed write explains.
+    let mut reads = Vec::from_iter(reads);
     while unplaced != 0 {
         let remaining = || events.iter().filter(|event| unplaced & event.id != 0);
         let can_be_last = |write: &&Event<'_, T, _>| {
-            let mut its_reads = reads.iter().filter(|(writes, _)| writes & write.id != 0);
+            let mut its_reads = reads.iter().filter(|read| read.visible & write.id != 0);
             !remaining().any(|other| other.saw(write))
-                && its_reads.all(|(_, read)| read.as_ref() == Some(write.op))
+                && its_reads.all(|read| read.value.as_ref() == Some(write.op))
         };
         let Some(last) = remaining().find(can_be_last) else {
             let latest = Vec::from_iter(latest(events, |_| true).iter().map(|write| write.op));
@@ -49,10 +49,13 @@ fn has_write_order<T: PartialEq + Debug>(
                 _ => format!("expected one of {latest:?}"),
             });
         };
-        reads.retain(|(writes, _)| writes & last.id == 0);
+        reads.retain(|read| read.seen & last.id == 0 || read.value.as_ref() != Some(last.op));
         unplaced &= !last.id;
     }
-    ensure(reads.iter().all(|(_, read)| read.is_none()), || {
-        "expected None before the first write".to_owned()
-    })
+    // The reads omit that of a new replica.
+    let is_preset = events.is_empty() && value.is_some();
+    ensure(
+        !is_preset && reads.iter().all(|read| read.value.is_none()),
+        || "expected None before the first write".to_owned(),
+    )
 }

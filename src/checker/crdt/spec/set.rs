@@ -68,5 +68,5 @@ pub fn remove_wins_set<T: Clone + Ord + Debug + 'static>() -> Specification<SetO
         Ok(())
     };
     Specification::new("remove_wins_set", check)
-        .stated("An item is a member if it was added, and every remove of it was seen by an add.")
+        .stated("An item is a member if an add of it saw all its removes. It is not if it has no add, or a remove that no add saw.")
 }

@@ -1,0 +1,126 @@
+//! Says how much a pass covers: the restrictions of the search, and the cases without which it is vacuous.
+//!
+//! The reduced search does not store its final local steps, so a case counts as met in the state that they start from.
+
+use std::sync::Arc;
+
+use super::action::Kind;
+use super::bounds::{Bounds, Delivery};
+use super::history::{Histories, HistoryId, Input};
+use super::model::ConvergenceModel;
+use super::properties::{CONVERGES, comparable};
+use super::reduction::{are_deliverable, reaches};
+use super::state::State;
+use crate::model::{Condition, Premise};
+use crate::readable::counted;
+
+/// Returns the ways in which the model is smaller than a real system.
+pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<String> {
+    let mut bounds = model.bounds;
+    let limits = bounds.numbers().into_iter().skip(1);
+    let limits = limits.filter(|(_, count)| **count > 0);
+    let limits = limits.map(|(name, count)| counted(*count, name.trim_end_matches('s')));
+    let limits = format!("at most {}", Vec::from_iter(limits).join(", "));
+    let allows = |kind: Kind| kind.budget(&bounds) > 0;
+    let delivery = bounds.delivery;
+    let has_gaps = matches!(delivery, Delivery::PerSender | Delivery::Any);
+    let uses_visibility = model.specifications.iter().any(|it| it.uses_visibility);
+    let restrictions = [
+        (allows(Kind::Apply), &*limits),
+        (delivery == Delivery::Causal, "causal delivery"),
+        (delivery == Delivery::PerSender, "FIFO delivery"),
+        (
+            delivery == Delivery::Never,
+            "operations travel only by sync",
+        ),
+        (
+            delivery != Delivery::Never && bounds.has_sync(),
+            "operations without a message travel only by sync",
+        ),
+        (!allows(Kind::Duplicate), "no duplicates"),
+        (!allows(Kind::Reload), "no restarts"),
+        (allows(Kind::Session), "atomic sessions"),
+        (allows(Kind::Reply), "one reply per request"),
+        (has_gaps, "only causally closed states are compared"),
+        (
+            has_gaps && uses_visibility,
+            "specifications skip operations of unknown visibility",
+        ),
+        (true, "a read after every input"),
+    ];
+    let applying = restrictions.into_iter().filter(|(applies, _)| *applies);
+    applying.map(|(_, text)| text.to_owned()).collect()
+}
+
+/// Returns each nonzero bound on faults and syncs, with the action kind that shows that it took effect.
+pub(super) fn requested_faults(bounds: &Bounds) -> Vec<(&'static str, Vec<&'static str>)> {
+    let faults = [
+        ("duplicates", Kind::Duplicate),
+        ("merges", Kind::Merge),
+        ("deltas", Kind::SendDelta),
+        ("requests", Kind::Reply),
+        ("sessions", Kind::Session),
+        ("reloads", Kind::Reload),
+    ];
+    let requested = faults
+        .into_iter()
+        .filter(|(_, kind)| kind.budget(bounds) > 0);
+    requested
+        .map(|(name, kind)| (name, vec![kind.name()]))
+        .collect()
+}
+
+/// Returns the cases that the search must meet: concurrent updates, and one for each specification.
+pub(super) fn premises(model: &ConvergenceModel) -> Vec<Premise<ConvergenceModel>> {
+    let mut premises = vec![Premise {
+        property: Some(CONVERGES),
+        warning: "concurrent updates were never compared".to_owned(),
+        condition: Condition::Own(compares_concurrent_updates),
+    }];
+    for (index, specification) in model.specifications.iter().enumerate() {
+        premises.push(Premise {
+            property: Some(specification.name),
+            warning: format!(
+                "`{}` never met a case that it constrains",
+                specification.name
+            ),
+            condition: Condition::Added(Arc::new(move |model, state| {
+                constrains(model, state, index)
+            })),
+        });
+    }
+    premises
+}
+
+/// Returns whether the search compares two replicas that have concurrent updates, in this state or in its lookahead.
+fn compares_concurrent_updates(model: &ConvergenceModel, state: &State) -> bool {
+    let (table, messages) = (&*state.table, state.messages());
+    if !has_concurrent_updates(table, &messages) {
+        return false;
+    }
+    // Every replica can receive them all, and is then compared with another one.
+    are_deliverable(state, &messages)
+        || reaches(model, state, &|state| {
+            let mut pairs = comparable(state);
+            pairs.any(|(a, _)| has_concurrent_updates(table, &table.operations(state.id(a))))
+        })
+}
+
+/// Returns whether two of these histories end with concurrent updates. An operation that neither sends a message nor
+/// changes the value is no update.
+fn has_concurrent_updates(table: &Histories, ids: &[HistoryId]) -> bool {
+    let updates = ids.iter().map(|id| &table[*id]).filter(|history| {
+        matches!(history.inputs.last, Input::Apply(_))
+            && (history.has_message || history.value != table[history.inputs.parent].value)
+    });
+    let pasts = updates.map(|history| history.inputs.past);
+    (pasts.clone()).any(|a| pasts.clone().any(|b| a & !b != 0 && b & !a != 0))
+}
+
+/// Returns whether the specification with this index constrains a read, in this state or in its lookahead.
+fn constrains(model: &ConvergenceModel, state: &State, index: usize) -> bool {
+    reaches(model, state, &|state| {
+        let mut histories = state.replicas().map(|replica| state.history(replica));
+        histories.any(|history| history.is_constrained_by(index))
+    })
+}

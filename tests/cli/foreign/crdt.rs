@@ -1,0 +1,122 @@
+//! The model `node/crdt`, on variants of a grow-only set.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::{Project, assert_ran};
+
+/// Answers a request as a set of the ids of all calls, which broadcasts each new id.
+pub(super) fn answer(request: &Value, variant: &str) -> Value {
+    let [node, nodes] = ["node", "nodes"].map(|name| request[name].as_u64().unwrap());
+    let state = serde_json::from_value(request["state"].clone());
+    let mut ids: BTreeSet<u64> = state.unwrap_or_default();
+    let broadcast = |id: u64| {
+        let peers = (0..nodes).filter(|peer| *peer != node);
+        Vec::from_iter(peers.map(|peer| json!([peer, id])))
+    };
+    let mut sends = Vec::new();
+    for input in request["inputs"].as_array().unwrap() {
+        let (from, body) = (&input["from"], &input["body"]);
+        sends = match (input["type"].as_str().unwrap(), body.as_u64()) {
+            ("call", _) => {
+                let id = input["id"].as_u64().unwrap();
+                ids.insert(id);
+                let own = (variant == "loops_back").then(|| json!([node, id + 100]));
+                broadcast(id).into_iter().chain(own).collect()
+            }
+            ("receive", Some(id)) => match (variant, ids.insert(id)) {
+                ("acknowledges" | "forgets_late" | "echoes", _) => vec![json!([from, [id]])],
+                ("relays", true) => broadcast(id),
+                _ => Vec::new(),
+            },
+            ("receive", None) if variant == "echoes" => {
+                vec![json!([from, [body[0].as_u64().unwrap() + 1]])]
+            }
+            // The acknowledgement is harmless unless two later ids overtake it.
+            ("receive", None) if variant == "forgets_late" && ids.len() == 3 => {
+                ids.remove(&body[0].as_u64().unwrap());
+                Vec::new()
+            }
+            ("timer", _) => {
+                ids.insert(99);
+                broadcast(99)
+            }
+            _ => Vec::new(),
+        };
+    }
+    let is_passive = variant == "passive" || variant == "one_writer" && node > 0;
+    json!({
+        "state": ids,
+        "view": ids.len(),
+        "sends": sends,
+        "timer": variant == "timer_writes",
+        "ops": Vec::from_iter((!is_passive).then_some(1)),
+        "invariants": Vec::from_iter((variant == "invariant").then_some("at_most_two")),
+    })
+}
+
+#[track_caller]
+fn assert_checks(variant: &str, keys: &str, flags: &str, code: i32, parts: &[&str]) {
+    let project = Project::new(format!("nodes = 3\n[crdt]\n{keys}"));
+    assert_ran(
+        &project.check(&format!("ids-{variant}"), flags),
+        code,
+        parts,
+    );
+}
+
+#[test]
+fn call_ids_are_unique_across_nodes_and_restarts() {
+    assert_checks(
+        "plain",
+        "reloads = 1\nspecification = 'counter'",
+        "--strict",
+        0,
+        &[],
+    );
+}
+
+#[test]
+fn node_gets_only_calls_that_it_offers() {
+    assert_checks("passive", "", "", 1, &["replicas_compared"]);
+    let warning = "concurrent updates were never compared";
+    assert_checks("one_writer", "", "", 0, &[warning]);
+    assert_checks("one_writer", "", "--strict", 1, &[warning]);
+}
+
+#[test]
+fn side_messages_without_effect_are_accepted() {
+    assert_checks("acknowledges", "delivery = 'any'", "--strict", 0, &[]);
+    assert_checks("relays", "delivery = 'causal'", "--strict", 0, &[]);
+    assert_checks("relays", "delivery = 'any'", "--bound replicas=2", 0, &[]);
+}
+
+#[test]
+fn side_messages_with_an_effect_are_refused() {
+    let changes = ["the last input below changes the node"];
+    assert_checks("relays", "delivery = 'any'", "", 2, &changes);
+    assert_checks("loops_back", "", "", 2, &changes);
+    assert_checks("forgets_late", "operations = 2", "", 0, &[]);
+    assert_checks("forgets_late", "operations = 3", "", 2, &changes);
+    assert_checks("echoes", "", "", 2, &["an exchange that does not end"]);
+}
+
+#[test]
+fn merges_refuse_a_timer_that_changes_the_view() {
+    assert_checks("timer_writes", "merges = 1", "", 2, &["change the view"]);
+}
+
+#[test]
+fn invariants_of_the_node_are_checked() {
+    assert_checks("invariant", "operations = 2", "--strict", 0, &[]);
+    let parts = ["at_most_two is violated", "3 is too much (a reads 3"];
+    assert_checks("invariant", "operations = 3", "", 1, &parts);
+}
+
+#[test]
+fn pass_lists_its_restrictions() {
+    let parts = ["a read after every input", "atomic sends"];
+    assert_checks("plain", "merges = 0", "", 0, &parts);
+    assert_checks("plain", "operations = 2", "--format json", 0, &parts);
+}
