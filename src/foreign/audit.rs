@@ -3,7 +3,7 @@
 
 use std::fmt::{self, Display};
 use std::sync::atomic::Ordering;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use concord_checker::checker::Limits;
 use concord_checker::readable::counted;
@@ -12,22 +12,30 @@ use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::json::{Json, excerpt};
 use crate::process::Process;
-use crate::protocol::{Answer, Failure};
+use crate::protocol::{Answer, Failure, step_request};
 use crate::table::{NodeState, Step, Table, ask_invariant, ask_step, inputs, replay_request};
 use crate::{Error, Scenario};
 
 /// The maximum number of steps, and of evaluations of invariants, that are repeated.
 const MAX_STEPS: usize = 50_000;
+/// The maximum time of an audit, unless the search has a timeout.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
+/// A node with fewer steps is audited in several rounds, because one may miss a random order of a small hash table.
+const MIN_STEPS: usize = 256;
+const MAX_ROUNDS: usize = 16;
 /// The number of alternative input sequences to a state after which the audit repeats a step from that state.
 const OTHER_HISTORIES: usize = 2;
 /// The maximum number of random steps at the end of an alternative input sequence.
 const MAX_DETOUR: usize = 6;
 /// The number of times that a step with a differing answer is repeated, to distinguish randomness from hidden state.
 const REPETITIONS: usize = 25;
+/// The field of a snapshot that lists the objects that it holds twice. It is not compared, because a live node may also
+/// share constants that a restored one has copies of.
+const SHARED: &str = "$shared";
 
 /// The statistics of a determinism audit in which every repeated step gave its original answer.
 #[derive(Default, Serialize)]
@@ -41,23 +49,40 @@ pub struct Audit {
     /// The number of distinct evaluations of invariants.
     evaluations: usize,
     repeated_evaluations: usize,
+    /// Whether the time limit or an interrupt ended the audit early.
+    cut_short: bool,
 }
 
 impl Display for Audit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let steps = counted(self.steps, "distinct step");
-        if self.repeated == 0 {
-            return write!(f, "audit: none of the node's {steps} was repeated");
+        let repeated = self.repeated;
+        let others = self.after_other_histories;
+        f.write_str(if self.cut_short {
+            "audit, cut short: "
+        } else {
+            "audit: "
+        })?;
+        if repeated == 0 {
+            write!(f, "none of the node's {steps} was repeated")?;
+        } else {
+            write!(
+                f,
+                "{repeated} of {steps} repeated in a second process, {others} also after other histories"
+            )?;
+            if self.evaluations > 0 {
+                let repeated = self.repeated_evaluations;
+                write!(
+                    f,
+                    "; {repeated} of {} evaluations of invariants",
+                    self.evaluations
+                )?;
+            }
         }
-        let (repeated, others) = (self.repeated, self.after_other_histories);
-        write!(
-            f,
-            "audit: {repeated} of {steps} repeated in a second process, {others} also after other histories"
-        )?;
-        match (self.repeated_evaluations, self.evaluations) {
-            (_, 0) => Ok(()),
-            (repeated, all) => write!(f, "; {repeated} of {all} evaluations of invariants"),
+        if self.cut_short {
+            f.write_str("; --timeout sets its time limit")?;
         }
+        Ok(())
     }
 }
 
@@ -91,28 +116,14 @@ pub(crate) fn run(table: &Table, scenario: &Scenario, limits: &Limits) -> Result
         steps.truncate(MAX_STEPS);
     }
     let started = Instant::now();
-    let has_time = || {
-        !table.program.interrupt.load(Ordering::Relaxed)
-            && limits
-                .timeout
-                .is_none_or(|timeout| started.elapsed() < timeout)
-    };
-    for step in steps.into_iter().take_while(|_| has_time()) {
-        let mut histories = vec![step.history()];
-        for _ in 0..OTHER_HISTORIES {
-            let other = auditor.other_history(step);
-            histories.extend((!histories.contains(&other)).then_some(other));
-        }
-        for history in &histories {
-            auditor.repeat(history)?;
-        }
-        audit.repeated += 1;
-        audit.after_other_histories += usize::from(histories.len() > 1);
-    }
+    let timeout = limits.timeout.unwrap_or(DEFAULT_TIMEOUT);
+    let is_within =
+        |limit| !table.program.interrupt.load(Ordering::Relaxed) && started.elapsed() < limit;
+    // Invariants leave at least half of the time to the steps.
     for (evaluation, violation) in evaluations
         .iter()
         .take(MAX_STEPS)
-        .take_while(|_| has_time())
+        .take_while(|_| is_within(timeout / 2))
     {
         if ask_invariant(&mut auditor.process, evaluation)?.is_some() != violation.is_some() {
             let (name, views) = (excerpt(evaluation.0), Json::new(json!(evaluation.1)));
@@ -122,8 +133,22 @@ pub(crate) fn run(table: &Table, scenario: &Scenario, limits: &Limits) -> Result
         }
         audit.repeated_evaluations += 1;
     }
+    for step in steps.iter().take_while(|_| is_within(timeout)) {
+        audit.after_other_histories += usize::from(auditor.audit(step)? > 1);
+        audit.repeated += 1;
+    }
+    audit.cut_short = audit.repeated < steps.len()
+        || audit.repeated_evaluations < evaluations.len().min(MAX_STEPS);
+    let rounds = (MIN_STEPS / steps.len().max(1)).min(MAX_ROUNDS);
+    let further = (1..rounds).flat_map(|_| &steps);
+    for step in further.take_while(|_| is_within(timeout)) {
+        auditor.audit(step)?;
+    }
     Ok(audit)
 }
+
+/// The name of a field of an answer, with its memoized and its new value.
+type Difference = (&'static str, Json, Json);
 
 struct Auditor<'a> {
     table: &'a Table,
@@ -135,6 +160,19 @@ struct Auditor<'a> {
 }
 
 impl<'a> Auditor<'a> {
+    /// Repeats a step after its first history and after random others. Returns the number of distinct histories.
+    fn audit(&mut self, step: &'a Step) -> Result<usize, Error> {
+        let mut histories = vec![step.history()];
+        for _ in 0..OTHER_HISTORIES {
+            let other = self.other_history(step);
+            histories.extend((!histories.contains(&other)).then_some(other));
+        }
+        for history in &histories {
+            self.repeat(history)?;
+        }
+        Ok(histories.len())
+    }
+
     /// Returns an alternative input sequence that ends in `step`, by a random walk backwards through the known steps.
     fn other_history(&mut self, step: &'a Step) -> Vec<&'a Step> {
         let (mut first, mut rest) = (step, Vec::new());
@@ -177,16 +215,24 @@ impl<'a> Auditor<'a> {
                 || self.difference(replay_request(history), history)? != Some(difference.clone());
         }
         let has_snapshot = step.before.is_some_and(|state| state.state.is_some());
+        let needs_order = !is_random
+            && has_snapshot
+            && self.difference_in_order(history)?.as_ref() == Some(&difference);
         let (cause, source, advice) = match (is_random, has_snapshot) {
             (true, _) => (
                 "the node is not deterministic",
                 "in the search".to_owned(),
                 "use `choose` for randomness, read no clock, sort hash tables, and keep nothing between requests".to_owned(),
             ),
+            _ if needs_order => (
+                "the node depends on the order of keys in its snapshot",
+                "from the snapshot with sorted keys".to_owned(),
+                "iterate in sorted order, or answer `\"ordered\":true` to have the order kept".to_owned(),
+            ),
             (_, true) => (
                 "the node's snapshot is incomplete",
                 "from the snapshot".to_owned(),
-                format!("add the missing data to `state`, which was {}", json_of(step.before.and_then(|it| it.state.clone()))),
+                format!("add the missing data to `state`, which was {}\n  if it has all data, look for aliasing: an object that is stored twice is restored as two copies", json_of(step.before.and_then(|it| it.state.clone()))),
             ),
             (_, false) => (
                 "the node's key is too coarse",
@@ -205,13 +251,25 @@ impl<'a> Auditor<'a> {
         )))
     }
 
-    /// Sends a request for the last step of a history. Returns the first field that differs from the memoized answer,
-    /// with the old and the new value.
+    /// Repeats the last step of a history from a snapshot whose keys are in the order of the live node.
+    fn difference_in_order(&mut self, history: &[&Step]) -> Result<Option<Difference>, Error> {
+        let (step, earlier) = history.split_last().expect("a history has a step");
+        let line = self.process.ask(replay_request(earlier))?;
+        let mut live = Answer::parse(&line, step.nodes).map_err(Error::Invalid)?;
+        live.keep_order(&line);
+        let Some(state) = &live.status.state else {
+            return Ok(None);
+        };
+        let request = step_request(step.node, step.nodes, Some(state), &[&step.input]);
+        self.difference(request, history)
+    }
+
+    /// Sends a request for the last step of a history. Returns the first field that differs from the memoized answer.
     fn difference(
         &mut self,
         request: String,
         history: &[&Step],
-    ) -> Result<Option<(&'static str, Json, Json)>, Error> {
+    ) -> Result<Option<Difference>, Error> {
         let first = &self.table.try_react(history[history.len() - 1])?.answer;
         let again = ask_step(&mut self.process, request, history)?;
         let mut fields = self.fields(first).into_iter().zip(self.fields(&again));
@@ -219,16 +277,21 @@ impl<'a> Auditor<'a> {
         Ok(differing.map(|((name, first), (_, again))| (name, Json::new(first), Json::new(again))))
     }
 
-    /// Returns the fields of an answer that the model reads.
-    fn fields(&self, answer: &Answer) -> [(&'static str, serde_json::Value); 10] {
-        let mut sends = Vec::from_iter(&answer.sends);
-        sends.sort_by_key(|(to, body)| (*to, (!self.is_fifo).then_some(body)));
+    /// Returns the fields of an answer that the model reads. Their keys are sorted: an order matters only once it has
+    /// an effect.
+    fn fields(&self, answer: &Answer) -> [(&'static str, Value); 10] {
+        let mut sends = Vec::from_iter(answer.sends.iter().map(|(to, body)| (*to, &**body)));
+        sends.sort_by_cached_key(|(to, body)| (*to, (!self.is_fifo).then(|| body.to_string())));
         // A stack trace may depend on how the node was restored.
         let failure = answer.failure.as_ref().map(|failure| match failure {
             Failure::Error(_) => "an exception",
             Failure::Assertion(_) => "a failed assertion",
         });
         let status = &answer.status;
+        let mut state = json!(status.state);
+        if let Some(fields) = state.as_object_mut() {
+            fields.remove(SHARED);
+        }
         [
             ("error", json!(failure)),
             ("choose", json!(answer.choose)),
@@ -238,7 +301,7 @@ impl<'a> Auditor<'a> {
             ("timers", json!(status.timers)),
             ("ops", json!(status.ops)),
             ("durable", json!(status.durable)),
-            ("state", json!(status.state)),
+            ("state", state),
             ("key", json!(status.key)),
         ]
     }

@@ -8,7 +8,9 @@ use std::sync::Arc;
 
 use concord_checker::readable::{cut, visible};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::Value;
+use serde_json::{Value, json};
+
+use crate::ordered::Ordered;
 
 /// The maximum number of characters of a value in a message or a step's text.
 const MAX_SHOWN: usize = 200;
@@ -16,16 +18,42 @@ const MAX_SHOWN: usize = 200;
 /// The placeholder in a call that the checker replaces with a unique letter.
 const FRESH: &str = "$fresh";
 
-/// A shared JSON value that is compared and hashed by its compact text with sorted keys.
+/// A shared JSON value that is compared and hashed by its compact text. Its keys are sorted, unless it comes from
+/// [`Json::ordered`].
 #[derive(Clone)]
-pub(crate) struct Json(Arc<(u64, String, Value)>);
+pub(crate) struct Json(Arc<Shared>);
+
+struct Shared {
+    hash: u64,
+    text: String,
+    /// The value with sorted keys.
+    value: Value,
+    /// The value in the order of `text`, if that may differ.
+    ordered: Option<Ordered>,
+}
 
 impl Json {
     pub(crate) fn new(value: impl Into<Value>) -> Self {
-        let mut value = value.into();
+        Json::share(value.into(), None)
+    }
+
+    /// Converts a value whose order of keys is part of its identity, and is kept when it is serialized.
+    pub(crate) fn ordered(ordered: &Ordered) -> Self {
+        Json::share(json!(ordered), Some(ordered.clone()))
+    }
+
+    fn share(mut value: Value, ordered: Option<Ordered>) -> Self {
         value.sort_all_objects();
-        let text = value.to_string();
-        Json(Arc::new((stable_hash(&text), text, value)))
+        let text = match &ordered {
+            Some(ordered) => serde_json::to_string(ordered).expect("all keys are strings"),
+            None => value.to_string(),
+        };
+        Json(Arc::new(Shared {
+            hash: stable_hash(&text),
+            text,
+            value,
+            ordered,
+        }))
     }
 
     /// Converts a node's view, normalizing `1.0` to `1` because languages print whole numbers differently.
@@ -46,7 +74,7 @@ impl Json {
     }
 
     pub(crate) fn text(&self) -> &str {
-        &self.0.1
+        &self.0.text
     }
 }
 
@@ -82,13 +110,13 @@ impl Deref for Json {
     type Target = Value;
 
     fn deref(&self) -> &Value {
-        &self.0.2
+        &self.0.value
     }
 }
 
 impl PartialEq for Json {
     fn eq(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.0, &other.0) || self.0.0 == other.0.0 && self.text() == other.text()
+        Arc::ptr_eq(&self.0, &other.0) || self.0.hash == other.0.hash && self.text() == other.text()
     }
 }
 
@@ -108,7 +136,7 @@ impl PartialOrd for Json {
 
 impl Hash for Json {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        hasher.write_u64(self.0.0);
+        hasher.write_u64(self.0.hash);
     }
 }
 
@@ -128,7 +156,10 @@ impl Display for Json {
 
 impl Serialize for Json {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Value::serialize(self, serializer)
+        match &self.0.ordered {
+            Some(ordered) => ordered.serialize(serializer),
+            None => self.0.value.serialize(serializer),
+        }
     }
 }
 

@@ -6,8 +6,10 @@
 mod audit;
 mod cluster;
 mod crdt;
+mod group;
 mod json;
 mod linearizability;
+mod ordered;
 mod process;
 mod properties;
 mod protocol;
@@ -104,7 +106,7 @@ impl ForeignNode {
     }
 
     /// Checks that the node is deterministic, by repeating its memoized steps in a second process within the timeout of
-    /// `limits`.
+    /// `limits`, or 30 seconds if it has none.
     ///
     /// # Errors
     ///

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use concord_checker::readable::visible;
 
 use crate::Error;
+use crate::group::Group;
 use crate::json::excerpt;
 
 /// The maximum size of an answer in bytes.
@@ -20,7 +21,7 @@ const MAX_ANSWER: usize = 16 << 20;
 const STDERR_BYTES: usize = 16 << 10;
 /// The time that a program gets to exit, or to flush, once its input is closed.
 const GRACE: Duration = Duration::from_secs(1);
-/// The interval at which a wait for an answer checks for an interrupt.
+/// The interval at which a wait for an answer checks for an interrupt, and for a prompt on the terminal.
 const POLL: Duration = Duration::from_millis(250);
 
 /// The command line and settings for starting a node process.
@@ -34,7 +35,7 @@ pub(crate) struct Program {
 
 pub(crate) struct Process {
     child: Child,
-    watchdog: Option<Child>,
+    group: Option<Group>,
     /// The channel to the thread that writes the program's input, so that every wait has a timeout. Dropping it closes
     /// that input.
     requests: Option<Sender<String>>,
@@ -54,11 +55,10 @@ impl Program {
         let mut command = Command::new(program);
         command.args(arguments).stdin(Stdio::piped());
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
-        let watchdog = watchdog(&mut command);
+        let group = Group::around(&mut command);
         let mut child = match command.spawn() {
             Ok(child) => child,
             Err(error) => {
-                let _ = watchdog.map(|mut watchdog| watchdog.wait());
                 let why = match error.kind() {
                     ErrorKind::NotFound if program.contains('/') => {
                         "no such file, or its interpreter is missing".to_owned()
@@ -100,7 +100,7 @@ impl Program {
         });
         Ok(Process {
             child,
-            watchdog,
+            group,
             requests: Some(requests),
             answers,
             stderr,
@@ -109,24 +109,6 @@ impl Program {
             interrupt: Arc::clone(&self.interrupt),
         })
     }
-}
-
-/// Starts a watchdog process that leads a new process group for `command`. It kills the group once its input closes,
-/// which also happens if concord is killed. This includes the children of a launcher such as `go run`.
-#[cfg(unix)]
-fn watchdog(command: &mut Command) -> Option<Child> {
-    use std::os::unix::process::CommandExt as _;
-    let mut shell = Command::new("/bin/sh");
-    shell.args(["-c", "read _; kill -s KILL 0"]);
-    shell.stdin(Stdio::piped()).stdout(Stdio::null());
-    let watchdog = shell.stderr(Stdio::null()).process_group(0).spawn().ok()?;
-    command.process_group(watchdog.id() as i32);
-    Some(watchdog)
-}
-
-#[cfg(not(unix))]
-fn watchdog(_: &mut Command) -> Option<Child> {
-    None
 }
 
 impl Process {
@@ -156,6 +138,14 @@ impl Process {
                     });
                 }
                 Err(_) if self.interrupt.load(Ordering::Relaxed) => return Err(Error::Interrupted),
+                Err(_) if self.group.as_ref().is_some_and(Group::awaits_terminal) => {
+                    self.requests = None;
+                    return invalid(
+                        "the node was stopped, because it tried to use the terminal\n  \
+                         it runs in the background and cannot prompt: use `sudo -n`, `ssh -o BatchMode=yes`, or `docker run` without `-t`"
+                            .to_owned(),
+                    );
+                }
                 Err(RecvTimeoutError::Timeout) => {}
             }
         }
@@ -181,10 +171,10 @@ impl Process {
         if self.requests.take().is_some() {
             self.wait(GRACE);
         }
-        // Each of these fails only if the process is gone. Waiting for the watchdog closes its input.
+        self.group = None;
+        // A process that has changed its user may survive the signal, so the wait has a limit.
         let _ = self.child.kill();
-        let _ = self.child.wait();
-        let _ = self.watchdog.take().map(|mut watchdog| watchdog.wait());
+        self.wait(GRACE);
         poll(GRACE, || self.stderr_reader.is_finished().then_some(()));
         let mut tail = self.stderr.lock().unwrap_or_else(PoisonError::into_inner);
         String::from_utf8_lossy(tail.make_contiguous()).into_owned()

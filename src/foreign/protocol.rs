@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::json::{Json, excerpt};
+use crate::ordered::Ordered;
 
 const VERSION: u64 = 1;
 /// The maximum number of messages and replies in one step. It must stay below the cluster model's limit of 255 effects.
@@ -74,19 +75,82 @@ impl Display for Input {
     }
 }
 
+/// A request for a step. It is no `Value`, which would sort the keys of the node's own data.
+#[derive(Serialize)]
+struct StepRequest<'a> {
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    choices: &'a [u8],
+    inputs: Vec<InputFields<'a>>,
+    node: u8,
+    nodes: u8,
+    protocol: u64,
+    state: Option<&'a Json>,
+}
+
+/// An input in a request. The fields are sorted, because a node that matches text may rely on their order.
+#[derive(Default, Serialize)]
+struct InputFields<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    body: Option<&'a Json>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    choices: &'a [u8],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    durable: Option<&'a Json>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    from: Option<u8>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    id: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<&'a str>,
+    r#type: &'static str,
+}
+
+impl<'a> InputFields<'a> {
+    fn new(input: &'a Input) -> Self {
+        let mut fields = InputFields {
+            choices: &input.choices,
+            ..InputFields::default()
+        };
+        fields.r#type = match &input.event {
+            Event::Start => "start",
+            Event::Call { id, body } => {
+                fields.id = Some(*id);
+                fields.body = Some(body);
+                "call"
+            }
+            Event::Receive { from, body } => {
+                fields.from = Some(*from);
+                fields.body = Some(body);
+                "receive"
+            }
+            Event::Timer { name } => {
+                fields.name = name.as_deref();
+                "timer"
+            }
+            Event::Restart { durable } => {
+                fields.durable = durable.as_ref();
+                "restart"
+            }
+        };
+        fields
+    }
+}
+
 /// Returns the request to apply inputs to a snapshot. Without one, the first input is a start or a restart.
 pub(crate) fn step_request(node: u8, nodes: u8, state: Option<&Json>, inputs: &[&Input]) -> String {
-    let mut request = json!({ "protocol": VERSION, "node": node, "nodes": nodes, "state": state });
-    request["inputs"] = match inputs {
-        [start, rest @ ..] if start.event == Event::Start => {
-            if !start.choices.is_empty() {
-                request["choices"] = json!(start.choices);
-            }
-            json!(rest)
-        }
-        all => json!(all),
+    let (choices, inputs) = match inputs {
+        [start, rest @ ..] if start.event == Event::Start => (&start.choices[..], rest),
+        all => (&[][..], all),
     };
-    request.to_string()
+    let request = StepRequest {
+        choices,
+        inputs: inputs.iter().map(|input| InputFields::new(input)).collect(),
+        node,
+        nodes,
+        protocol: VERSION,
+        state,
+    };
+    serde_json::to_string(&request).expect("all keys are strings")
 }
 
 pub(crate) fn invariant_request(name: &str, views: &[Option<Json>]) -> String {
@@ -151,7 +215,8 @@ impl Answer {
         let mut timers = Vec::from_iter(names.into_iter().flatten().map(Some));
         timers.extend((fields.take("timer", "true or false")? == Some(true)).then_some(None));
         let ops: Option<Vec<Json>> = fields.take("ops", "a list")?;
-        let answer = Answer {
+        let is_ordered = fields.take("ordered", "true or false")? == Some(true);
+        let mut answer = Answer {
             has_ops: ops.is_some(),
             status: Status {
                 state: fields.take("state", "any value")?,
@@ -173,7 +238,29 @@ impl Answer {
                 format_args!("one step may have {MAX_OUTPUTS} sends and replies, got {outputs}");
             return Err(fields.invalid(why));
         }
+        if is_ordered {
+            answer.keep_order(line);
+        }
         Ok(answer)
+    }
+
+    /// Restores the order of keys that the answer's line has, in the values that return to a node or identify it.
+    pub(crate) fn keep_order(&mut self, line: &[u8]) {
+        let Ok(fields) = serde_json::from_slice::<Ordered>(trim(line)) else {
+            return;
+        };
+        for (name, value) in [
+            ("state", &mut self.status.state),
+            ("key", &mut self.status.key),
+            ("durable", &mut self.status.durable),
+        ] {
+            *value = value.as_ref().and(fields.field(name)).map(Json::ordered);
+        }
+        let sends = fields.field("sends").map_or(&[][..], Ordered::elements);
+        let bodies = sends.iter().filter_map(|send| send.elements().last());
+        for ((_, body), ordered) in self.sends.iter_mut().zip(bodies) {
+            *body = Json::ordered(ordered);
+        }
     }
 }
 
@@ -194,6 +281,12 @@ pub(crate) fn parse_violation(line: &[u8]) -> Result<Option<String>, String> {
     Ok((!holds).then(|| why.unwrap_or_default()))
 }
 
+/// Removes a byte order mark and surrounding white space.
+fn trim(line: &[u8]) -> &[u8] {
+    let line = line.strip_prefix(b"\xef\xbb\xbf").unwrap_or(line);
+    line.trim_ascii()
+}
+
 fn sorted_set<T: Ord>(mut items: Vec<T>) -> Vec<T> {
     items.sort();
     items.dedup();
@@ -205,10 +298,7 @@ struct Fields(Map<String, Value>, String);
 
 impl Fields {
     fn parse(line: &[u8]) -> Result<Self, String> {
-        let line = line
-            .strip_prefix(b"\xef\xbb\xbf")
-            .unwrap_or(line)
-            .trim_ascii();
+        let line = trim(line);
         let mut fields = Fields(Map::new(), excerpt(&String::from_utf8_lossy(line)));
         let value: Value = match serde_json::from_slice(line) {
             _ if !line.starts_with(b"{") => {

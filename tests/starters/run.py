@@ -3,18 +3,22 @@
 
 import argparse
 import json
+import os
+import pty
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 FIXTURES = Path(__file__).parent / "fixture"
+LIVE_FIXTURES = Path(__file__).parent / "live"
 
 # A text that occurs on one line of a counter, and its replacement.
 Edit = tuple[str, str]
@@ -33,6 +37,8 @@ class Language:
     forgets: Edit
     # A merge takes only the sender's own counts, and drops those that it relays.
     drops_relayed: Edit
+    # Whether snapshots keep order and aliasing. Otherwise the audit must refuse such a node.
+    restores_exactly: bool = True
 
 
 LANGUAGES = [
@@ -59,6 +65,7 @@ LANGUAGES = [
         keeps_smaller=('theirs["removed"] >', 'theirs["removed"] <'),
         forgets=("if n.Durable == nil {", "if true {"),
         drops_relayed=("name := range body.Counts {", "_, name := range []string{msg.Src} {"),
+        restores_exactly=False,
     ),
 ]
 
@@ -108,7 +115,7 @@ class Project:
             f"{title}: exit code {result.returncode}, not {exit_code}",
             result.stdout + result.stderr,
         )
-        return result.stdout
+        return result.stderr if exit_code == 2 else result.stdout
 
     def holds(self, title: str, *arguments: str) -> Counts:
         runs = json.loads(self.check(title, 0, "--format=json", *arguments))["runs"]
@@ -164,19 +171,67 @@ def check_fixture(project: Project) -> Counts:
     return counts
 
 
+def check_live_objects(project: Project) -> None:
+    shutil.copy(LIVE_FIXTURES / project.language.source, project.folder)
+
+    def expect(exit_code: int, text: str, calls: list[dict[str, str]], crashes: int = 0) -> None:
+        scenario = {"calls": [calls, []], "crashes": crashes, "converges": False, "timeout": 60}
+        (project.folder / "case.json").write_text(json.dumps(scenario))
+        report = project.check(text, exit_code, "--scenario=case.json", "--out=found")
+        project.require(text in report, f"the report lacks {text!r}", report)
+        if exit_code == 1:
+            rerun = [str(project.concord), "rerun", "found", "--scenario=case.json"]
+            rerun += ["--node", project.language.command]
+            printed = subprocess.check_output(rerun, cwd=project.folder, text=True)
+            project.require("confirmed" in printed, f"{text}: rerun does not confirm it", printed)
+        shutil.rmtree(project.folder / "found", ignore_errors=True)
+
+    notes = [{"type": "note", "key": key} for key in "zyxw"]
+    store_constant, change = {"type": "store_constant"}, {"type": "change"}
+    aliasing = [{"type": "share"}, store_constant, change]
+    expect(0, "1 holds", [store_constant, change])
+    if project.language.restores_exactly:
+        expect(0, "1 holds", [*notes, {"type": "publish", "first": "z"}], crashes=1)
+        expect(1, "the first key is z", [*notes, {"type": "publish", "first": "w"}])
+        expect(1, "both changed", aliasing)
+    else:
+        expect(2, "hash tables", notes)
+        expect(2, "aliasing", aliasing)
+
+
+def check_prompt(concord: Path) -> None:
+    """Checks that a launcher that reads from a real terminal gets an error, not a timeout."""
+    pid, terminal = pty.fork()
+    if pid == 0:
+        signal.signal(signal.SIGTTIN, signal.SIG_DFL)
+        signal.alarm(60)
+        os.execv(concord, [concord, "check", "--node=sh -c 'head -n 1 /dev/tty; exit'"])
+    output = b""
+    # Linux reports the end of a terminal's output as an error.
+    with suppress(OSError):
+        while chunk := os.read(terminal, 4096):
+            output += chunk
+    exit_code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+    if exit_code != 2 or b"tried to use the terminal" not in output:
+        sys.exit(f"error: a prompt ends with exit code {exit_code}\n{output.decode()}")
+
+
 def check_language(concord: Path, language: Language) -> Counts:
     with tempfile.TemporaryDirectory() as parent:
         project = Project(concord, language, Path(parent) / "counter")
         init = [str(concord), "init", "--language", language.name, str(project.folder)]
         printed = subprocess.check_output(init, text=True)
         project.require(language.command in printed, "init prints another command", printed)
-        return check_counter(project) | check_fixture(project)
+        counts = check_counter(project) | check_fixture(project)
+        check_live_objects(project)
+        return counts
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("concord", type=Path, help="the path of the command")
     concord: Path = parser.parse_args().concord.resolve()
+    check_prompt(concord)
     with ThreadPoolExecutor() as pool:
         expected, *others = pool.map(lambda language: check_language(concord, language), LANGUAGES)
     for language, counts in zip(LANGUAGES[1:], others, strict=True):

@@ -43,12 +43,7 @@ impl Project {
     }
 
     fn run(&self, arguments: &str, variant: Option<&str>) -> Ran {
-        let output = self.command(arguments, variant).output().unwrap();
-        Ran {
-            code: output.status.code().unwrap(),
-            output: String::from_utf8(output.stdout).unwrap(),
-            errors: String::from_utf8(output.stderr).unwrap(),
-        }
+        ran(&mut self.command(arguments, variant))
     }
 
     fn check(&self, variant: &str, flags: &str) -> Ran {
@@ -56,6 +51,15 @@ impl Project {
             format!("check --scenario scenario {flags}").trim(),
             Some(variant),
         )
+    }
+}
+
+fn ran(command: &mut Command) -> Ran {
+    let output = command.output().unwrap();
+    Ran {
+        code: output.status.code().unwrap(),
+        output: String::from_utf8(output.stdout).unwrap(),
+        errors: String::from_utf8(output.stderr).unwrap(),
     }
 }
 
@@ -86,6 +90,7 @@ fn node_has_the_same_states_as_its_rust_twin() {
         assert_eq!(run["states"], twin.states(), "{variant}");
         assert_eq!(run["transitions"], twin.transitions(), "{variant}");
         assert_eq!(audit["repeated"], audit["steps"]);
+        assert_eq!(audit["cut_short"], false);
         assert!(
             audit["after_other_histories"].as_u64() > Some(50),
             "{audit}"
@@ -183,6 +188,59 @@ fn a_misbehaving_node_gets_a_clear_error() {
         assert_ran(&project.run(&arguments, Some("exit")), 2, &["out of luck"]);
     }
     assert_ran(&project.run("check --node no-such-node", None), 2, &["`no-such-node`: it is not in PATH"]);
+}
+
+/// Checks a node that keeps the number of its calls in the first field of its snapshot, whose keys are not sorted.
+fn check_positional_node(extra_fields: &str) -> Ran {
+    let project = Project::new("calls = [[1, 1]]\nexpect = 2");
+    let script = format!(
+        r#"while read -r line; do
+            count=$(echo "$line" | sed -n 's/.*"state":{{"[a-z]*":\([0-9]\).*/\1/p')
+            count=$((${{count:-0}} + $(echo "$line" | grep -o '"call"' | wc -l)))
+            echo '{{{extra_fields}"view":'$count',"state":{{"total":'$count',"other":0}}}}'
+        done"#
+    );
+    fs::write(project.0.path().join("node"), script).unwrap();
+    let mut command = project.command("check --scenario scenario --max-states 1000", None);
+    ran(command.args(["--node", "sh node"]))
+}
+
+#[test]
+fn ordered_answers_keep_the_order_of_their_snapshot() {
+    let ran = check_positional_node(r#""ordered":true,"#);
+    assert_ran(&ran, 0, &["1 holds"]);
+}
+
+#[test]
+fn audit_names_a_dependence_on_the_order_of_keys() {
+    let parts = ["depends on the order of keys", r#""ordered":true"#];
+    assert_ran(&check_positional_node(""), 2, &parts);
+}
+
+#[test]
+fn audit_reports_that_its_time_limit_cut_it_short() {
+    let project = Project::new("calls = [[1], []]");
+    let check = |flags| project.check("slow_replay", &format!("--timeout 1{flags}"));
+    assert!(check("").output.contains("audit, cut short: "));
+    let document = check(" --format json").document();
+    assert_valid(&document);
+    let audit = &document["audit"];
+    assert_eq!(audit["cut_short"], true);
+    assert!(audit["repeated"].as_u64() < audit["steps"].as_u64());
+}
+
+#[test]
+fn stopped_process_group_ends_in_an_error() {
+    let project = Project::new("");
+    for (signal, timeout, why) in [
+        ("TTIN", 600, "tried to use the terminal"),
+        ("TTOU", 600, "tried to use the terminal"),
+        ("STOP", 1, "no answer within 1 s"),
+    ] {
+        let mut command = project.command(&format!("check --node-timeout {timeout}"), None);
+        command.args(["--node", &format!("sh -c 'kill -s {signal} 0; read _'")]);
+        assert_ran(&ran(&mut command), 2, &[why]);
+    }
 }
 
 #[test]

@@ -38,6 +38,9 @@ pub(super) fn serve(variant: &str) -> ! {
             )
             .unwrap(),
             "unflushed" => unflushed = format!("{answer}\n"),
+            "slow_replay" if inputs(&request).len() > 1 => {
+                thread::sleep(Duration::from_millis(500))
+            }
             _ if !has_received => {}
             "random" if count % 3 == 0 => answer["timer"] = false.into(),
             "exit" => {

@@ -35,7 +35,8 @@ type Message struct {
 }
 
 // Node runs the registered handlers. D and V must survive a round trip through encoding/json, so
-// their fields must be exported. Both start as zero values.
+// their fields must be exported, and no map, slice or pointer that changes may be stored twice.
+// Both start as zero values.
 type Node[D, V any] struct {
 	// Durable survives a crash. It is saved before a step's messages leave.
 	Durable D
@@ -253,6 +254,7 @@ func (n *Node[D, V]) answer(request nodeRequest) (answer Body) {
 	}
 	n.Durable, n.Volatile = state.Durable, state.Volatile
 	n.resetTimers(state.Timers)
+	// The audit relies on these steps running on live objects, with no copy between them.
 	for _, input := range inputs {
 		if err := n.apply(input); err != nil {
 			return Body{"error": err.Error()}

@@ -3,6 +3,7 @@
 //
 // One process serves all nodes, so handlers must keep all state in `node.durable` and `node.volatile`.
 // They must not use promises, clocks or random numbers; use timers and `node.choose` instead.
+// Snapshots and messages keep the order of keys, so objects that differ in order are distinct.
 "use strict";
 
 const { AssertionError } = require("node:assert");
@@ -14,7 +15,7 @@ const readline = require("node:readline");
  * A message from a node such as "n0", or a call from a client such as "c7".
  * @typedef {{ src: string, dest: string, body: Body }} Message
  */
-/** @typedef {{ durable: Body, volatile: Body, timers: string[] }} Snapshot */
+/** @typedef {{ durable: Body, volatile: Body, timers: string[], $shared?: string[][][] }} Snapshot */
 
 // Only answers may reach standard output, so prints go to standard error.
 const writeAnswer = process.stdout.write.bind(process.stdout);
@@ -192,14 +193,12 @@ class Node {
     [this.#sends, this.#replies] = [[], []];
     try {
       if (state !== null) this.#restore(state);
-      for (const input of inputs) {
-        this.#apply(input);
-        // Restoring sorts the keys, so that their order never depends on the history.
-        state = copy({ durable: this.durable, volatile: this.volatile, timers: [...this.#timers].sort() });
-        this.#restore(state);
-      }
+      // The audit relies on these steps running on live objects, with no copy between them.
+      for (const input of inputs) this.#apply(input);
+      state = this.#snapshot();
       return {
         ...Object.fromEntries([...this.#observers].map(([field, observe]) => [field, copy(observe() ?? null)])),
+        ordered: true,
         state,
         durable: state.durable,
         timers: state.timers,
@@ -229,11 +228,35 @@ class Node {
     }
   }
 
-  /** @param {Snapshot} snapshot */
-  #restore(snapshot) {
-    const { durable, volatile, timers } = copy(snapshot);
-    [this.durable, this.volatile, this.#timers] = [durable, volatile, new Set(timers)];
+  /** @returns {Snapshot} */
+  #snapshot() {
+    const state = { durable: this.durable, volatile: this.volatile, timers: [...this.#timers].sort() };
+    const shared = findShared(state, [], new Map());
+    return copy(shared.length > 0 ? { ...state, $shared: shared } : state);
   }
+
+  /** @param {Snapshot} state */
+  #restore(state) {
+    /** @type {(keys: string[]) => Body} */
+    const follow = (keys) => keys.reduce((value, key) => value[key], /** @type {Body} */ (state));
+    for (const [first, later] of state.$shared ?? []) follow(later.slice(0, -1))[later[later.length - 1]] = follow(first);
+    [this.durable, this.volatile, this.#timers] = [state.durable, state.volatile, new Set(state.timers)];
+  }
+}
+
+/**
+ * Returns the first and the later path of each array or object that is stored more than once.
+ * @param {unknown} value
+ * @param {string[]} keys The path of `value`.
+ * @param {Map<object, string[]>} seen
+ * @returns {string[][][]}
+ */
+function findShared(value, keys, seen) {
+  if (value === null || typeof value !== "object") return [];
+  const first = seen.get(value);
+  if (first) return [[first, keys]];
+  seen.set(value, keys);
+  return Object.entries(value).flatMap(([key, item]) => findShared(item, [...keys, key], seen));
 }
 
 /**
@@ -247,7 +270,7 @@ function synchronous(handler) {
 }
 
 /**
- * Returns a deep copy with sorted keys. Rejects values such as a Set or NaN, which JSON would lose silently.
+ * Returns a deep copy. Rejects values such as a Set or NaN, which JSON would lose silently.
  * @param {any} value
  * @returns {any}
  */
@@ -258,7 +281,7 @@ function copy(value) {
     throw new TypeError(`not JSON data: ${typeof value === "object" ? value.constructor.name : String(value)}`);
   }
   const keys = Object.keys(value).filter((key) => value[key] !== undefined);
-  return Object.fromEntries(keys.sort().map((key) => [key, copy(value[key])]));
+  return Object.fromEntries(keys.map((key) => [key, copy(value[key])]));
 }
 
 /**

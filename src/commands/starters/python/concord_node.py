@@ -2,6 +2,7 @@
 
 One process serves all nodes, so handlers must keep all state in `node.durable` and `node.volatile`.
 They must not use threads, clocks or random numbers; use timers and `node.choose` instead.
+Snapshots and messages keep the order of each dict, so dicts that differ in order are distinct.
 """
 
 from __future__ import annotations
@@ -11,8 +12,10 @@ import json
 import os
 import sys
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from functools import reduce
+from operator import getitem
 from typing import Any, TypeVar
 
 Body = dict[str, Any]
@@ -30,6 +33,7 @@ class Message:
 Handler = Callable[[Message], None]
 Hook = Callable[[], None]
 Invariant = Callable[[list[Any]], "bool | str"]
+_Path = list[Any]
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
 
@@ -153,12 +157,12 @@ class Node:
             inputs = [first_start, *inputs]
         self._sends, self._replies = [], []
         try:
-            self._restore(state)
+            if state is not None:
+                self._restore(state)
+            # The audit relies on these steps running on live objects, with no copy between them.
             for step in inputs:
                 self._apply(step)
-                # Restoring sorts the keys, so that their order never depends on the history.
-                state = self._snapshot()
-                self._restore(state)
+            state = self._snapshot()
             observed = {field: _copy(function()) for field, function in self._observers.items()}
         except _ChoiceNeeded as needed:
             return {"choose": needed.args[0]}
@@ -166,6 +170,7 @@ class Node:
             return {"assertion" if isinstance(error, AssertionError) else "error": _describe(error)}
         return {
             **observed,
+            "ordered": True,
             "state": state,
             "durable": state["durable"],
             "timers": state["timers"],
@@ -196,13 +201,25 @@ class Node:
         snapshot = _copy(state)
         if snapshot != state:
             raise TypeError("the state is not JSON data: use lists, and strings as keys")
+        if shared := list(_find_shared(state, [], {})):
+            snapshot["$shared"] = shared
         return snapshot
 
-    def _restore(self, snapshot: Body | None) -> None:
-        if snapshot is not None:
-            state = _copy(snapshot)
-            self.durable, self.volatile = state["durable"], state["volatile"]
-            self._timers = set(state["timers"])
+    def _restore(self, state: Body) -> None:
+        for first, (*parent, key) in state.get("$shared", []):
+            reduce(getitem, parent, state)[key] = reduce(getitem, first, state)
+        self.durable, self.volatile = state["durable"], state["volatile"]
+        self._timers = set(state["timers"])
+
+
+def _find_shared(value: Any, path: _Path, seen: dict[int, _Path]) -> Iterator[list[_Path]]:
+    """Yields the first and the later path of each list or dict that is stored more than once."""
+    if id(value) in seen:
+        yield [seen[id(value)], path]
+    elif isinstance(value, dict | list):
+        seen[id(value)] = path
+        for key, item in value.items() if isinstance(value, dict) else enumerate(value):
+            yield from _find_shared(item, [*path, key], seen)
 
 
 def _synchronous(function: _Function) -> _Function:
@@ -217,7 +234,7 @@ def _register(table: dict[str, _Function], name: str, function: _Function) -> _F
 
 
 def _copy(value: Any) -> Any:
-    return json.loads(json.dumps(value, sort_keys=True, allow_nan=False))
+    return json.loads(json.dumps(value, allow_nan=False))
 
 
 def _describe(error: Exception) -> str:
