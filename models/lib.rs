@@ -8,6 +8,7 @@
 //! `Fairness::default()`. A cycle must violate that variant, which shows that the fairness assumption is needed. On the
 //! correct model, the same cycle is unfair and therefore violates nothing.
 
+mod assumptions;
 pub mod broadcast;
 pub mod catalog;
 pub mod causal;

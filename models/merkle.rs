@@ -9,7 +9,7 @@ use concord_systems::merkle::value::decode;
 use concord_systems::merkle::{Block, Disk, Entry, Ids, SortedMap, Write};
 use serde_json::Value;
 
-use crate::checker::{Claim, Stated};
+use crate::checker::{Assumption, Claim, Stated};
 use crate::cluster::{
     ClientProgram, Cluster, ClusterBounds, Protocol, Publications, State, Timers,
 };
@@ -86,6 +86,22 @@ pub(crate) fn converged_after_every_fault<P: Replicated>() -> Stated<Cluster<P>>
     .stated(
         "Every budgeted fault has occurred, all clients are done, and the replicas have converged.",
     )
+}
+
+/// Returns the assumption that a missing ancestor can be fetched. A repair stops at a block that is lost everywhere, and
+/// so never reaches that block's siblings.
+pub(crate) fn ancestors_survive<P: Replicated>() -> Assumption<Cluster<P>> {
+    let holds = |cluster: &Cluster<P>, state: &State<P>| {
+        let stores = || cluster.images(state).map(P::store);
+        let blocks = stores().flat_map(|store| store.blocks.values());
+        let mut parents = blocks.flat_map(|block| block.parents.iter());
+        parents.all(|parent| stores().any(|store| store.blocks.contains(parent)))
+    };
+    Assumption::always(
+        "some replica still has each ancestor of a stored block",
+        holds,
+    )
+    .broken_by(&["crashes", "closes", "data_losses", "deaths"])
 }
 
 /// Returns whether all replicas are running with equal heads, none is known to miss a block, and no message is in

@@ -37,6 +37,16 @@ pub(crate) fn possible_kinds(kinds: &[(&'static str, bool)]) -> Vec<&'static str
     possible.map(|(kind, _)| *kind).collect()
 }
 
+/// Returns the faults whose budget is not 0, given each fault's bound, its budget and the action kinds that inject it.
+pub(crate) fn requested(
+    faults: &[(&'static str, u8, &[&'static str])],
+) -> Vec<(&'static str, Vec<&'static str>)> {
+    let requested = faults.iter().filter(|(_, budget, _)| *budget > 0);
+    requested
+        .map(|(bound, _, kinds)| (*bound, kinds.to_vec()))
+        .collect()
+}
+
 /// Returns the calls of all clients' programs.
 pub(crate) fn workload<P: Protocol>(cluster: &Cluster<P>) -> impl Iterator<Item = &P::Call> {
     let clients = cluster.bounds.clients.iter();

@@ -13,7 +13,8 @@ use serde_json::Value;
 
 use super::calls::framed::create;
 use super::{Call, Wire, calls, display, group, text};
-use crate::check::Check;
+use crate::assumptions::{no_backup, no_cut_link, no_death};
+use crate::check::{Assumption, Check};
 use crate::checker::{Fairness, Stated, claims};
 use crate::cluster::{
     self, Cause, ClientProgram, ClusterBounds, Effect, Event, Faults, Protocol, Seen, Timers,
@@ -133,7 +134,18 @@ pub(super) fn check(budget: Budget) -> Check<Cluster> {
         ..Lives::new(group(Profile::Framed, replicas, 0).settings)
     };
     let cluster = Cluster::new(lives, bounds, |cluster| claims(properties(cluster)));
-    Check::declared(cluster).documented(properties)
+    let one_loss = Assumption::always(
+        "only one data directory is lost",
+        |cluster: &Cluster, state| cluster.spent(state).data_losses <= 1,
+    );
+    let mut check = Check::declared(cluster)
+        .documented(properties)
+        .all_assume(one_loss.broken_by(&["data_losses"]))
+        .all_assume(no_backup());
+    if budget == Budget::Full {
+        check = check.restriction("all nodes have met initially");
+    }
+    check
 }
 
 /// Returns the bounds of a running group, in which the first nodes have one client each.
@@ -183,8 +195,10 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         .stated(
             "Every acknowledged message eventually reaches all nodes, unless its sender's data \
              directory was lost. Has the assumptions of `convergence`, and assumes that no member \
-             fails permanently.",
+             fails permanently and that no link stays cut.",
         )
+        .assumes(no_death())
+        .assumes(no_cut_link())
         .witness("resubmitted"),
         Claim::sometimes("took_over", |_, state| state.ghost().took_over)
             .stated("A node detects that it lost messages, and adopts its peer's state."),

@@ -3,6 +3,7 @@
 use concord_systems::merkle::Disk as Store;
 use concord_systems::stats::{Disk, Op, Small, SmallKey, Space, Stat, State};
 
+use crate::assumptions::{no_cut_link, no_disk_loss};
 use crate::checker::{Fairness, Stated};
 use crate::cluster;
 use crate::merkle::{self, Replicated, agree, at_rest, count_text};
@@ -75,7 +76,8 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
              its data."
         )
         .id("STA-S2")
-        .witness("calls_queue"),
+        .assumes(no_disk_loss())
+            .witness("calls_queue"),
         Claim::always("one_writer", |_, state| !state.ghost().two_writers)
             .stated("Each key is written by only one node.")
             .explains_path(causes::second_writer)
@@ -88,6 +90,7 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
             )
             .explains_path(causes::sum_not_raised)
             .id("STA-S4")
+            .assumes(no_disk_loss())
             .witness("rest_after_work")
             .when(is_documented),
         invariant!(
@@ -98,7 +101,8 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
              node loses its data."
         )
         .id("STA-S5")
-        .witness("rest_after_work")
+        .assumes(no_disk_loss())
+            .witness("rest_after_work")
         .when(is_documented),
         Claim::always("no_loss_after_recovery", |_, state| {
             !state.ghost().entry_fell
@@ -110,7 +114,8 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
         )
         .explains_path(causes::entry_fell)
         .id("STA-S6")
-        .witness("converged_after_every_fault")
+        .assumes(no_disk_loss())
+            .witness("converged_after_every_fault")
         .when(is_documented),
         invariant!(
             "local_never_negative",
@@ -132,10 +137,13 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
         leads_to("convergence", |_, _| true, Stats::converged)
             .stated(
                 "Eventually all replicas are running and have equal entries. Assumes that every \
-                 stopped node restarts.",
+                 stopped node restarts or dies, that no link stays cut, and that some replica still \
+                 has each ancestor of a stored block.",
             )
             .explains(merkle::divergence)
             .id("STA-L1")
+            .assumes(no_cut_link())
+            .assumes(merkle::ancestors_survive())
             .witness("converged_after_every_fault"),
         Claim::always("heal", |_, state| !state.ghost().unhealed)
             .stated(

@@ -14,7 +14,7 @@ use serde_json::Value;
 use stateright::Model;
 
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
-use crate::predicates::{invariant, last_step};
+use crate::predicates::{invariant, last_step, requested};
 use crate::registry::{Budget, Status, VariantOf};
 use crate::{merkle, readable};
 
@@ -374,6 +374,14 @@ impl Checkable for Repositories {
         }
         kinds.extend(["call_unwritable", "call_unreadable", "read", "read_fails"]);
         kinds
+    }
+
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        requested(&[(
+            "faults",
+            self.faults,
+            &["call_unwritable", "call_unreadable"],
+        )])
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {

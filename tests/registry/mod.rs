@@ -5,12 +5,13 @@
 
 mod broadcast_cases;
 mod causal_bounds;
-mod raised_bounds;
+mod changed_bounds;
 mod repeated_calls;
 mod reports;
 mod scale;
 mod workloads;
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
@@ -18,7 +19,8 @@ use std::sync::OnceLock;
 
 use concord::models::SYSTEMS;
 use concord::models::checker::{
-    Counterexample, Disk, Kind, Limits, Outcome, Process, Reproduction, Run, Trial, Verdict, Walks,
+    Assurance, Counterexample, Disk, Kind, Limits, Observer, Outcome, Process, Progress,
+    Reproduction, Run, Trial, Verdict, Walks,
 };
 use concord::models::conformance::{Cases, Log};
 use concord::models::registry::{Budget, CheckOptions, Listing, Subject};
@@ -32,6 +34,25 @@ struct Checked {
     subject: Box<dyn Subject>,
     variant: Option<&'static str>,
     outcome: Outcome,
+    warnings: Vec<String>,
+}
+
+#[derive(Default)]
+struct Warnings(RefCell<Vec<String>>);
+
+impl Observer for Warnings {
+    fn progress(&self, _: &Progress) {}
+
+    fn finished(&self, assurance: &Assurance) {
+        self.0.replace(assurance.warnings.clone());
+    }
+}
+
+/// Checks a model at the quick bounds, and returns the outcome with its warnings.
+fn check(subject: &dyn Subject, variant: Option<&str>, limits: &Limits) -> (Outcome, Vec<String>) {
+    let warnings = Warnings::default();
+    let outcome = subject.check(variant, Budget::Quick, limits, &warnings);
+    (outcome, warnings.0.take())
 }
 
 fn limits(threads: usize) -> Limits {
@@ -60,10 +81,14 @@ fn checked() -> &'static [Checked] {
     CHECKED.get_or_init(|| {
         targets()
             .into_iter()
-            .map(|(subject, variant)| Checked {
-                outcome: subject.check(variant, Budget::Quick, &limits(2), &()),
-                subject,
-                variant,
+            .map(|(subject, variant)| {
+                let (outcome, warnings) = check(&*subject, variant, &limits(2));
+                Checked {
+                    subject,
+                    variant,
+                    outcome,
+                    warnings,
+                }
             })
             .collect()
     })
@@ -119,8 +144,12 @@ fn every_model_names_the_core_that_it_checks() {
 
 #[test]
 fn correct_models_hold_and_are_covered() {
-    for Checked { outcome, .. } in correct() {
+    for Checked {
+        outcome, warnings, ..
+    } in correct()
+    {
         let run = &outcome.run;
+        assert!(warnings.is_empty(), "{}: {warnings:?}", run.name());
         assert_eq!(run.failures(), Vec::<String>::new(), "{}", run.name());
         assert!(run.complete, "{}", run.name());
         for property in &run.properties {
@@ -446,6 +475,7 @@ fn results_are_independent_of_thread_count() {
         subject,
         variant,
         outcome,
+        ..
     } in up_to(10_000)
     {
         let alone = subject.check(*variant, Budget::Quick, &limits(1), &());
@@ -465,6 +495,7 @@ fn disk_search_matches_in_memory_search() {
         subject,
         variant,
         outcome,
+        ..
     } in up_to(3_000)
     {
         let disk = Disk::temporary().spill_at(outcome.run.states / 20);
@@ -485,6 +516,7 @@ fn distributed_search_matches_single_process_search() {
                     subject,
                     variant,
                     outcome,
+                    ..
                 } in up_to(3_000)
                 {
                     let shared = subject.check_distributed(

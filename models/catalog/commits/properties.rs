@@ -4,8 +4,8 @@ use concord_systems::catalog::strategy::{DeltaBase, Guard, Ring};
 use concord_systems::catalog::{Level, Settings};
 
 use crate::catalog::display;
-use crate::checker::{self, Bound, Bounds, Checkable, Mark, MarkKind, Stated};
-use crate::predicates::flagged;
+use crate::checker::{self, Assumption, Bound, Bounds, Checkable, Mark, MarkKind, Stated};
+use crate::predicates::{flagged, requested};
 use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
 use crate::violation::{always, braced};
@@ -13,6 +13,12 @@ use crate::violation::{always, braced};
 use super::{Action, Commits, KEYS, KINDS, NODES, Process, table};
 
 type Claim = crate::checker::Claim<Commits>;
+
+const NO_REGISTRATION: Assumption<Commits> =
+    Assumption::<Commits>::always_step("no route is registered manually", |_, _, action, _| {
+        !matches!(action, Action::Register(_))
+    })
+    .broken_by(&["registrations"]);
 
 pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
     vec![
@@ -49,6 +55,7 @@ pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
                 "A node accepts the delta that directly follows its version. Assumes that no \
                  route is registered manually.",
             )
+            .assumes(NO_REGISTRATION)
             .witness("caught_up"),
         always!("judged_as_routed", |_, process| {
             !process.note.routed_elsewhere
@@ -57,6 +64,7 @@ pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
             "A node's commit guard and its route lookup agree on the owner of every key. Assumes \
              that no route is registered manually.",
         )
+        .assumes(NO_REGISTRATION)
         .witness("routed_to_new"),
         flagged!(note.refused_at_observed).stated(
             "A commit was refused because a key belonged to another group at the transaction's \
@@ -105,6 +113,13 @@ impl Checkable for Commits {
             kinds.push("register");
         }
         kinds
+    }
+
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        requested(&[
+            ("registrations", self.registrations, &["register"]),
+            ("restarts", self.restarts, &["restart"]),
+        ])
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {

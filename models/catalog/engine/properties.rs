@@ -6,8 +6,8 @@ use concord_systems::catalog::strategy::{
 use concord_systems::catalog::{Level, Settings};
 
 use crate::catalog::display;
-use crate::checker::{self, Bound, Bounds, Checkable, Stated};
-use crate::predicates::flagged;
+use crate::checker::{self, Assumption, Bound, Bounds, Checkable, Stated};
+use crate::predicates::{flagged, requested};
 use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
 use crate::violation::{always, holds};
@@ -15,6 +15,12 @@ use crate::violation::{always, holds};
 use super::{Action, Engines, KEYS, PROBES, Process, RANGES, THRESHOLD, oracle, tables};
 
 type Claim = crate::checker::Claim<Engines>;
+
+const NO_REGISTRATION: Assumption<Engines> =
+    Assumption::<Engines>::always_step("no route is registered manually", |_, _, action, _| {
+        !matches!(action, Action::Register(_))
+    })
+    .broken_by(&["registrations"]);
 
 pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
     vec![
@@ -48,6 +54,7 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
             "At most one route contains each key, and lookups and range queries both return it. \
              Assumes that no route is registered manually.",
         )
+        .assumes(NO_REGISTRATION)
         .witness("hot_key_stayed"),
         always!("table_disjoint_ordered", |_, process| {
             holds!(
@@ -60,6 +67,7 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
             "An engine's routes are sorted and disjoint, if only snapshots and hotspot splits \
              change them.",
         )
+        .assumes(NO_REGISTRATION)
         .witness("overlap_refused"),
         always!("engine_version_monotone", |_, process| {
             holds!(
@@ -76,6 +84,7 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
                 "An engine gives every key the same group and state as the snapshot of the \
                  engine's version. Assumes that no route is registered manually.",
             )
+            .assumes(NO_REGISTRATION)
             .witness("halves_vanished"),
         flagged!(note.accesses_lost)
             .stated("A split discarded accesses that were counted after the route became hot."),
@@ -162,6 +171,10 @@ impl Checkable for Engines {
             kinds.push("register");
         }
         kinds
+    }
+
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        requested(&[("registrations", self.registrations, &["register"])])
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {

@@ -11,6 +11,7 @@ use crate::catalog::display;
 use crate::check::Named;
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
 use crate::documented_model;
+use crate::predicates::requested;
 use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
 use crate::violation::{always, braced, holds};
@@ -33,6 +34,8 @@ struct Registry {
     registrations: usize,
     timestamps: usize,
     restarts: u8,
+    /// Whether timestamps must stay unique across restarts, which the engine does not promise (spec H9).
+    spans_restarts: bool,
 }
 
 /// The model's state: the engine, its registrations and the timestamps that it issued.
@@ -41,7 +44,7 @@ struct Process {
     engine: Engine,
     /// Indices into [`RANGES`] in registration order. The n-th registration is for group n.
     registered: Vec<u8>,
-    /// The issued timestamps, in order.
+    /// The issued timestamps that must differ, in order.
     given: Vec<u64>,
     restarts: u8,
 }
@@ -132,6 +135,9 @@ impl Model for Registry {
                 process.restarts = process.restarts.checked_sub(1)?;
                 process.engine = Engine::new(self.settings, false, 0);
                 process.registered.clear();
+                if !self.spans_restarts {
+                    process.given.clear();
+                }
             }
         }
         Some(process)
@@ -160,6 +166,10 @@ impl Checkable for Registry {
             kinds.push("restart");
         }
         kinds
+    }
+
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        requested(&[("restarts", self.restarts, &["restart"])])
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {
@@ -212,10 +222,11 @@ fn correct(budget: Budget) -> Registry {
         registrations,
         timestamps: 2,
         restarts: 0,
+        spans_restarts: false,
     }
 }
 
-fn properties(_: &Registry) -> Vec<Stated<Registry>> {
+fn properties(model: &Registry) -> Vec<Stated<Registry>> {
     vec![
         always!("lookup_is_newest_registered", |_, process| {
             let mut keys = PROBES.iter();
@@ -264,7 +275,11 @@ fn properties(_: &Registry) -> Vec<Stated<Registry>> {
                 )
             })
         })
-        .stated("A node never issues the same timestamp twice between restarts.")
+        .stated(if model.spans_restarts {
+            "A node never issues the same timestamp twice, even across a restart."
+        } else {
+            "A node never issues the same timestamp twice between restarts."
+        })
         .witness("two_timestamps"),
         Claim::sometimes("registered_again", |_, process| {
             let mut keys = PROBES.iter();
@@ -303,8 +318,12 @@ fn variants() -> Vec<Variant> {
             &["H9"],
             &["timestamps_unique"],
             Present,
-            "A node restarts, which resets its timestamp counter.",
-            |model| model.restarts = 1,
+            "A caller expects unique timestamps across a restart, which resets the node's \
+             timestamp counter.",
+            |model| {
+                model.restarts = 1;
+                model.spans_restarts = true;
+            },
         ),
     ]
 }

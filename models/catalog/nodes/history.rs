@@ -136,7 +136,24 @@ pub(super) struct History {
     last_ts: Part<u64>,
     /// The version of each node's engine, or 0 if the node is down.
     engines: Part<Arc<Vec<u64>>>,
-    tester: Part<Option<Arc<LinearizabilityTester<u8, Sequential>>>>,
+    tester: Part<Option<Arc<Tester>>>,
+}
+
+/// The calls and results of the clients.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[serde(transparent)]
+struct Tester {
+    calls: LinearizabilityTester<u16, Sequential>,
+    /// One entry for each crash of a client's node. The client goes on as a new thread, and its call stays open.
+    #[serde(skip)]
+    interrupted: Vec<u8>,
+}
+
+impl Tester {
+    fn thread(&self, client: u8) -> u16 {
+        let crashes = self.interrupted.iter().filter(|it| **it == client).count();
+        u16::from_le_bytes([client, crashes as u8])
+    }
 }
 
 /// The assumptions under which a client prepared its commit.
@@ -170,7 +187,10 @@ impl History {
             version: self.last.version,
             routes: self.last.routes.clone().unwrap_or_default(),
         };
-        *self.tester = Some(Arc::new(LinearizabilityTester::new(now)));
+        *self.tester = Some(Arc::new(Tester {
+            calls: LinearizabilityTester::new(now),
+            interrupted: Vec::new(),
+        }));
     }
 
     /// Clears the [`Met`] flags of the last step, because keeping them would multiply the states.
@@ -412,11 +432,16 @@ impl History {
                     format!("client {client} begins a save on version {expected}")
                 });
             }
-            if Arc::make_mut(tester).on_invoke(client, op).is_err() {
-                describe(Some(LINEARIZABLE), &|| {
-                    format!("client {client} calls again after a crash interrupted its call")
-                });
-            }
+            let thread = tester.thread(client);
+            // An error makes the history inconsistent.
+            let _ = Arc::make_mut(tester).calls.on_invoke(thread, op);
+        }
+    }
+
+    /// Records that the client's node crashed, so that the outcome of its open call is unknown.
+    pub(super) fn interrupted(&mut self, client: u8) {
+        if let Some(tester) = &mut *self.tester {
+            Arc::make_mut(tester).interrupted.push(client);
         }
     }
 
@@ -430,14 +455,15 @@ impl History {
                     display::table(routes)
                 ),
             });
-            let _ = Arc::make_mut(tester).on_return(client, ret);
+            let thread = tester.thread(client);
+            let _ = Arc::make_mut(tester).calls.on_return(thread, ret);
         }
     }
 
     pub(super) fn is_linearizable(&self) -> bool {
         self.tester
             .as_ref()
-            .is_none_or(|tester| tester.is_consistent())
+            .is_none_or(|tester| tester.calls.is_consistent())
     }
 }
 

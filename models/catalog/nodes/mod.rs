@@ -24,7 +24,7 @@ use stateright::{Model, Property as Peer};
 use crate::catalog::display::{table as table_text, view};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
 use crate::cluster::letter;
-use crate::predicates::possible_kinds;
+use crate::predicates::{possible_kinds, requested};
 use crate::processes::{Part, Parts, Processes};
 
 use history::{History, Intent, Met, wrong};
@@ -278,13 +278,13 @@ impl Nodes {
             feed(next, Input::Store(StoreCall::LoseWatermark { to: 1 }));
         }
         *next.failing &= !(1 << node);
-        for (spec, client) in self.clients.iter().zip(&mut next.clients) {
+        for (index, (spec, client)) in (0..).zip(self.clients.iter().zip(&mut next.clients)) {
             // The node's clients abandon their calls.
-            if spec.node == node
-                && usize::from(client.at) < spec.edits.len()
-                && client.seen.take().is_some()
-            {
-                client.at += 1;
+            if spec.node == node && usize::from(client.at) < spec.edits.len() {
+                next.history.interrupted(index);
+                if client.seen.take().is_some() {
+                    client.at += 1;
+                }
             }
         }
         Some(())
@@ -641,6 +641,14 @@ impl Checkable for Nodes {
 
     fn knows(&self, kind: &str) -> bool {
         ["start", "crash", "bootstrap", "tick", "step"].contains(&kind)
+    }
+
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        requested(&[
+            ("crashes", self.crashes, &["crash"]),
+            ("rollbacks", self.rollbacks, &["roll_back"]),
+            ("registrations", self.registrations, &["register"]),
+        ])
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {

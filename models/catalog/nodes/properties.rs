@@ -5,15 +5,27 @@ use concord_systems::catalog::{
 };
 
 use crate::catalog::display;
-use crate::checker::{Fairness, Stated};
+use crate::checker::{Assumption, Fairness, Stated};
 use crate::cluster::letter;
 use crate::predicates::fairness_if;
 use crate::violation::{always, holds, leads_to, of_steps};
 
 use super::history::{LINEARIZABLE, Met, PROBES, Wrong, mirrors};
-use super::{Cluster, Nodes, oracle};
+use super::{Action, Cluster, Nodes, oracle};
 
 type Claim = crate::checker::Claim<Nodes>;
+
+const NO_ROLLBACK: Assumption<Nodes> =
+    Assumption::<Nodes>::always_step("the store is not rolled back", |_, _, action, _| {
+        !matches!(action, Action::Rollback)
+    })
+    .broken_by(&["rollbacks"]);
+
+const NO_REGISTRATION: Assumption<Nodes> =
+    Assumption::<Nodes>::always_step("no route is registered manually", |_, _, action, _| {
+        !matches!(action, Action::Register)
+    })
+    .broken_by(&["registrations"]);
 
 macro_rules! never {
     ($wrong:ident) => {
@@ -51,6 +63,7 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
                 "Every save, split and bootstrap that commits raises the durable version by \
                  exactly one. Assumes that the store is not rolled back.",
             )
+            .assumes(NO_ROLLBACK)
             .witness("lost_against_another"),
         never!(LostSave)
             .stated(
@@ -58,42 +71,51 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
                  refused only if another commit came first. Assumes that the store is not rolled \
                  back.",
             )
+            .assumes(NO_ROLLBACK)
             .witness("lost_against_another"),
         never!(CommitTs)
             .stated(
                 "Every save and split commits at a timestamp above all earlier commit timestamps. \
                  Assumes that the store is not rolled back.",
             )
+            .assumes(NO_ROLLBACK)
             .witness("write_within_a_save"),
         never!(TornSnapshot)
             .stated(
                 "A snapshot's version and routes come from the same commit. Assumes that the \
                  store is not rolled back.",
             )
+            .assumes(NO_ROLLBACK)
             .witness("reading_while_another_commits"),
         never!(ReusedId)
             .stated(
                 "A route id that was removed from the catalog is never reused. Assumes that the \
                  store is not rolled back.",
             )
+            .assumes(NO_ROLLBACK)
             .witness("retired_id_refused"),
         never!(Counter)
             .stated(
                 "The next route id never decreases, and exceeds every id ever stored. Assumes no \
                  rollback and no foreign write to reserved keys.",
             )
+            .assumes(NO_ROLLBACK)
             .witness("routes_left"),
         always!("table_disjoint_ordered", is_disjoint)
             .stated(
                 "The routes of the durable table and of every engine are sorted and disjoint. \
-                 Assumes strict admission, and that no route is registered manually.",
+                 Assumes strict admission, no rollback and no manually registered route.",
             )
+            .assumes(NO_ROLLBACK)
+            .assumes(NO_REGISTRATION)
             .witness("two_routes"),
         always!("single_owner", has_single_owners)
             .stated(
                 "No key belongs to two routes, either in the durable table or in an engine. \
-                 Assumes strict admission, and that no route is registered manually.",
+                 Assumes strict admission, no rollback and no manually registered route.",
             )
+            .assumes(NO_ROLLBACK)
+            .assumes(NO_REGISTRATION)
             .witness("two_routes"),
         never!(EngineVersion)
             .stated("An engine's version never decreases while its node is running.")
@@ -104,6 +126,8 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
                  engine's version. Assumes no rollback, no foreign write to reserved keys and no \
                  manually registered route.",
             )
+            .assumes(NO_ROLLBACK)
+            .assumes(NO_REGISTRATION)
             .witness("stale_lookup"),
         leads_to!("watcher_converges", has_settled, has_converged, fairness)
             .stated(
@@ -111,6 +135,8 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
                  that nodes restart, bootstrap and keep syncing, strict admission, no rollback, \
                  no foreign write to reserved keys and no manually registered route.",
             )
+            .assumes(NO_ROLLBACK)
+            .assumes(NO_REGISTRATION)
             .witness("stale_lookup"),
         never!(Unreadable)
             .stated(
@@ -118,15 +144,22 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
                  the last committed table. Assumes no rollback, no foreign write to reserved keys \
                  and no manually registered route.",
             )
+            .assumes(NO_ROLLBACK)
+            .assumes(NO_REGISTRATION)
             .witness("crash_within_a_save"),
         never!(Coverage)
-            .stated("A split leaves the group and state of every key unchanged.")
+            .stated(
+                "A split leaves the group and state of every key unchanged. Assumes that the store \
+                 is not rolled back.",
+            )
+            .assumes(NO_ROLLBACK)
             .witness("fenced_route_split"),
         never!(Bootstrap)
             .stated(
                 "A bootstrap never fails because another node bootstrapped first, and both nodes \
                  end with the same table. Assumes that the store is not rolled back.",
             )
+            .assumes(NO_ROLLBACK)
             .witness("slower_bootstrap_adopts"),
         never!(DurableSplit)
             .stated(
@@ -140,8 +173,9 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
         never!(DeltaGap)
             .stated(
                 "The delta log has a delta for every version from its oldest (the floor) to the \
-                 current one. Assumes that every writer maintains the delta log.",
+                 current one. Assumes no rollback, and that every writer maintains the delta log.",
             )
+            .assumes(NO_ROLLBACK)
             .witness("two_routes"),
         always!("history_matches", history_matches)
             .stated(
@@ -149,9 +183,12 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
                  Assumes no rollback, no foreign write to reserved keys and no manually \
                  registered route.",
             )
+            .assumes(NO_ROLLBACK)
+            .assumes(NO_REGISTRATION)
             .witness("older_version_remembered"),
         Claim::always(LINEARIZABLE, |_, state| state.history.is_linearizable())
-            .stated("Saves and snapshots are linearizable. Assumes no crash and no rollback.")
+            .stated("Saves and snapshots are linearizable. Assumes no rollback.")
+            .assumes(NO_ROLLBACK)
             .witness("lost_against_another")
             .explains_path(|model, states, actions| {
                 let calls = of_steps(LINEARIZABLE, model, states, actions);

@@ -13,7 +13,7 @@ use super::calls::framed::{create, delete};
 use super::incarnations::{Lives, bounds};
 use super::{Call, group};
 use crate::check::{Check, Named, erased_model_with};
-use crate::checker::claims;
+use crate::checker::{claims, set_bound};
 use crate::cluster::{self, Timers};
 use crate::registry::{Budget, VariantOf};
 use properties::properties;
@@ -65,7 +65,13 @@ pub(super) fn models() -> [Named; 4] {
 }
 
 fn handshake(violates: &'static [&'static str], statement: &'static str) -> VariantOf<Cluster> {
-    let make = |cluster: &mut Cluster| cluster.protocol.design = Design::Handshake;
+    let make = |cluster: &mut Cluster| {
+        cluster.protocol.design = Design::Handshake;
+        // Only this design has fatal errors to restart from.
+        if cluster.protocol.checks_refusals {
+            set_bound(cluster, "restarts", 1).expect("every cluster has this bound");
+        }
+    };
     VariantOf::mutant("handshake", violates, statement, make)
 }
 
@@ -102,7 +108,8 @@ fn lost_disks(budget: Budget) -> Check<Cluster> {
         Budget::Full => cluster(3, &[&a, &b, &c], 2, 2),
     };
     cluster.protocol.dialers = 1;
-    checked(cluster.with_restarts(1))
+    cluster.protocol.checks_refusals = true;
+    checked(cluster)
 }
 
 /// Returns the check of `causal/relay`: a member fails permanently. The full budget adds a one-way link, and a message
@@ -139,11 +146,21 @@ fn cluster(replicas: usize, programs: &[&[Call]], crashes: u8, data_losses: u8) 
         design: Design::Replica,
         dialers: replicas,
         syncs_heads: replicas > 2,
+        checks_refusals: false,
         fair: true,
     };
     Cluster::new(protocol, bounds, |cluster| claims(properties(cluster)))
 }
 
 fn checked(cluster: Cluster) -> Check<Cluster> {
-    Check::declared(cluster).documented(properties)
+    let has_one_dialer = cluster.protocol.dialers == 1;
+    let syncs_heads = cluster.protocol.syncs_heads;
+    let mut check = Check::declared(cluster).documented(properties);
+    if has_one_dialer {
+        check = check.restriction("only the first node opens connections");
+    }
+    if syncs_heads {
+        check = check.restriction("every write is synced");
+    }
+    check
 }

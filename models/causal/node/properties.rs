@@ -9,7 +9,7 @@ use super::Cluster;
 use super::protocol::{Core, Disk, Replicas, Running, Submitted, id_text, request};
 use crate::causal::incarnations::all_run;
 use crate::causal::{display, text};
-use crate::checker::{Checkable as _, Fairness, Stated};
+use crate::checker::{Fairness, Stated};
 use crate::cluster::{self, Protocol as _, letter};
 use crate::predicates::{call_with, fairness_if, node_images};
 use crate::violation::{always, braced, holds, joined, leads_to};
@@ -57,7 +57,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 "Every node has delivered two messages with the same sender and sequence number.",
             ),
         ];
-        if cluster.bounds()["restarts"] != 0 {
+        if cluster.protocol.checks_refusals {
             all.push(always!("refusal_is_durable", refusal_is_durable).stated(
                 "A node that stopped with a fatal error does not rejoin the group when it is \
                  restarted on the same disk. Holds trivially for the replica, which has no such \
@@ -252,14 +252,16 @@ fn agree(cluster: &Cluster, state: &State) -> bool {
         })
 }
 
-/// Returns whether two-way links connect all live nodes.
+/// Returns whether two-way links connect all live nodes. Two nodes have no link unless one of them dials.
 fn is_connected(cluster: &Cluster, state: &State) -> bool {
     let live = (0..cluster.bounds.replicas).filter(|node| !cluster.is_dead(state, *node));
     let mut apart: Vec<usize> = live.collect();
     let mut open = Vec::from_iter(apart.pop());
     while let Some(node) = open.pop() {
         let is_linked = |other: &mut usize| {
-            !cluster.is_cut(state, node, *other) && !cluster.is_cut(state, *other, node)
+            node.min(*other) < cluster.protocol.dialers
+                && !cluster.is_cut(state, node, *other)
+                && !cluster.is_cut(state, *other, node)
         };
         open.extend(apart.extract_if(.., is_linked));
     }

@@ -24,6 +24,8 @@ pub(super) struct Replicas {
     pub(super) dialers: usize,
     /// Whether a write that only records a peer's heads is synced. Real nodes do not sync such writes.
     pub(super) syncs_heads: bool,
+    /// Whether `refusal_is_durable` is checked.
+    pub(super) checks_refusals: bool,
     pub(super) fair: bool,
 }
 

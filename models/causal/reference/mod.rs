@@ -101,7 +101,12 @@ const fn allow_crashes(bounds: &mut Bounds, count: u8) {
 
 /// Returns the check of a cluster. `--bound crashes` also updates the action kinds that are declared unreachable.
 fn declared(cluster: Cluster) -> Check<Cluster> {
-    Check::declared(cluster).parameter_fn(
+    let applies = cluster.protocol.applies;
+    let mut check = Check::declared(cluster);
+    if applies == Applies::AtOnce {
+        check = check.restriction("received messages are applied at once");
+    }
+    check.parameter_fn(
         "crashes",
         |cluster| cluster.bounds.faults.crashes.into(),
         |cluster, count| {

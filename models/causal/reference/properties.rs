@@ -3,6 +3,7 @@
 use concord_systems::causal::strategy::Stamping;
 use concord_systems::causal::{Disk, Halt, Profile, Record, State};
 
+use crate::assumptions::{no_cut_link, no_disk_loss};
 use crate::checker::{Fairness, Stated};
 use crate::cluster::{self, letter};
 use crate::predicates::{Crashed, crashed, crashes_reached, fairness_if, machines, workload};
@@ -39,12 +40,14 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                  sender had delivered or submitted earlier. Assumes that no disk is lost or \
                  restored.",
             )
+            .assumes(no_disk_loss())
             .witness("waited_for_another"),
         unbroken!(exactly_once)
             .stated(
                 "No node delivers a message twice, and its sets equal the result of applying each \
                  delivered message once. Assumes that no disk is lost or restored.",
             )
+            .assumes(no_disk_loss())
             .witness("duplicate_at_hand"),
         unbroken!(no_gap)
             .stated("Each node delivers each sender's messages with consecutive sequence numbers.")
@@ -54,6 +57,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 "Each entry of a node's vector clock equals its initial value plus the number of \
                  messages delivered from that member. Assumes that no disk is lost or restored.",
             )
+            .assumes(no_disk_loss())
             .witness("converged_after_every_fault")
             .when(is_stamped_first),
         unbroken!(clock_monotone)
@@ -61,12 +65,14 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 "No entry of a vector clock decreases, even across a crash. Assumes that no disk \
                  is lost or restored.",
             )
+            .assumes(no_disk_loss())
             .witness("converged_after_every_fault"),
         unbroken!(stamp_unique)
             .stated(
                 "A sender never reuses or skips a sequence number. Assumes that no disk is lost or \
                  restored.",
             )
+            .assumes(no_disk_loss())
             .witness("converged_after_every_fault"),
         unbroken!(no_loss)
             .stated(
@@ -74,12 +80,14 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                  that log until every peer has stored or delivered it. Assumes that no disk is \
                  lost or restored.",
             )
+            .assumes(no_disk_loss())
             .witness("converged_after_every_fault"),
         unbroken!(ack_honest)
             .stated(
                 "A node records a message as confirmed only if the peer has durably stored it. \
                  Assumes that no disk is lost or restored.",
             )
+            .assumes(no_disk_loss())
             .witness("converged_after_every_fault"),
         always!("log_drains", log_drains)
             .stated(
@@ -104,17 +112,24 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 "Nodes with equal clocks have equal sets. When the cluster is quiescent, all \
                  clocks and sets are equal. Assumes that no disk is lost or restored.",
             )
+            .assumes(no_disk_loss())
             .witness("concurrent_messages")
             .when(is_stamped_first),
         unbroken!(codec_round_trip)
-            .stated("Every sent message decodes to the message that was submitted.")
+            .stated(
+"Every sent message decodes to the message that was submitted. Assumes that no disk \
+                 is lost or restored.",
+)
+            .assumes(no_disk_loss())
             .witness("rest_after_work"),
         always_eventually!("eventual_delivery", delivered_everywhere, fairness)
             .stated(
                 "Every message that was acknowledged, or completely written to the send log, is \
                  eventually delivered at all nodes. Assumes that every stopped node, including the \
-                 sender, restarts with its disk intact.",
+                 sender, restarts with its disk intact, and that no link stays cut.",
             )
+            .assumes(no_disk_loss())
+            .assumes(no_cut_link())
             .witness("converged_after_every_fault"),
         always_eventually!("progress", no_work_left, fairness)
             .stated(

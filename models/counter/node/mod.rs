@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
-use crate::predicates::possible_kinds;
+use crate::predicates::{possible_kinds, requested};
 use crate::registry::Budget;
 
 use block_peer::Exchange;
@@ -256,6 +256,37 @@ impl Checkable for Transfer {
 
     fn knows(&self, kind: &str) -> bool {
         FAIR.weak.contains(&kind) || FAIR.strong.contains(&kind) || self.kinds().contains(&kind)
+    }
+
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        let faults = self.faults;
+        // The loss of any node's disk has the same kind.
+        let peer_loss: &[_] = if self.has_block_peer {
+            &["lose_data"]
+        } else {
+            &[]
+        };
+        requested(&[
+            ("crashes", faults.crashes, &["crash", "crash_in_export"]),
+            ("closes", faults.closes, &["close"]),
+            ("data_losses", faults.data_losses, &["lose_data"]),
+            ("restores", faults.restores, &["restore"]),
+            ("disconnects", faults.disconnects, &["disconnect"]),
+            ("block_peer_losses", faults.block_peer_losses, peer_loss),
+        ])
+    }
+
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
+        let has_links = self.nodes > 1;
+        let has_faults = self.faults != Faults::default();
+        let has_spared_nodes = has_faults && self.faulty_nodes < self.nodes;
+        let restrictions = possible_kinds(&[
+            ("one message in flight per connection", has_links),
+            ("replies arrive at once", has_links),
+            ("nodes restart at once", has_faults),
+            ("only the first node fails", has_spared_nodes),
+        ]);
+        restrictions.into_iter().map(str::to_owned).collect()
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {

@@ -7,6 +7,7 @@ use concord_systems::merkle::{Block, Disk, SortedMap};
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::assumptions::no_disk_loss;
 use crate::checker::Stated;
 use crate::cluster::{Cause, Effect, Event, Host, Seen, call_of, letter};
 use crate::merkle::count_text;
@@ -226,6 +227,7 @@ pub(super) fn properties(acknowledged: Acknowledged) -> Vec<Stated<Cluster>> {
             "Every block in an in-flight announcement is durable on the announcing node: it is \
              stored, and also processed if that node wrote it. Assumes that no disk is lost."
         )
+        .assumes(no_disk_loss())
         .witness("crashed_within_flush"),
         invariant!(
             "live_value_is_current",

@@ -3,6 +3,7 @@
 use concord_systems::counter::{Acknowledged, Commit, Direction, Small, SmallAddress, State};
 use concord_systems::merkle::Disk;
 
+use crate::assumptions::{no_backup, no_cut_link};
 use crate::checker::{Fairness, Stated};
 use crate::cluster::{self, Faults, Publications};
 use crate::merkle::{self, Replicated, agree, count_text};
@@ -14,7 +15,7 @@ use crate::predicates::{
 use super::causes::{self, sub_counter};
 use super::grouped::{self, own_text, owns, stored};
 use super::oracle;
-use super::protocol::{Call, Counter, bumps_text};
+use super::protocol::{Call, Counter, Owed, bumps_text};
 
 /// The cluster model instantiated with the counter protocol.
 pub(super) type Cluster = cluster::Cluster<Counter>;
@@ -90,7 +91,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
              created. Assumes that no store is restored from a backup."
         )
         .id("CTR-S6")
-        .witness("converged_after_every_fault")
+        .assumes(no_backup())
+            .witness("converged_after_every_fault")
         .when(cluster.protocol.is_compact()),
         Claim::always("sums_never_fall", |_, state| !state.ghost().sum_fell)
             .stated("A counter's sum of increments or decrements never decreases on any replica, \
@@ -186,18 +188,23 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         leads_to("convergence", |_, _| true, Counter::converged)
             .stated(
                 "Eventually all replicas are running and have equal entries and equal reads. \
-                 Assumes that every stopped node restarts and every partition heals.",
+                 Assumes that every stopped node restarts or dies, that no link stays cut, and that \
+                 some replica still has each ancestor of a stored block.",
             )
             .explains(merkle::divergence)
             .id("CTR-L1")
+            .assumes(no_cut_link())
+            .assumes(merkle::ancestors_survive())
             .witness("converged_after_every_fault"),
         leads_to("recovery", lost, recovered)
             .stated(
                 "Eventually a replica that lost its data has processed every block that a running \
-                 peer has processed.",
+                 peer has processed, unless it dies. Has the assumptions of `convergence`.",
             )
-            .explains(|_, state| unrecovered_block(state).unwrap_or_default())
+            .explains(|cluster, state| unrecovered_block(cluster, state).unwrap_or_default())
             .id("CTR-L2")
+            .assumes(no_cut_link())
+            .assumes(merkle::ancestors_survive())
             .witness("loss_healed_by_peer")
             .when(loses_data),
         leads_to("bump_returns", Cluster::some_client_waits, all_returned)
@@ -484,17 +491,26 @@ fn unrecovered_total(cluster: &Cluster, state: &GlobalState) -> Option<String> {
     })
 }
 
-fn lost(_: &Cluster, state: &GlobalState) -> bool {
-    !state.ghost().owed.is_empty()
+fn lost(cluster: &Cluster, state: &GlobalState) -> bool {
+    owed(cluster, state).next().is_some()
 }
 
-fn recovered(_: &Cluster, state: &GlobalState) -> bool {
-    missing_block(state).is_none()
+fn recovered(cluster: &Cluster, state: &GlobalState) -> bool {
+    missing_block(cluster, state).is_none()
+}
+
+/// Returns the data that live nodes must recover. A dead node has lost its data too, but never starts again.
+fn owed<'a>(cluster: &'a Cluster, state: &'a GlobalState) -> impl Iterator<Item = &'a Owed> {
+    let owed = state.ghost().owed.iter();
+    owed.filter(|owed| !cluster.is_dead(state, owed.loser.into()))
 }
 
 /// Returns a node that lost its data and has not recovered. If it runs, also returns a peer and a block that it lacks.
-fn missing_block(state: &GlobalState) -> Option<(usize, Option<(usize, SmallAddress)>)> {
-    state.ghost().owed.iter().find_map(|owed| {
+fn missing_block(
+    cluster: &Cluster,
+    state: &GlobalState,
+) -> Option<(usize, Option<(usize, SmallAddress)>)> {
+    owed(cluster, state).find_map(|owed| {
         let node = usize::from(owed.loser);
         let Some(machine) = state.machine(node) else {
             return Some((node, None));
@@ -510,8 +526,8 @@ fn missing_block(state: &GlobalState) -> Option<(usize, Option<(usize, SmallAddr
     })
 }
 
-fn unrecovered_block(state: &GlobalState) -> Option<String> {
-    let (node, missing) = missing_block(state)?;
+fn unrecovered_block(cluster: &Cluster, state: &GlobalState) -> Option<String> {
+    let (node, missing) = missing_block(cluster, state)?;
     let reason = match missing {
         Some((peer, block)) => format!(
             "it lacks the block {block:?}, which {} has",
@@ -526,6 +542,5 @@ fn unrecovered_block(state: &GlobalState) -> Option<String> {
 }
 
 fn loss_healed(cluster: &Cluster, state: &GlobalState) -> bool {
-    let something = |owed: &super::protocol::Owed| !owed.processed.is_empty();
-    state.ghost().owed.iter().any(something) && recovered(cluster, state)
+    owed(cluster, state).any(|owed| !owed.processed.is_empty()) && recovered(cluster, state)
 }

@@ -17,7 +17,6 @@ use concord_systems::pullsync::{Chunk, Mode, Settings, SmallData, Strategies, Wo
 use crate::check::{Check, Named, erased_model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Links, Order, Timers};
-use crate::documented_model;
 use crate::registry::{Budget, VariantOf};
 
 use properties::{Cluster, properties};
@@ -54,7 +53,7 @@ const fn upload(chunk: Chunk<Ids>) -> Call {
 
 pub(super) fn models() -> Vec<Named> {
     let model = |name, build: fn(Budget) -> Cluster, variants| {
-        documented_model(name, build, properties, variants)
+        erased_model_with(name, move |budget| checked(build(budget)), variants)
     };
     vec![
         model("pullsync/cancels", cancels, variants::cancels()),
@@ -101,6 +100,11 @@ fn chain(
 
 fn cluster(chain: Chain, bounds: Bounds) -> Cluster {
     Cluster::new(chain, bounds, |cluster| claims(properties(cluster)))
+}
+
+fn checked(cluster: Cluster) -> Check<Cluster> {
+    let check = Check::declared(cluster).documented(properties);
+    check.restriction("only cancels can be lost")
 }
 
 /// Returns the model `pullsync/cancels`. Pages hold one chunk. Two chunks exist initially, and one is uploaded later.
@@ -169,8 +173,7 @@ fn stores(budget: Budget) -> Check<Cluster> {
     let mut model = cluster(chain, bounds);
     set_crashes(&mut model, 1);
     let crashes = |model: &Cluster| model.bounds.faults.crashes.into();
-    let check = Check::declared(model).documented(properties);
-    check.parameter_fn("crashes", crashes, |model, count| {
+    checked(model).parameter_fn("crashes", crashes, |model, count| {
         set_crashes(
             model,
             u8::try_from(count).map_err(|error| error.to_string())?,

@@ -4,6 +4,7 @@ use concord_systems::map::SortedSet;
 use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{Disk, IntervalSet, Worker, WorkerState};
 
+use crate::assumptions::{no_backup, no_cut_link, no_death, no_disk_loss};
 use crate::checker::{Fairness, Stated};
 use crate::cluster::{self, letter};
 use crate::predicates::{fairness_if, machines, workload};
@@ -46,6 +47,11 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
 /// Returns the properties that the specification names.
 fn named_properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let fairness = fairness_if(cluster.protocol.fair, FAIR);
+    let stores_survive = if cluster.protocol.epochs {
+        no_backup
+    } else {
+        no_disk_loss
+    };
     vec![
         always!("sealed_implies_present", sealed_implies_present).stated(
             "If a puller has sealed (recorded as synced) a bin ID that the server had when it \
@@ -111,21 +117,36 @@ fn named_properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         always_eventually!("cancel_ends_server", not_orphaned, fairness)
             .stated(
                 "If a puller abandons an exchange, the server's handler eventually ends, even if \
-                 the cancel arrives before the request. Assumes that no cancel is lost.",
+                 the cancel arrives before the request. Assumes that no cancel is lost, that every \
+                 stopped node restarts, and that no link stays cut.",
             )
+            .assumes(no_death())
+            .assumes(no_cut_link())
             .witness("handler_waits"),
         unbroken!(no_leaked_handler)
             .stated("A cancel, a disconnect or a shutdown ends every affected request handler.")
             .witness("handler_waits"),
         always_eventually!("hist_terminates", hist_rests, fairness)
-            .stated("Every running historical worker eventually stops."),
+            .stated(
+                "Every running historical worker eventually stops. Assumes that every stopped node \
+                 restarts, and that no link stays cut.",
+            )
+            .assumes(no_death())
+            .assumes(no_cut_link()),
         always_eventually!("eventual_replication", replicated, fairness)
-            .stated(eventual_replication_statement(cluster.protocol.epochs)),
-        always_eventually!("chain_replication", chained, fairness).stated(
-            "Every chunk with a verifiable stamp at the first node eventually reaches the \
-             last node. Assumes that all nodes stay neighbours, restart after a crash and are \
-             not shut down, and that only the first node deletes chunks.",
-        ),
+            .stated(eventual_replication_statement(cluster.protocol.epochs))
+            .assumes(no_death())
+            .assumes(no_cut_link())
+            .assumes(stores_survive()),
+        always_eventually!("chain_replication", chained, fairness)
+            .stated(
+                "Every chunk with a verifiable stamp at the first node eventually reaches the \
+             last node. Has the assumptions of `eventual_replication`, and assumes that only the \
+             first node deletes chunks.",
+            )
+            .assumes(no_death())
+            .assumes(no_cut_link())
+            .assumes(stores_survive()),
     ]
 }
 
@@ -173,7 +194,8 @@ fn eventual_replication_statement(has_epochs: bool) -> &'static str {
                 "Every node eventually has every chunk with a verifiable stamp from the node it \
                  pulls from, except those that it deleted, and seals (records as synced) all bin \
                  IDs up to that node's newest. Assumes that both stay neighbours, restart after a \
-                 crash and are not shut down, that no offer omits a chunk, and that ",
+                 crash and are not shut down, that no link stays cut, that no offer omits a chunk, \
+                 and that ",
                 $stores
             )
         };

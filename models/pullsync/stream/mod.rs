@@ -19,6 +19,7 @@ use stateright::Model;
 use crate::check::Named;
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind};
 use crate::documented_model;
+use crate::predicates::requested;
 
 use pipe::Pipe;
 use properties::{correct, properties, variants};
@@ -238,6 +239,14 @@ impl Checkable for Stream {
 
     fn kinds(&self) -> Vec<&'static str> {
         vec!["upload", "request", "early_want", "deliver", "end", "cut"]
+    }
+
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        requested(&[("cuts", self.cuts, &["cut"])])
+    }
+
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
+        vec!["reads end only next to the boundaries of a frame's length and body".to_owned()]
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {

@@ -1,0 +1,36 @@
+//! The assumptions about faults that the properties of several clusters share.
+
+use crate::checker::{Assumption, Checkable as _};
+use crate::cluster::{Cluster, Protocol, State};
+
+pub(crate) fn no_cut_link<P: Protocol>() -> Assumption<Cluster<P>> {
+    let holds = |cluster: &Cluster<P>, state: &State<P>| {
+        let nodes = || 0..state.hosts.len();
+        nodes().all(|from| nodes().all(|to| !cluster.is_cut(state, from, to)))
+    };
+    Assumption::always("no link stays cut", holds).broken_by(&["one_way_links"])
+}
+
+pub(crate) fn no_death<P: Protocol>() -> Assumption<Cluster<P>> {
+    Assumption::always("every stopped node restarts", all_live).broken_by(&["deaths"])
+}
+
+/// Returns the assumption that every disk stays intact. A node that dies loses its disk too.
+pub(crate) fn no_disk_loss<P: Protocol>() -> Assumption<Cluster<P>> {
+    let holds = |cluster: &Cluster<P>, state: &State<P>| {
+        cluster.spent(state).data_losses == 0 && all_live(cluster, state)
+    };
+    Assumption::always("no disk is lost or restored", holds).broken_by(&["data_losses", "deaths"])
+}
+
+/// Returns the assumption that no backup is taken, so that none can be restored.
+pub(crate) fn no_backup<P: Protocol>() -> Assumption<Cluster<P>> {
+    Assumption::<Cluster<P>>::always_step("no backup is used", |cluster, _, action, _| {
+        cluster.kind_of(action) != "back_up"
+    })
+    .broken_by(&["backups"])
+}
+
+fn all_live<P: Protocol>(cluster: &Cluster<P>, state: &State<P>) -> bool {
+    (0..state.hosts.len()).all(|node| !cluster.is_dead(state, node))
+}

@@ -1,0 +1,200 @@
+//! Correct models with one bound changed: a violation names the assumption that the bound breaks, and a fault that
+//! never fires is named.
+
+use std::sync::OnceLock;
+
+use concord::models::SYSTEMS;
+use concord::models::checker::{Counterexample, Limits, Outcome, Verdict};
+use concord::models::registry::{Budget, Subject};
+
+use super::{check, counterexamples, limits};
+
+/// The search of a correct model with one bound changed by one.
+struct Change {
+    model: Box<dyn Subject>,
+    /// The bound with its new value, such as `deaths=1`.
+    bound: String,
+    outcome: Outcome,
+    warnings: Vec<String>,
+    /// Whether the search is as large as under the default bounds, if the bound was 0 and both searches are complete.
+    is_idle: Option<bool>,
+}
+
+fn at_most(states: usize) -> Limits {
+    Limits {
+        max_states: Some(states),
+        ..limits(1)
+    }
+}
+
+/// Raises every numeric bound of every model by one, and in a soak also lowers it.
+fn sweep() -> &'static [Change] {
+    static SWEEP: OnceLock<Vec<Change>> = OnceLock::new();
+    SWEEP.get_or_init(|| {
+        let mut changes = Vec::new();
+        for system in SYSTEMS {
+            for index in 0..(system.models)().len() {
+                changes.extend(changes_of(&|| (system.models)().swap_remove(index)));
+            }
+        }
+        println!("{} changes", changes.len());
+        changes
+    })
+}
+
+fn changes_of(new: &dyn Fn() -> Box<dyn Subject>) -> Vec<Change> {
+    let (default, _) = check(&*new(), None, &at_most(common::soak(3_300, 300_000)));
+    let default = default.run;
+    let mut max_states = common::soak(1_500, 40_000);
+    if default.complete {
+        // A search in which the bound has no effect must complete.
+        max_states = max_states.max(default.states + 1);
+    }
+    let mut changes = Vec::new();
+    for (name, value) in &default.bounds {
+        let Some(value) = value.as_u64() else {
+            continue;
+        };
+        let lower = common::soak(None, value.checked_sub(1));
+        for to in [value + 1].into_iter().chain(lower) {
+            let mut model = new();
+            if model.set_bound(name, to).is_err() {
+                continue;
+            }
+            let (outcome, warnings) = check(&*model, None, &at_most(max_states));
+            let is_comparable = value == 0 && default.complete && outcome.run.complete;
+            changes.push(Change {
+                model,
+                bound: format!("{name}={to}"),
+                is_idle: is_comparable.then_some(outcome.run.transitions == default.transitions),
+                outcome,
+                warnings,
+            });
+        }
+    }
+    changes
+}
+
+fn model(name: &str, bounds: &[(&str, u64)]) -> Box<dyn Subject> {
+    let mut models = SYSTEMS.iter().flat_map(|system| (system.models)());
+    let mut model = models
+        .find(|model| model.name() == name)
+        .expect("it is registered");
+    for (bound, value) in bounds {
+        model.set_bound(bound, *value).expect("it has the bound");
+    }
+    model
+}
+
+/// Returns the first line of a counterexample, if that names an assumption.
+fn broken_assumption(model: &dyn Subject, found: &Counterexample) -> Option<String> {
+    let cause = model.explain(found).expect("it replays").cause;
+    let line = cause.lines().next()?;
+    let opening = format!("{} assumes that ", found.property);
+    line.starts_with(&opening).then(|| line.to_owned())
+}
+
+#[test]
+fn every_violation_opens_with_the_assumption_that_the_bound_breaks() {
+    let mut violations = 0;
+    let mut unexplained = Vec::new();
+    for change in sweep() {
+        for found in &change.outcome.counterexamples {
+            violations += 1;
+            let line = broken_assumption(&*change.model, found).unwrap_or_default();
+            let cause = change.model.explain(found).expect("it replays").cause;
+            if !line.contains(&format!(" {} ", change.bound)) || cause.contains("panics") {
+                unexplained.push(format!("{} {}: {cause}", found.file_name(), change.bound));
+            }
+        }
+    }
+    println!("{violations} violations");
+    assert!(unexplained.is_empty(), "{unexplained:#?}");
+    assert!(violations > 20, "{violations}");
+}
+
+#[test]
+fn a_fault_is_named_exactly_if_it_never_fires() {
+    let mut idle = 0;
+    for change in sweep() {
+        // `upserts` sizes a workload that is empty at level 1.
+        let Some(is_idle) = change.is_idle.filter(|_| change.bound != "upserts=1") else {
+            continue;
+        };
+        let warning = format!("fault never injected: {}", change.bound);
+        let is_named = change.warnings.contains(&warning);
+        assert_eq!(is_named, is_idle, "{}: {warning}", change.model.name());
+        idle += usize::from(is_idle);
+    }
+    println!("{idle} faults never fire");
+    assert!(idle > 20, "{idle}");
+}
+
+/// A variant that keeps the bounds of its correct model is a bug, which no assumption may excuse.
+#[test]
+fn seeded_bugs_break_no_assumption() {
+    for (checked, found) in counterexamples() {
+        if found.bounds == checked.subject.bounds(Budget::Quick) {
+            let line = broken_assumption(&*checked.subject, found);
+            assert_eq!(line, None, "{}", found.file_name());
+        }
+    }
+}
+
+#[test]
+fn faults_that_a_statement_allows_do_not_violate_it() {
+    for (name, bounds, property) in [
+        (
+            "catalog/registrations",
+            &[("restarts", 2)][..],
+            "timestamps_unique",
+        ),
+        ("catalog/histories", &[("crashes", 1)], "saves_linearizable"),
+        (
+            "causal/lost_disks",
+            &[("deaths", 1)],
+            "delivered_reaches_all",
+        ),
+        (
+            "causal/lost_disks",
+            &[("one_way_links", 1), ("calls", 1)],
+            "delivered_reaches_all",
+        ),
+        (
+            "counter/recovery",
+            &[("deaths", 1), ("calls", 1)],
+            "recovery",
+        ),
+    ] {
+        let (outcome, _) = check(&*model(name, bounds), None, &limits(2));
+        let mut properties = outcome.run.properties.iter();
+        let verdict = properties
+            .find(|it| it.name == property)
+            .map(|it| it.verdict);
+        assert_eq!(verdict, Some(Verdict::Holds), "{name} {bounds:?}");
+    }
+}
+
+/// A search of more than half a million states finds this counterexample.
+#[test]
+fn divergence_after_a_block_is_lost_everywhere_names_that_assumption() {
+    let found = serde_json::from_str(include_str!("lost_ancestor.json")).expect("it is JSON");
+    assert_eq!(
+        broken_assumption(&*model("counter/recovery", &[]), &found).as_deref(),
+        Some(
+            "convergence assumes that some replica still has each ancestor of a stored block, but \
+             crashes=1 and closes=1 and data_losses=1 (broken in step 11)"
+        )
+    );
+}
+
+#[test]
+fn causal_delivery_survives_a_partition() {
+    let model = model(
+        "causal/text_three_writers",
+        &[("calls", 2), ("partitions", 1)],
+    );
+    let (outcome, _) = check(&*model, None, &limits(2));
+    assert!(outcome.run.complete);
+    assert_eq!(outcome.counterexamples, []);
+}
