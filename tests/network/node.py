@@ -1,0 +1,96 @@
+"""The interface between the test nodes and their two drivers, the explorer and the server."""
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar, Self
+
+# A JSON value with tuples for lists. Only calls and replies are objects.
+Value = Any
+Views = tuple[Value, ...]
+Invariant = Callable[[Views], bool]
+
+
+class ChoiceNeeded(Exception):
+    """A handler needs one more random choice than its step has."""
+
+    def __init__(self, options: int) -> None:
+        self.options = options
+
+
+class Step:
+    """The random choices and the output of one run of a handler."""
+
+    def __init__(self, choices: Sequence[int]) -> None:
+        self.choices = list(choices)
+        self.sends: list[tuple[int, Value]] = []
+        self.replies: list[tuple[int, Value]] = []
+        # A call whose handler neither replies nor defers returns at once.
+        self.deferred = False
+
+    def choose(self, options: int) -> int:
+        if not self.choices:
+            raise ChoiceNeeded(options)
+        return self.choices.pop(0)
+
+    def send(self, recipient: int, body: Value) -> None:
+        self.sends.append((recipient, body))
+
+    def broadcast(self, recipients: Iterable[int], body: Value) -> None:
+        for recipient in recipients:
+            self.send(recipient, body)
+
+    def reply(self, call: int, body: Value) -> None:
+        self.replies.append((call, body))
+
+    def returns_at_once(self) -> bool:
+        return not (self.deferred or self.replies)
+
+
+@dataclass
+class Node:
+    """A node's state is its fields. The unnamed timer has the name ""."""
+
+    # The fields that survive a crash.
+    DURABLE: ClassVar[tuple[str, ...]] = ()
+
+    me: int
+    size: int
+    # Selects the behavior of a generated node.
+    seed: str = ""
+
+    def start(self, step: Step) -> None:
+        """Runs on an empty disk."""
+
+    def recover(self, step: Step) -> None:
+        """Runs after a crash that kept the disk."""
+
+    def call(self, step: Step, call: int, body: Value) -> None:
+        raise NotImplementedError
+
+    def receive(self, step: Step, sender: int, body: Value) -> None:
+        raise NotImplementedError
+
+    def timeout(self, step: Step, name: str) -> None:
+        raise NotImplementedError
+
+    def view(self) -> Value:
+        return 0
+
+    def timers(self) -> Sequence[str]:
+        return ()
+
+    def ops(self) -> Sequence[Value]:
+        return ()
+
+    def invariants(self) -> dict[str, Invariant]:
+        return {}
+
+    def peers(self) -> list[int]:
+        return [node for node in range(self.size) if node != self.me]
+
+    def durable(self) -> dict[str, Value]:
+        return {field: getattr(self, field) for field in self.DURABLE}
+
+    def crashed(self) -> Self:
+        """Returns this node without its volatile state."""
+        return type(self)(self.me, self.size, self.seed, **self.durable())

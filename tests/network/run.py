@@ -1,0 +1,138 @@
+#!/usr/bin/env python3
+"""Checks `concord check --node` against textbook verdicts and against the naive explorer.
+
+CONCORD_SEED selects the random cases, and CONCORD_SOAK=1 runs more and larger ones.
+"""
+
+import argparse
+import itertools
+import os
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ProcessPoolExecutor
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+import command
+from explorer import TooManyStates, Weakening, explore
+from generated import random_case
+from pairs import PAIRS, Pair
+from scenario import Case, Result
+
+SOAK = os.environ.get("CONCORD_SOAK") == "1"
+CASES = 5000 if SOAK else 200
+MAX_STATES = 20_000 if SOAK else 2000
+
+# The explorer's actions and the verdicts that the random cases must reach.
+REQUIRED = {
+    "loss",
+    "duplicate",
+    "partition",
+    "drop on a cut link",
+    "drop at a down node",
+    *(
+        f"{fault}{when}"
+        for fault in ("crash", "data loss")
+        for when in ("", " during call", " during delivery", " during timer", " during restart")
+    ),
+    *(
+        f"{name} {verdict}"
+        for name in ("avoids_views", "calls_return", "converges", "expected_value")
+        for verdict in ("holds", "violated")
+    ),
+}
+
+
+class Comparison(NamedTuple):
+    errors: list[str]
+    expected: Result
+
+
+def differences(expected: Result, actual: Result) -> Iterator[str]:
+    for name in sorted(expected.verdicts | actual.verdicts):
+        if expected.verdicts.get(name) != actual.verdicts.get(name):
+            yield (
+                f"{name}: {actual.verdicts.get(name)} in concord, "
+                f"{expected.verdicts.get(name)} in the explorer"
+            )
+    for checker, views in [
+        ("concord", actual.views - expected.views),
+        ("the explorer", expected.views - actual.views),
+    ]:
+        if views:
+            shortest = min(sorted(map(str, views)), key=len)
+            yield f"only {checker} reaches {len(views)} views, such as {shortest}"
+
+
+def compare(concord: Path, case: Case, expected: Result) -> list[str]:
+    """Returns concord's differences from the explorer's result, with a command that shows them."""
+    lines = list(differences(expected, command.check(concord, case)))
+    if not lines:
+        return []
+    lines.append(f"node: {command.node_command(case, Path(os.devnull))}")
+    lines.append(f"scenario: {command.scenario_file(case)}")
+    return ["\n  ".join([f"{case.program.__name__} {case.seed}", *lines])]
+
+
+def has_textbook_verdicts(pair: Pair, correct: Result, broken: Result) -> bool:
+    return not correct.failures() and broken.verdicts[pair.violates] == "violated"
+
+
+def check_pair(concord: Path, pair: Pair) -> list[str]:
+    cases = [Case(pair.correct, pair.scenario), Case(pair.broken, pair.scenario)]
+    results = [explore(case) for case in cases]
+    errors = []
+    if not has_textbook_verdicts(pair, *results):
+        verdicts = [result.verdicts for result in results]
+        errors.append(f"{pair.broken.__name__}: the pair has the wrong verdicts {verdicts}")
+    for case, result in zip(cases, results, strict=True):
+        errors += compare(concord, case, result)
+    for weakening in pair.detects:
+        if has_textbook_verdicts(pair, *(explore(case, weakening) for case in cases)):
+            errors.append(f"{pair.broken.__name__}: the pair misses rule {weakening.value}")
+    return errors
+
+
+def check_random_case(concord: Path, seed: str) -> Comparison:
+    """Compares the first case of this seed that is small enough."""
+    attempts = (random_case(f"{seed}.{attempt}") for attempt in itertools.count())
+    while True:
+        case = next(attempts)
+        try:
+            expected = explore(case, max_states=MAX_STATES)
+        except TooManyStates:
+            continue
+        return Comparison(compare(concord, case, expected), expected)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("concord", type=Path, help="the binary to test")
+    concord = parser.parse_args().concord.resolve()
+    seed = os.environ.get("CONCORD_SEED", "1")
+    print(f"CONCORD_SEED={seed}", flush=True)
+
+    detected = {weakening for pair in PAIRS for weakening in pair.detects}
+    errors = [f"no pair detects rule {rule.value}" for rule in Weakening if rule not in detected]
+    reached = set()
+    states = 0
+    with ProcessPoolExecutor() as pool:
+        for pair_errors in pool.map(partial(check_pair, concord), PAIRS):
+            errors += pair_errors
+        seeds = [f"{seed}.{number}" for number in range(CASES)]
+        for case_errors, expected in pool.map(partial(check_random_case, concord), seeds):
+            errors += case_errors
+            reached |= expected.actions
+            reached |= {f"{name} {verdict}" for name, verdict in expected.verdicts.items()}
+            states += expected.states
+    errors += [f"no random case reaches: {missing}" for missing in sorted(REQUIRED - reached)]
+
+    for error in errors:
+        print(f"error: {error}", file=sys.stderr)
+    print(f"{len(PAIRS)} pairs, {CASES} random cases of {states} states: {len(errors)} errors")
+    return 1 if errors else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,50 @@
+"""The input and the result of a check, by concord or by the explorer."""
+
+from dataclasses import dataclass
+from typing import Literal
+
+from node import Node, Value, Views
+
+Verdict = Literal["holds", "violated", "inconclusive"]
+
+
+@dataclass(frozen=True)
+class Scenario:
+    """The keys of a scenario file. A key that is None is left out."""
+
+    nodes: int
+    calls: int | list[list[Value]]
+    order: Literal["any", "fifo"] = "any"
+    crashes: int = 0
+    data_losses: int = 0
+    duplicates: int = 0
+    losses: int = 0
+    partitions: int = 0
+    timer_messages: int | None = 1
+    slow_timers: bool | None = None
+    converges: bool = True
+    expect: Value = None
+    linearizable: Literal["register"] | None = None
+
+
+@dataclass(frozen=True)
+class Case:
+    program: type[Node]
+    scenario: Scenario
+    seed: str = ""
+
+    def new_node(self, me: int) -> Node:
+        return self.program(me, self.scenario.nodes, self.seed)
+
+
+@dataclass(frozen=True)
+class Result:
+    verdicts: dict[str, Verdict]
+    # The views of all nodes, in every reachable state.
+    views: set[Views]
+    # The kinds of the actions taken, and the number of states. These depend on the checker.
+    actions: set[str]
+    states: int
+
+    def failures(self) -> set[str]:
+        return {name for name, verdict in self.verdicts.items() if verdict != "holds"}
