@@ -3,6 +3,7 @@
 //!
 //! The variant `handshake` runs the earlier design (spec 6.8) within the same bounds.
 
+mod network;
 mod properties;
 mod protocol;
 pub(super) mod wire;
@@ -21,7 +22,7 @@ use protocol::{Design, Replicas};
 
 type Cluster = cluster::Cluster<Replicas>;
 
-pub(super) fn models() -> [Named; 4] {
+pub(super) fn models() -> [Named; 5] {
     let with_losses = |violates, statement| {
         vec![
             handshake(violates, statement),
@@ -61,6 +62,7 @@ pub(super) fn models() -> [Named; 4] {
         erased_model_with("causal/lost_disks", lost_disks, loss_variants),
         erased_model_with("causal/relay", relay, vec![relay_variant, unfair()]),
         erased_model_with("causal/restarts", restarts, vec![restart_variant, unfair()]),
+        network::model(),
     ]
 }
 

@@ -18,7 +18,7 @@ type Claim = crate::checker::Claim<Cluster>;
 type State = cluster::State<Replicas>;
 
 const FAIR: Fairness = Fairness {
-    weak: &["start"],
+    weak: &["start", "heal"],
     strong: &["contact", "deliver"],
 };
 

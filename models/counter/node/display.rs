@@ -142,13 +142,13 @@ fn short_key(key: &str) -> Option<String> {
     ))
 }
 
-fn entries<'a>(entries: impl Iterator<Item = (&'a str, Version)>) -> String {
+pub(super) fn entries<'a>(entries: impl Iterator<Item = (&'a str, Version)>) -> String {
     let entries =
         entries.filter_map(|(key, version)| Some(format!("{}={version:?}", short_key(key)?)));
     format!("{{{}}}", joined(entries, " "))
 }
 
-fn message(message: &Message) -> String {
+pub(super) fn message(message: &Message) -> String {
     match message {
         Message::Compare(ranges) => {
             let keys = ranges.iter().filter_map(|range| short_key(&range.first));

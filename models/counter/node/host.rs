@@ -91,6 +91,17 @@ impl Host {
         host
     }
 
+    /// Starts a node on `disk` after `starts` earlier starts.
+    pub(super) fn reopen(model: &Transfer, node: u8, starts: u8, disk: Disk) -> Self {
+        let mut host = Self {
+            disk,
+            starts,
+            ..Self::new(model, node, std::iter::empty())
+        };
+        host.start(model);
+        host
+    }
+
     pub(super) fn name(&self) -> &'static str {
         NAMES[usize::from(self.node)]
     }

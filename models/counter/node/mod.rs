@@ -5,9 +5,11 @@
 //! tell the difference.
 
 mod block_peer;
+mod connections;
 mod crdt;
 mod display;
 mod host;
+mod network;
 mod properties;
 mod transition;
 mod variants;
@@ -66,7 +68,7 @@ enum DriverBug {
     NeverPrunes,
 }
 
-pub(super) fn models() -> [Named; 5] {
+pub(super) fn models() -> [Named; 6] {
     let model = |name, build: fn(Budget) -> Transfer, variants| {
         let check = move |budget| {
             let check = Check::declared(build(budget)).documented(properties);
@@ -80,6 +82,7 @@ pub(super) fn models() -> [Named; 5] {
         model("counter/backups", backups, variants::backups()),
         model("counter/mixed", mixed, variants::mixed()),
         crdt::model(),
+        network::model(),
     ]
 }
 

@@ -64,7 +64,7 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
 }
 
 /// Returns a sum with the increments that it consists of, such as `5 (1 + 4)`.
-fn sum_text(sum: u64) -> String {
+pub(super) fn sum_text(sum: u64) -> String {
     let amounts = (0..u64::BITS)
         .map(|bit| sum & 1 << bit)
         .filter(|amount| *amount > 0);
