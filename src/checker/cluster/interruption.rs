@@ -20,6 +20,9 @@ const UNSENT: &str = ", unsent outputs";
 /// The maximum number of subsets of one step's outputs.
 const MAX_SUBSETS: usize = 1 << 16;
 
+/// A message with its receiver, or `None` for a reply.
+type Output<'a, P> = Option<(usize, &'a <P as Protocol>::Message)>;
+
 /// The point at which a crash interrupts a step.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Interruption {
@@ -202,10 +205,10 @@ impl<P: Protocol> Cluster<P> {
     /// Groups the outputs of the first `effects` effects into queues, of which only a prefix can have left: the
     /// streams of ordered links, the equal messages of unordered ones, and single replies.
     fn queues(&self, step: &Step<P>, effects: usize) -> Vec<Vec<usize>> {
-        let mut queues: Vec<(Option<(usize, &P::Message)>, Vec<usize>)> = Vec::new();
+        let mut queues: Vec<(Output<'_, P>, Vec<usize>)> = Vec::new();
         let outputs = (step.effects[..effects].iter()).flat_map(|it| self.outputs(step.node, it));
         for (number, output) in (1..).zip(outputs) {
-            let shares_queue = |other: Option<(usize, &P::Message)>| {
+            let shares_queue = |other: Output<'_, P>| {
                 let Some(((to, message), (other_to, other))) = output.zip(other) else {
                     return false;
                 };
@@ -223,12 +226,7 @@ impl<P: Protocol> Cluster<P> {
         queues.into_iter().map(|(_, queue)| queue).collect()
     }
 
-    /// Returns the outputs of an effect: each message with its receiver, or `None` for a reply.
-    fn outputs<'a>(
-        &self,
-        node: usize,
-        effect: &'a Effect<P>,
-    ) -> Vec<Option<(usize, &'a P::Message)>> {
+    fn outputs<'a>(&self, node: usize, effect: &'a Effect<P>) -> Vec<Output<'a, P>> {
         match effect {
             Effect::Send { to, message } => vec![Some((*to, message))],
             Effect::Broadcast(message) => {
