@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use concord::Check;
 use concord::models::cluster::{
     ActionOf, ClientProgram, Cluster, ClusterBounds, Faults, Outbox, Replica, Replicas, State,
-    Timers, replicas,
+    replicas,
 };
 use serde::Serialize;
 
@@ -68,7 +68,6 @@ pub(crate) fn check(calls: &[&[i8]]) -> Check<Cluster<Replicas<Counter>>> {
     let cluster = replicas(ClusterBounds {
         replicas: calls.len(),
         started: true,
-        timers: Timers::AfterOwnDelivery,
         clients: ClientProgram::of(&Vec::from_iter(calls.iter().copied().enumerate())),
         faults: Faults {
             crashes: 1,
@@ -78,7 +77,7 @@ pub(crate) fn check(calls: &[&[i8]]) -> Check<Cluster<Replicas<Counter>>> {
         },
         ..ClusterBounds::default()
     });
-    Check::new(cluster)
+    Check::new(cluster.with_real_network())
         .eventually_always("converges", |_, state| agreed(state).is_some())
         .eventually_always("expected_value", move |_, state| {
             agreed(state) == Some(expected)

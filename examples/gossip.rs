@@ -50,7 +50,7 @@ fn check<const REPEATS: bool>() -> Check<Cluster<Replicas<Highest<REPEATS>>>> {
         },
         ..ClusterBounds::default()
     });
-    Check::new(cluster)
+    Check::new(cluster.with_real_network())
         .eventually_always("agree", |cluster, state| {
             let mut images = cluster.images(state);
             let first = images.next();

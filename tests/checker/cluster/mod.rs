@@ -16,6 +16,7 @@ use crate::fixtures::cluster::{Toy, acknowledged_survives, bounds, claims, conve
 use crate::fixtures::register::{Acknowledge, Announce, Image, Register, Timer};
 
 mod outages;
+mod real_network;
 
 type Step = Action<Register>;
 

@@ -17,7 +17,7 @@ use tempfile::TempDir;
 use crate::schemas::{assert_valid, schema};
 use crate::support::{Ran, command};
 
-const FAULTY: &str = r#"{"calls":[[2,-1],[1]],"expect":2,"crashes":1,"losses":1,"duplicates":1}"#;
+const FAULTY: &str = r#"{"calls":[[2,-1],[1]],"crashes":1,"losses":1,"duplicates":1}"#;
 const SMALL: &str = "calls = [[2, -1], [1]]\nexpect = 2\n";
 
 /// A folder with a scenario, in which the command runs.
@@ -141,7 +141,19 @@ fn scenario_properties_hold_or_report_their_values() {
         ("invariant", SMALL, "", 1, &["at_most_two is violated", "3 is too much (a reads"]),
         ("exception", SMALL, "", 1, &["no_exception is violated in 2 steps", "b raises an exception: KeyError: 'x'\n"]),
         ("assertion", SMALL, "", 1, &["an assertion fails at b: nobody writes to me"]),
-        ("register-forwards", register, "", 0, &["convergence is not checked"]),
+        // A node that has failed meets every liveness property.
+        ("exception", SMALL, "--property converges", 1, &["no_exception is violated"]),
+        ("assertion", SMALL, "--property no_exception", 1, &["assertions is violated"]),
+        ("snapshot", SMALL, "", 0, &["restrictions: at most 2 messages of a timer per link\n"]),
+        ("snapshot", SMALL, "--max-states 400", 0, &["at most 1 message", "timer_messages=2 searched only up to 400 states"]),
+        // A time limit searches in rounds of growing size, which must not end the second search early.
+        ("snapshot", FAULTY, "--timeout 600", 0, &["at most 2 messages"]),
+        ("snapshot", "calls = [[1], []]\nslow_timers = true", "", 0, &["restrictions: timers wait for all messages\n"]),
+        ("snapshot", "calls = [[1], []]\norder = 'fifo'\nfast_timers = true", "", 0, &["restrictions: equal messages merged\n"]),
+        ("snapshot", "calls = [[1], []]\ndata_losses = 1\nexpect = 1", "", 1, &["lose_data a"]),
+        ("operations-once", "calls = [[], []]\nlosses = 1", "--strict", 1, &["fault never injected: losses=1"]),
+        ("register-forwards", "calls = [[{ type = 'write', value = 1 }]]\nlinearizable = 'register'", "--strict", 1, &["no read returns"]),
+        ("register-forwards", register, "", 0, &["`converges` is not checked"]),
         ("register-forwards", register, "--bound losses=1", 1, &["calls_return is violated", "at b never gets a reply"]),
         ("register-stale", register, "", 1, &["linearizable is violated in 2 steps"]),
         ("offers", crdt, "--bound replicas=3 --bound operations=2", 0, &[]),
@@ -357,6 +369,11 @@ fn scenario_encodings_are_accepted_and_errors_explained() {
     let utf16 = Vec::from_iter(format!("\u{feff}{}", SMALL.replace('\n', "\r\n")).encode_utf16().flat_map(u16::to_le_bytes));
     assert_ran(&Project::new(utf16).check("snapshot", ""), 0, &[]);
     for (scenario, why) in [
+        ("", "the scenario is empty"),
+        ("# crashes = 1\n", "the scenario is empty"),
+        ("{ }", "the scenario is empty"),
+        ("timer_messages = 0", "must be at least 1"),
+        ("timer_messages = 2\nslow_timers = true", "excludes `slow_timers`"),
         ("crash = 1", "unknown field `crash`"),
         ("{\"nodes\": 9}", "1 to 8 nodes are supported, got 9"),
         ("{\"nodes\": 2, \"nodes\": 3}", "duplicate field `nodes`"),
