@@ -5,6 +5,7 @@ use concord_systems::counter::transfer::Defect;
 use super::connections::{Connections, Increment};
 use super::host::Disk;
 use super::{DriverBug, Transfer};
+use crate::assumptions::{no_cut_link, no_death};
 use crate::check::{Check, Named, erased_model_with};
 use crate::checker::{Fairness, Stated, claims};
 use crate::cluster::{self, ClientProgram, ClusterBounds, Faults, Order};
@@ -63,6 +64,8 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                  every stopped node restarts, and that no link stays cut.",
             )
             .id("CTR-L1")
+            .assumes(no_death())
+            .assumes(no_cut_link())
             .witness("converged_after_every_fault"),
         Claim::sometimes("converged_after_every_fault", |cluster, state| {
             *state.left() == Faults::default()

@@ -3,6 +3,7 @@
 mod display;
 mod forgery;
 mod history;
+mod network;
 mod properties;
 mod protocol;
 mod repetition;
@@ -65,6 +66,7 @@ pub(super) fn models() -> Vec<Named> {
         model("pullsync/ruids", ruids, variants::ruids()),
         model("pullsync/requests", requests, variants::requests()),
         model("pullsync/removals", removals, variants::removals()),
+        network::model(),
     ]
 }
 

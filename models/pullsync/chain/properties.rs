@@ -23,7 +23,7 @@ pub(super) type GlobalState = cluster::State<Chain>;
 
 /// The fairness of the liveness properties: messages arrive, nodes restart, timers fire, and failed workers retry.
 const FAIR: Fairness = Fairness {
-    weak: &["start", "deliver", "retry", "idle"],
+    weak: &["start", "heal", "deliver", "retry", "idle"],
     strong: &[],
 };
 

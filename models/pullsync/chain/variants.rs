@@ -601,6 +601,33 @@ pub(super) fn removals() -> Vec<Variant> {
     variants
 }
 
+/// Returns the variants of `pullsync/network`.
+pub(super) fn network() -> Vec<Variant> {
+    let violations: &[(&str, &[&str])] = &[
+        ("failed_worker_stays", &["eventual_replication"]),
+        ("handlers_outlive_peers", &["no_leaked_handler"]),
+        ("seal_read_early", &["no_lost_seal"]),
+        ("numbered_again", &["stored_once"]),
+    ];
+    let all = [cancels(), restarts(), stores()].into_iter().flatten();
+    let mut variants = subset::variants(all.collect(), violations);
+    variants.push(Variant::mutant(
+        "partial_sealed",
+        &["sealed_implies_present"],
+        "The puller seals a page's whole range although only some of its chunks arrived.",
+        |cluster| {
+            choose(cluster, |how| how.partial = Partial::Sealed);
+            only(cluster, &[]);
+            limit(cluster, 2);
+            cluster.protocol.held.push((0, Mode::Upload, Y));
+            cluster.bounds.faults.damages = 1;
+            cluster.bounds.never = &[];
+        },
+    ));
+    variants.push(unfair().violating(&["eventual_replication"]));
+    variants
+}
+
 /// Replaces the workload, and removes all faults.
 fn only(cluster: &mut Cluster, clients: &[(usize, &[Call])]) {
     cluster.bounds.clients = ClientProgram::of(clients);

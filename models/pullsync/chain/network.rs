@@ -1,0 +1,38 @@
+//! The model `pullsync/network`: a server and a puller on the real network.
+//!
+//! Streams are reliable, so a message is missing only if a node stops or its stream is cut. The bound `damages`
+//! counts the cuts.
+
+use concord_systems::pullsync::Mode;
+
+use super::forgery::Forgery;
+use super::properties::{Cluster, properties};
+use super::{Chain, X, Z, bounds, chain, cluster, upload, variants};
+use crate::check::{Check, Named, erased_model_with};
+use crate::cluster::{Links, Timers};
+use crate::registry::Budget;
+
+pub(super) fn model() -> Named {
+    erased_model_with("pullsync/network", check, variants::network())
+}
+
+fn check(budget: Budget) -> Check<Cluster> {
+    let mut bounds = bounds(&[(0, &[upload(Z)])]);
+    bounds.replicas = 2;
+    bounds.links = Links::Concurrent;
+    bounds.timers = Timers::Anytime;
+    bounds.never = &["idle", "crash_after_delete"];
+    bounds.faults.data_losses = 1;
+    if budget == Budget::Full {
+        bounds.faults.damages = 1;
+        bounds.faults.partitions = 1;
+    }
+    let chain = Chain {
+        epochs: true,
+        forgeries: &[Forgery::Cut],
+        ..chain(2, 1, &[(0, Mode::Upload, X)], &variants::network())
+    };
+    Check::declared(cluster(chain, bounds).with_timer_messages(1))
+        .documented(properties)
+        .restriction("messages other than cancels are lost only with their stream")
+}
