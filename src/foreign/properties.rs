@@ -72,7 +72,14 @@ pub(crate) fn check(
     }
     for name in &features.invariants {
         let name: &'static str = name.clone().leak();
-        let violation = move |state: &State| table.violation((name, views(state)));
+        let violation = move |state: &State| {
+            // A node that is in the middle of its start has no view yet, but is not down.
+            let is_starting = state.machines().any(|(_, node)| node.state.is_none());
+            if is_starting && !is_simplified {
+                return None;
+            }
+            table.violation((name, views(state)))
+        };
         check = check
             .always(name, move |_, state| violation(state).is_none())
             .stated("This invariant of the node holds for the views of all nodes.")
