@@ -11,7 +11,7 @@ use super::model::ConvergenceModel;
 use super::properties::{CONVERGES, comparable};
 use super::reduction::{are_deliverable, reaches};
 use super::state::State;
-use crate::model::{Condition, Premise};
+use crate::model::{Condition, Predicate, Premise};
 use crate::readable::counted;
 
 /// Returns the ways in which the model is smaller than a real system.
@@ -52,10 +52,9 @@ pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<String> {
     applying.map(|(_, text)| text.to_owned()).collect()
 }
 
-/// Returns each nonzero bound on faults and syncs, with the action kind that shows that it took effect.
+/// Returns each nonzero bound on syncs and restarts, with the action kind that shows that it took effect.
 pub(super) fn requested_faults(bounds: &Bounds) -> Vec<(&'static str, Vec<&'static str>)> {
     let faults = [
-        ("duplicates", Kind::Duplicate),
         ("merges", Kind::Merge),
         ("deltas", Kind::SendDelta),
         ("requests", Kind::Reply),
@@ -68,6 +67,18 @@ pub(super) fn requested_faults(bounds: &Bounds) -> Vec<(&'static str, Vec<&'stat
     requested
         .map(|(name, kind)| (name, vec![kind.name()]))
         .collect()
+}
+
+/// Returns the premise that a requested duplicate occurs. It may occur only in the lookahead, whose actions are not
+/// counted.
+pub(super) fn duplicate(bounds: &Bounds) -> Option<(String, Predicate<ConvergenceModel>)> {
+    let occurs: Predicate<ConvergenceModel> = |model, state| {
+        reaches(model, state, &|state| {
+            state.taken[Kind::Duplicate as usize] > 0
+        })
+    };
+    let budget = Kind::Duplicate.budget(bounds);
+    (budget > 0).then(|| (format!("fault never injected: duplicates={budget}"), occurs))
 }
 
 /// Returns the cases that the search must meet: concurrent updates, and one for each specification.

@@ -233,6 +233,10 @@ impl Checkable for ConvergenceModel {
         coverage::requested_faults(&self.bounds)
     }
 
+    fn premises(&self) -> Vec<(String, model::Predicate<Self>)> {
+        Vec::from_iter(coverage::duplicate(&self.bounds))
+    }
+
     fn kind_of(&self, action: &Action) -> &'static str {
         action.kind.name()
     }

@@ -93,6 +93,12 @@ fn fault_that_cannot_occur_warns() {
 }
 
 #[test]
+fn duplicate_among_the_final_receipts_counts_as_injected() {
+    let report = bag().operations(1).duplicates(1).run();
+    assert!(!report.to_string().contains("never injected"), "{report}");
+}
+
+#[test]
 fn specification_without_a_constrained_case_warns() {
     let unused = || spec::counter().project(|_| None, |_| 0);
     assert_warns(bag().satisfies(unused()), "`counter` never met a case");
