@@ -1,6 +1,6 @@
-//! The assumptions about faults that the properties of several clusters share.
+//! The assumptions about faults that the properties of several models share.
 
-use crate::checker::{Assumption, Checkable as _};
+use crate::checker::{Assumption, Checkable};
 use crate::cluster::{Cluster, Protocol, State};
 
 pub(crate) fn no_cut_link<P: Protocol>() -> Assumption<Cluster<P>> {
@@ -29,6 +29,14 @@ pub(crate) fn no_backup<P: Protocol>() -> Assumption<Cluster<P>> {
         cluster.kind_of(action) != "back_up"
     })
     .broken_by(&["backups"])
+}
+
+/// Returns the assumption that the layer below the model delivers each message at most once.
+pub(crate) fn no_duplicate<M: Checkable>(statement: &'static str) -> Assumption<M> {
+    Assumption::<M>::always_step(statement, |model, _, action, _| {
+        model.kind_of(action) != "duplicate"
+    })
+    .broken_by(&["duplicates"])
 }
 
 fn all_live<P: Protocol>(cluster: &Cluster<P>, state: &State<P>) -> bool {

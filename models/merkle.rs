@@ -101,7 +101,15 @@ pub(crate) fn ancestors_survive<P: Replicated>() -> Assumption<Cluster<P>> {
         "some replica still has each ancestor of a stored block",
         holds,
     )
-    .broken_by(&["crashes", "closes", "data_losses", "deaths"])
+    .broken_by(&[
+        "crashes",
+        "closes",
+        "data_losses",
+        "deaths",
+        "partitions",
+        "failed_queries",
+        "corrupt_answers",
+    ])
 }
 
 /// Returns whether all replicas are running with equal heads, none is known to miss a block, and no message is in

@@ -175,6 +175,22 @@ fn faults_that_a_statement_allows_do_not_violate_it() {
     }
 }
 
+#[test]
+fn cores_hold_under_other_faults_of_the_real_network() {
+    let crash = &[("crashes", 1), ("data_losses", 0)][..];
+    for (name, bounds) in [
+        ("counter/network", crash),
+        ("causal/network", crash),
+        ("causal/network", &[("losses", 1)]),
+        ("pullsync/network", crash),
+        ("pullsync/network", &[("data_losses", 2)]),
+    ] {
+        let (outcome, _) = check(&*model(name, bounds), None, &limits(2));
+        assert!(outcome.run.complete, "{name} {bounds:?}");
+        assert_eq!(outcome.counterexamples, [], "{name} {bounds:?}");
+    }
+}
+
 /// A search of more than half a million states finds this counterexample.
 #[test]
 fn divergence_after_a_block_is_lost_everywhere_names_that_assumption() {

@@ -29,6 +29,7 @@ fn check(budget: Budget) -> Check<Cluster> {
     let mut cluster = cluster(2, &[&[create("A", "1"), create("B", "2")]], 0, 1);
     cluster.bounds.timers = Timers::Anytime;
     if budget == Budget::Full {
+        cluster.bounds.faults.crashes = 1;
         cluster.bounds.faults.partitions = 1;
     }
     checked(cluster.with_timer_messages(1))

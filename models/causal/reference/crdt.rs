@@ -8,8 +8,8 @@ use concord_systems::causal::{
     Clock, Message, Name, Node, Operation, Sets, Strategies, TextRequest,
 };
 
-use crate::check::{Assumption, Named, model_with};
-use crate::checker::Checkable as _;
+use crate::assumptions::no_duplicate;
+use crate::check::{Named, model_with};
 use crate::crdt::spec::{self, SetOp};
 use crate::crdt::{Convergence, ConvergenceModel, Replicated};
 use crate::registry::{Budget, Status, VariantOf};
@@ -168,15 +168,6 @@ fn build(budget: Budget, strategies: Strategies) -> ConvergenceModel {
         .model()
 }
 
-/// Returns the assumption that causal delivery, the layer below the OR-set, drops duplicates.
-fn exactly_once() -> Assumption<ConvergenceModel> {
-    Assumption::<ConvergenceModel>::always_step(
-        "no operation is delivered twice",
-        |model, _, action, _| model.kind_of(action) != "duplicate",
-    )
-    .broken_by(&["duplicates"])
-}
-
 fn with(change: fn(&mut Strategies)) -> impl Fn(&mut ConvergenceModel) {
     let mut strategies = Strategies::CORRECT;
     change(&mut strategies);
@@ -219,9 +210,10 @@ pub(in crate::causal) fn model() -> Named {
         ),
     ];
     let check = |budget| {
+        // Causal delivery, the layer below the OR-set, drops duplicates.
         build(budget, Strategies::CORRECT)
             .check()
-            .all_assume(exactly_once())
+            .all_assume(no_duplicate("no operation is delivered twice"))
     };
     model_with("causal/crdt", check, variants)
 }

@@ -11,7 +11,7 @@ mod variants;
 use concord_systems::causal::Profile;
 
 use super::{Applies, Call, Causal, calls, group};
-use crate::check::{Check, Named, erased_model_with};
+use crate::check::{Assumption, Check, Named, erased_model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Faults, Timers};
 use crate::registry::Budget;
@@ -102,7 +102,12 @@ const fn allow_crashes(bounds: &mut Bounds, count: u8) {
 /// Returns the check of a cluster. `--bound crashes` also updates the action kinds that are declared unreachable.
 fn declared(cluster: Cluster) -> Check<Cluster> {
     let applies = cluster.protocol.applies;
-    let mut check = Check::declared(cluster);
+    // The log keeps every retransmission of a blocked message (spec 6.3), and a step has at most 255 effects.
+    let short_logs = Assumption::always(
+        "no receive log grows to 200 messages",
+        |cluster: &Cluster, state| cluster.images(state).all(|it| it.receive_log.len() < 200),
+    );
+    let mut check = Check::declared(cluster).all_assume(short_logs.broken_by(&["one_way_links"]));
     if applies == Applies::AtOnce {
         check = check.restriction("received messages are applied at once");
     }

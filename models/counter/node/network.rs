@@ -38,6 +38,7 @@ fn check(budget: Budget) -> Check<Cluster> {
     };
     bounds.faults.data_losses = 1;
     if budget == Budget::Full {
+        bounds.faults.crashes = 1;
         bounds.faults.partitions = 1;
     }
     let protocol = Connections(Transfer::new(2, &[]));

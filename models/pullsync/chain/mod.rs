@@ -15,6 +15,7 @@ use std::sync::Arc;
 use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{Chunk, Mode, Settings, SmallData, Strategies, Worker, limits};
 
+use crate::assumptions::no_duplicate;
 use crate::check::{Check, Named, erased_model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Links, Order, Timers};
@@ -105,8 +106,14 @@ fn cluster(chain: Chain, bounds: Bounds) -> Cluster {
 }
 
 fn checked(cluster: Cluster) -> Check<Cluster> {
-    let check = Check::declared(cluster).documented(properties);
-    check.restriction("only cancels can be lost")
+    declared(cluster).restriction("only cancels can be lost")
+}
+
+fn declared(cluster: Cluster) -> Check<Cluster> {
+    let assumption = no_duplicate("a stream delivers no message twice");
+    Check::declared(cluster)
+        .documented(properties)
+        .all_assume(assumption)
 }
 
 /// Returns the model `pullsync/cancels`. Pages hold one chunk. Two chunks exist initially, and one is uploaded later.

@@ -6,8 +6,8 @@
 use concord_systems::pullsync::Mode;
 
 use super::forgery::Forgery;
-use super::properties::{Cluster, properties};
-use super::{Chain, X, Z, bounds, chain, cluster, upload, variants};
+use super::properties::Cluster;
+use super::{Chain, X, Z, bounds, chain, cluster, declared, upload, variants};
 use crate::check::{Check, Named, erased_model_with};
 use crate::cluster::{Links, Timers};
 use crate::registry::Budget;
@@ -32,7 +32,6 @@ fn check(budget: Budget) -> Check<Cluster> {
         forgeries: &[Forgery::Cut],
         ..chain(2, 1, &[(0, Mode::Upload, X)], &variants::network())
     };
-    Check::declared(cluster(chain, bounds).with_timer_messages(1))
-        .documented(properties)
+    declared(cluster(chain, bounds).with_timer_messages(1))
         .restriction("messages other than cancels are lost only with their stream")
 }

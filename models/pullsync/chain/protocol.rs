@@ -519,8 +519,11 @@ impl Protocol for Chain {
             }
             Event::Deliver { from, message } if member.is_stale(from, &message) => {}
             Event::Deliver { from, message } => {
-                member.lives[from] = Some(message.from.1);
+                let life = Some(message.from.1);
+                let is_connected = std::mem::replace(&mut member.lives[from], life) == life;
                 member.batched(effects, |member, batch| match message.body {
+                    // A node that knew no incarnation of the peer took its first packet for the connection.
+                    Body::Connected if is_connected => {}
                     Body::Connected => member.reconnect(from as u8, batch),
                     Body::Part(part) => member.take(from as u8, part, batch),
                 });
