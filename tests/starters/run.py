@@ -205,7 +205,7 @@ def check_prompt(concord: Path) -> None:
     if pid == 0:
         signal.signal(signal.SIGTTIN, signal.SIG_DFL)
         signal.alarm(60)
-        os.execv(concord, [concord, "check", "--node=sh -c 'head -n 1 /dev/tty; exit'"])
+        os.execv(concord, ["concord", "check", "--node=sh -c 'head -n 1 /dev/tty; exit'"])
     output = b""
     # Linux reports the end of a terminal's output as an error.
     with suppress(OSError):
