@@ -183,6 +183,7 @@ fn cores_hold_under_other_faults_of_the_real_network() {
         ("causal/network", crash),
         ("causal/network", &[("losses", 1)]),
         ("pullsync/network", crash),
+        ("pullsync/network", &[("closes", 1), ("data_losses", 0)]),
         ("pullsync/network", &[("data_losses", 2)]),
     ] {
         let (outcome, _) = check(&*model(name, bounds), None, &limits(2));

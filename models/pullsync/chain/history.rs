@@ -261,9 +261,12 @@ impl<'a, 'b> Step<'a, 'b> {
     }
 
     /// Returns the batch of stream messages whose arrival caused the step, if any.
+    /// Returns the part that the core received. A packet of an ended connection never reaches it.
     fn part(&self) -> Option<&'a Part> {
         match self.event {
-            Event::Deliver { message, .. } => message.part(),
+            Event::Deliver { from, message } if !self.before.is_stale(*from, message) => {
+                message.part()
+            }
             _ => None,
         }
     }

@@ -441,7 +441,7 @@ impl Member {
     }
 
     /// Returns whether a packet was sent on a connection that has ended.
-    fn is_stale(&self, from: usize, packet: &Packet) -> bool {
+    pub(super) fn is_stale(&self, from: usize, packet: &Packet) -> bool {
         packet.to.is_some_and(|life| life < self.life)
             || self.lives[from].is_some_and(|life| packet.from.1 < life)
     }
