@@ -117,28 +117,46 @@ fn assured(done: &[Finished]) -> impl Iterator<Item = (&Run, &Assurance)> {
     all.filter_map(|done| Some((&done.outcome.run, done.assurance.as_ref()?)))
 }
 
-/// Returns the weakest guarantees, such as the fingerprint size and all restrictions, among the complete searches of
-/// correct models and the searches with symmetry reduction.
-fn weakest(done: &[Finished]) -> Option<Assurance> {
-    let relevant =
-        assured(done).filter(|(run, it)| it.symmetry || run.complete && run.is_correct());
-    relevant.map(|(_, it)| it.clone()).reduce(|mut all, other| {
-        all.comparison = all.comparison.max(other.comparison);
-        all.fingerprint_bits = all.fingerprint_bits.min(other.fingerprint_bits);
-        all.symmetry |= other.symmetry;
-        for restriction in other.restrictions {
-            if !all.restrictions.contains(&restriction) {
-                all.restrictions.push(restriction);
-            }
-        }
-        *all.cut_transitions.get_or_insert(0) += other.cut_transitions.unwrap_or(0);
-        all
-    })
+/// Returns the complete searches of correct models and the searches with symmetry reduction.
+fn relevant(done: &[Finished]) -> impl Iterator<Item = (&Run, &Assurance)> {
+    assured(done).filter(|(run, it)| it.symmetry || run.complete && run.is_correct())
 }
 
-/// Returns the line with the restrictions of all runs, if there are any.
+/// Returns the weakest guarantees of the [`relevant`] runs, such as the fingerprint size and all restrictions.
+fn weakest(done: &[Finished]) -> Option<Assurance> {
+    relevant(done)
+        .map(|(_, it)| it.clone())
+        .reduce(|mut all, other| {
+            all.comparison = all.comparison.max(other.comparison);
+            all.fingerprint_bits = all.fingerprint_bits.min(other.fingerprint_bits);
+            all.symmetry |= other.symmetry;
+            for restriction in other.restrictions {
+                if !all.restrictions.contains(&restriction) {
+                    all.restrictions.push(restriction);
+                }
+            }
+            *all.cut_transitions.get_or_insert(0) += other.cut_transitions.unwrap_or(0);
+            all
+        })
+}
+
+/// Returns the restrictions of all runs, if there are any: a line for each of a few runs that differ, or else one line.
 pub(super) fn restrictions(done: &[Finished]) -> Option<String> {
-    weakest(done)?.restrictions_line()
+    const MAX_LINES: usize = 4;
+    let all = weakest(done)?;
+    let mut runs = Vec::from_iter(relevant(done));
+    if runs.len() > MAX_LINES || (runs.iter()).all(|(_, it)| it.restrictions == all.restrictions) {
+        return all.restrictions_line();
+    }
+    runs.retain(|(_, it)| !it.restrictions.is_empty());
+    let lines = runs.iter().map(|(run, it)| {
+        format!(
+            "restrictions of {}: {}",
+            run.model,
+            it.restrictions.join("; ")
+        )
+    });
+    Some(Vec::from_iter(lines).join("\n"))
 }
 
 /// Renders the [`weakest`] guarantees. `with_odds` adds the probability of a fingerprint collision.

@@ -28,6 +28,21 @@ fn restrictions_and_warnings_appear_in_every_report() {
 }
 
 #[test]
+fn different_restrictions_are_listed_by_model() {
+    let restricted = |name, restriction| {
+        let check = queue(2, 2).always("true", |_, _| true);
+        model(name, check.restriction(restriction))
+    };
+    let models = [restricted("p", "no loss"), restricted("q", "no crash")];
+    assert_contains(
+        &command(&models, "check -q", 0),
+        "restrictions of p: no loss\nrestrictions of q: no crash\n",
+    );
+    let models = [restricted("p", "no loss"), restricted("q", "no loss")];
+    assert_contains(&command(&models, "check -q", 0), "restrictions: no loss\n");
+}
+
+#[test]
 fn property_selection_keeps_the_deadlock_flag() {
     let check = || queue(2, 2).always("true", |_, _| true);
     for (check, flags) in [(check(), "--property true"), (check().only("true"), "")] {
