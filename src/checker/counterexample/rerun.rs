@@ -137,6 +137,7 @@ impl Reproduction {
     }
 
     /// Returns whether the steps fail in another way than the saved one.
+    #[cfg(feature = "registry")]
     pub(crate) fn fails_otherwise(&self) -> bool {
         match self {
             Reproduction::OtherViolation { .. } => true,

@@ -2,6 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
+#[cfg(feature = "registry")]
 use super::deepening::{self, Describe};
 use super::exploration::explore;
 use super::findings::{Finding, Findings, Job, Outcome};
@@ -67,6 +68,7 @@ impl<'a> Search<'a> {
 
     /// Runs the check, followed by the model's [deeper search](deepening::search). In memory, an invalid model is
     /// reported in the outcome instead of as an error.
+    #[cfg(feature = "registry")]
     pub(crate) fn deepened_outcome(
         &self,
         describe: &mut Describe<'_, '_>,
