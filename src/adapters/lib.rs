@@ -5,10 +5,12 @@
 
 pub mod catalog;
 pub mod causal;
+mod cluster;
 pub mod counter;
 mod database;
 mod error;
 pub mod gossip;
+pub mod integrity;
 mod lines;
 mod merkle;
 mod net;
@@ -17,6 +19,7 @@ pub mod pullsync;
 mod stats;
 mod threads;
 
+pub use cluster::{ClusterError, ClusterName};
 pub use counter::{
     Address, Applied, CallError, CommitError, Counter, Durability, Ids, Network, Offline,
     OpenError, SharedCounter, SharedWriter, Unreachable,

@@ -72,7 +72,7 @@ impl MvccStore {
     /// If the file is not an intact store, or is in use. The file is then unchanged.
     pub fn open(path: impl AsRef<Path>, cache: usize) -> Result<Self, Error> {
         let path = path.as_ref();
-        let (redb, ()) = file::open(path, &MvccFile { cache })?;
+        let file::Opened { redb, .. } = file::open(path, &MvccFile { cache })?;
         Ok(Self::new(path.display().to_string(), redb))
     }
 
@@ -85,7 +85,7 @@ impl MvccStore {
         storage: impl StorageBackend,
         cache: usize,
     ) -> Result<Self, Error> {
-        let (redb, ()) = file::with_backend(name, storage, &MvccFile { cache })?;
+        let file::Opened { redb, .. } = file::with_backend(name, storage, &MvccFile { cache })?;
         Ok(Self::new(name.to_owned(), redb))
     }
 

@@ -5,6 +5,8 @@
 //!
 //! Optionally, the storage stays readable after a later I/O failure. Writes are then buffered again, and the storage is
 //! left as if the process had crashed at that moment.
+//!
+//! All reads and writes also pass a [`Monitor`], which detects damage.
 
 use std::fmt::Debug;
 use std::io;
@@ -14,6 +16,8 @@ use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use redb::{BackendError, StorageBackend};
 
 use super::file::mark_primary_valid;
+use super::monitor::Monitor;
+use super::pages::{HEADER_SIZE, Header, MAGIC};
 
 /// A storage wrapper that buffers writes in memory until they are released. Clones share it: the database holds one,
 /// and the code that opens the database holds another.
@@ -27,6 +31,9 @@ struct Inner<B> {
     log: RwLock<Option<Log>>,
     /// The slot that records an I/O failure instead of passing it to redb, so that reads keep working.
     failure: Option<Failure>,
+    monitor: Monitor,
+    /// The header that redb read first, after it had locked the file.
+    stored_header: OnceLock<Header>,
 }
 
 /// A shared slot for a storage's first I/O error. After that error, the storage stays readable but persists nothing.
@@ -65,7 +72,7 @@ enum Op {
 
 impl<B: StorageBackend> DeferredWrites<B> {
     /// Wraps `storage`, and defers all writes. If `failure` is given, the storage stays readable after a failure.
-    pub(crate) fn new(storage: B, failure: Option<Failure>) -> io::Result<Self> {
+    pub(crate) fn new(storage: B, failure: Option<Failure>, monitor: Monitor) -> io::Result<Self> {
         let stored = storage.len()?;
         let log = RwLock::new(Some(Log {
             stored,
@@ -76,7 +83,49 @@ impl<B: StorageBackend> DeferredWrites<B> {
             storage,
             log,
             failure,
+            monitor,
+            stored_header: OnceLock::new(),
         })))
+    }
+
+    /// Returns the header that the file had before it was opened.
+    pub(super) fn stored_header(&self) -> Option<&Header> {
+        self.0.stored_header.get()
+    }
+
+    /// Rejects the damage in a stored header that redb would miss, and corrects the harmless kinds in `out`.
+    fn check_header(&self, out: &mut [u8; HEADER_SIZE]) -> io::Result<()> {
+        let header = Header(*out);
+        if self.0.stored_header.set(header.clone()).is_err() || !out.starts_with(&MAGIC) {
+            return Ok(());
+        }
+        if header.has_lost_commit() || !header.has_intact_constants() {
+            let found = format!("bytes 0..{HEADER_SIZE}: invalid header");
+            return Err(io::Error::new(io::ErrorKind::InvalidData, found));
+        }
+        *out = header.corrected().0;
+        Ok(())
+    }
+
+    /// Reads the storage with the buffered operations applied.
+    fn read_unverified(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        let log = self.0.log.read().unwrap_or_else(PoisonError::into_inner);
+        let Some(log) = &*log else {
+            return self.0.storage.read(offset, out);
+        };
+        let end = offset.checked_add(out.len() as u64);
+        if end.is_none_or(|end| end > log.len) {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        out.fill(0);
+        let stored = log.stored.saturating_sub(offset);
+        let stored = usize::try_from(stored).unwrap_or(usize::MAX);
+        let stored = stored.min(out.len());
+        if stored > 0 {
+            self.0.storage.read(offset, &mut out[..stored])?;
+        }
+        log.overlay(offset, out);
+        Ok(())
     }
 
     /// Performs the deferred writes, and stops deferring. After an error, the storage is as if the process had crashed,
@@ -181,23 +230,12 @@ impl<B: StorageBackend> StorageBackend for DeferredWrites<B> {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let log = self.0.log.read().unwrap_or_else(PoisonError::into_inner);
-        let Some(log) = &*log else {
-            return self.0.storage.read(offset, out);
-        };
-        let end = offset.checked_add(out.len() as u64);
-        if end.is_none_or(|end| end > log.len) {
-            return Err(io::ErrorKind::UnexpectedEof.into());
+        let read = self.read_unverified(offset, out);
+        self.0.monitor.verify(offset, out, read)?;
+        match out.try_into() {
+            Ok(header) if offset == 0 => self.check_header(header),
+            _ => Ok(()),
         }
-        out.fill(0);
-        let stored = log.stored.saturating_sub(offset);
-        let stored = usize::try_from(stored).unwrap_or(usize::MAX);
-        let stored = stored.min(out.len());
-        if stored > 0 {
-            self.0.storage.read(offset, &mut out[..stored])?;
-        }
-        log.overlay(offset, out);
-        Ok(())
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
@@ -216,6 +254,7 @@ impl<B: StorageBackend> StorageBackend for DeferredWrites<B> {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.0.monitor.record(offset, data);
         if self.holds(|| Op::Write(offset, data.to_vec())) {
             return Ok(());
         }
@@ -314,7 +353,7 @@ mod tests {
                 carry(&storage, call);
             }
             let untouched = whole(&storage);
-            let storage = DeferredWrites::new(storage, None).expect(NO_FAILURE);
+            let storage = DeferredWrites::new(storage, None, Monitor::new("memory")).expect(NO_FAILURE);
             for call in &held {
                 prop_assert_eq!(carry(&storage, call), carry(&plain, call));
                 prop_assert_eq!(whole(&storage), whole(&plain));

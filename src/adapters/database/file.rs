@@ -11,11 +11,19 @@ use redb::{Durability, ReadTransaction, ReadableDatabase, StorageBackend, WriteT
 use tempfile::TempPath;
 
 use super::deferred::{DeferredWrites, Failure};
+use super::monitor::Monitor;
+use super::pages::{FLAGS, HEADER_SIZE, Header, MAGIC, SLOTS, TWO_PHASE_COMMIT};
 use super::schema::{Flaw, is_format, read_format, write_format};
 use crate::error::Error;
+use crate::integrity::{Damage, is_media_error};
 
-/// First bytes of every redb file.
-const MAGIC: [u8; 9] = *b"redb\x1a\x0a\xa9\x0d\x0a";
+/// An open, verified database.
+pub(crate) struct Opened<T> {
+    pub(crate) redb: redb::Database,
+    /// The result of [`Kind::read`].
+    pub(crate) data: T,
+    pub(crate) monitor: Monitor,
+}
 
 /// The format and initial contents of a kind of database file.
 pub(crate) trait Kind {
@@ -45,7 +53,7 @@ pub(crate) trait Kind {
 ///
 /// Creation is atomic: at worst, a crash leaves a temporary file `.concord-*` in the same directory. An empty file is
 /// therefore a database that lost its content, not a new one.
-pub(crate) fn open<K: Kind>(path: &Path, kind: &K) -> Result<(redb::Database, K::Opened), Error> {
+pub(crate) fn open<K: Kind>(path: &Path, kind: &K) -> Result<Opened<K::Opened>, Error> {
     let name = path.display().to_string();
     match fs::metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => create(path, name, kind),
@@ -60,8 +68,18 @@ pub(crate) fn with_backend<K: Kind>(
     name: &str,
     storage: impl StorageBackend,
     kind: &K,
-) -> Result<(redb::Database, K::Opened), Error> {
+) -> Result<Opened<K::Opened>, Error> {
     let opened = unpanicked(|| start(name, storage, kind, true));
+    opened.unwrap_or_else(|found| Err(damaged(name, found, kind)))
+}
+
+/// Opens the database in `storage` without ever writing to it. Writes stay in memory.
+pub(crate) fn inspect<K: Kind>(
+    name: &str,
+    storage: impl StorageBackend,
+    kind: &K,
+) -> Result<Opened<K::Opened>, Error> {
+    let opened = unpanicked(|| Ok(check(name, storage, kind, false)?.0));
     opened.unwrap_or_else(|found| Err(damaged(name, found, kind)))
 }
 
@@ -84,12 +102,10 @@ pub(crate) fn begin(
 /// reaches the disk, a power failure leaves a plain one-phase commit, which is just as durable. The flag is part of
 /// redb's documented file format.
 pub(super) fn mark_primary_valid(storage: &impl StorageBackend) -> io::Result<()> {
-    const GOD_BYTE: u64 = MAGIC.len() as u64;
-    const TWO_PHASE_COMMIT: u8 = 4;
     let mut flags = [0];
-    storage.read(GOD_BYTE, &mut flags)?;
+    storage.read(FLAGS as u64, &mut flags)?;
     if flags[0] & TWO_PHASE_COMMIT == 0 {
-        storage.write(GOD_BYTE, &[flags[0] | TWO_PHASE_COMMIT])?;
+        storage.write(FLAGS as u64, &[flags[0] | TWO_PHASE_COMMIT])?;
     }
     Ok(())
 }
@@ -130,18 +146,14 @@ pub(crate) fn sync_folder(_: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn open_file<K: Kind>(
-    path: &Path,
-    name: String,
-    kind: &K,
-) -> Result<(redb::Database, K::Opened), Error> {
+fn open_file<K: Kind>(path: &Path, name: String, kind: &K) -> Result<Opened<K::Opened>, Error> {
     let opened = File::options().read(true).write(true).open(path);
     let mut file = opened.map_err(|source| io_error(name.clone(), "opened", source))?;
     let mut start_of_file = Vec::new();
     let read = (&mut file)
         .take(MAGIC.len() as u64)
         .read_to_end(&mut start_of_file);
-    read.map_err(|source| io_error(name.clone(), "read", source))?;
+    read.map_err(|source| refused(&name, source.into(), kind))?;
     if start_of_file != MAGIC {
         let found = match start_of_file.as_slice() {
             [] => "an empty file",
@@ -158,29 +170,12 @@ fn open_file<K: Kind>(
 }
 
 /// Creates the database under a temporary name and renames it, unless another process created the file first.
-fn create<K: Kind>(
-    path: &Path,
-    name: String,
-    kind: &K,
-) -> Result<(redb::Database, K::Opened), Error> {
+fn create<K: Kind>(path: &Path, name: String, kind: &K) -> Result<Opened<K::Opened>, Error> {
     let failed = |source| io_error(name.clone(), "made", source);
-    let folder = match path.parent() {
-        Some(folder) if folder != Path::new("") => folder,
-        _ => Path::new("."),
-    };
-    let temporary = tempfile::Builder::new()
-        .prefix(".concord-")
-        .tempfile_in(folder)
-        .map_err(failed)?;
-    let (file, temporary) = temporary.into_parts();
-    let storage = match FileBackend::new(file) {
-        Ok(storage) => storage,
-        Err(error) => return Err(refused(&name, error.into(), kind)),
-    };
-    let made = start(&name, storage, kind, true)?;
+    let (made, temporary) = create_temporary(path, &name, kind)?;
     match TempPath::persist_noclobber(temporary, path) {
         Ok(()) => {
-            sync_folder(folder).map_err(failed)?;
+            sync_folder(folder_of(path)).map_err(failed)?;
             Ok(made)
         }
         Err(error) if error.error.kind() == ErrorKind::AlreadyExists => {
@@ -191,34 +186,59 @@ fn create<K: Kind>(
     }
 }
 
+/// Creates an empty database under a temporary name in the directory of `path`.
+pub(super) fn create_temporary<K: Kind>(
+    path: &Path,
+    name: &str,
+    kind: &K,
+) -> Result<(Opened<K::Opened>, TempPath), Error> {
+    let temporary = tempfile::Builder::new()
+        .prefix(".concord-")
+        .tempfile_in(folder_of(path))
+        .map_err(|source| io_error(name.to_owned(), "made", source))?;
+    let (file, temporary) = temporary.into_parts();
+    let storage = FileBackend::new(file).map_err(|error| refused(name, error.into(), kind))?;
+    Ok((start(name, storage, kind, true)?, temporary))
+}
+
+pub(super) fn folder_of(path: &Path) -> &Path {
+    match path.parent() {
+        Some(folder) if folder != Path::new("") => folder,
+        _ => Path::new("."),
+    }
+}
+
 /// Opens the database in `storage`, deferring all writes until its content has been verified.
 fn start<K: Kind>(
     name: &str,
     storage: impl StorageBackend,
     kind: &K,
     create: bool,
-) -> Result<(redb::Database, K::Opened), Error> {
-    let held = DeferredWrites::new(storage, kind.failure());
-    let held = held.map_err(|error| refused(name, error.into(), kind))?;
-    let checked = check(name, held.clone(), kind, create)?;
+) -> Result<Opened<K::Opened>, Error> {
+    let (opened, held) = check(name, storage, kind, create)?;
     // These are the writes that redb makes on every open, so they can safely be interrupted.
     let released = held.release();
     released.map_err(|source| io_error(name.to_owned(), "marked as open", source))?;
-    Ok(checked)
+    Ok(opened)
 }
 
-fn check<K: Kind>(
+/// Opens and verifies the database in `storage`. Also returns the storage, which still defers all writes.
+fn check<K: Kind, B: StorageBackend>(
     name: &str,
-    storage: impl StorageBackend,
+    storage: B,
     kind: &K,
     create: bool,
-) -> Result<(redb::Database, K::Opened), Error> {
+) -> Result<(Opened<K::Opened>, DeferredWrites<B>), Error> {
     let lift = |error: redb::Error| refused(name, error, kind);
+    let monitor = Monitor::new(name);
+    let held = DeferredWrites::new(storage, kind.failure(), monitor.clone());
+    let held = held.map_err(|error| lift(error.into()))?;
     let mut builder = redb::Builder::new();
     builder.set_cache_size(kind.cache());
     builder.set_check_integrity_on_open(true);
-    let opened = builder.create_with_backend(storage);
+    let opened = builder.create_with_backend(held.clone());
     let redb = opened.map_err(|error| lift(error.into()))?;
+    monitor.mark_open(torn_tail(name, &held).map_err(|error| lift(error.into()))?);
     let expected = kind.format();
     match format_of(&redb).map_err(lift)? {
         Some(found) if is_format(&found, &expected) => {}
@@ -236,8 +256,37 @@ fn check<K: Kind>(
             });
         }
     }
-    let opened = read(name, &redb, kind)?;
-    Ok((redb, opened))
+    let data = read(name, &redb, kind)?;
+    let opened = Opened {
+        redb,
+        data,
+        monitor,
+    };
+    Ok((opened, held))
+}
+
+/// Returns the newest commit of the stored file if redb has discarded it as incomplete.
+fn torn_tail(name: &str, held: &DeferredWrites<impl StorageBackend>) -> io::Result<Option<Damage>> {
+    let Some(stored) = held.stored_header() else {
+        return Ok(None);
+    };
+    let mut current = Header([0; HEADER_SIZE]);
+    held.read(0, &mut current.0)?;
+    let primary = stored.primary_slot();
+    let slot = match (
+        stored.commit(primary).and(stored.newest()),
+        current.newest(),
+    ) {
+        (Some(newest), Some(kept)) if newest.tables == kept.tables => return Ok(None),
+        (Some(newest), _) => newest.slot,
+        (None, _) => primary,
+    };
+    Ok(Some(Damage {
+        file: name.to_owned(),
+        bytes: SLOTS[slot].start as u64..SLOTS[slot].end as u64,
+        cause: "checksum mismatch in a commit that was not marked as complete".to_owned(),
+        records: "the records of that commit".to_owned(),
+    }))
 }
 
 /// Creates the tables of a new database.
@@ -280,18 +329,16 @@ fn refused<K: Kind>(name: &str, error: redb::Error, kind: &K) -> Error {
             expected: kind.format(),
         },
         redb::Error::Io(source)
-            if !matches!(
-                source.kind(),
-                ErrorKind::InvalidData | ErrorKind::UnexpectedEof
-            ) =>
+            if source.kind() == ErrorKind::InvalidData || is_media_error(&source) =>
         {
-            io_error(file, "read", source)
+            damaged(name, source.to_string(), kind)
         }
+        redb::Error::Io(source) => io_error(file, "read", source),
         other => damaged(name, other.to_string(), kind),
     }
 }
 
-fn damaged<K: Kind>(name: &str, found: String, kind: &K) -> Error {
+pub(super) fn damaged<K: Kind>(name: &str, found: String, kind: &K) -> Error {
     Error::Damaged {
         file: name.to_owned(),
         found,

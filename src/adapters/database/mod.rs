@@ -2,12 +2,16 @@
 //!
 //! Synced writes survive a crash of the process or the machine (CTR-13). Each write is atomic, and never survives
 //! without the writes before it. A file that is not an intact database of the right format is rejected by name and left
-//! unchanged. This assumes redb 4.5 on storage that honours flushes; redb verifies every page on opening. Tested with
+//! unchanged. This assumes redb 4.5 on storage that honours flushes; every page is verified whenever it is read. Tested with
 //! killed processes and on a simulated disk (`tests/systems/counter/{kill,disk,storage}.rs`).
 
 mod deferred;
 pub(crate) mod file;
+pub(crate) mod monitor;
+mod pages;
+pub(crate) mod rebuild;
 pub(crate) mod runs;
+pub(crate) mod salvage;
 pub(crate) mod schema;
 
 use std::fmt;
@@ -18,8 +22,11 @@ use concord_systems::merkle::driver::Backend;
 use redb::{Durability, ReadTransaction, StorageBackend, WriteTransaction};
 
 use crate::error::Error;
+use crate::integrity::Event;
 use deferred::Failure;
-use file::{Kind, begin};
+use file::{Kind, Opened, begin};
+use monitor::Monitor;
+use rebuild::Fill;
 use schema::{Flaw, Schema};
 
 /// The size of redb's page cache: enough for a commit of a few thousand keys.
@@ -35,6 +42,7 @@ pub struct Database<S: Schema> {
     /// Name of the file, for errors.
     file: String,
     redb: redb::Database,
+    monitor: Monitor,
     /// The contents that were loaded on opening, kept until `load` takes them or the first write.
     opened: Option<S::Disk>,
     image: ImageFile<S>,
@@ -70,8 +78,8 @@ impl<S: Schema> Database<S> {
     }
 
     fn open_as(path: &Path, image: ImageFile<S>) -> Result<Self, Error> {
-        let (redb, opened) = file::open(path, &image)?;
-        Ok(Self::new(path.display().to_string(), redb, opened, image))
+        let opened = file::open(path, &image)?;
+        Ok(Self::new(path.display().to_string(), opened, image))
     }
 
     /// Opens the database in `storage`, or creates one if `storage` is empty. `name` appears in errors.
@@ -80,20 +88,35 @@ impl<S: Schema> Database<S> {
     /// As [`Database::open`].
     pub fn with_backend(name: &str, storage: impl StorageBackend) -> Result<Self, Error> {
         let image = ImageFile::whole();
-        let (redb, opened) = file::with_backend(name, storage, &image)?;
-        Ok(Self::new(name.to_owned(), redb, opened, image))
+        let opened = file::with_backend(name, storage, &image)?;
+        Ok(Self::new(name.to_owned(), opened, image))
     }
 
-    fn new(file: String, redb: redb::Database, opened: S::Disk, image: ImageFile<S>) -> Self {
+    fn new(file: String, opened: Opened<S::Disk>, image: ImageFile<S>) -> Self {
         Self {
             file,
-            redb,
-            opened: Some(opened),
+            redb: opened.redb,
+            monitor: opened.monitor,
+            opened: Some(opened.data),
             image,
             unsynced: false,
             stopped: false,
             last: None,
         }
+    }
+
+    /// Rebuilds a file that opening refused with `cause`: see [`rebuild::rebuild`].
+    pub(crate) fn rebuild(
+        path: &Path,
+        cause: Error,
+        report: &dyn Fn(Event<'_>),
+        fill: &mut Fill<'_>,
+    ) -> Result<(), Error> {
+        rebuild::rebuild(path, &ImageFile::<S>::working(), cause, report, fill)
+    }
+
+    pub(crate) fn monitor(&self) -> &Monitor {
+        &self.monitor
     }
 
     /// Closes the file cleanly, so that the next open needs no repair.
@@ -118,6 +141,10 @@ impl<S: Schema> Database<S> {
     ) -> Result<T, Error> {
         if self.image.failure.get().is_none() {
             self.refuse_if_stopped()?;
+        }
+        // redb would still serve its cache, and fail other reads without the cause.
+        if let Some(damage) = self.monitor().damage() {
+            return Err(file::damaged(&self.file, damage.detail(), &self.image));
         }
         file::read_by(&self.file, &self.redb, &self.image, read)
     }

@@ -2,6 +2,8 @@
 
 use redb::{ReadTransaction, ReadableTable, TableDefinition, Value, WriteTransaction};
 
+use crate::cluster::ClusterName;
+
 /// A table whose keys are byte strings.
 pub(crate) type Table<V> = TableDefinition<'static, &'static [u8], V>;
 
@@ -10,6 +12,9 @@ pub(crate) const META: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("
 
 /// The key of the record in [`META`] that holds the file format.
 pub(crate) const FORMAT: &str = "format";
+
+/// The key of the record in [`META`] that holds the name of the node's cluster, if it has one.
+pub(super) const CLUSTER: &str = "cluster";
 
 /// The suffix of the format name for a file with [runs](super::runs). It makes older releases, which would overlook the
 /// runs, reject the file.
@@ -110,7 +115,7 @@ fn note(to: &WriteTransaction, suffix: &str) -> Result<(), redb::Error> {
 }
 
 /// Returns whether a file has the expected format, with any of the known suffixes.
-pub(super) fn is_format(found: &str, expected: &str) -> bool {
+pub(crate) fn is_format(found: &str, expected: &str) -> bool {
     let suffixes = found.strip_prefix(expected);
     suffixes.is_some_and(|suffixes| {
         suffixes
@@ -139,4 +144,20 @@ pub(crate) fn read_format(from: &ReadTransaction) -> Result<Option<String>, redb
     };
     let format = table.get(FORMAT)?;
     Ok(format.map(|format| String::from_utf8_lossy(format.value()).into_owned()))
+}
+
+/// Returns the cluster name that the file records, if any.
+pub(crate) fn read_cluster(from: &ReadTransaction) -> Result<Option<ClusterName>, Flaw> {
+    let Some(name) = from.open_table(META)?.get(CLUSTER)? else {
+        return Ok(None);
+    };
+    let name = String::from_utf8_lossy(name.value()).parse::<ClusterName>();
+    name.map(Some)
+        .map_err(|error| Flaw::Record(error.to_string()))
+}
+
+pub(crate) fn write_cluster(to: &WriteTransaction, name: &ClusterName) -> Result<(), redb::Error> {
+    to.open_table(META)?
+        .insert(CLUSTER, name.as_str().as_bytes())?;
+    Ok(())
 }

@@ -103,7 +103,7 @@ impl ChunkStore {
     /// unchanged.
     pub fn open(path: impl AsRef<Path>, overlay: Address, cache: usize) -> Result<Self, Error> {
         let path = path.as_ref();
-        let (redb, ()) = file::open(path, &StoreFormat { overlay, cache })?;
+        let file::Opened { redb, .. } = file::open(path, &StoreFormat { overlay, cache })?;
         Self::new(path.display().to_string(), redb, overlay)
     }
 
@@ -117,7 +117,8 @@ impl ChunkStore {
         overlay: Address,
         cache: usize,
     ) -> Result<Self, Error> {
-        let (redb, ()) = file::with_backend(name, storage, &StoreFormat { overlay, cache })?;
+        let file::Opened { redb, .. } =
+            file::with_backend(name, storage, &StoreFormat { overlay, cache })?;
         Self::new(name.to_owned(), redb, overlay)
     }
 

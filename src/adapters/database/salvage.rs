@@ -1,0 +1,356 @@
+//! Reads the intact records of a damaged database file, and says which records are lost.
+
+use std::collections::BTreeMap;
+use std::fs::{File, TryLockError};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::ops::Range;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+use data_encoding::HEXLOWER;
+use redb::{Key, StorageBackend, TableDefinition, TableHandle as _, Value, WriteTransaction};
+
+use super::pages::{HEADER_SIZE, Header, MAGIC, PAGE_SIZE, Page, PageRef, Tree};
+use super::schema::{FORMAT, META};
+use crate::error::Error;
+use crate::integrity::Damage;
+use crate::threads::locked;
+
+/// The maximum number of bytes of a key that a message shows.
+const MAX_SHOWN: usize = 100;
+
+/// A range of a table in which records may be lost. Its bounds are the stored keys of intact records; `None` is the
+/// start or the end of the table.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Gap {
+    pub(crate) after: Option<Vec<u8>>,
+    pub(crate) before: Option<Vec<u8>>,
+}
+
+/// A gap, and the pages that cause it.
+struct Loss {
+    gap: Gap,
+    bytes: Range<u64>,
+    cause: String,
+}
+
+type Visit<'a, E> = dyn FnMut(&[u8], &[u8]) -> Result<(), E> + 'a;
+
+/// A read-only view of a database file that may be damaged. It holds a lock on the file.
+pub(crate) struct Salvage {
+    name: String,
+    file: ReadOnlyFile,
+    len: u64,
+    header: Header,
+    tables: BTreeMap<String, Tree>,
+    /// The losses in the list of tables.
+    unlisted: Vec<Loss>,
+}
+
+impl Salvage {
+    /// Opens a file that no process writes to.
+    pub(crate) fn open_shared(path: &Path) -> Result<Self, Error> {
+        Self::open(path, File::try_lock_shared)
+    }
+
+    /// Opens a file, and locks it with `lock`. Fails unless it looks like a database, however damaged.
+    pub(super) fn open(
+        path: &Path,
+        lock: fn(&File) -> Result<(), TryLockError>,
+    ) -> Result<Self, Error> {
+        let name = path.display().to_string();
+        let failed = |source| Error::Io {
+            file: name.clone(),
+            task: "opened",
+            source,
+        };
+        let foreign = |found: &str| Error::NotADatabase {
+            file: name.clone(),
+            found: found.to_owned(),
+            expected: "a store".to_owned(),
+        };
+        // Checked first, since opening a pipe would block.
+        if !path.metadata().map_err(failed)?.is_file() {
+            return Err(foreign("no file"));
+        }
+        let file = File::open(path).map_err(failed)?;
+        match lock(&file) {
+            Ok(()) => {}
+            Err(TryLockError::WouldBlock) => return Err(Error::InUse { file: name }),
+            Err(TryLockError::Error(source)) => return Err(failed(source)),
+        }
+        let file = ReadOnlyFile(Arc::new(Mutex::new(file)));
+        let len = file.len().map_err(failed)?;
+        let mut header = Header([0; HEADER_SIZE]);
+        let stored = len.min(HEADER_SIZE as u64) as usize;
+        let is_unreadable = file.read(0, &mut header.0[..stored]).is_err();
+        let mut salvage = Self {
+            name: name.clone(),
+            file,
+            len,
+            header,
+            tables: BTreeMap::new(),
+            unlisted: Vec::new(),
+        };
+        if !is_unreadable && !salvage.is_database() {
+            return Err(foreign("another kind of file"));
+        }
+        salvage.list_tables();
+        Ok(salvage)
+    }
+
+    /// Returns whether the file starts like a database, has an intact commit, or has a page with a format record.
+    fn is_database(&self) -> bool {
+        const MARK: &[u8] = b"concord/1 ";
+        let stored = self.len.min(MAGIC.len() as u64) as usize;
+        let has_format = |index: u64| {
+            let mut page = [0; PAGE_SIZE];
+            let read = self.file.read(index * PAGE_SIZE as u64, &mut page);
+            read.is_ok() && page[0] == 1 && page.windows(MARK.len()).any(|text| text == MARK)
+        };
+        let pages = self.len / PAGE_SIZE as u64;
+        self.header.0[..stored] == MAGIC[..stored]
+            || self.header.newest().is_some()
+            || (self.len.is_multiple_of(PAGE_SIZE as u64) && (1..pages).any(has_format))
+    }
+
+    fn list_tables(&mut self) {
+        let Some(commit) = self.header.newest() else {
+            return;
+        };
+        let mut tables = BTreeMap::new();
+        let Ok(unlisted) = self.walk(Tree::of_tables(commit), &mut |name, definition| {
+            let name = String::from_utf8_lossy(name).into_owned();
+            tables.extend(Tree::of_table(definition).map(|tree| (name, tree)));
+            Ok::<(), std::convert::Infallible>(())
+        });
+        self.tables = tables;
+        self.unlisted = unlisted;
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// Returns the file as a storage that refuses writes.
+    pub(crate) fn backend(&self) -> impl StorageBackend {
+        self.file.clone()
+    }
+
+    /// Returns the format that the file records, unless that record is lost.
+    pub(crate) fn format(&self) -> Option<String> {
+        let format = self.meta(FORMAT)?;
+        Some(String::from_utf8_lossy(&format).into_owned())
+    }
+
+    /// Returns a record of the table `meta`, if it exists and is intact.
+    pub(crate) fn meta(&self, name: &str) -> Option<Vec<u8>> {
+        let mut found = None;
+        let Ok(_) = self.visit(META.name(), &mut |key, value| {
+            if key == name.as_bytes() {
+                found = Some(value.to_vec());
+            }
+            Ok::<(), std::convert::Infallible>(())
+        });
+        found
+    }
+
+    /// Passes the stored key and value of each intact record of a table to `visit`, in order. Returns the ranges in
+    /// which records may be lost or outdated. A table that does not exist has no records and no gaps.
+    pub(crate) fn visit<E>(&self, table: &str, visit: &mut Visit<'_, E>) -> Result<Vec<Gap>, E> {
+        let tree = self.tables.get(table);
+        let losses = self.walk(tree.copied().unwrap_or_default(), visit)?;
+        if self.header.has_lost_commit() || (tree.is_none() && !self.unlisted.is_empty()) {
+            return Ok(vec![Gap::default()]);
+        }
+        Ok(losses.into_iter().map(|loss| loss.gap).collect())
+    }
+
+    /// Copies the intact records of a table, and returns its gaps.
+    pub(crate) fn copy<K: Key + 'static, V: Value + 'static>(
+        &self,
+        table: TableDefinition<'_, K, V>,
+        to: &WriteTransaction,
+    ) -> Result<Vec<Gap>, redb::Error> {
+        let mut copy = to.open_table(table)?;
+        self.visit(table.name(), &mut |key, value| {
+            copy.insert(K::from_bytes(key), V::from_bytes(value))?;
+            Ok(())
+        })
+    }
+
+    /// Verifies all tables. Returns the number of intact records, and the damage.
+    pub(crate) fn survey(&self) -> (u64, Vec<Damage>) {
+        let mut damages = Vec::from_iter(self.header_damage());
+        let describe = |loss: &Loss, records: String| Damage {
+            file: self.name.clone(),
+            bytes: loss.bytes.clone(),
+            cause: loss.cause.clone(),
+            records,
+        };
+        let whole_tables = |loss| describe(loss, format!("whole tables{}", loss.gap.bounds(0)));
+        damages.extend(self.unlisted.iter().map(whole_tables));
+        let mut records = 0;
+        for (name, tree) in &self.tables {
+            let Ok(losses) = self.walk(*tree, &mut |_, _| {
+                records += 1;
+                Ok::<(), std::convert::Infallible>(())
+            });
+            // The keys of a run's chunks start with the run's number.
+            let skipped = if name.ends_with(".runs") { 8 } else { 0 };
+            damages.extend(losses.iter().map(|loss| {
+                let bounds = loss.gap.bounds(skipped);
+                describe(loss, format!("the records of table {name:?}{bounds}"))
+            }));
+        }
+        (records, damages)
+    }
+
+    fn header_damage(&self) -> Option<Damage> {
+        let records = if self.header.newest().is_none() {
+            "all records"
+        } else if self.header.has_lost_commit() {
+            "the records of the last commit"
+        } else if !self.header.has_intact_constants() {
+            "no records"
+        } else {
+            return None;
+        };
+        let cause = if self.len < HEADER_SIZE as u64 {
+            "the file ends within its header"
+        } else {
+            "invalid header"
+        };
+        Some(Damage {
+            file: self.name.clone(),
+            bytes: 0..HEADER_SIZE as u64,
+            cause: cause.to_owned(),
+            records: records.to_owned(),
+        })
+    }
+
+    /// Describes damage that opening found although all pages of all tables are intact.
+    pub(crate) fn unlocated(&self, cause: String) -> Damage {
+        Damage {
+            file: self.name.clone(),
+            bytes: 0..self.len,
+            cause,
+            records: "no page of any table".to_owned(),
+        }
+    }
+
+    /// Visits the intact records of a tree in order, and returns its losses. Adjacent lost pages are one loss.
+    fn walk<E>(&self, tree: Tree, visit: &mut Visit<'_, E>) -> Result<Vec<Loss>, E> {
+        let mut losses: Vec<Loss> = Vec::new();
+        let mut last_key: Option<Vec<u8>> = None;
+        let mut pending = Vec::from_iter(tree.root);
+        let mut buffer = Vec::new();
+        while let Some(page) = pending.pop() {
+            let open_loss = losses.last_mut().filter(|loss| loss.gap.before.is_none());
+            match self.read_page(tree, page, &mut buffer) {
+                Ok(Page::Branch(children)) => pending.extend(children.into_iter().rev()),
+                Ok(Page::Leaf(records)) => {
+                    if let Some(loss) = open_loss {
+                        loss.gap.before = records.first().map(|(key, _)| key.to_vec());
+                    }
+                    last_key = records.last().map(|(key, _)| key.to_vec());
+                    for (key, value) in records {
+                        visit(key, value)?;
+                    }
+                }
+                Err(_) if open_loss.is_some() => {}
+                Err(cause) => losses.push(Loss {
+                    gap: Gap {
+                        after: last_key.clone(),
+                        before: None,
+                    },
+                    bytes: page.bytes(),
+                    cause,
+                }),
+            }
+        }
+        Ok(losses)
+    }
+
+    /// Reads and verifies a page. The error is the cause of its loss.
+    fn read_page<'a>(
+        &self,
+        tree: Tree,
+        page: PageRef,
+        buffer: &'a mut Vec<u8>,
+    ) -> Result<Page<'a>, String> {
+        let Range { start, end } = page.bytes();
+        if start >= self.len {
+            return Err("beyond the end of the file".to_owned());
+        }
+        // The end of a page is often unused, so a truncated page may still be intact.
+        buffer.resize((end.min(self.len) - start) as usize, 0);
+        let read = self.file.read(start, buffer);
+        read.map_err(|error| format!("unreadable ({error})"))?;
+        let decoded = tree.decode(page, buffer);
+        decoded.ok_or_else(|| "checksum mismatch".to_owned())
+    }
+}
+
+impl Gap {
+    /// Describes the bounds, without the first `skipped` bytes of each key.
+    fn bounds(&self, skipped: usize) -> String {
+        let show = |key: &Vec<u8>| shown(key.get(skipped..).unwrap_or_default());
+        match (
+            self.after.as_ref().map(show),
+            self.before.as_ref().map(show),
+        ) {
+            (Some(after), Some(before)) => format!(" between {after} and {before}"),
+            (Some(after), None) => format!(" after {after}"),
+            (None, Some(before)) => format!(" before {before}"),
+            (None, None) => String::new(),
+        }
+    }
+}
+
+/// Renders a key as quoted text if it is printable, otherwise in hex.
+fn shown(key: &[u8]) -> String {
+    let text = str::from_utf8(key).ok();
+    let ellipsis = if key.len() > MAX_SHOWN { "..." } else { "" };
+    match text.filter(|text| !text.contains(char::is_control)) {
+        Some(text) => format!(
+            "{:?}{ellipsis}",
+            &text[..text.floor_char_boundary(MAX_SHOWN)]
+        ),
+        None => format!(
+            "0x{}{ellipsis}",
+            HEXLOWER.encode(&key[..key.len().min(MAX_SHOWN)])
+        ),
+    }
+}
+
+#[derive(Clone, Debug)]
+struct ReadOnlyFile(Arc<Mutex<File>>);
+
+impl StorageBackend for ReadOnlyFile {
+    fn len(&self) -> io::Result<u64> {
+        Ok(locked(&self.0).metadata()?.len())
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        let mut file = locked(&self.0);
+        file.seek(SeekFrom::Start(offset))?;
+        file.read_exact(out)
+    }
+
+    fn set_len(&self, _: u64) -> io::Result<()> {
+        Err(io::ErrorKind::ReadOnlyFilesystem.into())
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn write(&self, _: u64, _: &[u8]) -> io::Result<()> {
+        Err(io::ErrorKind::ReadOnlyFilesystem.into())
+    }
+}
