@@ -99,7 +99,7 @@ fn parser() -> clap::Command {
 /// Returns the Cargo feature that a subcommand needs, if this build lacks it.
 fn missing_feature(subcommand: &str) -> Option<&'static str> {
     match subcommand {
-        "counter" | "causal" | "pullsync" if !cfg!(feature = "nodes") => Some("nodes"),
+        "counter" | "causal" | "pullsync" | "verify" if !cfg!(feature = "nodes") => Some("nodes"),
         "list" | "replay" | "validate" | "cases" | "report" if !cfg!(feature = "systems") => {
             Some("systems")
         }

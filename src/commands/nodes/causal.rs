@@ -1,6 +1,7 @@
 //! `concord causal`: runs a `causal` node as a process, and generates certificates for a group.
 
 use std::collections::BTreeMap;
+use std::net::TcpListener;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -9,9 +10,11 @@ use clap::{Args, Subcommand};
 use concord_cli::{Console, exit};
 use serde_json::{Map, Value, json};
 
+use super::health::{Health, StoreOptions};
 use super::listen;
 use super::metrics::{Metric, Metrics};
-use super::serving::{self, Failure, response};
+use super::serving::{self, Failure, Handler, response};
+use super::supervisor::Running;
 use crate::adapters::causal::{
     Config, Event, Identity, Limits, Node, Peer, PeerStatus, RequestError, Requests,
     write_certificates,
@@ -85,6 +88,9 @@ pub(crate) struct NodeArguments {
     trace: Option<PathBuf>,
 
     #[command(flatten)]
+    store_options: StoreOptions,
+
+    #[command(flatten)]
     metrics: Metrics,
 }
 
@@ -124,34 +130,48 @@ pub(super) fn parse_peer(text: &str) -> Result<(String, Peer), String> {
 
 impl NodeArguments {
     fn run(self, console: &mut Console<'_>) -> Result<u8> {
-        let owns_process = console.owns_process;
-        let (config, metrics) = self.config()?;
-        let name = config.settings.group.name(config.settings.me).clone();
-        let words = Words::new(Profile::Framed, config.settings.group.clone());
-        let node = Node::start(config, move |event| tell(&event, owns_process))?;
-        let requests = node.requests();
-        let mut ready = json!({"name": name, "listen": node.address().to_string()});
-        let gathering = requests.clone();
-        metrics.serve(&mut ready, move || gather(&gathering))?;
-        let shutdown = Box::new(|| Ok(node.shutdown()?));
-        serving::serve(shutdown, &ready, console, |op: &str, args: &_| {
-            perform(&words, &requests, op, args)
+        let listener = listen(&self.listen)?;
+        let health = Health::new(&self.dir, console.owns_process);
+        let metrics = self.metrics.clone();
+        serving::serve(Arc::clone(&health), &metrics, console, move || {
+            self.start(listener.try_clone()?, &health)
         })
     }
 
-    fn config(self) -> Result<(Config, Metrics)> {
+    fn start(
+        &self,
+        listener: TcpListener,
+        health: &Arc<Health>,
+    ) -> Result<Running<impl Handler + use<>>> {
+        let config = self.config(listener)?;
+        let words = Words::new(Profile::Framed, config.settings.group.clone());
+        let health = Arc::clone(health);
+        let node = Node::start(config, move |event| tell(&event, &health))?;
+        let requests = node.requests();
+        let gathering = node.requests();
+        Ok(Running {
+            ready: json!({"name": self.name, "listen": node.address().to_string()}),
+            handler: move |op: &str, args: &_| perform(&words, &requests, op, args),
+            gather: Box::new(move || gather(&gathering)),
+            shutdown: Box::new(|| Ok(node.shutdown()?)),
+        })
+    }
+
+    fn config(&self, listener: TcpListener) -> Result<Config> {
         let mut peers = BTreeMap::new();
-        for (peer, how) in self.peers {
-            if peers.insert(Name::from(peer.as_str()), how).is_some() {
+        for (peer, how) in &self.peers {
+            if peers
+                .insert(Name::from(peer.as_str()), how.clone())
+                .is_some()
+            {
                 return Err(anyhow!("the peer {peer:?} is given twice"));
             }
         }
-        let name = Name::from(self.name);
+        let name = Name::from(self.name.as_str());
         let group = Group::new(peers.keys().cloned().chain([name.clone()]))?;
         let me = group
             .node(&name)
             .context("the node is not a member of its group")?;
-        let listener = listen(&self.listen)?;
         let settings = Settings {
             profile: Profile::Framed,
             me,
@@ -159,21 +179,20 @@ impl NodeArguments {
             group,
             strategies: Strategies::CORRECT,
         };
-        let config = Config {
+        Ok(Config {
             settings: Arc::new(settings),
-            directory: self.dir,
+            directory: self.dir.clone(),
             listener,
             peers,
             identity: Identity::load(&self.ca, &self.cert, &self.key)?,
-            trace: self.trace,
+            trace: self.trace.clone(),
             limits: Limits::default(),
-        };
-        Ok((config, self.metrics))
+        })
     }
 }
 
 /// Logs an event to standard error. Exits the process if the node cannot write its files.
-fn tell(event: &Event<'_>, owns_process: bool) {
+fn tell(event: &Event<'_>, health: &Health) {
     match event {
         Event::Incoming { from, error } => eprintln!("note: connection from {from}: {error}"),
         Event::Accept(error) => eprintln!("note: cannot accept connections: {error}"),
@@ -194,7 +213,7 @@ fn tell(event: &Event<'_>, owns_process: bool) {
         Event::Incompatible { peer, reason } => {
             eprintln!("warning: peer {peer} gets no messages until it is upgraded: {reason}");
         }
-        Event::Failed(error) => serving::fail(error, owns_process),
+        Event::Failed(error) => health.fail(error),
         other => eprintln!("note: {other:?}"),
     }
 }

@@ -17,7 +17,7 @@ use tiny_http::{Method, Server};
 const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// The command-line option that enables the metrics endpoint.
-#[derive(Args)]
+#[derive(Args, Clone)]
 pub(super) struct Metrics {
     /// Serve Prometheus metrics at this address, under /metrics; port 0 picks a free port.
     #[arg(long = "metrics", value_name = "ADDRESS")]

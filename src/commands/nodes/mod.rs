@@ -1,10 +1,13 @@
-//! Subcommands that run a node of a system as a process.
+//! Subcommands that run a node of a system as a process, or check its store.
 
 mod causal;
 mod counter;
+mod health;
 mod metrics;
 mod pullsync;
 mod serving;
+mod supervisor;
+mod verify;
 
 use std::net::TcpListener;
 use std::path::PathBuf;
@@ -23,6 +26,7 @@ pub(super) enum Command {
     Causal(causal::Causal),
     #[command(subcommand)]
     Pullsync(pullsync::Pullsync),
+    Verify(verify::Verify),
 }
 
 impl Command {
@@ -31,6 +35,7 @@ impl Command {
             Command::Counter(counter) => counter.run(console),
             Command::Causal(causal) => causal.run(console),
             Command::Pullsync(pullsync) => pullsync.run(console),
+            Command::Verify(verify) => verify.run(console),
         }
     }
 }
@@ -42,7 +47,7 @@ fn listen(address: &str) -> anyhow::Result<TcpListener> {
 }
 
 /// Optional TLS certificates of a node.
-#[derive(Args)]
+#[derive(Args, Clone)]
 struct Certificates {
     /// Root certificate that signed every node's certificate (PEM).
     #[arg(long, value_name = "FILE", requires_all = ["cert", "key"])]

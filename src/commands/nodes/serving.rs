@@ -1,8 +1,9 @@
 //! The request loop of a node process: one JSON request per line, one response per line, and a graceful shutdown.
 
+use std::collections::BTreeSet;
 use std::io::{self, BufRead, BufReader, Read};
 use std::process;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread;
 
 use anyhow::{Context, Result};
@@ -10,13 +11,19 @@ use concord_cli::internal::on_signal;
 use concord_cli::{Console, exit};
 use serde_json::{Map, Value, json};
 
+use super::health::Health;
+use super::metrics::Metrics;
+use super::supervisor::{Running, Supervisor};
 use crate::systems::replay::{Answer, Flaw, LONGEST_LINE};
 
-/// Shuts down a node that runs in the background, gracefully.
-type Shutdown = Box<dyn FnOnce() -> Result<()> + Send>;
+/// The maximum number of distinct warnings about requests that are reported.
+const MAX_WARNINGS: usize = 100;
+
+const DAMAGED: &str =
+    "the store is damaged and is being opened again; a write may or may not have been applied";
 
 /// Performs the requests to a node.
-pub(super) trait Handler {
+pub(super) trait Handler: Send + 'static {
     /// The maximum number of requests that are performed before their responses are written.
     const MAX_GROUP: usize = 1;
 
@@ -28,13 +35,16 @@ pub(super) trait Handler {
         Ok(())
     }
 
-    /// Returns the warnings that were not yet reported.
+    /// Returns the warnings since the last call. Each distinct one is reported once.
     fn take_warnings(&mut self) -> Vec<String> {
         Vec::new()
     }
 }
 
-impl<F: FnMut(&str, &Map<String, Value>) -> Result<Value, Failure>> Handler for F {
+impl<F> Handler for F
+where
+    F: FnMut(&str, &Map<String, Value>) -> Result<Value, Failure> + Send + 'static,
+{
     fn perform(&mut self, op: &str, args: &Map<String, Value>) -> Result<Value, Failure> {
         self(op, args)
     }
@@ -75,35 +85,28 @@ impl From<Flaw> for Failure {
     }
 }
 
-/// Reports that a node cannot use its storage, and exits if the node owns the process.
-pub(super) fn fail(error: &dyn std::fmt::Display, owns_process: bool) {
-    eprintln!("error: {error}");
-    if owns_process {
-        process::exit(exit::INTERNAL.into());
-    }
-}
-
-/// Reports that the node is `ready`, answers requests, and shuts the node down gracefully, however serving ends: at the
-/// end of the input, on a signal, on a fatal failure, or when a standard stream fails.
-pub(super) fn serve(
-    shutdown: Shutdown,
-    ready: &Value,
+/// Starts a node, reports that it is ready, and answers requests. Calls `start` again whenever the node has found
+/// damage. Shuts the node down gracefully, however serving ends: at the end of the input, on a signal, on a fatal
+/// failure, or when a standard stream fails.
+pub(super) fn serve<H: Handler>(
+    health: Arc<Health>,
+    metrics: &Metrics,
     console: &mut Console<'_>,
-    handler: impl Handler,
+    start: impl Fn() -> Result<Running<H>> + Send + 'static,
 ) -> Result<u8> {
-    let running = Arc::new(Mutex::new(Some(shutdown)));
-    if console.owns_process {
-        stop_on_signal(Arc::clone(&running))?;
-    }
-    let served = answer_requests(ready, console, handler, &|| {
-        // Once a shutdown has begun, its last commit may not cover these requests, so they must not be acknowledged.
-        if lock(&running).is_none() {
-            await_exit();
+    let (node, mut ready) = Supervisor::start(health, start)?;
+    let gathering = Arc::clone(&node);
+    let served = metrics.serve(&mut ready, move || gathering.metrics());
+    let served = served.and_then(|()| {
+        if console.owns_process {
+            stop_on_signal(Arc::clone(&node))?;
         }
+        answer_requests(&ready, console, &node)
     });
-    let Some(shutdown) = lock(&running).take() else {
+    let Some(shutdown) = node.take_shutdown() else {
         await_exit()
     };
+    node.release();
     let stopped = shutdown();
     match served {
         // The cause of a failed shutdown is already reported.
@@ -126,8 +129,7 @@ fn await_exit() -> ! {
 fn answer_requests<H: Handler>(
     ready: &Value,
     console: &mut Console<'_>,
-    mut handler: H,
-    before_responses: &dyn Fn(),
+    node: &Supervisor<H>,
 ) -> Result<u8> {
     console.print_line(&json!({ "ready": ready }))?;
     let mut input = BufReader::with_capacity(1 << 16, &mut *console.input);
@@ -139,41 +141,90 @@ fn answer_requests<H: Handler>(
         interrupt: Arc::clone(&console.interrupt),
         ..*console
     };
-    let (mut responses, mut group_len) = (Vec::new(), 0);
-    while let Some(line) = next_line(&mut input).context("cannot read the requests")? {
-        let request = line.and_then(|line| read(&line));
-        let mut fatal = None;
-        match request.and_then(|(op, args)| handler.perform(&op, &args)) {
-            Ok(response) => push_line(&mut responses, &response),
-            Err(failure) if failure.ends => fatal = Some(failure),
-            Err(failure) => push_line(&mut responses, &failure.response()),
+    let mut warned = BTreeSet::new();
+    let mut read_line = || {
+        let line = next_line(&mut input).context("cannot read the requests");
+        let has_more = input.buffer().trim_ascii_start().contains(&b'\n');
+        line.map(|line| Some((line?, has_more)))
+    };
+    while let Some(first) = read_line()? {
+        let group = match node.handler().as_mut() {
+            Some(handler) => perform_group(handler, &node.health, first, &mut read_line)?,
+            // The cause of a failed restart is already reported.
+            None => return Ok(exit::INTERNAL),
+        };
+        // Once a shutdown has begun, its last commit may not cover these requests, so they must not be acknowledged.
+        if node.is_shutting_down() {
+            await_exit();
         }
-        group_len += 1;
-        let has_request = input.buffer().trim_ascii_start().contains(&b'\n');
-        if has_request && group_len < H::MAX_GROUP && fatal.is_none() {
-            continue;
+        for warning in group.warnings {
+            if warned.len() < MAX_WARNINGS && warned.insert(warning.clone()) {
+                console.warning(warning);
+            }
         }
-        if let Err(failure) = handler.flush() {
-            // Nothing in the group is known to be durable. Its first request gets the reason, the others no response.
-            responses.clear();
-            fatal = fatal.or(Some(failure));
-        }
-        if let Some(failure) = &fatal {
-            push_line(&mut responses, &failure.response());
-        }
-        before_responses();
-        for warning in handler.take_warnings() {
-            console.warning(warning);
-        }
-        console.print(String::from_utf8_lossy(&responses))?;
-        if let Some(failure) = fatal {
+        console.print(String::from_utf8_lossy(&group.responses))?;
+        if let Some(failure) = group.fatal {
             console.error(failure.message);
             return Ok(exit::INTERNAL);
         }
-        responses.clear();
-        group_len = 0;
     }
     Ok(exit::HOLDS)
+}
+
+/// A request line, and whether another one is already waiting.
+type Line = (Result<Vec<u8>, Failure>, bool);
+
+/// The outcome of the requests that share one flush.
+#[derive(Default)]
+struct Group {
+    responses: Vec<u8>,
+    warnings: Vec<String>,
+    fatal: Option<Failure>,
+}
+
+/// Performs a request and those that are already waiting, then flushes.
+fn perform_group<H: Handler>(
+    handler: &mut H,
+    health: &Health,
+    first: Line,
+    read_line: &mut dyn FnMut() -> Result<Option<Line>>,
+) -> Result<Group> {
+    let mut group = Group::default();
+    let mut len = 0;
+    let mut next = Some(first);
+    while let Some((line, has_more)) = next.take() {
+        let request = line.and_then(|line| read(&line, &mut group.warnings));
+        match request.and_then(|(op, args)| handler.perform(&op, &args)) {
+            Ok(response) => push_line(&mut group.responses, &response),
+            Err(_) if health.is_stopped() => push_damaged(&mut group.responses),
+            Err(failure) if failure.ends => group.fatal = Some(failure),
+            Err(failure) => push_line(&mut group.responses, &failure.response()),
+        }
+        len += 1;
+        if has_more && len < H::MAX_GROUP && group.fatal.is_none() && !health.is_stopped() {
+            next = read_line()?;
+        }
+    }
+    if let Err(failure) = handler.flush() {
+        // Nothing in the group is known to be durable.
+        health.count_failed_commit();
+        group.responses.clear();
+        if health.is_stopped() && group.fatal.is_none() {
+            (0..len).for_each(|_| push_damaged(&mut group.responses));
+        } else {
+            // The first request gets the reason, the others no response.
+            group.fatal.get_or_insert(failure);
+        }
+    }
+    if let Some(failure) = &group.fatal {
+        push_line(&mut group.responses, &failure.response());
+    }
+    group.warnings.extend(handler.take_warnings());
+    Ok(group)
+}
+
+fn push_damaged(lines: &mut Vec<u8>) {
+    push_line(lines, &Failure::new("store_damaged", DAMAGED).response());
 }
 
 fn push_line(lines: &mut Vec<u8>, response: &Value) {
@@ -189,8 +240,8 @@ pub(super) fn response(answer: Answer) -> Value {
     }
 }
 
-/// Parses a request line into its operation and arguments.
-fn read(line: &[u8]) -> Result<(String, Map<String, Value>), Failure> {
+/// Parses a request line into its operation and arguments. Adds a warning for each other field.
+fn read(line: &[u8], warnings: &mut Vec<String>) -> Result<(String, Map<String, Value>), Failure> {
     let mut request = match serde_json::from_slice(line) {
         Ok(Value::Object(request)) => request,
         Ok(_) => return Err(Flaw::of_line("expected a JSON object").into()),
@@ -199,26 +250,26 @@ fn read(line: &[u8]) -> Result<(String, Map<String, Value>), Failure> {
     let Some(Value::String(op)) = request.remove("op") else {
         return Err(Flaw::of("op", "missing or not a string").into());
     };
-    match request.remove("args") {
+    let args = request.remove("args");
+    warnings.extend(request.keys().take(MAX_WARNINGS).map(|field| {
+        format!("ignoring the unknown field {field:?} of a request; arguments belong in \"args\"")
+    }));
+    match args {
         Some(Value::Object(args)) => Ok((op, args)),
         None | Some(Value::Null) => Ok((op, Map::new())),
         Some(_) => Err(Flaw::of("args", "expected an object").into()),
     }
 }
 
-fn lock<N>(running: &Mutex<Option<N>>) -> MutexGuard<'_, Option<N>> {
-    running.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Shuts the node down on a signal. The handler exits the process, since the main thread may be blocked on input.
-fn stop_on_signal(running: Arc<Mutex<Option<Shutdown>>>) -> Result<()> {
+fn stop_on_signal<H: Handler>(node: Arc<Supervisor<H>>) -> Result<()> {
     let stop = move || {
-        let Some(shutdown) = lock(&running).take() else {
+        let Some(shutdown) = node.take_shutdown() else {
             return;
         };
         match shutdown() {
             Ok(()) => process::exit(exit::HOLDS.into()),
-            Err(error) => fail(&error, true),
+            Err(error) => node.health.abort(&error),
         }
     };
     on_signal(stop)
@@ -276,7 +327,7 @@ mod tests {
     fn fuzz_requests() {
         let sample = "{\"op\":\"increment\",\"args\":{\"key\":\"é\",\"by\":2}}\r\n";
         fuzzer::Fuzzer::new([sample]).run(
-            |mut bytes| matches!(next_line(&mut bytes), Ok(Some(Ok(line))) if read(&line).is_ok()),
+            |mut bytes| matches!(next_line(&mut bytes), Ok(Some(Ok(line))) if read(&line, &mut Vec::new()).is_ok()),
         );
     }
 }

@@ -4,7 +4,9 @@ mod metrics;
 mod requests;
 
 use std::collections::BTreeMap;
+use std::net::TcpListener;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
@@ -13,7 +15,9 @@ use concord_cli::Console;
 use serde_json::json;
 
 use super::causal::parse_peer;
+use super::health::{Health, StoreOptions};
 use super::metrics::Metrics;
+use super::supervisor::Running;
 use super::{Certificates, listen, serving};
 use crate::adapters::Durability;
 use crate::adapters::counter::{Config, Event, Limits, Node, Options};
@@ -97,6 +101,9 @@ pub(crate) struct NodeArguments {
     trace: Option<PathBuf>,
 
     #[command(flatten)]
+    store_options: StoreOptions,
+
+    #[command(flatten)]
     metrics: Metrics,
 }
 
@@ -122,49 +129,59 @@ fn parse_durability(text: &str) -> Result<Durability, String> {
 
 impl NodeArguments {
     fn run(self, console: &mut Console<'_>) -> Result<u8> {
-        let owns_process = console.owns_process;
-        let name = self.name.clone();
+        let answered = RequestMetrics::new();
+        let listener = listen(&self.listen)?;
+        let health = Health::new(&self.store, console.owns_process);
+        let metrics = self.metrics.clone();
+        serving::serve(Arc::clone(&health), &metrics, console, move || {
+            self.start(listener.try_clone()?, &health, &answered)
+        })
+    }
+
+    fn start(
+        &self,
+        listener: TcpListener,
+        health: &Arc<Health>,
+        answered: &RequestMetrics,
+    ) -> Result<Running<CounterHandler>> {
         let mut options = Options::default();
         options.resume = self.resume;
         options.keep_blocks = self.keep_blocks;
         options.trace.clone_from(&self.trace);
-        let (config, metrics) = self.config()?;
-        let node = Node::start_with(config, options, move |event| tell(&event, owns_process))?;
-        let answered = RequestMetrics::new();
-        let gather = gather(&node, &answered);
-        let mut ready = json!({"name": name, "listen": node.address().to_string()});
-        metrics.serve(&mut ready, gather)?;
-        let handler = CounterHandler::new(name, &node, answered)?;
-        let shutdown = Box::new(|| Ok(node.shutdown()?));
-        serving::serve(shutdown, &ready, console, handler)
+        let health = Arc::clone(health);
+        let config = self.config(listener)?;
+        let node = Node::start_with(config, options, move |event| tell(&event, &health))?;
+        Ok(Running {
+            ready: json!({"name": self.name, "listen": node.address().to_string()}),
+            handler: CounterHandler::new(self.name.clone(), &node, answered.clone())?,
+            gather: Box::new(gather(&node, answered)),
+            shutdown: Box::new(|| Ok(node.shutdown()?)),
+        })
     }
 
-    fn config(self) -> Result<(Config, Metrics)> {
+    fn config(&self, listener: TcpListener) -> Result<Config> {
         let mut peers = BTreeMap::new();
-        for (peer, how) in self.peers {
-            if peer == self.name || peers.insert(peer.clone(), how).is_some() {
+        for (peer, how) in &self.peers {
+            if *peer == self.name || peers.insert(peer.clone(), how.clone()).is_some() {
                 return Err(anyhow!(
                     "two nodes are called {peer:?}; nothing was changed"
                 ));
             }
         }
-        let identity = self.certificates.identity()?;
-        let listener = listen(&self.listen)?;
-        let config = Config {
-            name: self.name,
-            store: self.store,
+        Ok(Config {
+            name: self.name.clone(),
+            store: self.store.clone(),
             listener,
             peers,
-            identity,
+            identity: self.certificates.identity()?,
             durability: self.durability,
             limits: Limits::default(),
-        };
-        Ok((config, self.metrics))
+        })
     }
 }
 
 /// Logs an event to standard error. Exits the process if the node cannot use its store.
-fn tell(event: &Event<'_>, owns_process: bool) {
+fn tell(event: &Event<'_>, health: &Health) {
     use peers::Event::{Accept, Incoming, Lost, Reached};
     match event {
         Event::Peers(Incoming { from, error }) => {
@@ -177,7 +194,7 @@ fn tell(event: &Event<'_>, owns_process: bool) {
             "note: starting a new generation: the store is a copy, or was not closed gracefully with --resume since this \
              machine started"
         ),
-        Event::Failed(error) => serving::fail(error, owns_process),
+        Event::Failed(error) => health.fail(error),
         other => eprintln!("note: {other:?}"),
     }
 }

@@ -1,6 +1,5 @@
 //! Parses and performs the client requests to a counter node.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -34,9 +33,6 @@ pub(super) const OPERATIONS: [(&str, &[&str]); 13] = [
 /// The maximum length of a key or an id, in bytes.
 const MAX_KEY: usize = 1 << 16;
 
-/// The maximum number of distinct unknown arguments that are reported.
-const MAX_WARNINGS: usize = 100;
-
 pub(super) struct CounterHandler {
     name: String,
     counter: Arc<NodeCounter>,
@@ -46,7 +42,6 @@ pub(super) struct CounterHandler {
     answered: RequestMetrics,
     /// The successful requests since the last flush, each as the index of its operation and its start time.
     group: Vec<(usize, Instant)>,
-    warned: BTreeSet<String>,
     warnings: Vec<String>,
 }
 
@@ -94,12 +89,11 @@ impl CounterHandler {
             posts: node.posts()?,
             answered,
             group: Vec::new(),
-            warned: BTreeSet::new(),
             warnings: Vec::new(),
         })
     }
 
-    /// Warns once about each unknown argument of an operation.
+    /// Warns about each unknown argument of an operation.
     fn check_arguments(&mut self, (op, known): (&str, &[&str]), args: &Map<String, Value>) {
         for name in args.keys().filter(|name| !known.contains(&name.as_str())) {
             let expected = if known.is_empty() {
@@ -107,11 +101,9 @@ impl CounterHandler {
             } else {
                 known.join(", ")
             };
-            let warning =
-                format!("ignoring the unknown argument {name:?} of `{op}`; expected {expected}");
-            if self.warned.len() < MAX_WARNINGS && self.warned.insert(warning.clone()) {
-                self.warnings.push(warning);
-            }
+            self.warnings.push(format!(
+                "ignoring the unknown argument {name:?} of `{op}`; expected {expected}"
+            ));
         }
     }
 

@@ -3,6 +3,7 @@
 mod metrics;
 mod requests;
 
+use std::net::TcpListener;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +15,10 @@ use concord_cli::internal::{parse_seconds, parse_size};
 use data_encoding::HEXLOWER;
 use serde_json::json;
 
+use super::health::{Health, StoreOptions};
 use super::metrics::Metrics;
+use super::serving::Handler;
+use super::supervisor::Running;
 use super::{Certificates, listen, serving};
 use crate::adapters::pullsync::{Config, Event, Limits, Node};
 use crate::systems::pullsync::limits::BINS;
@@ -105,6 +109,9 @@ pub(crate) struct NodeArguments {
     certificates: Certificates,
 
     #[command(flatten)]
+    store_options: StoreOptions,
+
+    #[command(flatten)]
     metrics: Metrics,
 }
 
@@ -124,55 +131,68 @@ fn parse_hash(text: &str) -> Result<[u8; 32], String> {
 
 impl NodeArguments {
     fn run(mut self, console: &mut Console<'_>) -> Result<u8> {
-        let owns_process = console.owns_process;
         if self.batches.is_empty() {
             self.batches.push(USUAL_BATCH);
         }
-        let batch = self.batches[0];
-        let identity = self.certificates.identity()?;
-        let (config, metrics) = self.config()?;
-        let overlay = config.overlay;
-        let node = Node::start_as(identity, config, move |event| tell(&event, owns_process))?;
-        let requests = node.requests();
-        let mut ready = json!({"overlay": overlay, "listen": node.address().to_string()});
-        let gathering = node.requests();
-        metrics.serve(&mut ready, move || gather(&gathering))?;
-        let shutdown = Box::new(|| Ok(node.shutdown()?));
-        serving::serve(shutdown, &ready, console, |op: &str, args: &_| {
-            let args = &Args::new("args", args);
-            match perform(&requests, overlay, batch, op, args) {
-                Ok(answer) => Ok(json!({ "returns": answer })),
-                Err(failure) => {
-                    let has_failed = requests.inspect(|store| store.failure().is_some());
-                    Err(failure.ending(has_failed))
-                }
-            }
+        let listener = listen(&self.listen)?;
+        let health = Health::new(&self.store, console.owns_process);
+        let metrics = self.metrics.clone();
+        serving::serve(Arc::clone(&health), &metrics, console, move || {
+            self.start(listener.try_clone()?, &health)
         })
     }
 
-    fn config(self) -> Result<(Config, Metrics)> {
-        let listener = listen(&self.listen)?;
+    fn start(
+        &self,
+        listener: TcpListener,
+        health: &Arc<Health>,
+    ) -> Result<Running<impl Handler + use<>>> {
+        let batch = self.batches[0];
+        let identity = self.certificates.identity()?;
+        let config = self.config(listener);
+        let overlay = config.overlay;
+        let health = Arc::clone(health);
+        let node = Node::start_as(identity, config, move |event| tell(&event, &health))?;
+        let requests = node.requests();
+        let gathering = node.requests();
+        Ok(Running {
+            ready: json!({"overlay": overlay, "listen": node.address().to_string()}),
+            handler: move |op: &str, args: &_| {
+                let args = &Args::new("args", args);
+                match perform(&requests, overlay, batch, op, args) {
+                    Ok(answer) => Ok(json!({ "returns": answer })),
+                    Err(failure) => {
+                        let has_failed = requests.inspect(|store| store.failure().is_some());
+                        Err(failure.ending(has_failed))
+                    }
+                }
+            },
+            gather: Box::new(move || gather(&gathering)),
+            shutdown: Box::new(|| Ok(node.shutdown()?)),
+        })
+    }
+
+    fn config(&self, listener: TcpListener) -> Config {
         let usual = Limits::default();
-        let config = Config {
+        Config {
             overlay: Address(self.overlay),
-            batches: Batches(Arc::new(self.batches.into_iter().collect())),
+            batches: Batches(Arc::new(self.batches.iter().copied().collect())),
             depth: self.depth,
-            store: self.store,
+            store: self.store.clone(),
             listener,
-            peers: self.peers,
+            peers: self.peers.clone(),
             limits: Limits {
                 message: self.deadline.unwrap_or(usual.message),
                 live: self.live_deadline,
                 cache: self.cache.unwrap_or(usual.cache),
                 ..usual
             },
-        };
-        Ok((config, self.metrics))
+        }
     }
 }
 
 /// Logs an event to standard error. Exits the process if the node cannot use its store.
-fn tell(event: &Event<'_>, owns_process: bool) {
+fn tell(event: &Event<'_>, health: &Health) {
     match event {
         Event::Incoming { from, error } => eprintln!("note: connection from {from}: {error}"),
         Event::Accept(error) => eprintln!("note: cannot accept connections: {error}"),
@@ -189,7 +209,7 @@ fn tell(event: &Event<'_>, owns_process: bool) {
             "warning: two running nodes have the overlay {peer:?}; pulling from both, and listing one as {alias:?}. \
              Give each node its own overlay"
         ),
-        Event::Failed(error) => serving::fail(error, owns_process),
+        Event::Failed(error) => health.fail(error),
         other => eprintln!("note: {other:?}"),
     }
 }
