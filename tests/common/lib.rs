@@ -1,6 +1,7 @@
 //! Helpers shared by the integration tests.
 
 pub mod alterations;
+pub mod damage;
 pub mod decoders;
 pub mod members;
 pub mod notation;
