@@ -24,8 +24,10 @@ use smol_str::format_smolstr;
 
 use super::record;
 use crate::database::file::{self, Kind, begin};
+use crate::database::monitor::Monitor;
 use crate::database::schema::Flaw;
 use crate::error::Error;
+use crate::integrity::Damage;
 
 /// A key and a timestamp. redb compares tuples element by element, so the versions of a key are adjacent. In one
 /// concatenated byte string they would interleave with the versions of longer keys.
@@ -42,7 +44,7 @@ const MIN_RETAINED_TS: &str = "min_retained_ts";
 
 /// An open multi-version store. Only one process can open it; clones share it across threads.
 ///
-/// Every write is durable when it returns. After a failed write, all calls fail until the file is reopened. A read or
+/// Every write is durable when it returns. After a failed write or a read of damaged data, all calls fail until the file is reopened. A read or
 /// write of one key takes O(log n) in the total number of versions. A scan visits every version of the keys in its
 /// range, so compaction keeps it fast.
 #[derive(Clone)]
@@ -52,10 +54,11 @@ struct Shared {
     /// Name of the file, for errors.
     file: String,
     redb: redb::Database,
+    monitor: Monitor,
     /// A summary of the committed route records, built when a split first needs it. A writer holds this lock from
     /// before its commit until it has updated the summary.
     summary: Mutex<Option<Summary>>,
-    /// The first write failure, after which all calls fail.
+    /// The first write failure or damage, after which all calls fail.
     failure: OnceLock<StoreError>,
 }
 
@@ -72,8 +75,8 @@ impl MvccStore {
     /// If the file is not an intact store, or is in use. The file is then unchanged.
     pub fn open(path: impl AsRef<Path>, cache: usize) -> Result<Self, Error> {
         let path = path.as_ref();
-        let file::Opened { redb, .. } = file::open(path, &MvccFile { cache })?;
-        Ok(Self::new(path.display().to_string(), redb))
+        let opened = file::open(path, &MvccFile { cache })?;
+        Ok(Self::new(path.display().to_string(), opened))
     }
 
     /// Opens the store in `storage`, or creates one if `storage` is empty. `name` appears in errors.
@@ -85,14 +88,15 @@ impl MvccStore {
         storage: impl StorageBackend,
         cache: usize,
     ) -> Result<Self, Error> {
-        let file::Opened { redb, .. } = file::with_backend(name, storage, &MvccFile { cache })?;
-        Ok(Self::new(name.to_owned(), redb))
+        let opened = file::with_backend(name, storage, &MvccFile { cache })?;
+        Ok(Self::new(name.to_owned(), opened))
     }
 
-    fn new(file: String, redb: redb::Database) -> Self {
+    fn new(file: String, opened: file::Opened<()>) -> Self {
         Self(Arc::new(Shared {
             file,
-            redb,
+            redb: opened.redb,
+            monitor: opened.monitor,
             summary: Mutex::new(None),
             failure: OnceLock::new(),
         }))
@@ -100,7 +104,18 @@ impl MvccStore {
 
     /// Returns the failure that stopped the store, if any.
     pub fn failure(&self) -> Option<&StoreError> {
-        self.0.failure.get()
+        let Some(damage) = self.0.monitor.damage() else {
+            return self.0.failure.get();
+        };
+        Some(self.0.failure.get_or_init(|| StoreError::Backend {
+            reason: format_smolstr!("{damage}"),
+        }))
+    }
+
+    /// Returns the incomplete commit that opening discarded, if any. A crash leaves one only for a call that did not
+    /// return.
+    pub fn torn_tail(&self) -> Option<Damage> {
+        self.0.monitor.torn_tail()
     }
 
     /// Closes the file cleanly, so that the next open needs no repair. If other handles exist, the file is closed when
@@ -128,6 +143,9 @@ impl MvccStore {
             .and_then(|from| ReadTables::new(&from))
             .map_err(AbortReason::from)
             .and_then(|from| read(&from));
+        if self.0.monitor.damage().is_some() {
+            self.refuse_if_failed()?;
+        }
         read.map_err(|stop| self.told(stop))
     }
 
@@ -153,9 +171,13 @@ impl MvccStore {
         written.map_err(|stop| {
             let has_failed = matches!(stop, AbortReason::Failed(_));
             let error = self.told(stop);
-            match has_failed {
-                true => self.0.failure.get_or_init(|| error).clone(),
-                false => error,
+            if has_failed {
+                let failure = self.failure();
+                failure
+                    .unwrap_or_else(|| self.0.failure.get_or_init(|| error))
+                    .clone()
+            } else {
+                error
             }
         })
     }
