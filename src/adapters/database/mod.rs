@@ -13,6 +13,8 @@ pub(crate) mod rebuild;
 pub(crate) mod runs;
 pub(crate) mod salvage;
 pub(crate) mod schema;
+#[cfg(test)]
+mod tests;
 
 use std::fmt;
 use std::marker::PhantomData;

@@ -45,6 +45,8 @@ pub(super) struct Commit {
     transaction: u64,
     /// The root of the tree that maps table names to their [`Tree`]s.
     pub(super) tables: Option<PageRef>,
+    /// Like `tables`, for the tables in which redb keeps track of free pages.
+    pub(super) system_tables: Option<PageRef>,
 }
 
 impl Header {
@@ -55,6 +57,7 @@ impl Header {
             slot,
             transaction: u64::from_le_bytes(bytes_at(fields, 104)?),
             tables: PageRef::root(fields[1], &fields[8..]),
+            system_tables: PageRef::root(fields[2], &fields[40..]),
         })
     }
 
@@ -147,9 +150,9 @@ pub(super) enum Page<'a> {
 
 impl Tree {
     /// Returns the tree that maps table names to their definitions.
-    pub(super) fn of_tables(commit: Commit) -> Self {
+    pub(super) fn of_tables(root: Option<PageRef>) -> Self {
         Self {
-            root: commit.tables,
+            root,
             ..Self::default()
         }
     }

@@ -45,7 +45,7 @@ pub(crate) fn rebuild<K: Kind>(
     let is_other_kind = old
         .format()
         .is_some_and(|format| !is_format(&format, &kind.format()));
-    if old.is_empty() || is_other_kind {
+    if old.is_stub() || is_other_kind {
         return Err(cause);
     }
     let (_, mut damages) = old.survey();

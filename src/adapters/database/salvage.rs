@@ -1,6 +1,7 @@
 //! Reads the intact records of a damaged database file, and says which records are lost.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::fs::{File, TryLockError};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::ops::Range;
@@ -95,7 +96,8 @@ impl Salvage {
         if !is_unreadable && !salvage.is_database() {
             return Err(foreign("another kind of file"));
         }
-        salvage.list_tables();
+        let root = salvage.header.newest().and_then(|commit| commit.tables);
+        (salvage.tables, salvage.unlisted) = salvage.list_tables(root);
         Ok(salvage)
     }
 
@@ -114,26 +116,25 @@ impl Salvage {
             || (self.len.is_multiple_of(PAGE_SIZE as u64) && (1..pages).any(has_format))
     }
 
-    fn list_tables(&mut self) {
-        let Some(commit) = self.header.newest() else {
-            return;
-        };
+    /// Returns the tables that a tree lists, and the losses in that list.
+    fn list_tables(&self, root: Option<PageRef>) -> (BTreeMap<String, Tree>, Vec<Loss>) {
         let mut tables = BTreeMap::new();
-        let Ok(unlisted) = self.walk(Tree::of_tables(commit), &mut |name, definition| {
-            let name = String::from_utf8_lossy(name).into_owned();
-            tables.extend(Tree::of_table(definition).map(|tree| (name, tree)));
-            Ok::<(), std::convert::Infallible>(())
-        });
-        self.tables = tables;
-        self.unlisted = unlisted;
+        let Ok(unlisted) =
+            self.walk::<Infallible>(Tree::of_tables(root), &mut |name, definition| {
+                let name = String::from_utf8_lossy(name).into_owned();
+                tables.extend(Tree::of_table(definition).map(|tree| (name, tree)));
+                Ok(())
+            });
+        (tables, unlisted)
     }
 
     pub(crate) fn name(&self) -> &str {
         &self.name
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.len == 0
+    /// Returns whether the file is too short to tell a truncated database from another file.
+    pub(super) fn is_stub(&self) -> bool {
+        self.len < MAGIC.len() as u64
     }
 
     /// Returns the file as a storage that refuses writes.
@@ -154,7 +155,7 @@ impl Salvage {
             if key == name.as_bytes() {
                 found = Some(value.to_vec());
             }
-            Ok::<(), std::convert::Infallible>(())
+            Ok::<(), Infallible>(())
         });
         found
     }
@@ -198,7 +199,7 @@ impl Salvage {
         for (name, tree) in &self.tables {
             let Ok(losses) = self.walk(*tree, &mut |_, _| {
                 records += 1;
-                Ok::<(), std::convert::Infallible>(())
+                Ok::<(), Infallible>(())
             });
             // The keys of a run's chunks start with the run's number.
             let skipped = if name.ends_with(".runs") { 8 } else { 0 };
@@ -207,6 +208,15 @@ impl Salvage {
                 describe(loss, format!("the records of table {name:?}{bounds}"))
             }));
         }
+        let root = self.header.newest().and_then(|commit| commit.system_tables);
+        let (system_tables, mut losses) = self.list_tables(root);
+        for tree in system_tables.into_values() {
+            let Ok(lost) = self.walk::<Infallible>(tree, &mut |_, _| Ok(()));
+            losses.extend(lost);
+        }
+        let free_lists =
+            |loss| describe(loss, "no records, only the lists of free pages".to_owned());
+        damages.extend(losses.iter().map(free_lists));
         (records, damages)
     }
 
