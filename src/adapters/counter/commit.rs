@@ -13,16 +13,48 @@ use super::engine::Signals;
 use super::failure::CallError;
 use crate::error::Error;
 
-/// A failure to commit counts. They stay in memory and the next commit writes them, but after a database failure the
-/// counter must be reopened.
+/// A failure to commit counts, or the refusal of a count: see [`CommitError::is_counted`].
 #[derive(Debug, Error)]
-#[error("counted, not known to be durable: {0}")]
-pub struct CommitError<E: std::error::Error + 'static = Error>(pub(super) Arc<CallError<E>>);
+#[error("{}{reason}", if *is_counted { "counted, not known to be durable: " } else { "" })]
+pub struct CommitError<E: std::error::Error + 'static = Error> {
+    reason: Arc<CallError<E>>,
+    is_counted: bool,
+}
+
+impl<E: std::error::Error> CommitError<E> {
+    pub(super) fn failed(reason: CallError<E>) -> Self {
+        Self {
+            reason: Arc::new(reason),
+            is_counted: true,
+        }
+    }
+
+    pub(super) fn refused(reason: CallError<E>) -> Self {
+        Self {
+            reason: Arc::new(reason),
+            is_counted: false,
+        }
+    }
+
+    /// Returns `true` if a commit failed: its counts stay in memory, and the counter must be reopened. Returns `false`
+    /// if a count was refused, and nothing was changed.
+    pub fn is_counted(&self) -> bool {
+        self.is_counted
+    }
+
+    /// Returns the reason for the failure or the refusal.
+    pub fn reason(&self) -> &CallError<E> {
+        &self.reason
+    }
+}
 
 // Not derived, since that would require `E: Clone`.
 impl<E: std::error::Error> Clone for CommitError<E> {
     fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
+        Self {
+            reason: Arc::clone(&self.reason),
+            is_counted: self.is_counted,
+        }
     }
 }
 
@@ -58,32 +90,34 @@ impl<E: std::error::Error + 'static> Commit<E> {
     }
 }
 
-/// A thread that commits periodically until it is dropped.
+type FailureHandler<E> = Box<dyn Fn(&CallError<E>) + Send + Sync>;
+
+/// A thread that commits periodically, until a commit fails or the timer is dropped.
 pub(super) struct Timer<E: std::error::Error + 'static> {
     stop: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,
-    /// The error of the first failed commit.
-    pub(super) failure: Arc<OnceLock<CommitError<E>>>,
+    /// Called on the timer's thread if a commit fails. It must not own the counter, whose drop joins that thread.
+    pub(super) on_failure: Arc<OnceLock<FailureHandler<E>>>,
 }
 
 impl<E: std::error::Error + Send + Sync + 'static> Timer<E> {
     pub(super) fn start(commit: &Arc<Commit<E>>, period: Duration) -> Self {
         let (stop, stopped) = channel::<()>();
         let commit = Arc::clone(commit);
-        let failure = Arc::new(OnceLock::new());
-        let failed = Arc::clone(&failure);
+        let on_failure = Arc::new(OnceLock::<FailureHandler<E>>::new());
+        let handler = Arc::clone(&on_failure);
         let thread = thread::spawn(move || {
             while stopped.recv_timeout(period) == Err(RecvTimeoutError::Timeout) {
-                // Uncommitted counts stay in memory, and an explicit commit reports the error.
                 if let Err(error) = commit.wait() {
-                    failed.get_or_init(|| error);
+                    handler.get().inspect(|handler| handler(error.reason()));
+                    return;
                 }
             }
         });
         Self {
             stop: Some(stop),
             thread: Some(thread),
-            failure,
+            on_failure,
         }
     }
 }

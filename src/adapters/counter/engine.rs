@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, Condvar};
 
 use concord_systems::counter::shell::{Counted, Live};
@@ -20,9 +20,10 @@ use super::failure::{Applied, CallError, OpenError};
 use super::network::{Address, Ids, Network};
 use super::storage::Storage;
 use super::ticket;
+use crate::merkle::LARGE_TOTAL;
 use crate::merkle::codec::{encode_block, sha256};
 
-type Sum = (Direction, DataKey);
+pub(super) type Sum = (Direction, DataKey);
 
 /// The reply to a message, and the number of remote updates that it merged.
 type Received = (Reply, u64);
@@ -34,6 +35,39 @@ pub(super) struct Signals {
     pub(super) changed: Condvar,
     /// Whether [`Engine::stage`] was called since the last commit.
     pub(super) has_staged: AtomicBool,
+    /// The reasons to check a count before it is made, in one word so that counting costs one load. Bits are only set,
+    /// and only under the lock.
+    alerts: AtomicU8,
+}
+
+/// The alert that a failure may have left memory ahead of the disk.
+const STOPPED: u8 = 1;
+
+/// The alert that some sub-counter has reached [`LARGE_TOTAL`], so that a sum may be near its maximum.
+const LARGE: u8 = 2;
+
+impl Signals {
+    /// Returns whether a count might be refused.
+    #[inline]
+    pub(super) fn has_alert(&self) -> bool {
+        self.alerts.load(Ordering::Relaxed) != 0
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        self.alerts.load(Ordering::Relaxed) & STOPPED != 0
+    }
+
+    /// Stops the counter: it refuses all further counts and writes.
+    pub(super) fn stop(&self) {
+        self.alerts.fetch_or(STOPPED, Ordering::Relaxed);
+    }
+
+    /// Turns the overflow checks on if `total` is large.
+    pub(super) fn note_total(&self, total: u64) {
+        if total >= LARGE_TOTAL {
+            self.alerts.fetch_or(LARGE, Ordering::Relaxed);
+        }
+    }
 }
 
 pub(super) struct Engine<B: Backend<Disk<Ids>, Write<Ids>>, N> {
@@ -48,8 +82,6 @@ pub(super) struct Engine<B: Backend<Disk<Ids>, Write<Ids>>, N> {
     staged: BTreeMap<Sum, u64>,
     staged_writes: Vec<ExtraWrite>,
     pub(super) ticket: TicketState,
-    /// Whether a failure may have left memory ahead of the disk.
-    pub(super) is_stopped: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -76,12 +108,11 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
             staged: BTreeMap::new(),
             staged_writes: Vec::new(),
             ticket: TicketState::NotWanted,
-            is_stopped: false,
         }
     }
 
     pub(super) fn ensure_running(&self) -> Result<(), CallError<B::Error>> {
-        if self.is_stopped {
+        if self.signals.is_stopped() {
             Err(CallError::Stopped)
         } else {
             Ok(())
@@ -89,7 +120,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
     }
 
     fn stop(&mut self, applied: Applied, source: B::Error) -> CallError<B::Error> {
-        self.is_stopped = true;
+        self.signals.stop();
         CallError::Database { applied, source }
     }
 
@@ -102,14 +133,32 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
     pub(super) fn load(&mut self, key: &DataKey) -> Result<(), CallError<B::Error>> {
         let mut sums = [0; 2];
         for direction in [Direction::Incr, Direction::Decr] {
-            let stored = self.check(Replica::<Address>::sum(&self.storage, direction, key))?;
+            let stored = Replica::<Address>::exact_sum(&self.storage, direction, key);
+            let stored = self.check(stored)?;
             let sum = (direction, key.clone());
             let [committed, staged] =
                 [self.committed.get(&sum), self.staged.get(&sum)].map(|part| *part.unwrap_or(&0));
-            sums[direction as usize] = stored.wrapping_sub(committed).wrapping_add(staged);
+            sums[direction as usize] = stored.saturating_sub(committed.into()) + u128::from(staged);
         }
-        self.live.load(key, sums);
+        self.live.load_exact(key, sums);
         Ok(())
+    }
+
+    /// Checks that the counter is running, and that a sum has room for `amount` (CTR-30).
+    pub(super) fn admit(
+        &mut self,
+        (direction, key): &Sum,
+        amount: u64,
+    ) -> Result<(), CallError<B::Error>> {
+        self.ensure_running()?;
+        if !self.signals.has_alert() {
+            return Ok(());
+        }
+        if self.live.loaded(key.as_str()).is_none() {
+            self.load(key)?;
+        }
+        let sum = self.live.reader(key).sum(*direction);
+        sum.checked_add(amount).map(drop).ok_or(CallError::Overflow)
     }
 
     /// Returns all stored sub-counters, in key order.
@@ -125,11 +174,13 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
     /// Adds an amount to a counter, visible to readers at once, and queues it and `write` for the next commit.
     ///
     /// Per-thread counts only grow by ones, which makes their reads atomic. Larger amounts use this method instead.
+    /// Call [`Engine::admit`] first.
     pub(super) fn stage(&mut self, count: Option<(Sum, u64)>, write: Option<ExtraWrite>) {
         if let Some((sum, amount)) = count.filter(|(_, amount)| *amount > 0) {
             self.live.raise(&sum.1, sum.0, amount);
             let staged = self.staged.entry(sum).or_default();
-            *staged = staged.wrapping_add(amount);
+            *staged = staged.saturating_add(amount);
+            self.signals.note_total(*staged);
         }
         self.staged_writes.extend(write);
         self.signals.has_staged.store(true, Ordering::SeqCst);
@@ -141,14 +192,14 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         if let TicketState::Issued(issued) = self.ticket {
             self.ticket = TicketState::Wanted;
             if !ticket::revoke(issued) {
-                self.is_stopped = true;
+                self.signals.stop();
                 return Err(CallError::Outdated);
             }
         }
         let mut increases = Vec::from_iter(std::mem::take(&mut self.staged));
         increases.extend(totals.iter().map(|(sum, total)| {
             let before = self.committed.insert(sum.clone(), *total);
-            (sum.clone(), total.wrapping_sub(before.unwrap_or(0)))
+            (sum.clone(), total - before.unwrap_or(0))
         }));
         let update = self.replica.commit(increases, &self.storage, sha256);
         let update = self.check(update)?;
@@ -188,6 +239,9 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
     ) -> Result<Changes, CallError<B::Error>> {
         let written = self.storage.write(update.writes, extra);
         written.map_err(|(applied, source)| self.stop(applied, source))?;
+        for (_, version) in update.changes.entries.iter() {
+            self.signals.note_total(version.total);
+        }
         if let Some(head) = update.head {
             self.storage.release(&mut self.replica);
             // A failed announcement is repeated by the timer.
@@ -204,10 +258,15 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         let written = self.write(update, Vec::new());
         let changes = written.map_err(CallError::partly_applied)?;
         for ((direction, key), increase) in &changes.increases {
-            self.live.raise(key, *direction, *increase);
+            // An increase is modulo 2^64, so it is exact only if all totals are small and none fell.
+            if *increase < LARGE_TOTAL && !self.signals.has_alert() {
+                self.live.raise(key, *direction, *increase);
+            } else if self.live.loaded(key.as_str()).is_some() {
+                self.load(key).map_err(CallError::partly_applied)?;
+            }
         }
         if self.replica.is_forked(&changes.entries) {
-            self.is_stopped = true;
+            self.signals.stop();
             return Err(CallError::Outdated);
         }
         Ok(changes.entries)
@@ -340,9 +399,11 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
     /// Issues a ticket that lets the next process resume this generation, if resuming was requested. A later commit
     /// revokes the ticket.
     pub(super) fn issue_ticket(&mut self) {
-        if let (TicketState::Wanted, false, Some(archive)) =
-            (self.ticket, self.is_stopped, &self.storage.archive)
-        {
+        if let (TicketState::Wanted, false, Some(archive)) = (
+            self.ticket,
+            self.signals.is_stopped(),
+            &self.storage.archive,
+        ) {
             // After a failure, the next process starts a new generation, which loses nothing.
             if let Ok(Some(ticket)) =
                 (archive.issue_ticket)(&mut self.storage.disk, self.replica.config().generation)

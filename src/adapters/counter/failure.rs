@@ -3,6 +3,7 @@
 use concord_systems::counter::Failure;
 use thiserror::Error;
 
+use crate::cluster::ClusterError;
 use crate::error::Error;
 
 /// An error opening a counter. Nothing was changed.
@@ -18,6 +19,9 @@ pub enum OpenError<E: std::error::Error = Error> {
     /// The database could not be opened or read.
     #[error(transparent)]
     Database(E),
+    /// The store belongs to another cluster.
+    #[error(transparent)]
+    Cluster(ClusterError),
 }
 
 /// An error from a call on a counter. It says whether the call changed anything.
@@ -45,6 +49,11 @@ pub enum CallError<E: std::error::Error = Error> {
          generation; counts made since it was opened last may be lost"
     )]
     Outdated,
+    /// The count would take the sum of a counter's increments, or of its decrements, beyond `u64::MAX` (CTR-30).
+    #[error(
+        "the count would overflow: the increments of a key, and its decrements, may each sum to at most 2^64 - 1; nothing was changed"
+    )]
+    Overflow,
 }
 
 impl<E: std::error::Error> CallError<E> {

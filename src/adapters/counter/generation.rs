@@ -3,10 +3,13 @@
 use std::path::Path;
 
 use concord_systems::counter::Generation;
+use concord_systems::merkle::driver::Backend as _;
 
 use super::archive::Store;
 use super::failure::OpenError;
 use super::ticket;
+use crate::cluster::ClusterName;
+use crate::database::schema::{read_cluster, write_cluster};
 
 /// A counter's file, and the generation under which this process writes to it.
 pub(super) struct Opened {
@@ -16,26 +19,55 @@ pub(super) struct Opened {
     pub(super) is_resumed: bool,
     /// The generation that the store records, if resuming was requested.
     pub(super) recorded: Option<Generation>,
+    /// Whether a graceful close issues a ticket.
+    pub(super) wants_ticket: bool,
+    pub(super) cluster: Option<ClusterName>,
 }
 
 /// Opens or creates a counter's file. The generation is fresh (CTR-5), unless `resume` is set and this process can
 /// prove that it owns the stored generation (CTR-21).
-pub(super) fn open(path: &Path, node: &str, resume: bool) -> Result<Opened, OpenError> {
+pub(super) fn open(
+    path: &Path,
+    node: &str,
+    resume: bool,
+    cluster: Option<&ClusterName>,
+) -> Result<Opened, OpenError> {
     // These come first, so that their failure leaves no file behind (C-13).
     fit(node).map_err(OpenError::Node)?;
     let mut fresh = [0; 16];
     getrandom::fill(&mut fresh).map_err(OpenError::Random)?;
-    let store = Store::open_working(path).map_err(OpenError::Database)?;
-    let (recorded, is_resumed) = match resume {
+    let mut store = Store::open_working(path).map_err(OpenError::Database)?;
+    // This precedes the redemption, so that a refusal leaves the ticket valid.
+    let cluster = join_cluster(&mut store, cluster)?;
+    let wants_ticket = resume && ticket::is_trusted(path);
+    let (recorded, is_redeemed) = match resume {
         true => ticket::redeem(&store).map_err(OpenError::Database)?,
         false => (None, false),
     };
+    let is_resumed = is_redeemed && wants_ticket;
     Ok(Opened {
         store,
         generation: recorded.filter(|_| is_resumed).unwrap_or(Generation(fresh)),
         is_resumed,
         recorded,
+        wants_ticket,
+        cluster,
     })
+}
+
+/// Returns the name of the store's cluster, after storing `given` if it has none.
+fn join_cluster(
+    store: &mut Store,
+    given: Option<&ClusterName>,
+) -> Result<Option<ClusterName>, OpenError> {
+    let stored = store.read(read_cluster).map_err(OpenError::Database)?;
+    if let (None, Some(given)) = (&stored, given) {
+        let written = store.write_by(|to| write_cluster(to, given));
+        written
+            .and_then(|()| store.sync())
+            .map_err(OpenError::Database)?;
+    }
+    ClusterName::resolve(stored, given).map_err(OpenError::Cluster)
 }
 
 /// Checks that a node id is a valid key segment. The error is the id.

@@ -4,12 +4,13 @@
 //! sub-counter. [`Durability`] determines how much a crash can lose. See section 12 of `docs/spec/counter.md`.
 
 use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use concord_systems::counter::shell::{Handle, Live, LocalHandle, Reader};
-use concord_systems::counter::transfer::{Config, Retention};
+use concord_systems::counter::transfer::{Config, Retention, Version};
 use concord_systems::counter::{DataKey, Direction, Generation};
 use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{self, Disk, Exchanged, Write};
@@ -24,6 +25,7 @@ use super::network::{Address, Ids, Network};
 use super::node::Recorder;
 use super::storage::Storage;
 use super::writer::SharedWriter;
+use crate::cluster::ClusterName;
 use crate::database::Database;
 use crate::merkle::MerkleTables;
 use crate::threads::locked;
@@ -48,6 +50,8 @@ pub enum Durability {
 /// other nodes, or once one of `heads`, `announcements`, `receive` and `repair` was called. Otherwise its first commit
 /// removes the blocks that the file has.
 ///
+/// The first failed commit *stops* the counter, under every [`Durability`]: from then on, writers refuse to count.
+///
 /// If dropped without [`SharedCounter::close`], it commits once more and ignores any error.
 pub struct SharedCounter<B, N>
 where
@@ -60,7 +64,11 @@ where
     pub(super) exchange: Mutex<()>,
     commit: Arc<Commit<B::Error>>,
     pub(super) durability: Durability,
-    timer: Option<Timer<B::Error>>,
+    pub(super) timer: Option<Timer<B::Error>>,
+    /// The error of the first failed commit, which later commits repeat.
+    failure: Arc<OnceLock<CommitError<B::Error>>>,
+    /// The cluster name that the store records.
+    pub(super) cluster: Option<ClusterName>,
     /// The generation found in the store, if the counter was opened with `resume`.
     pub(super) recorded: Option<Generation>,
 }
@@ -76,7 +84,7 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
         network: N,
         durability: Durability,
     ) -> Result<Self, OpenError> {
-        Self::open_file(path.as_ref(), node, network, durability, false)
+        Self::open_file(path.as_ref(), node, network, durability, false, None)
     }
 
     /// Like [`SharedCounter::open`], but continues the store's generation if that is safe: see
@@ -90,23 +98,25 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
         network: N,
         durability: Durability,
     ) -> Result<Self, OpenError> {
-        Self::open_file(path.as_ref(), node, network, durability, true)
+        Self::open_file(path.as_ref(), node, network, durability, true, None)
     }
 
-    fn open_file(
+    pub(super) fn open_file(
         path: &Path,
         node: &str,
         network: N,
         durability: Durability,
         resume: bool,
+        cluster: Option<&ClusterName>,
     ) -> Result<Self, OpenError> {
-        let opened = generation::open(path, node, resume)?;
+        let opened = generation::open(path, node, resume, cluster)?;
         let mut config = Config::new(node, opened.generation);
         config.is_resumed = opened.is_resumed;
         let archive = Some(Archive::OF_STORE);
         let mut counter = Self::new(opened.store, archive, config, network, durability)?;
         counter.recorded = opened.recorded;
-        if resume {
+        counter.cluster = opened.cluster;
+        if opened.wants_ticket {
             counter.locked().ticket = TicketState::Wanted;
         }
         Ok(counter)
@@ -147,8 +157,13 @@ where
         durability: Durability,
     ) -> Result<Self, OpenError<B::Error>> {
         let image = disk.load().map_err(OpenError::Database)?;
+        let signals = Arc::new(Signals::default());
+        // A working image holds a large entry if the store has any.
+        for entry in image.entries.values() {
+            signals.note_total(Version::of(entry).total);
+        }
         let opened = Storage::open(disk, archive, image, config).map_err(OpenError::Database)?;
-        let (live, signals) = (Live::new(), Arc::new(Signals::default()));
+        let live = Live::new();
         let mut engine = Engine::new(opened, network, live.clone(), Arc::clone(&signals));
         if engine.network.needs_blocks()
             || engine
@@ -160,9 +175,23 @@ where
         }
         let engine = Arc::new(Mutex::new(engine));
         let writing = Arc::clone(&engine);
+        let failure = Arc::new(OnceLock::new());
+        let first_failure = Arc::clone(&failure);
+        let stopping = Arc::clone(&signals);
         let write = move |totals: &[_]| {
-            let committed = locked(&writing).commit(totals);
-            committed.map_err(|error| CommitError(Arc::new(error)))
+            let mut engine = locked(&writing);
+            // A commit that panics has lost the counts that it took.
+            let committed = catch_unwind(AssertUnwindSafe(|| engine.commit(totals)));
+            let committed = committed.unwrap_or_else(|panic| {
+                stopping.stop();
+                resume_unwind(panic)
+            });
+            // Set under the lock, so that a caller who is refused finds the cause.
+            committed.map_err(|error| {
+                first_failure
+                    .get_or_init(|| CommitError::failed(error))
+                    .clone()
+            })
         };
         let commit = Arc::new(Commit::new(
             live.clone(),
@@ -181,6 +210,8 @@ where
             commit,
             durability,
             timer,
+            failure,
+            cluster: None,
             recorded: None,
         })
     }
@@ -196,14 +227,14 @@ where
     }
 
     /// Returns whether a failure has stopped the counter. Reads still include every count, but nothing is persisted.
+    /// Costs one atomic load.
     pub fn is_stopped(&self) -> bool {
-        self.locked().is_stopped
+        self.signals.is_stopped()
     }
 
-    /// Returns the error of the first failed background commit under [`Durability::Every`].
+    /// Returns the error of the first failed commit, including a background commit under [`Durability::Every`].
     pub fn failure(&self) -> Option<&CallError<B::Error>> {
-        let CommitError(error) = self.timer.as_ref()?.failure.get()?;
-        Some(error)
+        self.failure.get().map(CommitError::reason)
     }
 
     /// Returns a writer with which one thread counts by key.
@@ -212,11 +243,18 @@ where
         SharedWriter {
             writer: self.live.writer(),
             commit: waits.then(|| Arc::clone(&self.commit)),
+            signals: Arc::clone(&self.signals),
+            live: self.live.clone(),
+            engine: Arc::<Mutex<Engine<B, N>>>::downgrade(&self.engine),
         }
     }
 
     /// Returns a handle with which one thread counts one direction of a counter, at the cost of one atomic addition. It
     /// never waits for a commit: with [`Durability::EachIncrement`], call [`SharedCounter::commit`].
+    ///
+    /// A handle cannot fail, so it acknowledges nothing. It counts in memory even after the counter has stopped, and a
+    /// sub-counter that it would overflow saturates. Before you acknowledge its counts, check the result of
+    /// [`SharedCounter::commit`], or at least [`SharedCounter::is_stopped`].
     ///
     /// # Panics
     /// As [`SharedCounter::read`].

@@ -23,9 +23,32 @@ const TICKET: &str = "ticket";
 /// The key of the record in the table `meta` where storage format 2 kept its generation, without a ticket.
 const UNPROVED: &str = "generation";
 
-/// The directory for ticket secrets: an in-memory file system on Linux. Without it, every start begins a new
-/// generation.
+/// The directory for ticket secrets: usually a memory file system on Linux. See [`is_trusted`].
 const SHARED_MEMORY: &str = "/dev/shm";
+
+/// Returns whether no backup of `store` can contain a secret. Otherwise tickets prove nothing, and every start begins
+/// a new generation.
+pub(super) fn is_trusted(store: &Path) -> bool {
+    is_separate_memory(Path::new(SHARED_MEMORY), store)
+}
+
+/// Returns whether `directory` is on a memory file system that does not also hold `store`.
+#[cfg(target_os = "linux")]
+fn is_separate_memory(directory: &Path, store: &Path) -> bool {
+    use std::os::unix::fs::MetadataExt as _;
+
+    /// `TMPFS_MAGIC` and `RAMFS_MAGIC` of statfs(2).
+    const MEMORY: [u32; 2] = [0x0102_1994, 0x8584_58f6];
+    let is_memory =
+        rustix::fs::statfs(directory).is_ok_and(|found| MEMORY.contains(&(found.f_type as u32)));
+    let devices = [directory, store].map(|path| fs::metadata(path).map(|file| file.dev()));
+    is_memory && matches!(devices, [Ok(one), Ok(other)] if one != other)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn is_separate_memory(_: &Path, _: &Path) -> bool {
+    false
+}
 
 /// Consumes a store's resume ticket. Returns the generation that the store records, and whether this process may resume
 /// it.
@@ -84,4 +107,19 @@ fn record<const N: usize>(store: &Store, name: &str) -> Result<Option<[[u8; 16];
         };
         parts.map(Some).ok_or_else(wrong_length)
     })
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_memory_file_system_without_the_store_is_trusted() {
+        let memory = Path::new(SHARED_MEMORY);
+        let disk = Path::new(env!("CARGO_MANIFEST_DIR"));
+        assert!(is_separate_memory(memory, disk));
+        assert!(!is_separate_memory(disk, memory));
+        assert!(!is_separate_memory(memory, memory));
+        assert!(!is_separate_memory(&memory.join("missing"), disk));
+    }
 }

@@ -1,20 +1,49 @@
 //! A per-thread writer that increments and decrements a shared counter by key.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, Weak};
 
-use concord_systems::counter::shell::Writer;
+use concord_systems::counter::shell::{Live, Writer};
+use concord_systems::counter::{DataKey, Direction};
 use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{Disk, Write};
 
 use super::commit::{Commit, CommitError};
-use super::network::Ids;
+use super::engine::{Engine, Signals, Sum};
+use super::failure::CallError;
+use super::network::{Ids, Network};
+use crate::threads::locked;
 
 /// A handle with which one thread increments and decrements counters by key.
 pub struct SharedWriter<B: Backend<Disk<Ids>, Write<Ids>>> {
     pub(super) writer: Writer,
     /// The commit to wait for; set only with [`Durability::EachIncrement`](super::Durability::EachIncrement).
     pub(super) commit: Option<Arc<Commit<B::Error>>>,
+    pub(super) signals: Arc<Signals>,
+    pub(super) live: Live,
+    /// Weak, so that only a writer that waits for commits keeps the file open.
+    pub(super) engine: Weak<dyn CheckedCount<B::Error>>,
+}
+
+/// An engine as a writer sees it, without the type of its network.
+pub(super) trait CheckedCount<E: std::error::Error>:
+    Send + Sync + std::panic::RefUnwindSafe
+{
+    /// Adds one to a sum under the lock, unless [`Engine::admit`] refuses it.
+    fn add_one(&self, sum: Sum) -> Result<(), CallError<E>>;
+}
+
+impl<B, N> CheckedCount<B::Error> for Mutex<Engine<B, N>>
+where
+    B: Backend<Disk<Ids>, Write<Ids>> + Send,
+    N: Network + Send,
+{
+    fn add_one(&self, sum: Sum) -> Result<(), CallError<B::Error>> {
+        let mut engine = locked(self);
+        engine.admit(&sum, 1)?;
+        engine.stage(Some((sum, 1)), None);
+        Ok(())
+    }
 }
 
 impl<B: Backend<Disk<Ids>, Write<Ids>>> fmt::Debug for SharedWriter<B> {
@@ -27,10 +56,12 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> SharedWriter<B> {
     /// Increments a counter by one (CTR-8).
     ///
     /// # Errors
-    /// If the commit fails, under [`Durability::EachIncrement`](super::Durability::EachIncrement). The increment is
-    /// still counted, and must not be repeated while the counter is open; see [`CommitError`].
+    /// If the counter has stopped or the count would overflow; nothing is counted then. Also if the commit fails, under
+    /// [`Durability::EachIncrement`](super::Durability::EachIncrement). That increment is still counted, and must not
+    /// be repeated while the counter is open. [`CommitError::is_counted`] distinguishes the two.
     pub fn increment(&mut self, key: &str) -> Result<(), CommitError<B::Error>> {
-        self.writer.increment(key);
+        self.count(Direction::Incr, key)
+            .map_err(CommitError::refused)?;
         self.wait()
     }
 
@@ -39,11 +70,44 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> SharedWriter<B> {
     /// # Errors
     /// As [`SharedWriter::increment`].
     pub fn decrement(&mut self, key: &str) -> Result<(), CommitError<B::Error>> {
-        self.writer.decrement(key);
+        self.count(Direction::Decr, key)
+            .map_err(CommitError::refused)?;
         self.wait()
     }
 
-    fn wait(&self) -> Result<(), CommitError<B::Error>> {
+    /// Counts one, without waiting for a commit.
+    #[inline(always)]
+    pub(super) fn count(
+        &mut self,
+        direction: Direction,
+        key: &str,
+    ) -> Result<(), CallError<B::Error>> {
+        if self.signals.has_alert() && !self.has_room(direction, key) {
+            return self.count_checked(direction, key);
+        }
+        match direction {
+            Direction::Incr => self.writer.increment(key),
+            Direction::Decr => self.writer.decrement(key),
+        }
+        Ok(())
+    }
+
+    /// Returns whether the counter is running and a sum is known to be far from its maximum. Unlike
+    /// [`Self::count_checked`], it never waits for a commit.
+    #[cold]
+    fn has_room(&self, direction: Direction, key: &str) -> bool {
+        let reader = self.live.loaded(key);
+        !self.signals.is_stopped()
+            && reader.is_some_and(|reader| reader.sum(direction) < u64::MAX / 2)
+    }
+
+    #[cold]
+    fn count_checked(&self, direction: Direction, key: &str) -> Result<(), CallError<B::Error>> {
+        let engine = self.engine.upgrade().ok_or(CallError::Stopped)?;
+        engine.add_one((direction, DataKey::new(key)))
+    }
+
+    pub(super) fn wait(&self) -> Result<(), CommitError<B::Error>> {
         self.commit.as_ref().map_or(Ok(()), |commit| commit.wait())
     }
 }

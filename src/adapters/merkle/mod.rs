@@ -75,7 +75,15 @@ impl<I: Codec> Schema for MerkleTables<I> {
             }
         })?;
         Self::check_heads(&disk)?;
-        Self::entries_from(from, b"", |_, _| Next::Go)?;
+        // The image keeps one large entry, so that a counter learns of it without a second scan.
+        Self::entries_from(from, b"", |key, entry| {
+            if value::decode(entry.value.to_bytes().as_ref()) >= LARGE_TOTAL
+                && disk.entries.is_empty()
+            {
+                disk.entries.insert(key, entry);
+            }
+            Next::Go
+        })?;
         disk.supply_working(|lookups| Self::records(from, lookups))?;
         Ok(disk)
     }
@@ -103,6 +111,9 @@ impl<I: Codec> Schema for MerkleTables<I> {
         PROCESSED.write(to, batch.processed)
     }
 }
+
+/// The total from which a counter checks for overflow. Below it, a sum would need 2^16 sub-counters to overflow.
+pub(crate) const LARGE_TOTAL: u64 = 1 << 48;
 
 /// The records that one write adds to the three large tables. Each table is written in one batch.
 #[derive(Default)]

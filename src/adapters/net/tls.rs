@@ -143,6 +143,9 @@ pub enum ConnectionError {
     /// The peer refused to store a bulk (a batch of `causal` messages), and replied with this status.
     #[error("the peer refused the bulk with status {0}, expected 0")]
     Refused(u32),
+    /// The peer belongs to another cluster.
+    #[error(transparent)]
+    Cluster(crate::cluster::ClusterError),
 }
 
 /// A node's TLS identity: its certificate and key, and the root that it trusts.

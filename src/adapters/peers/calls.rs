@@ -1,7 +1,7 @@
 //! Requests to and from peers, and the dispatch of incoming connections.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::sync::Mutex;
 
 use super::Shared;
@@ -77,8 +77,12 @@ impl Shared {
     }
 
     /// Serves an incoming connection until it ends.
-    pub(super) fn dispatch(&self, socket: TcpStream) -> Result<(), ConnectionError> {
-        let (link, hello) = self.welcome(socket)?;
+    pub(super) fn dispatch(
+        &self,
+        socket: TcpStream,
+        from: SocketAddr,
+    ) -> Result<(), ConnectionError> {
+        let (link, hello) = self.welcome(socket, from)?;
         match hello.split_once(' ') {
             Some(("listen", topic)) => self.speak(link, topic),
             None if hello == "ask" => self.answer(link),

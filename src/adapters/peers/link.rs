@@ -1,15 +1,17 @@
 //! A framed connection, with or without TLS.
 //!
 //! A frame is a four-byte big-endian length, followed by that many bytes. The dialing side first sends the purpose of
-//! the connection, and the other side sends its name.
+//! the connection, and the other side sends its name. A node with a cluster name adds it to either frame, in a form that
+//! releases without cluster names reject.
 
 use std::io::{self, Read, Write};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use rustls::{ClientConnection, ServerConnection, StreamOwned};
 
 use super::{Shared, admit};
+use crate::cluster::ClusterName;
 use crate::net::dialer::{connect_loopback, require_loopback};
 use crate::net::sockets::Permit;
 use crate::net::tls::{ConnectionError, failed};
@@ -30,13 +32,18 @@ pub(super) enum Hello<'a> {
 }
 
 impl Hello<'_> {
-    fn text(self) -> String {
+    fn text(self, cluster: Option<&ClusterName>) -> String {
+        let cluster =
+            cluster.map_or_else(String::new, |name| format!("cluster {} ", name.as_str()));
         match self {
-            Hello::Listen(topic) => format!("{PROTOCOL} listen {topic}"),
-            Hello::Ask => format!("{PROTOCOL} ask"),
+            Hello::Listen(topic) => format!("{PROTOCOL} {cluster}listen {topic}"),
+            Hello::Ask => format!("{PROTOCOL} {cluster}ask"),
         }
     }
 }
+
+/// Separates a node's name from its cluster name. A node name has no control character.
+const IN_CLUSTER: &str = "\ncluster ";
 
 pub(crate) enum Link {
     Plain(TcpStream),
@@ -122,7 +129,7 @@ impl Link {
 }
 
 impl Shared {
-    /// Connects to a peer, and checks that it reports its configured name.
+    /// Connects to a peer, and checks that it reports its configured name and this node's cluster.
     pub(super) fn dial(
         &self,
         name: &str,
@@ -149,8 +156,10 @@ impl Shared {
                 (Link::Plain(stream), permit)
             }
         };
-        link.write(hello.text().as_bytes())?;
+        link.write(hello.text(self.cluster.wait().as_ref()).as_bytes())?;
         let found = link.expect("the name of a node of this protocol")?;
+        let (found, cluster) = found.split_once(IN_CLUSTER).unwrap_or((&found, ""));
+        self.check_cluster(name, cluster)?;
         if found != name {
             return Err(ConnectionError::Malformed {
                 found: format!("the name {found:?}"),
@@ -160,8 +169,12 @@ impl Shared {
         Ok((link, permit))
     }
 
-    /// Accepts a connection, and returns it with the purpose that the peer sent.
-    pub(super) fn welcome(&self, socket: TcpStream) -> Result<(Link, String), ConnectionError> {
+    /// Accepts a connection from this node's cluster, and returns it with the purpose that the peer sent.
+    pub(super) fn welcome(
+        &self,
+        socket: TcpStream,
+        from: SocketAddr,
+    ) -> Result<(Link, String), ConnectionError> {
         let timeouts = self.limits.timeouts;
         let mut link = match &self.identity {
             Some(identity) => Link::Server(Box::new(identity.accept(socket, timeouts)?)),
@@ -171,8 +184,18 @@ impl Shared {
             }
         };
         let hello = link.expect("what the connection is for")?;
-        link.write(format!("{PROTOCOL} {}", self.name).as_bytes())?;
-        Ok((link, hello))
+        let mut reply = format!("{PROTOCOL} {}", self.name);
+        if let Some(cluster) = self.cluster.wait() {
+            reply.extend([IN_CLUSTER, cluster.as_str()]);
+        }
+        // A peer of another cluster gets the reply too, so that it can report the reason.
+        link.write(reply.as_bytes())?;
+        let named = hello
+            .strip_prefix("cluster ")
+            .and_then(|rest| rest.split_once(' '));
+        let (cluster, purpose) = named.unwrap_or(("", &hello));
+        self.check_cluster(&from.ip().to_string(), cluster)?;
+        Ok((link, purpose.to_owned()))
     }
 }
 

@@ -12,11 +12,11 @@ mod dialer;
 mod link;
 mod listeners;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io;
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -26,11 +26,12 @@ use thiserror::Error;
 
 pub use crate::net::tls::{ConnectionError, Identity, IdentityError, Peer, Timeouts};
 
+use crate::cluster::{ClusterError, ClusterName};
 use crate::net::dialer::exposed;
 use crate::net::listener::{Listener, Service};
 use crate::net::sockets::{Permit, Sockets, enable_keepalive};
 use crate::net::tls::failed;
-use crate::threads::{Stop, join_all};
+use crate::threads::{Stop, join_all, locked};
 use calls::Calls;
 pub(crate) use dialer::Attempt;
 pub(crate) use link::Link;
@@ -80,7 +81,7 @@ impl Default for Limits {
     }
 }
 
-/// A diagnostic event on a peer connection. None requires action.
+/// A diagnostic event on a peer connection. Only `Refused` requires action.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Event<'a> {
@@ -99,6 +100,12 @@ pub enum Event<'a> {
     },
     /// The subscription to a peer was established.
     Reached { peer: &'a str },
+    /// A peer of another cluster was refused. Not repeated when either side dials again.
+    Refused {
+        /// The peer's configured name, or its IP address if it dialed this node.
+        peer: &'a str,
+        error: &'a ClusterError,
+    },
 }
 
 /// An error setting up peer connections. Nothing was changed.
@@ -149,8 +156,15 @@ pub struct Peers {
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
+/// The maximum number of refusals that are remembered in order not to repeat them.
+const MAX_REFUSALS: usize = 256;
+
 struct Shared {
     name: String,
+    /// The name of the node's cluster, if it has one. Handshakes wait until [`Peers::open`] sets it.
+    cluster: OnceLock<Option<ClusterName>>,
+    /// The reported refusals, each as the peer and the reason.
+    refusals: Mutex<BTreeSet<(String, String)>>,
     peers: BTreeMap<String, Peer>,
     identity: Option<Identity>,
     limits: Limits,
@@ -174,7 +188,14 @@ impl Peers {
         served: impl Served,
         tell: impl Fn(Event<'_>) + Send + Sync + 'static,
     ) -> Result<Self, PeersError> {
-        Self::start_with(config, Box::new(served), None, Box::new(tell))
+        let peers = Self::start_with(config, Box::new(served), None, Box::new(tell))?;
+        peers.open(None);
+        Ok(peers)
+    }
+
+    /// Lets handshakes proceed under this cluster name, which a node knows only once its store is open.
+    pub(crate) fn open(&self, cluster: Option<ClusterName>) {
+        self.shared.cluster.get_or_init(|| cluster);
     }
 
     pub(crate) fn start_with(
@@ -199,6 +220,8 @@ impl Peers {
         }
         let shared = Arc::new(Shared {
             name: config.name,
+            cluster: OnceLock::new(),
+            refusals: Mutex::default(),
             peers: config.peers,
             identity: config.identity,
             served,
@@ -268,6 +291,8 @@ impl Peers {
         shared.listeners.close();
         self.listener.disconnect();
         shared.outgoing.close();
+        // Releases the handshakes that wait, after their sockets are closed.
+        self.open(None);
         self.listener.join();
         join_all(&self.threads);
     }
@@ -301,6 +326,26 @@ impl PubSub<Vec<u8>> for Peers {
     }
 }
 
+impl Shared {
+    /// Checks the cluster name that a peer sent, which is empty if it has none. Reports each distinct refusal once.
+    fn check_cluster(&self, peer: &str, theirs: &str) -> Result<(), ConnectionError> {
+        let Err(error) = ClusterName::admit(self.cluster.wait().as_ref(), theirs.as_bytes()) else {
+            return Ok(());
+        };
+        let mut refusals = locked(&self.refusals);
+        if refusals.len() == MAX_REFUSALS {
+            refusals.clear();
+        }
+        if refusals.insert((peer.to_owned(), error.to_string())) && !self.stop.is_set() {
+            (self.tell)(Event::Refused {
+                peer,
+                error: &error,
+            });
+        }
+        Err(ConnectionError::Cluster(error))
+    }
+}
+
 impl Service for Shared {
     fn stop(&self) -> &Stop {
         &self.stop
@@ -311,7 +356,9 @@ impl Service for Shared {
     }
 
     fn serve(&self, socket: TcpStream, from: SocketAddr) {
-        if let (Err(error), false) = (&self.dispatch(socket), self.stop.is_set()) {
+        if let (Err(error), false) = (&self.dispatch(socket, from), self.stop.is_set())
+            && !matches!(error, ConnectionError::Cluster(_))
+        {
             (self.tell)(Event::Incoming { from, error });
         }
     }

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use multiversion::multiversion;
 
+use super::saturate;
 use crate::simd::raise;
 
 /// A grow-only counter: the largest total seen for each sub-counter id. The caller maps each node and generation to an
@@ -63,9 +64,16 @@ impl Totals {
         self.ids.iter().copied().zip(self.totals.iter().copied())
     }
 
-    /// Returns the sum of all totals, modulo 2^64 (CTR-7). O(n).
+    /// Returns the sum of all totals, saturating (CTR-30). O(n).
     pub fn sum(&self) -> u64 {
-        sum(&self.totals)
+        saturate(self.exact_sum())
+    }
+
+    /// Like [`Self::sum`], without saturation.
+    #[doc(hidden)]
+    pub fn exact_sum(&self) -> u128 {
+        let exact = || self.totals.iter().copied().map(u128::from).sum();
+        small_sum(&self.totals).map_or_else(exact, u128::from)
     }
 
     /// Raises the total of `id` to at least `total`, and returns the increase. O(log n) for a known id, otherwise O(n).
@@ -126,18 +134,15 @@ impl Totals {
     }
 }
 
+/// Returns the sum of `totals`, or `None` if they are large enough that it might not fit.
 // Uses wider vectors if the processor has them, which halves the time for cached data.
 #[multiversion(targets("x86_64+avx2"))]
-fn sum(totals: &[u64]) -> u64 {
-    // Independent accumulators.
-    let (chunks, rest) = totals.as_chunks::<16>();
-    let mut sums = [0_u64; 16];
-    for chunk in chunks {
-        let pairs = sums.iter_mut().zip(chunk);
-        pairs.for_each(|(sum, total)| *sum = sum.wrapping_add(*total));
-    }
-    let sums = sums.iter().chain(rest);
-    sums.copied().fold(0, u64::wrapping_add)
+fn small_sum(totals: &[u64]) -> Option<u64> {
+    // The union of all bits is an upper bound of each total, and unlike a checked addition it vectorizes.
+    let (sum, bound) = totals.iter().fold((0_u64, 0), |(sum, bound), total| {
+        (sum.wrapping_add(*total), bound | total)
+    });
+    bound.checked_mul(totals.len() as u64).map(|_| sum)
 }
 
 /// Moves the elements in `high` directly after the first `low` elements, and drops the rest.
@@ -239,7 +244,7 @@ mod tests {
 
     type Entries = BTreeMap<u32, u64>;
 
-    /// Generates sub-counters with few ids, so that sets overlap, and with totals of any size, so that sums wrap.
+    /// Generates sub-counters with few ids, so that sets overlap, and with totals of any size, so that sums saturate.
     fn entries() -> impl Strategy<Value = Entries> {
         let total = prop_oneof![0..9_u64, any::<u64>()];
         prop::collection::btree_map(0..40_u32, total, 0..40)
@@ -262,7 +267,7 @@ mod tests {
         );
         let sum = entries
             .values()
-            .fold(0_u64, |sum, total| sum.wrapping_add(*total));
+            .fold(0_u64, |sum, total| sum.saturating_add(*total));
         prop_assert_eq!(totals.sum(), sum);
         prop_assert_eq!(totals.len(), entries.len());
         for id in 0..41 {
@@ -303,7 +308,7 @@ mod tests {
             let mut expected = start;
             let mut sum = dense.sum();
             for (id, total) in ops {
-                sum = sum.wrapping_add(dense.apply(id, total));
+                sum = sum.saturating_add(dense.apply(id, total));
                 raise(&mut expected, id, total);
                 agree(&dense, &expected)?;
                 prop_assert_eq!(dense.sum(), sum);

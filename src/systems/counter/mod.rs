@@ -25,4 +25,5 @@ pub use reference::strategy::{
 };
 pub use space::{
     DataKey, Direction, Generation, MAX_AMOUNT, Place, Small, SmallAddress, SmallKey, Space, Text,
+    saturate,
 };

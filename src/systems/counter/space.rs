@@ -17,9 +17,15 @@ use crate::merkle::key::norm;
 use crate::merkle::value::{Bytes, decode, encode};
 use crate::merkle::{Block, Ids};
 
-/// The maximum amount of one increment or decrement on a node. It keeps a few mistaken requests from wrapping a sum
-/// (CTR-7).
+/// The maximum amount of one increment or decrement on a node. It keeps a few mistaken requests from exhausting a sum
+/// (CTR-30).
 pub const MAX_AMOUNT: u64 = 1 << 40;
+
+/// Converts an exact sum or difference to 64 bits, saturating (CTR-30).
+#[doc(hidden)]
+pub fn saturate(exact: u128) -> u64 {
+    u64::try_from(exact).unwrap_or(u64::MAX)
+}
 
 /// The direction of a bump (an increment or a decrement), which selects one of a counter's two sums.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]

@@ -18,7 +18,7 @@ use super::exchange::blocks_below;
 use crate::counter::archive::Archive;
 use crate::counter::failure::{Applied, CallError, OpenError};
 use crate::counter::generation::{self, fit};
-use crate::counter::network::{Address, Ids, Network, Offline};
+use crate::counter::network::{Address, Ids, Network};
 use crate::counter::storage::load_with_blocks;
 use crate::counter::ticket;
 use crate::database::Database;
@@ -63,8 +63,8 @@ impl Counter {
     }
 
     fn open_file(path: &Path, node: &str, resume: bool) -> Result<Self, OpenError> {
-        let opened = generation::open(path, node, resume)?;
-        let strategies = if resume {
+        let opened = generation::open(path, node, resume, None)?;
+        let strategies = if opened.wants_ticket {
             Strategies::CORRECT.resuming()
         } else {
             Strategies::CORRECT
@@ -174,16 +174,17 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         self.bump(Direction::Decr, key, network)
     }
 
-    /// Returns the value of a counter (CTR-9).
+    /// Returns the value of a counter (CTR-9, CTR-30).
     ///
     /// # Errors
     /// If the counter was stopped.
     pub fn read(&mut self, key: &str) -> Result<u64, CallError<B::Error>> {
-        let call = self.begin()?;
+        self.begin()?;
         let key = DataKey::new(key);
         self.supply_counter(&key)?;
-        let sum = self.call(Input::Read { call, key }, &mut Offline)?;
-        Ok(sum.expect("a read that returns has a sum"))
+        let value = self.state.exact_value(&key);
+        self.release();
+        Ok(value)
     }
 
     /// Returns the heads of the block log, in ascending order.
@@ -263,10 +264,16 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         key: &str,
         network: &mut impl Network,
     ) -> Result<(), CallError<B::Error>> {
+        let call = self.begin()?;
+        let key = DataKey::new(key);
+        self.supply_counter(&key)?;
+        if self.state.exact_sum(direction, &key) >= u64::MAX.into() {
+            return Err(CallError::Overflow);
+        }
         let input = Input::Bump {
-            call: self.begin()?,
+            call,
             direction,
-            key: DataKey::new(key),
+            key,
             unreadable: false,
         };
         self.call(input, network).map(|_| ())

@@ -4,6 +4,7 @@
 //! node that lost its store gets its counts back from its peers. The store must belong to this node alone. This module
 //! decides only when timers fire and which peer is asked first; see section 12 of `docs/spec/counter.md`.
 
+mod namesakes;
 mod posts;
 mod recorder;
 mod requests;
@@ -33,11 +34,13 @@ use super::failure::{CallError, OpenError};
 use super::network::{Address, Ids, Network, Unreachable};
 use super::shared::{Durability, SharedCounter};
 use super::storage::random;
+use crate::cluster::ClusterName;
 use crate::database::Database;
 use crate::error::Error;
 use crate::merkle::MerkleTables;
 use crate::peers::{self, Identity, Link, Peer, Peers, PeersError, Served, Upgrade};
 use crate::threads::{Stop, locked, spawn};
+use namesakes::Namesakes;
 use requests::TracedCounter;
 use wire::Handshake;
 
@@ -77,6 +80,9 @@ pub struct Options {
     /// The file to write a trace to, if any. It records only requests made through [`Node::requests`] and
     /// [`Node::posts`].
     pub trace: Option<PathBuf>,
+    /// The name of the node's cluster. It is stored, and stays in effect if this is `None`. A node replicates only with
+    /// peers of the same name, or of none if it has none.
+    pub cluster: Option<ClusterName>,
 }
 
 /// The resource limits and timer periods of a [`Node`].
@@ -104,16 +110,18 @@ impl Default for Limits {
     }
 }
 
-/// A diagnostic event of a node. Only `Failed` requires action.
+/// A diagnostic event of a node. `Failed` and `DuplicateName` require action.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Event<'a> {
     /// An event on a peer connection.
     Peers(peers::Event<'a>),
-    /// The database failed: further counts are not persisted.
+    /// The database failed: the node refuses further counts.
     Failed(&'a CallError),
     /// The node started a new generation, because it was asked to resume but cannot prove that it owns the stored one.
     NewGeneration,
+    /// Two connected processes are alive at the same time under this node name. The node replicates with both.
+    DuplicateName(&'a str),
 }
 
 /// The state of a node's replication.
@@ -272,9 +280,11 @@ pub(super) struct Shared {
     pub(super) trace: Option<Arc<Recorder>>,
     pub(super) announcer: Announcer,
     incarnation: Incarnation,
-    /// The number of peer connections opened so far; `ended_sessions` counts those that have ended.
+    /// The number of peer connections opened so far.
     sessions: AtomicU64,
-    ended_sessions: AtomicU64,
+    /// Raised under the counter's lock to make every sender check at once whether its peer is alive.
+    probes: AtomicU64,
+    namesakes: Namesakes,
     pub(super) inbox: Inbox<Vec<u8>>,
     /// The earliest time at which the block log may be pruned.
     pub(super) prune_at: Mutex<Instant>,
@@ -284,7 +294,7 @@ pub(super) struct Shared {
     pub(super) limits: Limits,
     pub(super) stop: Stop,
     tell: Arc<EventHandler>,
-    has_reported_failure: AtomicBool,
+    has_reported_failure: Arc<AtomicBool>,
 }
 
 type EventHandler = dyn Fn(Event<'_>) + Send + Sync;
@@ -364,7 +374,8 @@ impl Node {
             announcer,
             incarnation: random(),
             sessions: AtomicU64::new(0),
-            ended_sessions: AtomicU64::new(0),
+            probes: AtomicU64::new(0),
+            namesakes: Namesakes::default(),
             inbox: Inbox::with_capacity(limits.announcements),
             // By then, every running peer has dialed again.
             prune_at: Mutex::new(Instant::now() + 2 * limits.connections.longest_pause),
@@ -373,11 +384,13 @@ impl Node {
             limits,
             stop: Stop::default(),
             tell,
-            has_reported_failure: AtomicBool::new(false),
+            has_reported_failure: Arc::default(),
         });
         *served = Arc::downgrade(&shared);
         drop(served);
+        shared.report_background_failure();
         let peers = &shared.announcer.peers;
+        peers.open(shared.counter.cluster.clone());
         for (peer, sends) in peers.names().flat_map(|peer| [(peer, false), (peer, true)]) {
             let (shared, name) = (Arc::clone(&shared), peer.to_owned());
             peers.keep_dialing(peer, !sends, move |attempt| {
@@ -422,6 +435,7 @@ impl Node {
             writer: self.shared.counter.writer(),
             recorded: self.recorded(),
             needs_commit: false,
+            has_staged: false,
         }
     }
 
@@ -497,12 +511,14 @@ fn open(
     tell: &EventHandler,
 ) -> Result<(NodeCounter, Option<Arc<Recorder>>), NodeError> {
     let had_store = store.exists();
-    let open = if options.resume {
-        NodeCounter::resume
-    } else {
-        NodeCounter::open
-    };
-    let counter = open(store, &announcer.name, announcer.clone(), durability)?;
+    let counter = NodeCounter::open_file(
+        store,
+        &announcer.name,
+        announcer.clone(),
+        durability,
+        options.resume,
+        options.cluster.as_ref(),
+    )?;
     let mut engine = counter.locked();
     if options.resume && had_store && !engine.replica.config().is_resumed {
         tell(Event::NewGeneration);
@@ -637,7 +653,7 @@ mod tests {
         let (sender, events) = std::sync::mpsc::channel();
         let tell = move |event: Event<'_>| drop(sender.send(format!("{event:?}")));
         let node = Node::start(config, tell).expect("the node starts");
-        node.counter().locked().is_stopped = true;
+        node.counter().signals.stop();
         let event = events.recv_timeout(Duration::from_secs(30));
         assert_eq!(event.as_deref(), Ok("Failed(Stopped)"));
         node.shutdown().expect("nothing is left to commit");

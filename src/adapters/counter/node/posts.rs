@@ -18,6 +18,7 @@ use thiserror::Error;
 
 use super::requests::{RequestError, TracedCounter};
 use crate::counter::archive::ExtraWrite;
+use crate::counter::engine::Sum;
 use crate::counter::network::Ids;
 use crate::error::Error;
 use crate::stats::{load_local, write_local};
@@ -58,7 +59,7 @@ impl Posts {
     /// Performs a user's action, and returns once it is durable.
     ///
     /// # Errors
-    /// If the action is invalid, or the store fails.
+    /// If the action is invalid, its count would overflow, or the store fails or has failed.
     pub fn act(&self, op: Op<Arc<str>>) -> Result<Returns<Arc<str>>, PostError> {
         let returned = self.stage(op)?;
         self.recorded.commit()?;
@@ -72,6 +73,10 @@ impl Posts {
             _ => None,
         };
         let mut local = locked(&self.local);
+        // A refusal must precede the step, which changes the local state.
+        if self.recorded.counter.signals.has_alert() {
+            self.admit(&local.preview(op.clone()))?;
+        }
         let call = Input::Call {
             call: 0,
             op,
@@ -129,29 +134,44 @@ impl Posts {
         })
     }
 
+    /// Checks that the counter is running, and that the count of a user's action would not overflow.
+    fn admit(&self, changes: &[Change<Arc<str>>]) -> Result<(), RequestError> {
+        match counted(changes) {
+            Some((direction, key)) => self.recorded.admit(direction, key.as_str(), 1),
+            None => Ok(self.recorded.counter.locked().ensure_running()?),
+        }
+    }
+
     /// Queues the records of a user's action, and the increment or decrement that it causes, for the next commit.
     fn stage_changes(&self, changes: Vec<Change<Arc<str>>>) -> Result<(), RequestError> {
-        let counted = changes.iter().find_map(|change| match change {
-            Change::Counter(stat, post, _) => Some(key(*stat, post)),
-            _ => None,
-        });
-        let takes_back = |change: &Change<_>| {
-            matches!(
-                change,
-                Change::Unlike(..) | Change::Unretweet(..) | Change::DeleteReply(..)
-            )
-        };
-        let direction = match changes.iter().any(takes_back) {
-            true => Direction::Decr,
-            false => Direction::Incr,
-        };
+        let counted = counted(&changes);
         let write: Option<ExtraWrite> = Some(Box::new(move |to| write_local::<Ids>(to, &changes)));
         match counted {
-            Some(key) => self.recorded.stage(direction, key.as_str(), 1, write)?,
+            Some(sum) => self.recorded.stage_admitted(sum, write)?,
             None => self.recorded.counter.locked().stage(None, write),
         }
         Ok(())
     }
+}
+
+/// Returns the sum to which a user's action adds one, if any.
+fn counted(changes: &[Change<Arc<str>>]) -> Option<Sum> {
+    let key = changes.iter().find_map(|change| match change {
+        Change::Counter(stat, post, _) => Some(key(*stat, post)),
+        _ => None,
+    })?;
+    let takes_back = |change: &Change<_>| {
+        matches!(
+            change,
+            Change::Unlike(..) | Change::Unretweet(..) | Change::DeleteReply(..)
+        )
+    };
+    let direction = if changes.iter().any(takes_back) {
+        Direction::Decr
+    } else {
+        Direction::Incr
+    };
+    Some((direction, key))
 }
 
 /// Returns the key of a post's counter. Ids are escaped, since a read also sums the keys below its own (C-6).

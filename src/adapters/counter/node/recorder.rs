@@ -111,16 +111,21 @@ impl Recorder {
     }
 
     /// Runs a request that has no return value. Records its arguments before it runs, and its success afterwards.
+    /// A request that `admit` refuses is neither run nor recorded.
     pub(super) fn request<E>(
         &self,
         op: &str,
         mut args: Value,
+        admit: impl FnOnce() -> Result<(), E>,
         run: impl FnOnce() -> Result<(), E>,
     ) -> Result<Result<(), E>, io::Error> {
         args["node"] = self.node.as_str().into();
         let begun = line(op, &args);
         let begun = begun.strip_suffix('}').expect("an object ends there");
         let mut writing = locked(&self.writing);
+        if let Err(refusal) = admit() {
+            return Ok(Err(refusal));
+        }
         writing.write(begun)?;
         // A failed request gets no result: the next incarnation finds out whether it was applied.
         let done = run();

@@ -13,6 +13,7 @@ use super::posts::{PostError, Posts};
 use super::recorder::Recorder;
 use crate::counter::archive::{ExtraWrite, Store};
 use crate::counter::commit::CommitError;
+use crate::counter::engine::Sum;
 use crate::counter::failure::CallError;
 use crate::counter::shared::Durability;
 use crate::counter::writer::SharedWriter;
@@ -43,19 +44,18 @@ pub struct Requests {
     pub(super) recorded: TracedCounter,
     /// Whether a staged request must be committed before it is acknowledged.
     pub(super) needs_commit: bool,
+    /// Whether a count was staged since the last successful flush.
+    pub(super) has_staged: bool,
 }
 
 impl Requests {
     /// Increments a counter by one (CTR-8).
     ///
     /// # Errors
-    /// If the increment is counted but not known to be durable, or the trace cannot be written.
+    /// [`RequestError::Call`] if the counter has stopped or the count would overflow; nothing is counted then. Also if
+    /// the increment is counted but not known to be durable, or the trace cannot be written.
     pub fn increment(&mut self, key: &str) -> Result<(), RequestError> {
-        self.recorded.request(
-            "increment",
-            || json!({ "key": key }),
-            || self.writer.increment(key),
-        )
+        self.count(Direction::Incr, key)
     }
 
     /// Decrements a counter by one (CTR-8).
@@ -63,10 +63,19 @@ impl Requests {
     /// # Errors
     /// As [`Requests::increment`].
     pub fn decrement(&mut self, key: &str) -> Result<(), RequestError> {
+        self.count(Direction::Decr, key)
+    }
+
+    fn count(&mut self, direction: Direction, key: &str) -> Result<(), RequestError> {
+        let admit = || self.recorded.admit(direction, key, 1);
         self.recorded.request(
-            "decrement",
+            op_name(direction),
             || json!({ "key": key }),
-            || self.writer.decrement(key),
+            admit,
+            || {
+                self.writer.count(direction, key)?;
+                Ok(self.writer.wait()?)
+            },
         )
     }
 
@@ -82,7 +91,8 @@ impl Requests {
     /// [`Requests::flush`] before acknowledging it.
     ///
     /// # Errors
-    /// If the amount is above [`MAX_AMOUNT`], or the trace cannot be written.
+    /// If the amount is above [`MAX_AMOUNT`] or would overflow, the counter has stopped, or the trace cannot be
+    /// written.
     pub fn stage(
         &mut self,
         direction: Direction,
@@ -92,14 +102,21 @@ impl Requests {
         if amount > MAX_AMOUNT {
             return Err(RequestError::Amount(amount));
         }
-        self.needs_commit |= self.recorded.counter.durability == Durability::EachIncrement;
-        if amount != 1 {
-            return self.recorded.stage(direction, key, amount, None);
-        }
-        self.recorded.count(direction, key, 1, || match direction {
-            Direction::Incr => self.writer.writer.increment(key),
-            Direction::Decr => self.writer.writer.decrement(key),
-        })
+        let counter = &self.recorded.counter;
+        let admit = || self.recorded.admit(direction, key, amount);
+        self.recorded.count(direction, key, amount, admit, || {
+            if amount == 1 {
+                return Ok(self.writer.count(direction, key)?);
+            }
+            let sum = (direction, DataKey::new(key));
+            let mut engine = counter.locked();
+            engine.admit(&sum, amount)?;
+            engine.stage(Some((sum, amount)), None);
+            Ok(())
+        })?;
+        self.needs_commit |= counter.durability == Durability::EachIncrement;
+        self.has_staged = true;
+        Ok(())
     }
 
     /// Like [`Posts::act`], without waiting for the commit. Call [`Requests::flush`] before acknowledging it.
@@ -118,12 +135,15 @@ impl Requests {
     /// Returns once all staged requests are as durable as the node's [`Durability`] promises.
     ///
     /// # Errors
-    /// As [`Requests::increment`].
+    /// If a commit fails, or the counter has stopped before the staged requests were durable. Also if the trace cannot
+    /// be written.
     pub fn flush(&mut self) -> Result<(), RequestError> {
-        if self.needs_commit {
+        // A stopped counter makes no later commit. This one succeeds only if nothing is left to write.
+        if self.needs_commit || (self.has_staged && self.recorded.counter.is_stopped()) {
             self.commit()?;
-            self.needs_commit = false;
         }
+        self.needs_commit = false;
+        self.has_staged = false;
         Ok(())
     }
 
@@ -144,20 +164,34 @@ pub(super) struct TracedCounter {
 }
 
 impl TracedCounter {
-    /// Runs a request that has no return value, and records it in the trace, if there is one.
-    fn request<E>(
+    /// Runs a request that has no return value, and records it in the trace, if there is one. A failure of `run` ends
+    /// the trace, so `admit` must anticipate its refusals.
+    fn request(
         &self,
         op: &str,
         args: impl FnOnce() -> Value,
-        run: impl FnOnce() -> Result<(), E>,
-    ) -> Result<(), RequestError>
-    where
-        RequestError: From<E>,
-    {
+        admit: impl FnOnce() -> Result<(), RequestError>,
+        run: impl FnOnce() -> Result<(), RequestError>,
+    ) -> Result<(), RequestError> {
         match &self.trace {
-            Some(trace) => Ok(trace.request(op, args(), run)??),
-            None => Ok(run()?),
+            Some(trace) => trace.request(op, args(), admit, run)?,
+            None => run(),
         }
+    }
+
+    /// Checks that the counter is running, and that the count would not overflow.
+    pub(super) fn admit(
+        &self,
+        direction: Direction,
+        key: &str,
+        amount: u64,
+    ) -> Result<(), RequestError> {
+        if self.counter.signals.has_alert() {
+            self.counter
+                .locked()
+                .admit(&(direction, DataKey::new(key)), amount)?;
+        }
+        Ok(())
     }
 
     /// Runs `count`, and traces it as an increment or decrement that becomes durable only at a later commit.
@@ -166,35 +200,40 @@ impl TracedCounter {
         direction: Direction,
         key: &str,
         amount: u64,
-        count: impl FnOnce(),
+        admit: impl FnOnce() -> Result<(), RequestError>,
+        count: impl FnOnce() -> Result<(), RequestError>,
     ) -> Result<(), RequestError> {
-        let op = match direction {
-            Direction::Incr => "increment",
-            Direction::Decr => "decrement",
-        };
         let args = || json!({"key": key, "by": amount, "deferred": true});
-        self.request(op, args, || {
-            count();
-            Ok::<_, RequestError>(())
-        })
+        self.request(op_name(direction), args, admit, count)
     }
 
-    /// Adds `amount` to a counter without committing, and queues `write` to become durable in the same commit.
-    pub(super) fn stage(
+    /// Stages a count of one that was [admitted](Self::admit), and `write` to become durable in the same commit.
+    pub(super) fn stage_admitted(
         &self,
-        direction: Direction,
-        key: &str,
-        amount: u64,
+        (direction, key): Sum,
         write: Option<ExtraWrite>,
     ) -> Result<(), RequestError> {
-        let count = ((direction, DataKey::new(key)), amount);
-        self.count(direction, key, amount, || {
-            self.counter.locked().stage(Some(count), write)
-        })
+        self.count(
+            direction,
+            key.as_str(),
+            1,
+            || Ok(()),
+            || {
+                self.counter
+                    .locked()
+                    .stage(Some(((direction, key.clone()), 1)), write);
+                Ok(())
+            },
+        )
     }
 
     pub(super) fn commit(&self) -> Result<(), RequestError> {
-        self.request("commit", || json!({}), || self.counter.commit())
+        self.request(
+            "commit",
+            || json!({}),
+            || Ok(()),
+            || Ok(self.counter.commit()?),
+        )
     }
 
     pub(super) fn read(&self, key: &str) -> Result<u64, RequestError> {
@@ -202,5 +241,12 @@ impl TracedCounter {
             Some(trace) => Ok(trace.read(key, || self.counter.try_read(key))??),
             None => Ok(self.counter.try_read(key)?),
         }
+    }
+}
+
+fn op_name(direction: Direction) -> &'static str {
+    match direction {
+        Direction::Incr => "increment",
+        Direction::Decr => "decrement",
     }
 }

@@ -5,12 +5,13 @@
 
 use std::convert::Infallible;
 use std::io;
-use std::sync::PoisonError;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
 use concord_systems::counter::transfer::{Incarnation, Message, Reply};
 
+use super::namesakes::Process;
 use super::wire::{self, Handshake};
 use super::{Event, Recorder, Shared};
 use crate::counter::failure::CallError;
@@ -54,7 +55,8 @@ impl Drop for Session<'_> {
     fn drop(&mut self) {
         let mut engine = self.node.counter.locked();
         engine.replica.stop_receiving(self.peer, self.number);
-        self.node.ended_sessions.fetch_add(1, Relaxed);
+        // The peer may have restarted.
+        self.node.probes.fetch_add(1, Relaxed);
         self.node.counter.signals.changed.notify_all();
     }
 }
@@ -103,8 +105,14 @@ impl Shared {
         if !sends {
             return self.receive(link, &session, incarnation);
         }
+        let process = self.namesakes.connect(peer, incarnation);
+        if process.has_namesake() {
+            let _engine = self.counter.locked();
+            self.probes.fetch_add(1, Relaxed);
+            self.counter.signals.changed.notify_all();
+        }
         let mut listener = None;
-        let ended = self.send(link, incarnation, || {
+        let ended = self.send(link, &process, || {
             listener = Some(self.announcer.peers.count_listener(TOPIC))
         });
         if listener.is_some() {
@@ -118,12 +126,14 @@ impl Shared {
     fn send(
         &self,
         link: &mut Link,
-        peer: Incarnation,
+        process: &Process<'_>,
         mut on_start: impl FnMut(),
     ) -> Result<Infallible, ConnectionError> {
         let (limits, changed) = (self.limits.connections, &self.counter.signals.changed);
         link.limit(limits.timeouts.progress)?;
-        let (mut is_active, mut ended_sessions) = (false, self.ended_sessions.load(Relaxed));
+        let peer = process.incarnation;
+        let mut is_active = false;
+        let mut probes = self.probes.load(Relaxed);
         loop {
             let heartbeat_at = Instant::now() + limits.heartbeat;
             let mut engine = self.counter.locked();
@@ -137,9 +147,8 @@ impl Shared {
                 } else {
                     Ok(None)
                 };
-                // When another connection ends, its peer may have restarted. A heartbeat finds out at once.
-                let ended = self.ended_sessions.load(Relaxed);
-                let is_suspect = std::mem::replace(&mut ended_sessions, ended) != ended;
+                let requested = self.probes.load(Relaxed);
+                let is_suspect = std::mem::replace(&mut probes, requested) != requested;
                 let timeout = heartbeat_at.saturating_duration_since(Instant::now());
                 if !matches!(message, Ok(None))
                     || is_suspect
@@ -154,8 +163,12 @@ impl Shared {
             };
             drop(engine);
             let message = message.map_err(|error| self.fail(&error))?;
+            let asked_at = Instant::now();
             link.write(&message.as_ref().map(wire::encode).unwrap_or_default())?;
             let reply = link.read()?.unwrap_or_default();
+            if process.confirm(asked_at) {
+                (self.tell)(Event::DuplicateName(process.name));
+            }
             if let Some(message) = message {
                 self.announcer
                     .traffic
@@ -225,7 +238,7 @@ impl Shared {
         let changed = &self.counter.signals.changed;
         drop(
             changed.wait_timeout_while(self.counter.locked(), DRAIN_TIMEOUT, |engine| {
-                !engine.is_stopped && !engine.replica.is_drained()
+                engine.ensure_running().is_ok() && !engine.replica.is_drained()
             }),
         );
     }
@@ -236,6 +249,22 @@ impl Shared {
             self.report(error);
         }
         failed("using the store")(io::Error::other(error.to_string()))
+    }
+
+    /// Makes the first failed background commit an event at once.
+    pub(super) fn report_background_failure(&self) {
+        let Some(timer) = &self.counter.timer else {
+            return;
+        };
+        let tell = Arc::clone(&self.tell);
+        let is_reported = Arc::clone(&self.has_reported_failure);
+        timer.on_failure.get_or_init(|| {
+            Box::new(move |error| {
+                if !is_reported.swap(true, Relaxed) {
+                    tell(Event::Failed(error));
+                }
+            })
+        });
     }
 
     pub(super) fn report(&self, error: &CallError) {

@@ -41,6 +41,7 @@ Standard input has one request per line: {\"op\":\"increment\",\"args\":{\"key\"
   reply, delete_reply   root, parent, id
   view, tweet_stats     tweet
   status
+Keys are paths: `a//b/` and `a/c/../b` both name the counter `/a/b`.
 Each request is answered by one line: {\"returns\":...} or {\"fails\":\"code\",\"message\":...}. The first
 line is {\"ready\":{\"name\":...,\"listen\":...}}. The node shuts down gracefully at the end of the input
 and when it is interrupted or terminated. It exits with code 70 if its disk is full.
@@ -148,6 +149,7 @@ impl NodeArguments {
         options.resume = self.resume;
         options.keep_blocks = self.keep_blocks;
         options.trace.clone_from(&self.trace);
+        options.cluster.clone_from(&self.store_options.cluster);
         let health = Arc::clone(health);
         let config = self.config(listener)?;
         let node = Node::start_with(config, options, move |event| tell(&event, &health))?;
@@ -182,7 +184,7 @@ impl NodeArguments {
 
 /// Logs an event to standard error. Exits the process if the node cannot use its store.
 fn tell(event: &Event<'_>, health: &Health) {
-    use peers::Event::{Accept, Incoming, Lost, Reached};
+    use peers::Event::{Accept, Incoming, Lost, Reached, Refused};
     match event {
         Event::Peers(Incoming { from, error }) => {
             eprintln!("note: connection from {from}: {error}");
@@ -190,9 +192,14 @@ fn tell(event: &Event<'_>, health: &Health) {
         Event::Peers(Accept(error)) => eprintln!("note: cannot accept connections: {error}"),
         Event::Peers(Lost { peer, error }) => eprintln!("note: peer {peer}: {error}"),
         Event::Peers(Reached { peer }) => eprintln!("note: peer {peer} is reached"),
+        Event::Peers(Refused { peer, error }) => eprintln!("warning: {peer}: {error}"),
+        Event::DuplicateName(name) => eprintln!(
+            "warning: two live processes are called {name:?}, and the counts of both are merged; give each node its own \
+             name, and keep deployments apart with --cluster"
+        ),
         Event::NewGeneration => eprintln!(
             "note: starting a new generation: the store is a copy, or was not closed gracefully with --resume since this \
-             machine started"
+             machine started, or /dev/shm is not a memory file system separate from the store"
         ),
         Event::Failed(error) => health.fail(error),
         other => eprintln!("note: {other:?}"),

@@ -1,15 +1,18 @@
 //! Parses and performs the client requests to a counter node.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
 use serde_json::{Map, Value, json};
 
 use super::metrics::RequestMetrics;
-use crate::adapters::counter::{Node, NodeCounter, PostError, Posts, RequestError, Requests};
+use crate::adapters::counter::{
+    CallError, Node, NodeCounter, PostError, Posts, RequestError, Requests,
+};
 use crate::adapters::peers::Peers;
 use crate::commands::nodes::serving::{Failure, Handler};
-use crate::systems::counter::{Direction, MAX_AMOUNT};
+use crate::systems::counter::{DataKey, Direction, MAX_AMOUNT};
 use crate::systems::replay::{Args, Flaw};
 use crate::systems::stats::{Op, Returns};
 
@@ -33,6 +36,9 @@ pub(super) const OPERATIONS: [(&str, &[&str]); 13] = [
 /// The maximum length of a key or an id, in bytes.
 const MAX_KEY: usize = 1 << 16;
 
+/// The maximum number of distinct keys whose normalization is reported.
+const MAX_KEY_WARNINGS: usize = 10;
+
 pub(super) struct CounterHandler {
     name: String,
     counter: Arc<NodeCounter>,
@@ -43,6 +49,8 @@ pub(super) struct CounterHandler {
     /// The successful requests since the last flush, each as the index of its operation and its start time.
     group: Vec<(usize, Instant)>,
     warnings: Vec<String>,
+    /// The warnings about normalized keys so far.
+    key_warnings: BTreeSet<String>,
 }
 
 impl Handler for CounterHandler {
@@ -55,11 +63,15 @@ impl Handler for CounterHandler {
         self.check_arguments(OPERATIONS[index], args);
         let returned = self.run(op, &Args::new("args", args));
         let returned = returned.map_err(|failure| {
-            if self.counter.is_stopped() {
-                failure.ending(true)
-            } else {
-                failure
+            if !self.counter.is_stopped() {
+                return failure;
             }
+            // A refusal does not name the failure that stopped the counter.
+            let cause = self
+                .counter
+                .failure()
+                .map(|cause| Failure::new("write_failed", format!("a commit failed: {cause}")));
+            cause.unwrap_or(failure).ending(true)
         })?;
         self.group.push((index, begun));
         Ok(Value::Object(Map::from_iter([(
@@ -90,6 +102,7 @@ impl CounterHandler {
             answered,
             group: Vec::new(),
             warnings: Vec::new(),
+            key_warnings: BTreeSet::new(),
         })
     }
 
@@ -107,12 +120,31 @@ impl CounterHandler {
         }
     }
 
+    /// Reads the key of a request. Warns if its normal form differs by more than a leading slash (CTR-2).
+    fn key<'a>(&mut self, args: &Args<'a>) -> Result<&'a str, Flaw> {
+        let key = bounded(args, "key")?;
+        if self.key_warnings.len() < MAX_KEY_WARNINGS && has_redundant_segment(key) {
+            let [given, normal] =
+                [key, DataKey::new(key).as_str()].map(|key| format!("{key:.100}"));
+            let warning = format!(
+                "the key {given:?} names the counter {normal:?}: keys are paths, so escape `/` and `.` in ids"
+            );
+            if self.key_warnings.insert(warning.clone()) {
+                self.warnings.push(warning);
+            }
+        }
+        Ok(key)
+    }
+
     fn run(&mut self, op: &str, args: &Args<'_>) -> Result<Value, Failure> {
         match op {
             "increment" => self.count(Direction::Incr, args)?,
             "decrement" => self.count(Direction::Decr, args)?,
             "commit" => self.requests.commit()?,
-            "read" => return Ok(self.requests.read(bounded(args, "key")?)?.into()),
+            "read" => {
+                let key = self.key(args)?;
+                return Ok(self.requests.read(key)?.into());
+            }
             "status" => return Ok(self.status()),
             "tweet_stats" => {
                 let stats = self.posts.stats(bounded(args, "tweet")?)?;
@@ -134,9 +166,8 @@ impl CounterHandler {
 
     fn count(&mut self, direction: Direction, args: &Args<'_>) -> Result<(), Failure> {
         let amount = args.optional_u64("by", 0..=MAX_AMOUNT)?.unwrap_or(1);
-        Ok(self
-            .requests
-            .stage(direction, bounded(args, "key")?, amount)?)
+        let key = self.key(args)?;
+        Ok(self.requests.stage(direction, key, amount)?)
     }
 
     fn status(&self) -> Value {
@@ -160,6 +191,13 @@ fn bounded<'a>(args: &Args<'a>, name: &str) -> Result<&'a str, Flaw> {
         0..=MAX_KEY => Ok(text),
         bytes => Err(args.flaw(name, format!("{bytes} bytes, expected at most {MAX_KEY}"))),
     }
+}
+
+/// Returns whether normalization removes a segment of `key`.
+fn has_redundant_segment(key: &str) -> bool {
+    let path = key.strip_prefix('/').unwrap_or(key).as_bytes();
+    let mut segments = path.split(|byte| *byte == b'/');
+    key != "/" && segments.any(|segment| matches!(segment, b"" | b"." | b".."))
 }
 
 /// Reads a user's action on a post.
@@ -208,6 +246,7 @@ impl From<RequestError> for Failure {
         match error {
             // Later requests would be missing from the trace.
             RequestError::Trace(_) => Self::new("trace_failed", error).ending(true),
+            RequestError::Call(CallError::Overflow) => Self::new("overflow", error),
             _ => Self::new("write_failed", error),
         }
     }

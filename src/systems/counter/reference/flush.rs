@@ -59,6 +59,23 @@ impl<S: Space> State<S> {
         self.difference(key, incr, decr)
     }
 
+    /// Returns the sum of one direction of a counter, including unflushed counts. Unlike [`State::sum`], it does not
+    /// wrap (CTR-30).
+    pub fn exact_sum(&self, direction: Direction, key: &S::DataKey) -> u128 {
+        let stored = self.exact_sum_of_first(direction, key, usize::MAX);
+        if self.strategies.commit == Commit::EachBump {
+            return stored;
+        }
+        let counted = u128::from(self.counted(direction, key));
+        (stored + counted).saturating_sub(self.written(direction, key).into())
+    }
+
+    /// Returns the difference of a counter's [exact sums](State::exact_sum), clamped to the range of `u64` (CTR-30).
+    pub fn exact_value(&self, key: &S::DataKey) -> u64 {
+        let incr = self.exact_sum(Direction::Incr, key);
+        crate::counter::saturate(incr.saturating_sub(self.exact_sum(Direction::Decr, key)))
+    }
+
     /// Returns the counted total minus this generation's stored entry, modulo 2^64.
     fn unwritten(&self, direction: Direction, key: &S::DataKey) -> u64 {
         if self.strategies.commit == Commit::EachBump {

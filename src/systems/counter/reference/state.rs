@@ -240,14 +240,24 @@ impl<S: Space> State<S> {
     }
 
     pub(super) fn sum_of_first(&self, direction: Direction, key: &S::DataKey, limit: usize) -> u64 {
+        // Upstream's sums are modulo 2^64 (CTR-7).
+        self.exact_sum_of_first(direction, key, limit) as u64
+    }
+
+    pub(super) fn exact_sum_of_first(
+        &self,
+        direction: Direction,
+        key: &S::DataKey,
+        limit: usize,
+    ) -> u128 {
         let view = S::view(direction, key);
-        let mut sum = 0_u64;
+        let mut sum = 0;
         let entries = self.store.disk().entries.iter_from(&S::floor(&view));
         for (full, entry) in entries.take(limit) {
             match S::place(&view, full) {
                 Place::Outside => break,
                 Place::Nested if self.strategies.isolation == Isolation::OwnSubCounters => {}
-                Place::Nested | Place::Own => sum = sum.wrapping_add(S::decode(&entry.value)),
+                Place::Nested | Place::Own => sum += u128::from(S::decode(&entry.value)),
             }
         }
         sum

@@ -2,7 +2,7 @@
 
 use crossbeam_utils::CachePadded;
 
-use crate::counter::{DataKey, Direction, Totals};
+use crate::counter::{DataKey, Direction, Totals, saturate};
 use crate::sync::{Arc, OnceLock, SeqCstU64, SmallMutex, fence, lock_small};
 
 use super::counts::{Counts, Owner};
@@ -79,11 +79,11 @@ impl Cell {
         }
     }
 
-    /// Returns increments minus decrements, clamped at 0 (CTR-9, CTR-10).
+    /// Returns increments minus decrements, clamped to the range of `u64` (CTR-9, CTR-10, CTR-30).
     ///
     /// It reads the decrements, the increments, and the decrements again. Sums only grow, so if both reads of the
     /// decrements agree, the difference was the value when the increments were read. It retries only after a concurrent
-    /// decrement or merge, so it is lock-free.
+    /// decrement or merge, so it is lock-free, unless the sum of the increments has saturated.
     #[inline]
     pub(super) fn value(&self) -> u64 {
         // Single-writer counts are not sequentially consistent. The fence orders this thread's own counts before its
@@ -94,11 +94,26 @@ impl Cell {
         let mut decr = self.decr.sum();
         loop {
             let incr = self.incr.sum();
+            if incr == u64::MAX {
+                return self.exact_value();
+            }
             let again = self.decr.sum();
             if again == decr {
                 return incr.saturating_sub(decr);
             }
             decr = again;
+        }
+    }
+
+    /// Like [`Self::value`], with exact sums: subtracting from a saturated sum would give too low a value.
+    #[cold]
+    fn exact_value(&self) -> u64 {
+        loop {
+            let decr = self.decr.exact_sum();
+            let incr = self.incr.exact_sum();
+            if self.decr.exact_sum() == decr {
+                return saturate(incr.saturating_sub(decr));
+            }
         }
     }
 }
@@ -107,7 +122,7 @@ impl Cell {
 /// sub-counters.
 #[derive(Debug)]
 pub(super) struct Side {
-    /// The sum of all sub-counters except this generation's.
+    /// The sum of all sub-counters except this generation's, saturating.
     pub(super) others: SeqCstU64,
     /// The number of slots that a read must sum, packed with the number of single-writer counts from bit [`SINGLES`]
     /// up. Each number is raised before a new slot or count is used.
@@ -126,8 +141,8 @@ const SINGLES: u32 = 8;
 struct SideState {
     /// The sub-counters of other generations that `Side::others` sums, if they were merged individually.
     totals: Option<Box<Totals>>,
-    /// The sum of the other generations' sub-counters: a copy of `Side::others`.
-    sum: u64,
+    /// The exact sum of the other generations' sub-counters, from which `Side::others` is derived.
+    sum: u128,
     /// The index of the slot that the next handle shares, once all slots are taken.
     next: u64,
     /// The number of allocated slots, as also packed into `Side::visited`.
@@ -179,16 +194,22 @@ impl Side {
     /// Returns the sum of all sub-counters in this direction at some instant during the call. Merges raise it by more
     /// than one, so it retries after a concurrent merge; see [`Self::own`].
     #[inline]
-    fn sum(&self) -> u64 {
+    pub(super) fn sum(&self) -> u64 {
         let mut others = self.others.load();
         loop {
             let own = self.own();
             let again = self.others.load();
             if again == others {
-                return others.wrapping_add(own);
+                return others.saturating_add(own);
             }
             others = again;
         }
+    }
+
+    /// Like [`Self::sum`], without saturation. Takes the lock.
+    fn exact_sum(&self) -> u128 {
+        let admin = lock_small(&self.admin);
+        admin.sum + u128::from(self.own())
     }
 
     /// Returns the atomic slot in which a new handle counts. It is unshared unless all slots are taken. Calls `tell` if
@@ -250,14 +271,14 @@ impl Side {
     }
 
     /// Sets the sum of the other generations' sub-counters.
-    pub(super) fn merged(&self, sum: u64) {
+    pub(super) fn merged(&self, sum: u128) {
         self.tell(&mut lock_small(&self.admin), sum);
     }
 
     /// Adds `amount` to the sum of the other generations' sub-counters.
     pub(super) fn raise(&self, amount: u64) {
         let mut admin = lock_small(&self.admin);
-        let sum = admin.sum.wrapping_add(amount);
+        let sum = admin.sum + u128::from(amount);
         self.tell(&mut admin, sum);
     }
 
@@ -266,7 +287,7 @@ impl Side {
         let mut admin = lock_small(&self.admin);
         let known = admin.totals.get_or_insert_default();
         known.merge(totals);
-        let sum = known.sum();
+        let sum = known.exact_sum();
         self.tell(&mut admin, sum);
     }
 
@@ -275,14 +296,14 @@ impl Side {
         let mut admin = lock_small(&self.admin);
         let known = admin.totals.get_or_insert_default();
         let raised = known.apply(id, total);
-        let sum = admin.sum.wrapping_add(raised);
+        let sum = admin.sum + u128::from(raised);
         self.tell(&mut admin, sum);
     }
 
-    fn tell(&self, admin: &mut SideState, sum: u64) {
+    fn tell(&self, admin: &mut SideState, sum: u128) {
         if admin.sum != sum {
             admin.sum = sum;
-            self.others.store(sum);
+            self.others.store(saturate(sum));
         }
     }
 }

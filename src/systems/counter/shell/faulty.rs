@@ -17,7 +17,7 @@ impl Reader {
 }
 
 fn collect_once(cell: &Cell) -> u64 {
-    let sum = |side: &Side| side.others.load().wrapping_add(side.own());
+    let sum = |side: &Side| side.others.load().saturating_add(side.own());
     let decr = sum(cell.side(Direction::Decr));
     sum(cell.side(Direction::Incr)).saturating_sub(decr)
 }

@@ -103,12 +103,17 @@ impl Live {
     /// Sets the sum of all other sub-counters of `key`, including this node's former generations. For callers that keep
     /// the entries themselves: call it under the lock that guards them, so that sums arrive in order.
     pub fn merged(&self, key: &DataKey, direction: Direction, sum_of_others: u64) {
-        self.cell(key).side(direction).merged(sum_of_others);
+        self.cell(key).side(direction).merged(sum_of_others.into());
     }
 
     /// Sets the other generations' increment and decrement sums of `key`, like [`Self::merged`], and marks the key as
     /// loaded. For callers that load keys on demand.
     pub fn load(&self, key: &DataKey, sums_of_others: [u64; 2]) {
+        self.load_exact(key, sums_of_others.map(u128::from));
+    }
+
+    /// Like [`Self::load`], for sums that may exceed 64 bits (CTR-30).
+    pub fn load_exact(&self, key: &DataKey, sums_of_others: [u128; 2]) {
         let cell = self.cell(key);
         for direction in [Direction::Incr, Direction::Decr] {
             let sum = sums_of_others[direction as usize];

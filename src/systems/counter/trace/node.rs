@@ -209,8 +209,7 @@ impl Interpreter for Replay {
                 false
             }
             Op::Read(key) => {
-                let value = life.core.live_value(&key);
-                return Ok(Answer::Returns(json!(value.unwrap_or(0))));
+                return Ok(Answer::Returns(json!(life.core.exact_value(&key))));
             }
             Op::Merge(written) => {
                 life.merge(written);
@@ -338,7 +337,7 @@ impl Incarnation {
     }
 
     fn count(&mut self, direction: Direction, key: DataKey, amount: u64) {
-        let total = self.core.counted(direction, &key).wrapping_add(amount);
+        let total = self.core.counted(direction, &key).saturating_add(amount);
         self.call(Input::Count {
             direction,
             key,

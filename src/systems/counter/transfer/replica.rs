@@ -11,7 +11,7 @@ use super::log::{BlockAddress, BlockHash, Log};
 use super::message::{Message, Reply};
 use super::sender::Sender;
 use super::table::{self, Table};
-use crate::counter::{DataKey, Direction, Generation, Place, Space, Text};
+use crate::counter::{DataKey, Direction, Generation, Place, Space, Text, saturate};
 use crate::map::SortedMap;
 use crate::merkle::{Disk, Write};
 
@@ -131,24 +131,38 @@ impl<A: BlockAddress> Replica<A> {
         !self.own.is_empty()
     }
 
-    /// Returns the sum of one direction of a counter (CTR-9). O(sub-counters).
+    /// Returns the sum of one direction of a counter, saturating (CTR-9, CTR-30). O(sub-counters).
     ///
     /// # Errors
     /// If the table cannot be read.
     pub fn sum<T: Table>(table: &T, direction: Direction, key: &DataKey) -> Result<u64, T::Error> {
-        let (prefix, mut sum) = (Text::<A>::view(direction, key), 0_u64);
+        Self::exact_sum(table, direction, key).map(saturate)
+    }
+
+    /// Like [`Replica::sum`], without saturation. A counter's value is the difference of its exact sums.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn exact_sum<T: Table>(
+        table: &T,
+        direction: Direction,
+        key: &DataKey,
+    ) -> Result<u128, T::Error> {
+        let prefix = Text::<A>::view(direction, key);
+        let mut sum = 0;
         table.scan(&prefix, &mut |full, version| {
             match crate::counter::space::place(&prefix, full) {
                 Place::Outside => return ControlFlow::Break(()),
                 Place::Nested => {}
-                Place::Own => sum = sum.wrapping_add(version.total),
+                Place::Own => sum += u128::from(version.total),
             }
             ControlFlow::Continue(())
         })?;
         Ok(sum)
     }
 
-    /// Adds these amounts to the replica's own sub-counters (CTR-22).
+    /// Adds these amounts to the replica's own sub-counters (CTR-22), saturating. The caller refuses amounts that do
+    /// not fit (CTR-30).
     ///
     /// # Errors
     /// If the table cannot be read.
@@ -174,7 +188,7 @@ impl<A: BlockAddress> Replica<A> {
         let written = keys.into_iter().zip(&increases).map(|(key, (_, amount))| {
             let version = self.own.or_default(Arc::clone(&key));
             version.priority = version.priority.max(height).saturating_add(1);
-            version.total = version.total.wrapping_add(*amount);
+            version.total = version.total.saturating_add(*amount);
             (key, *version)
         });
         let entries = written.collect();
