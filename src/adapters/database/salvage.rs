@@ -11,7 +11,8 @@ use std::sync::{Arc, Mutex};
 use data_encoding::HEXLOWER;
 use redb::{Key, StorageBackend, TableDefinition, TableHandle as _, Value, WriteTransaction};
 
-use super::pages::{HEADER_SIZE, Header, MAGIC, PAGE_SIZE, Page, PageRef, Tree};
+use super::pages::{HEADER_SIZE, Header, MAGIC, PAGE_SIZE, Page, PageRef, SLOTS, Tree};
+use super::runs::chunk_len;
 use super::schema::{FORMAT, META};
 use crate::error::Error;
 use crate::integrity::Damage;
@@ -99,6 +100,25 @@ impl Salvage {
         let root = salvage.header.newest().and_then(|commit| commit.tables);
         (salvage.tables, salvage.unlisted) = salvage.list_tables(root);
         Ok(salvage)
+    }
+
+    /// Returns the view that a file has after its newest commit is discarded. Later commits may have reused its pages.
+    pub(crate) fn previous(&self) -> Self {
+        let mut header = self.header.clone();
+        if let Some(newest) = header.newest() {
+            header
+                .0
+                .copy_within(SLOTS[1 - newest.slot].clone(), SLOTS[newest.slot].start);
+        }
+        let (tables, unlisted) = self.list_tables(header.newest().and_then(|commit| commit.tables));
+        Self {
+            name: self.name.clone(),
+            file: self.file.clone(),
+            len: self.len,
+            header,
+            tables,
+            unlisted,
+        }
     }
 
     /// Returns whether the file starts like a database, has an intact commit, or has a page with a format record.
@@ -197,12 +217,13 @@ impl Salvage {
         damages.extend(self.unlisted.iter().map(whole_tables));
         let mut records = 0;
         for (name, tree) in &self.tables {
-            let Ok(losses) = self.walk(*tree, &mut |_, _| {
-                records += 1;
+            let has_chunks = name.ends_with(".runs");
+            let Ok(losses) = self.walk(*tree, &mut |key, value| {
+                records += if has_chunks { chunk_len(key, value) } else { 1 };
                 Ok::<(), Infallible>(())
             });
             // The keys of a run's chunks start with the run's number.
-            let skipped = if name.ends_with(".runs") { 8 } else { 0 };
+            let skipped = if has_chunks { 8 } else { 0 };
             damages.extend(losses.iter().map(|loss| {
                 let bounds = loss.gap.bounds(skipped);
                 describe(loss, format!("the records of table {name:?}{bounds}"))

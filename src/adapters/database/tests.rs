@@ -287,7 +287,11 @@ fn discarded_commit_is_reported() {
         &later[SLOTS[0].start..HEADER_SIZE],
     );
     let verdict = verify(&fixture.path).expect("a verdict");
-    assert!(verdict.torn_tail.is_some() && verdict.damages.is_empty());
+    assert!(verdict.torn_tail.is_some(), "{verdict:?}");
+    assert_eq!(
+        (verdict.records, verdict.damages),
+        (2 * RECORDS + 1, vec![])
+    );
     let reopened = file::open(&fixture.path, &Sample).expect("the previous commit");
     assert!(reopened.data == fixture.content);
     assert!(reopened.monitor.torn_tail().is_some());

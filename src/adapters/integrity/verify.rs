@@ -51,7 +51,7 @@ pub fn verify(path: impl AsRef<Path>) -> Result<Verification, VerifyError> {
 fn verify_database(path: &Path) -> Result<Verification, Error> {
     let pages = Salvage::open_shared(path)?;
     let (records, damages) = pages.survey();
-    let format = pages.format();
+    let format = pages.format().or_else(|| pages.previous().format());
     let mut verification = Verification {
         kind: kind_name(format.as_deref()).to_owned(),
         records,
@@ -63,6 +63,9 @@ fn verify_database(path: &Path) -> Result<Verification, Error> {
         Ok(opened) => {
             verification.damages = opened.data;
             verification.torn_tail = opened.monitor.torn_tail();
+            if verification.torn_tail.is_some() {
+                (verification.records, _) = pages.previous().survey();
+            }
         }
         Err(Error::Damaged { found, .. }) if damages.is_empty() => {
             verification.damages.push(pages.unlocated(found));

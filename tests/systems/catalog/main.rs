@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
 mod codec;
+mod damage;
 mod disk;
 mod durability;
 mod durable;

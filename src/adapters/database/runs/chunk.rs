@@ -61,6 +61,13 @@ pub(super) fn of_record(key: &[u8], value: &[u8]) -> Vec<u8> {
     chunk
 }
 
+/// Returns the number of records in a row of a run table. The manifest's row has an empty key, and no records.
+pub(crate) fn chunk_len(key: &[u8], chunk: &[u8]) -> u64 {
+    let at = |start| RecordSpan::at(chunk, start).ok();
+    let first = at(0).filter(|_| !key.is_empty());
+    std::iter::successors(first, |record| at(record.value.end)).count() as u64
+}
+
 /// Returns the chunks of a run that hold keys at or after `first`.
 pub(super) fn of_run<'t, T: ReadableRuns>(
     table: &'t T,

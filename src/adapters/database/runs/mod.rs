@@ -19,6 +19,7 @@ use redb::{
 
 use super::schema::{Table, note_runs, renew};
 use chunk::Chunks;
+pub(super) use chunk::chunk_len;
 use manifest::{Manifest, Merge};
 pub(crate) use scan::Scan;
 
