@@ -1,12 +1,12 @@
 //! Runs nodes as processes of the real command, and talks to them line by line.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, Read, Write};
+use std::io::{self, BufRead as _, BufReader, PipeWriter, Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
-use std::thread::{self, JoinHandle, sleep};
+use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
@@ -24,7 +24,43 @@ pub struct Node {
     lines: Receiver<String>,
     complaints: PathBuf,
     /// Copies standard error to `complaints`, if the process does not write that file itself.
-    copier: Option<JoinHandle<io::Result<u64>>>,
+    copier: Option<Copier>,
+}
+
+/// A thread that copies a pipe to a file. A zero byte in the pipe asks it to confirm its progress.
+struct Copier {
+    pipe: PipeWriter,
+    confirmations: Receiver<()>,
+}
+
+impl Copier {
+    fn start(mut file: File) -> Self {
+        let (reader, pipe) = io::pipe().expect("a file descriptor is free");
+        let (confirm, confirmations) = channel();
+        thread::spawn(move || {
+            let mut reader = BufReader::new(reader);
+            while let Ok(bytes @ [_, ..]) = reader.fill_buf() {
+                let mark = bytes.iter().position(|byte| *byte == 0);
+                let length = mark.unwrap_or(bytes.len());
+                let copied = file.write_all(&bytes[..length]);
+                copied.expect("the file can be written");
+                reader.consume(length + usize::from(mark.is_some()));
+                if mark.is_some() {
+                    confirm.send(()).expect("the caller waits");
+                }
+            }
+        });
+        Self {
+            pipe,
+            confirmations,
+        }
+    }
+
+    /// Waits until all that was written to the pipe is in the file.
+    fn flush(&self) {
+        (&self.pipe).write_all(&[0]).expect("the thread reads");
+        self.confirmations.recv().expect("the thread confirms");
+    }
 }
 
 impl Node {
@@ -36,10 +72,10 @@ impl Node {
 
     /// Like [`Node::start`], but standard error passes through a pipe, which a file size limit does not affect.
     pub fn start_piped(name: &'static str, command: Command, complaints: PathBuf) -> Self {
-        let mut file = append_to(&complaints);
-        let mut node = Self::spawn(name, command, Stdio::piped(), complaints);
-        let mut stderr = node.child.stderr.take().expect("it is piped");
-        node.copier = Some(thread::spawn(move || io::copy(&mut stderr, &mut file)));
+        let copier = Copier::start(append_to(&complaints));
+        let stderr = copier.pipe.try_clone().expect("a file descriptor is free");
+        let mut node = Self::spawn(name, command, stderr.into(), complaints);
+        node.copier = Some(copier);
         node
     }
 
@@ -232,8 +268,7 @@ impl Node {
             ended.ok_or_else(|| format!("{} is still running", self.name))
         });
         if let Some(copier) = self.copier.take() {
-            let copied = copier.join().expect("copying does not panic");
-            copied.expect("the file can be written");
+            copier.flush();
         }
         status
     }
@@ -245,8 +280,11 @@ impl Node {
         complaints
     }
 
-    /// Returns the contents of the file for standard error.
+    /// Returns the contents of the file for standard error, with all that the process has written so far.
     pub fn complaints(&self) -> String {
+        if let Some(copier) = &self.copier {
+            copier.flush();
+        }
         fs::read_to_string(&self.complaints).unwrap_or_default()
     }
 }

@@ -8,31 +8,52 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
-use std::{env, fs};
+use std::{fs, mem};
 
+use common::damage::inflict;
 use common::proxy::Link;
-use common::served::{Node, PATIENCE};
+use common::served::Node;
 use concord::history::Outcome::{Info, Ok as Acknowledged};
 use tempfile::TempDir;
 
+use crate::launch::{Launch, count_reports, is_refusal};
 use crate::oracle::{Oracle, View, WriteId, check_error_exit};
 use crate::schedule::{CLONE, Fault, HOSTS, MEMBERS, Step};
-use crate::systems::{Launch, NAMES, System, binary};
+use crate::systems::{System, is_unavailable};
+use crate::{Outcome, timeout};
 
 /// The number of unanswered writes when a process is signaled or copied.
 const IN_FLIGHT: usize = 2;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// `Err` describes a violation.
-type Outcome<T = ()> = Result<T, String>;
-
 struct Process {
     node: Node,
     /// `None` while the process starts or is about to exit.
     address: Option<SocketAddr>,
     is_paused: bool,
-    view: View,
+    /// The number of lines in which the process has reported damage or a discarded write.
+    reports: usize,
+    /// The writes that the process has acknowledged or shown since its last report.
+    writes: BTreeSet<WriteId>,
+    is_repairing: bool,
+}
+
+#[derive(Clone, Default)]
+struct Store {
+    /// The writes that the store has acknowledged or shown since its node last reported damage.
+    writes: BTreeSet<WriteId>,
+    was_damaged: bool,
+}
+
+/// The worst response to some writes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Response {
+    Acknowledged,
+    /// A failure that damage permits.
+    Unavailable,
+    /// Any other failure, or no response.
+    Failed,
 }
 
 #[derive(Default)]
@@ -40,10 +61,11 @@ struct Host {
     member: usize,
     process: Option<Process>,
     resume: bool,
-    /// The writes that the store has acknowledged or shown.
-    writes: BTreeSet<WriteId>,
-    /// The value of `writes` when the backup was taken.
-    backup: BTreeSet<WriteId>,
+    small_cache: bool,
+    /// Whether the next start has `--accept-loss`.
+    accept_loss: bool,
+    store: Store,
+    backup: Store,
     /// The number of unprovoked exits since the last acknowledged write. Two count as a permanent refusal to run.
     exits: usize,
     starts: usize,
@@ -64,6 +86,8 @@ pub(crate) struct Cluster<S> {
     history: Vec<String>,
     pub(crate) injected: BTreeSet<Fault>,
     pub(crate) acknowledged: usize,
+    /// How often each reaction to damage occurred.
+    pub(crate) reactions: BTreeMap<&'static str, usize>,
 }
 
 impl<S: System> Cluster<S> {
@@ -77,7 +101,7 @@ impl<S: System> Cluster<S> {
                 ..Host::default()
             }),
             links: pairs.map(|pair| (pair, Link::default())).collect(),
-            system: S::new(folder.path()),
+            system: S::new(folder.path(), 0),
             folder,
             blocked: BTreeSet::new(),
             isolated: None,
@@ -86,6 +110,7 @@ impl<S: System> Cluster<S> {
             history: Vec::new(),
             injected: BTreeSet::new(),
             acknowledged: 0,
+            reactions: BTreeMap::new(),
         }
     }
 
@@ -98,7 +123,12 @@ impl<S: System> Cluster<S> {
         }
         // Converges first without new writes, which could unblock a stalled node.
         self.converge()?;
-        for host in 0..HOSTS {
+        for host in self.live_hosts() {
+            // A running node may not have read its damaged bytes yet.
+            if self.hosts[host].store.was_damaged {
+                self.stop(host, self.next_signal(host), 0)?;
+                self.start(host)?;
+            }
             self.write(host, 1)?;
         }
         self.converge()
@@ -124,8 +154,13 @@ impl<S: System> Cluster<S> {
     /// Applies a step. The parts that need a process are skipped if the node has refused to run.
     fn apply(&mut self, step: &Step) -> Outcome {
         match *step {
-            Step::Start { host, resume } => {
+            Step::Start {
+                host,
+                resume,
+                small_cache,
+            } => {
                 self.hosts[host].resume = resume;
+                self.hosts[host].small_cache = small_cache;
                 self.start(host)?;
             }
             Step::LateStart(host) => self.start(host)?,
@@ -150,7 +185,7 @@ impl<S: System> Cluster<S> {
             Step::Restore(host) => {
                 self.discard_store(host)?;
                 self.copy(&backup(host), &store(host));
-                self.hosts[host].writes = self.hosts[host].backup.clone();
+                self.hosts[host].store = self.hosts[host].backup.clone();
             }
             Step::LoseDisks(ref hosts) => {
                 for host in hosts {
@@ -168,7 +203,7 @@ impl<S: System> Cluster<S> {
             Step::Isolate(member) => self.isolated = Some(member),
             Step::Rejoin(_) => self.isolated = None,
             Step::Clone { of, dialed_by } => {
-                self.hosts[CLONE].writes = self.snapshot(of, &store(CLONE))?;
+                self.hosts[CLONE].store = self.snapshot(of, &store(CLONE))?;
                 self.hosts[CLONE].member = of;
                 self.hosts[CLONE].exits = 0;
                 self.clone_link = dialed_by.map(|from| (from, of));
@@ -177,9 +212,54 @@ impl<S: System> Cluster<S> {
                     self.links[&link].reset(None);
                 }
             }
+            Step::Damage { host, seed, .. } => self.damage(host, seed),
         }
         self.route();
         Ok(())
+    }
+
+    fn damage(&mut self, host: usize, seed: u64) {
+        let path = self.folder.path().join(self.launch(host).path::<S>());
+        let mut damage = None;
+        match self.running(host) {
+            Some(process) => process.node.freeze(|| damage = inflict(&path, seed)),
+            None => damage = inflict(&path, seed),
+        }
+        if let Some(damage) = damage {
+            self.hosts[host].store.was_damaged = true;
+            self.history.push(damage.to_string());
+            self.count("damages");
+        }
+    }
+
+    fn count(&mut self, reaction: &'static str) {
+        *self.reactions.entry(reaction).or_default() += 1;
+    }
+
+    fn is_intact(&self) -> bool {
+        !self.reactions.contains_key("damages")
+    }
+
+    /// Returns whether a process has reported damage since the last call. Only that permits its store to lose writes.
+    fn note_reports(&mut self, host: usize) -> Outcome<bool> {
+        let Host { process, store, .. } = &mut self.hosts[host];
+        let Some(process) = process else {
+            return Ok(false);
+        };
+        let stderr = process.node.complaints();
+        let reports = count_reports(&stderr);
+        if mem::replace(&mut process.reports, reports) == reports {
+            return Ok(false);
+        }
+        if store.was_damaged {
+            process.writes.clear();
+            store.writes.clear();
+        } else if stderr.contains(": damaged") {
+            return Err(format!("host {host} reported damage in an intact store"));
+        }
+        self.history.push(format!("host {host} reported damage"));
+        self.count("reports");
+        Ok(true)
     }
 
     fn stderr(&self, host: usize) -> PathBuf {
@@ -189,7 +269,15 @@ impl<S: System> Cluster<S> {
 
     /// Returns the name of a host's current process in the history.
     fn process_name(&self, host: usize) -> String {
-        format!("{host}.{}", self.hosts[host].starts)
+        let Host {
+            process,
+            store,
+            starts,
+            ..
+        } = &self.hosts[host];
+        let process = process.as_ref().filter(|_| store.was_damaged);
+        let reports = process.map_or(0, |process| process.reports);
+        format!("{host}.{starts}.{reports}")
     }
 
     /// Returns the process of a host if it can answer requests.
@@ -198,38 +286,46 @@ impl<S: System> Cluster<S> {
         process.filter(|process| !process.is_paused)
     }
 
-    fn start(&mut self, host: usize) -> Outcome {
-        let Host { member, resume, .. } = self.hosts[host];
+    fn launch(&self, host: usize) -> Launch {
+        let Host {
+            member,
+            resume,
+            small_cache,
+            accept_loss,
+            ..
+        } = self.hosts[host];
         let links = self.links.iter().filter(|((from, _), _)| *from == member);
-        let launch = Launch {
+        Launch {
             member,
             store: store(host),
             peers: links.map(|((_, to), link)| (*to, link.address())).collect(),
             resume,
-        };
-        fs::create_dir_all(self.folder.path().join(&launch.store)).expect("a new directory");
-        // With SIGXFSZ ignored, a write beyond the file size limit returns an error.
-        let mut command = Command::new("sh");
-        command.args(["-c", "trap '' XFSZ; exec \"$0\" \"$@\""]);
-        command.arg(binary()).current_dir(&self.folder);
-        command.args([S::NAME, "node", "--listen", "127.0.0.1:0"]);
-        S::configure(&launch, &mut command);
+            small_cache,
+            accept_loss,
+        }
+    }
+
+    fn start(&mut self, host: usize) -> Outcome {
         self.hosts[host].starts += 1;
-        let mut node = Node::start_piped(NAMES[member], command, self.stderr(host));
-        let address = node.try_hear().map(|line| {
-            let address = line["ready"]["listen"].as_str().map(str::parse);
-            address.and_then(Result::ok).expect("a listening address")
-        });
+        let launch = self.launch(host);
+        let (node, address) = launch.spawn::<S>(self.folder.path(), self.stderr(host));
         self.hosts[host].process = Some(Process {
             node,
             address,
             is_paused: false,
-            view: View::default(),
+            reports: 0,
+            writes: BTreeSet::new(),
+            is_repairing: false,
         });
         self.route();
-        match address {
-            Some(_) => Ok(()),
-            None => self.handle_exit(host),
+        if address.is_some() {
+            self.hosts[host].accept_loss = false;
+            self.note_reports(host).map(drop)
+        } else if self.hosts[host].store.was_damaged {
+            let stderr = self.reap(host)?;
+            self.handle_refusal(host, &stderr)
+        } else {
+            self.handle_exit(host)
         }
     }
 
@@ -254,21 +350,30 @@ impl<S: System> Cluster<S> {
         }
         let status = process.node.wait();
         if signal != "-KILL" && !status.success() {
-            check_error_exit(status, &process.node.complaints()).map_err(blame(host))?;
-            self.check_may_refuse(host)?;
+            let stderr = process.node.complaints();
+            check_error_exit(status, &stderr).map_err(blame(host))?;
+            // The last commit may read damaged bytes.
+            if !self.hosts[host].store.was_damaged || count_reports(&stderr) == 0 {
+                self.check_may_refuse(host)?;
+            }
         }
         self.collect(host, writes);
+        self.note_reports(host)?;
         self.hosts[host].process = None;
         Ok(())
     }
 
-    /// Stops a process, by SIGKILL and SIGTERM in turn, and deletes its store.
+    /// Returns SIGKILL and SIGTERM in turn.
+    fn next_signal(&self, host: usize) -> &'static str {
+        ["-KILL", "-TERM"][self.hosts[host].starts % 2]
+    }
+
+    /// Stops a process, and deletes its store.
     fn discard_store(&mut self, host: usize) -> Outcome {
-        let signal = ["-KILL", "-TERM"][self.hosts[host].starts % 2];
-        self.stop(host, signal, 0)?;
+        self.stop(host, self.next_signal(host), 0)?;
         fs::remove_dir_all(self.folder.path().join(store(host))).expect("the store exists");
         fs::create_dir(self.folder.path().join(store(host))).expect("a new directory");
-        self.hosts[host].writes.clear();
+        self.hosts[host].store = Store::default();
         self.hosts[host].exits = 0;
         Ok(())
     }
@@ -292,22 +397,28 @@ impl<S: System> Cluster<S> {
         prlimit.args(["--fsize=0", "--pid", &process.node.id().to_string()]);
         assert!(prlimit.status().expect("prlimit is installed").success());
         let writes = self.send(host, 1);
-        if self.collect(host, writes) {
-            return Err(format!("host {host} acknowledged a write on a full disk"));
+        match self.collect(host, writes) {
+            Response::Acknowledged => {
+                return Err(format!("host {host} acknowledged a write on a full disk"));
+            }
+            Response::Unavailable => self.stop(host, "-KILL", 0)?,
+            Response::Failed => drop(self.reap(host)?),
         }
-        self.reap(host)?;
         self.start(host)
     }
 
-    /// Waits for a process that has failed, and checks how it exits.
-    fn reap(&mut self, host: usize) -> Outcome {
+    /// Waits for a process that has failed, checks how it exits, and returns its standard error.
+    fn reap(&mut self, host: usize) -> Outcome<String> {
         self.unroute(host);
-        let mut node = self.hosts[host].process.take().expect("it has run").node;
+        let node = &mut self.hosts[host].process.as_mut().expect("it has run").node;
         let status = node.wait();
         let stderr = node.complaints();
+        self.note_reports(host)?;
+        self.hosts[host].process = None;
         let reason = stderr.lines().find(|line| line.starts_with("error: "));
         self.history.push(format!("host {host} exited: {reason:?}"));
-        check_error_exit(status, &stderr).map_err(blame(host))
+        check_error_exit(status, &stderr).map_err(blame(host))?;
+        Ok(stderr)
     }
 
     /// Checks that a node has a reason to refuse: some store was lost, restored or cloned.
@@ -315,14 +426,19 @@ impl<S: System> Cluster<S> {
         use Fault::{Clone, LostDisk, LostDisks, Restore};
         let reasons = BTreeSet::from([Clone, LostDisk, LostDisks, Restore]);
         match self.injected.is_disjoint(&reasons) {
-            true => Err(format!("host {host} failed although all stores are intact")),
+            true => Err(format!(
+                "host {host} failed although no store was lost or copied"
+            )),
             false => Ok(()),
         }
     }
 
     /// Restarts a process that failed without provocation, as a supervisor would, unless it failed at its last start too.
     fn handle_exit(&mut self, host: usize) -> Outcome {
-        self.reap(host)?;
+        let stderr = self.reap(host)?;
+        if self.hosts[host].store.was_damaged && is_refusal(&stderr) {
+            return self.handle_refusal(host, &stderr);
+        }
         self.check_may_refuse(host)?;
         self.hosts[host].exits += 1;
         match self.hosts[host].exits {
@@ -331,12 +447,53 @@ impl<S: System> Cluster<S> {
         }
     }
 
+    /// Acts as an operator whose node has refused its damaged store.
+    fn handle_refusal(&mut self, host: usize, stderr: &str) -> Outcome {
+        let launch = self.launch(host);
+        let checked = launch.check_refusal::<S>(self.folder.path(), stderr);
+        if checked.map_err(blame(host))? {
+            self.count("refusals ended by --accept-loss");
+            self.hosts[host].accept_loss = true;
+        } else {
+            self.count("refusals ended by a new store");
+            self.discard_store(host)?;
+        }
+        self.start(host)
+    }
+
+    /// Lets repairs finish: unblocks the links of repairing nodes, or accepts their loss if a peer is gone forever.
+    fn assist_repairs(&mut self) -> Outcome {
+        for host in self.live_hosts() {
+            if !self
+                .running(host)
+                .is_some_and(|process| process.is_repairing)
+            {
+                continue;
+            }
+            let member = self.hosts[host].member;
+            let is_gone = |peer: usize| peer != member && self.hosts[peer].process.is_none();
+            if (0..MEMBERS).any(is_gone) {
+                self.history.push(format!("host {host} accepts its loss"));
+                self.count("repairs ended by --accept-loss");
+                self.stop(host, self.next_signal(host), 0)?;
+                self.hosts[host].accept_loss = true;
+                self.start(host)?;
+            } else {
+                self.blocked
+                    .retain(|(from, to)| ![*from, *to].contains(&member));
+                self.route();
+            }
+        }
+        Ok(())
+    }
+
     fn supervise(&mut self) -> Outcome {
         for host in 0..HOSTS {
             let process = self.hosts[host].process.as_mut();
             if process.is_some_and(|process| process.node.has_exited()) {
                 self.handle_exit(host)?;
             }
+            self.note_reports(host)?;
         }
         Ok(())
     }
@@ -357,34 +514,47 @@ impl<S: System> Cluster<S> {
         first..self.oracle.sent()
     }
 
-    /// Reads the responses to writes, and returns whether all were acknowledged.
-    fn collect(&mut self, host: usize, writes: Range<WriteId>) -> bool {
-        let host = &mut self.hosts[host];
+    /// Reads the responses to writes, and returns the worst.
+    fn collect(&mut self, host: usize, writes: Range<WriteId>) -> Response {
+        let Host {
+            process,
+            store,
+            exits,
+            ..
+        } = &mut self.hosts[host];
+        let mut worst = Response::Acknowledged;
+        let Some(process) = process.as_mut().filter(|_| !writes.is_empty()) else {
+            return worst;
+        };
         let mut acknowledged = Vec::new();
         for id in writes.clone() {
-            let response = host.process.as_mut().and_then(|it| it.node.try_hear());
-            if response.is_some_and(|response| response.get("returns").is_some()) {
+            let response = process.node.try_hear().unwrap_or_default();
+            if response.get("returns").is_some() {
                 acknowledged.push(id);
-                host.exits = 0;
+                *exits = 0;
                 self.oracle.complete(id, Acknowledged);
+                continue;
+            }
+            self.oracle.complete(id, Info);
+            if store.was_damaged && is_unavailable(&response) {
+                worst = worst.max(Response::Unavailable);
             } else {
-                self.oracle.complete(id, Info);
+                worst = Response::Failed;
             }
         }
-        host.writes.extend(&acknowledged);
+        process.writes.extend(&acknowledged);
+        store.writes.extend(&acknowledged);
         self.acknowledged += acknowledged.len();
-        if !writes.is_empty() {
-            let entry = format!("sent {writes:?}, acknowledged {acknowledged:?}");
-            self.history.push(entry);
-        }
-        acknowledged.len() == writes.len()
+        let entry = format!("sent {writes:?}, acknowledged {acknowledged:?}");
+        self.history.push(entry);
+        worst
     }
 
-    /// Waits for writes. A node that does not acknowledge them must exit.
+    /// Waits for writes. A node that fails them must exit, unless its store was damaged.
     fn finish(&mut self, host: usize, writes: Range<WriteId>) -> Outcome {
         match self.collect(host, writes) {
-            true => Ok(()),
-            false => self.handle_exit(host),
+            Response::Acknowledged | Response::Unavailable => Ok(()),
+            Response::Failed => self.handle_exit(host),
         }
     }
 
@@ -393,15 +563,18 @@ impl<S: System> Cluster<S> {
         self.finish(host, writes)
     }
 
-    /// Copies a store at one instant, and returns the writes that the copy is known to hold.
-    fn snapshot(&mut self, host: usize, to: &str) -> Outcome<BTreeSet<WriteId>> {
-        let known = self.hosts[host].writes.clone();
+    /// Copies a store at one instant, and returns what is known about the copy.
+    fn snapshot(&mut self, host: usize, to: &str) -> Outcome<Store> {
+        let mut known = self.hosts[host].store.clone();
         let writes = self.send(host, IN_FLIGHT);
         match &self.hosts[host].process {
             Some(process) => process.node.freeze(|| self.copy(&store(host), to)),
             None => self.copy(&store(host), to),
         }
         self.finish(host, writes)?;
+        // The node may have rebuilt its store just before the copy.
+        self.note_reports(host)?;
+        known.writes = &known.writes & &self.hosts[host].store.writes;
         Ok(known)
     }
 
@@ -475,37 +648,57 @@ impl<S: System> Cluster<S> {
     fn observe(&mut self) -> Outcome<BTreeMap<usize, View>> {
         let mut views = BTreeMap::new();
         for host in 0..HOSTS {
-            while let Some(process) = &mut self.hosts[host].process
-                && !process.is_paused
-            {
-                let read = self
-                    .system
-                    .read(&mut process.node, self.oracle.sent(), &process.view);
-                let Some(view) = read else {
-                    self.handle_exit(host)?;
-                    continue;
-                };
-                process.view = view.clone();
-                self.oracle.read(&self.process_name(host), &view);
-                self.hosts[host].writes.extend(view.counts.keys());
-                views.insert(host, view);
-                break;
-            }
+            views.extend(self.read(host)?.map(|view| (host, view)));
         }
         self.oracle.check_safety()?;
         Ok(views)
     }
 
+    /// Reads a node, and records the result. Returns `None` if the node does not run.
+    fn read(&mut self, host: usize) -> Outcome<Option<View>> {
+        let sent = self.oracle.sent();
+        let is_intact = self.is_intact();
+        while let Some(process) = &mut self.hosts[host].process
+            && !process.is_paused
+        {
+            let Ok(mut view) = self.system.read(&mut process.node, sent, is_intact) else {
+                self.handle_exit(host)?;
+                continue;
+            };
+            if self.note_reports(host)? {
+                // The node has rebuilt its store, maybe between two requests of this read.
+                view.check_values(sent).map_err(blame(host))?;
+                continue;
+            }
+            let name = self.process_name(host);
+            let Host { process, store, .. } = &mut self.hosts[host];
+            if view.is_repairing && !store.was_damaged {
+                return Err(format!("host {host} is repairing an intact store"));
+            }
+            let process = process.as_mut().expect("it has answered");
+            process.is_repairing = view.is_repairing;
+            process.writes.extend(view.counts.keys());
+            store.writes.extend(view.counts.keys());
+            // A node that does not answer has not forgotten.
+            let withheld = &view.unknown & &process.writes;
+            view.counts.extend(withheld.into_iter().map(|id| (id, 1)));
+            self.oracle.read(&name, &view);
+            return Ok(Some(view));
+        }
+        Ok(None)
+    }
+
     /// Waits until all live nodes agree, and have every write that the store of a live node is known to hold.
     fn converge(&mut self) -> Outcome {
-        let timeout = env::var("CONCORD_TIMEOUT").map_or(PATIENCE, |seconds| {
-            Duration::from_secs(seconds.parse().expect("CONCORD_TIMEOUT is a number"))
-        });
+        let timeout = timeout();
         let start = Instant::now();
         loop {
             self.connect()?;
+            self.assist_repairs()?;
             let views = self.observe()?;
-            let required = views.keys().flat_map(|host| &self.hosts[*host].writes);
+            let required = views
+                .keys()
+                .flat_map(|host| &self.hosts[*host].store.writes);
             match self
                 .oracle
                 .check_convergence(&views, &required.copied().collect())

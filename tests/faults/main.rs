@@ -1,28 +1,34 @@
 //! Seeded fault injection for counter, causal and pullsync nodes that run as processes.
 //!
 //! A seed determines a [`schedule`] of writes and faults, but not the timing of the processes. The [`cluster`] runs
-//! the schedule on one of the [`systems`], and the [`oracle`] checks the outcome.
+//! the schedule on one of the [`systems`], and the [`oracle`] checks the outcome. The [`campaign`] follows single
+//! damages from their injection to the end of the repair.
 //!
 //! | variable | effect |
 //! |---|---|
 //! | `CONCORD_SEED` | the first seed |
-//! | `CONCORD_SOAK=1` | 200 seeds for each system |
+//! | `CONCORD_SOAK=1` | 200 schedules and 1,000 damages for each system |
+//! | `CONCORD_SEEDS` | another number of schedules or damages |
 //! | `CONCORD_BINARY` | the binary to test, instead of this build |
 //! | `CONCORD_TIMEOUT` | the seconds that nodes get to converge |
 
 // Full disks are injected with `prlimit`.
 #![cfg(target_os = "linux")]
 
+mod campaign;
 mod cluster;
+mod launch;
 mod oracle;
 mod schedule;
 mod systems;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
-use std::thread;
+use std::time::Duration;
+use std::{env, thread};
 
+use common::served::PATIENCE;
 use common::{seed, soak};
 
 use cluster::Cluster;
@@ -32,6 +38,44 @@ use systems::{Causal, Counter, Pullsync, System};
 /// The maximum number of clusters that run at once. They mostly wait for timers.
 const MAX_CLUSTERS: usize = 10;
 
+/// `Err` describes a violation.
+type Outcome<T = ()> = Result<T, String>;
+
+fn variable(name: &str) -> Option<u64> {
+    let number = env::var(name).ok()?.parse();
+    Some(number.unwrap_or_else(|_| panic!("{name} is not a number")))
+}
+
+/// Returns the time that nodes get to converge.
+fn timeout() -> Duration {
+    variable("CONCORD_TIMEOUT").map_or(PATIENCE, Duration::from_secs)
+}
+
+fn seed_count(short: u64, long: u64) -> u64 {
+    variable("CONCORD_SEEDS").unwrap_or(soak(short, long))
+}
+
+/// Calls `run` on each item, with up to [`MAX_CLUSTERS`] threads.
+fn run_concurrently<T>(items: impl Iterator<Item = T> + Send, run: impl Fn(T) + Sync) {
+    let queue = Mutex::new(items);
+    let next = || queue.lock().expect("not poisoned").next();
+    thread::scope(|scope| {
+        for _ in 0..MAX_CLUSTERS {
+            scope.spawn(|| {
+                while let Some(item) = next() {
+                    run(item);
+                }
+            });
+        }
+    });
+}
+
+/// Turns a panic, such as that for a node that hangs, into a violation.
+fn catch<T>(run: impl FnOnce() -> Outcome<T>) -> Outcome<T> {
+    let outcome = catch_unwind(AssertUnwindSafe(run));
+    outcome.unwrap_or_else(|_| Err("the driver panicked".to_owned()))
+}
+
 /// Returns the schedules of consecutive seeds, enough of them to contain every fault.
 fn schedules() -> Vec<(u64, Vec<Step>)> {
     let (mut schedules, mut faults) = (Vec::new(), BTreeSet::new());
@@ -39,7 +83,8 @@ fn schedules() -> Vec<(u64, Vec<Step>)> {
         let steps = schedule::generate(seed);
         faults.extend(steps.iter().filter_map(Step::fault));
         schedules.push((seed, steps));
-        if faults.len() == Fault::ALL.len() && schedules.len() as u64 >= soak(3, 200) {
+        let has_all_faults = faults.len() == Fault::ALL.len();
+        if has_all_faults && schedules.len() as u64 >= seed_count(3, 200) {
             break;
         }
     }
@@ -50,17 +95,20 @@ fn schedules() -> Vec<(u64, Vec<Step>)> {
 struct Summary {
     injected: BTreeSet<Fault>,
     acknowledged: usize,
+    reactions: BTreeMap<&'static str, usize>,
     refused_seeds: BTreeSet<u64>,
     failed_seeds: BTreeSet<u64>,
 }
 
 fn run_seed<S: System>(seed: u64, steps: &[Step], summary: &Mutex<Summary>) {
     let mut cluster = Cluster::<S>::new();
-    let outcome = catch_unwind(AssertUnwindSafe(|| cluster.run(steps)));
-    let outcome = outcome.unwrap_or_else(|_| Err("the driver panicked".to_owned()));
+    let outcome = catch(|| cluster.run(steps));
     let mut summary = summary.lock().expect("not poisoned");
     summary.injected.extend(&cluster.injected);
     summary.acknowledged += cluster.acknowledged;
+    for (reaction, count) in &cluster.reactions {
+        *summary.reactions.entry(reaction).or_default() += count;
+    }
     if cluster.has_refusal() {
         summary.refused_seeds.insert(seed);
     }
@@ -73,27 +121,20 @@ fn run_seed<S: System>(seed: u64, steps: &[Step], summary: &Mutex<Summary>) {
 
 fn run_seeds<S: System>() {
     let schedules = schedules();
-    let queue = Mutex::new(schedules.iter());
-    let next = || queue.lock().expect("not poisoned").next();
     let summary = Mutex::default();
-    thread::scope(|scope| {
-        for _ in 0..MAX_CLUSTERS {
-            scope.spawn(|| {
-                while let Some((seed, steps)) = next() {
-                    run_seed::<S>(*seed, steps, &summary);
-                }
-            });
-        }
+    run_concurrently(schedules.iter(), |(seed, steps)| {
+        run_seed::<S>(*seed, steps, &summary);
     });
     let summary = summary.into_inner().expect("not poisoned");
     let failed = &summary.failed_seeds;
     println!(
-        "{}: {} of {} seeds passed, {} writes acknowledged, seeds with a refusal: {:?}",
+        "{}: {} of {} seeds passed, {} writes acknowledged, seeds with a refusal: {:?}, {:?}",
         S::NAME,
         schedules.len() - failed.len(),
         schedules.len(),
         summary.acknowledged,
         summary.refused_seeds,
+        summary.reactions,
     );
     assert!(failed.is_empty(), "failed seeds: {failed:?}");
     assert_eq!(summary.injected, BTreeSet::from(Fault::ALL));

@@ -19,11 +19,31 @@ pub(crate) struct View {
     pub(crate) counts: BTreeMap<WriteId, u64>,
     /// The number of items that the node reports beyond those in `counts`.
     pub(crate) surplus: u64,
+    /// The writes about which the node would not answer, because of damage.
+    pub(crate) unknown: BTreeSet<WriteId>,
+    /// Whether the node reports a pending repair, or did not answer a request because of damage.
+    pub(crate) is_repairing: bool,
     /// Further state on which converged nodes agree.
     pub(crate) clock: Value,
 }
 
 impl View {
+    /// Checks that the node shows only writes among the first `sent`, each once.
+    pub(crate) fn check_values(&self, sent: usize) -> Result<(), String> {
+        let mut counts = self.counts.iter();
+        match counts.find(|(id, count)| **id >= sent || **count != 1) {
+            Some((id, count)) => Err(format!("shows a wrong value: write {id}, {count} times")),
+            None if self.surplus > 0 => Err("shows a value that nobody wrote".to_owned()),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns those of `writes` that the node claims not to have.
+    pub(crate) fn denied(&self, writes: &BTreeSet<WriteId>) -> BTreeSet<WriteId> {
+        let is_denied = |id: &WriteId| !self.counts.contains_key(id) && !self.unknown.contains(id);
+        writes.iter().copied().filter(is_denied).collect()
+    }
+
     /// Returns the result of a read of the set, with null for each item that matches no write.
     fn elements(&self) -> Value {
         let counts = self.counts.iter();
@@ -33,7 +53,7 @@ impl View {
     }
 }
 
-/// The history of a cluster. Each start of a node is a process of its own.
+/// The history of a cluster. Each start of a node, and each report of damage, begins a new process.
 #[derive(Default)]
 pub(crate) struct Oracle {
     history: History,
@@ -73,6 +93,9 @@ impl Oracle {
         views: &BTreeMap<usize, View>,
         required: &BTreeSet<WriteId>,
     ) -> Result<(), String> {
+        if let Some((host, _)) = views.iter().find(|(_, view)| view.is_repairing) {
+            return Err(format!("host {host} is still repairing its store"));
+        }
         // An acknowledged write may be gone with a store, so only the required ones count as successful.
         let writes = self.writes.iter().enumerate().map(|(id, index)| {
             let mut write = self.history.operations()[*index].clone();
@@ -166,8 +189,18 @@ mod tests {
         assert_eq!(check(other.clone(), &[0]), Ok(()));
         assert!(check(other.clone(), &[0, 1]).is_err());
         assert!(check(view(&[]), &[]).is_err());
+        other.is_repairing = true;
+        assert!(check(other.clone(), &[0]).is_err());
+        other.is_repairing = false;
         other.clock = 1.into();
         assert!(check(other, &[0]).is_err());
+    }
+
+    #[test]
+    fn value_check_rejects_wrong_amounts_and_invented_writes() {
+        assert_eq!(view(&[(1, 1)]).check_values(2), Ok(()));
+        assert!(view(&[(1, 2)]).check_values(2).is_err());
+        assert!(view(&[(2, 1)]).check_values(2).is_err());
     }
 
     #[test]

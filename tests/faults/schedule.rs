@@ -27,10 +27,12 @@ pub(crate) enum Fault {
     OneWayLink,
     Partition,
     Clone,
+    RunningDamage,
+    StoppedDamage,
 }
 
 impl Fault {
-    pub(crate) const ALL: [Self; 12] = [
+    pub(crate) const ALL: [Self; 14] = [
         Self::LateStart,
         Self::Terminate,
         Self::Kill,
@@ -43,16 +45,19 @@ impl Fault {
         Self::OneWayLink,
         Self::Partition,
         Self::Clone,
+        Self::RunningDamage,
+        Self::StoppedDamage,
     ];
 }
 
 /// A step of a schedule. Numbers are hosts unless they have a name.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Step {
-    /// Starts a process, with `--resume` if the system has that flag.
+    /// Starts a process, with `--resume` and a small `--cache` if the system has these flags.
     Start {
         host: usize,
         resume: bool,
+        small_cache: bool,
     },
     /// Starts a member for the first time, after the others have written.
     LateStart(usize),
@@ -96,6 +101,12 @@ pub(crate) enum Step {
         of: usize,
         dialed_by: Option<usize>,
     },
+    /// Damages a file of the store.
+    Damage {
+        host: usize,
+        seed: u64,
+        is_stopped: bool,
+    },
 }
 
 impl Step {
@@ -113,6 +124,8 @@ impl Step {
             Self::Block { .. } => Fault::OneWayLink,
             Self::Isolate(_) => Fault::Partition,
             Self::Clone { .. } => Fault::Clone,
+            Self::Damage { is_stopped, .. } if *is_stopped => Fault::StoppedDamage,
+            Self::Damage { .. } => Fault::RunningDamage,
             _ => return None,
         })
     }
@@ -149,8 +162,13 @@ pub(crate) fn generate(seed: u64) -> Vec<Step> {
     for host in (0..MEMBERS).filter(|host| *host != late) {
         generator.start(host);
     }
-    for _ in 0..ROUNDS {
+    // Every schedule has damage, whatever faults it draws.
+    let damage_round = generator.rng.random_range(0..ROUNDS);
+    for round in 0..ROUNDS {
         generator.work();
+        if round == damage_round {
+            generator.damage_stopped();
+        }
         while generator.inject().is_none() {}
         for host in 0..HOSTS {
             let odds = match generator.states[host] {
@@ -192,7 +210,35 @@ impl Generator {
 
     fn start(&mut self, host: usize) {
         let resume = self.rng.random();
-        self.push(Step::Start { host, resume }, host, State::Running);
+        let small_cache = self.rng.random_ratio(3, 4);
+        let step = Step::Start {
+            host,
+            resume,
+            small_cache,
+        };
+        self.push(step, host, State::Running);
+    }
+
+    fn damage(&mut self, host: usize) {
+        self.steps.push(Step::Damage {
+            host,
+            seed: self.rng.random::<u32>().into(),
+            is_stopped: self.states[host] == State::Down,
+        });
+    }
+
+    /// Stops a host if necessary, and damages its store.
+    fn damage_stopped(&mut self) -> Option<()> {
+        let host = self.pick(&[State::Running, State::Paused, State::Down])?;
+        match self.states[host] {
+            State::Down => {}
+            State::Running if self.rng.random() => {
+                self.push(Step::Terminate(host), host, State::Down);
+            }
+            _ => self.push(Step::Kill(host), host, State::Down),
+        }
+        self.damage(host);
+        Some(())
     }
 
     fn recover(&mut self, host: usize) {
@@ -289,6 +335,11 @@ impl Generator {
                 self.has_backup[CLONE] = false;
                 self.start(CLONE);
             }
+            Fault::RunningDamage => {
+                let host = self.pick(&[Running, Paused])?;
+                self.damage(host);
+            }
+            Fault::StoppedDamage => self.damage_stopped()?,
         }
         Some(())
     }

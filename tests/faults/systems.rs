@@ -1,8 +1,5 @@
 //! The flags and requests of each kind of node.
 
-use std::env;
-use std::ffi::OsString;
-use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 use std::sync::LazyLock;
@@ -12,62 +9,85 @@ use concord::systems::pullsync::{Address, chunk};
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
+use crate::launch::{Launch, NAMES, binary};
 use crate::oracle::{View, WriteId};
-use crate::schedule::MEMBERS;
 
-pub(crate) const NAMES: [&str; MEMBERS] = ["a", "b", "c"];
+/// The number of records that [`System::write_local`] writes.
+const LOCAL_RECORDS: usize = 8;
 
-pub(crate) fn binary() -> OsString {
-    let Some(path) = env::var_os("CONCORD_BINARY") else {
-        return env!("CARGO_BIN_EXE_concord").into();
-    };
-    // Nodes run in another directory.
-    let path = Path::new(&path).canonicalize();
-    path.expect("CONCORD_BINARY names a file").into()
-}
-
-/// The parameters of one start of a node.
-pub(crate) struct Launch {
-    pub(crate) member: usize,
-    /// An existing directory for all of the node's data.
-    pub(crate) store: String,
-    pub(crate) peers: Vec<(usize, SocketAddr)>,
-    pub(crate) resume: bool,
-}
-
-impl Launch {
-    fn name_members(&self, command: &mut Command) {
-        command.args(["--name", NAMES[self.member]]);
-        for (peer, address) in &self.peers {
-            command.args(["--peer", &format!("{}={address}", NAMES[*peer])]);
-        }
-    }
-}
-
-pub(crate) trait System {
+pub(crate) trait System: Clone + Sync {
     /// The subcommand.
     const NAME: &str;
 
-    /// Prepares a cluster whose nodes run in `folder`.
-    fn new(folder: &Path) -> Self;
+    /// The name of the store's file or directory within [`Launch::store`].
+    const FILE: &str;
 
-    /// Adds all flags but `--listen`.
+    /// Prepares a cluster whose nodes run in `folder`. With `padding`, each write is a record of at least that size.
+    fn new(folder: &Path, padding: usize) -> Self;
+
+    /// Adds the flags that are specific to the system.
     fn configure(launch: &Launch, command: &mut Command);
 
     /// Returns the operation and the arguments of the next write.
     fn write(&mut self, id: WriteId) -> (&'static str, Value);
 
-    /// Reads a node after `sent` writes, given the last view of the same process. Returns `None` if a request fails.
-    fn read(&self, node: &mut Node, sent: usize, last: &View) -> Option<View>;
+    /// Reads a node after `sent` writes. `is_intact` means that no store was ever damaged.
+    fn read(&self, node: &mut Node, sent: usize, is_intact: bool) -> Result<View, Failure>;
+
+    /// Writes records that are never replicated, if the system has such records.
+    fn write_local(_: &mut Node) {}
+
+    /// Returns whether the node has the records of [`System::write_local`].
+    fn has_local(_: &mut Node) -> Result<bool, Failure> {
+        Ok(true)
+    }
 }
 
-fn respond(node: &mut Node, op: &str, args: &Value) -> Option<Value> {
-    node.try_tell(op, args).ok()?;
-    node.try_hear()
+/// A response that a working node does not give, or `None` if the process has exited.
+pub(crate) type Failure = Option<Value>;
+
+/// Returns whether a request failed in a way that damage permits.
+pub(crate) fn is_unavailable(response: &Value) -> bool {
+    response["fails"] == "repairing" || response["fails"] == "store_damaged"
 }
 
-fn ask(node: &mut Node, op: &str, args: &Value) -> Option<Value> {
-    respond(node, op, args)?.get_mut("returns").map(Value::take)
+/// Sends all requests, then reads their results. A result is `None` if damage prevents it, and null if not found.
+fn ask_all(
+    node: &mut Node,
+    op: &str,
+    requests: impl Iterator<Item = Value>,
+) -> Result<Vec<Option<Value>>, Failure> {
+    // If the process has exited, a response is missing.
+    let count = requests.map(|args| node.try_tell(op, &args)).count();
+    let responses: Vec<_> = (0..count).map(|_| node.try_hear()).collect();
+    let results = responses.into_iter().map(|response| match response {
+        Some(response) if is_unavailable(&response) => Ok(None),
+        Some(response) if response["fails"] == "not_found" => Ok(Some(Value::Null)),
+        Some(mut response) if response["fails"].is_null() => Ok(Some(response["returns"].take())),
+        failure => Err(failure),
+    });
+    results.collect()
+}
+
+fn ask(node: &mut Node, op: &str, args: Value) -> Result<Option<Value>, Failure> {
+    Ok(ask_all(node, op, [args].into_iter())?.remove(0))
+}
+
+/// Returns a view without writes, and the node's status.
+fn begin_view(node: &mut Node) -> Result<(View, Option<Value>), Failure> {
+    let status = ask(node, "status", json!({}))?;
+    let view = View {
+        is_repairing: status
+            .as_ref()
+            .is_none_or(|status| status["repairing"] == true),
+        ..View::default()
+    };
+    Ok((view, status))
+}
+
+fn mark_unknown(view: &mut View, writes: impl IntoIterator<Item = WriteId>) {
+    view.unknown.extend(writes);
+    view.is_repairing = true;
 }
 
 fn number(value: &Value) -> u64 {
@@ -75,8 +95,10 @@ fn number(value: &Value) -> u64 {
 }
 
 /// Each write adds 1 to its own base-4 digit of a counter. Writes thus share keys, and can still be told apart.
+#[derive(Clone)]
 pub(crate) struct Counter {
     digits: usize,
+    padding: String,
 }
 
 /// Whether `increment` takes an amount. A node of storage format 2 ignores it, and gets one key for each write.
@@ -92,142 +114,247 @@ static HAS_AMOUNTS: LazyLock<bool> = LazyLock::new(|| {
     node.ask("read", &json!({"key": "k"})) == 2
 });
 
+impl Counter {
+    fn key(&self, index: usize) -> String {
+        format!("/K/{index}{}", self.padding)
+    }
+
+    /// Likes one post as several users. A node counts a like unless it has a record of it.
+    fn like(node: &mut Node) -> Result<Vec<Option<Value>>, Failure> {
+        let likes = (0..LOCAL_RECORDS).map(|user| json!({"tweet": "t", "user": user.to_string()}));
+        ask_all(node, "like", likes)
+    }
+}
+
 impl System for Counter {
     const NAME: &str = "counter";
+    const FILE: &str = "counts.redb";
 
-    fn new(_: &Path) -> Self {
+    fn new(_: &Path, padding: usize) -> Self {
         // The maximum amount is 2^40.
-        let digits = if *HAS_AMOUNTS { 20 } else { 1 };
-        Self { digits }
+        let digits = if padding == 0 && *HAS_AMOUNTS { 20 } else { 1 };
+        let padding = "k".repeat(padding);
+        Self { digits, padding }
     }
 
     fn configure(launch: &Launch, command: &mut Command) {
         launch.name_members(command);
-        command.args(["--store", &format!("{}/counts.redb", launch.store)]);
+        command.arg("--store").arg(launch.path::<Self>());
         command.args(launch.resume.then_some("--resume"));
     }
 
     fn write(&mut self, id: WriteId) -> (&'static str, Value) {
-        let key = format!("/K/{}", id / self.digits);
+        let key = self.key(id / self.digits);
         let amount = 1_u64 << (2 * (id % self.digits));
         ("increment", json!({"key": key, "by": amount}))
     }
 
-    fn read(&self, node: &mut Node, sent: usize, _: &View) -> Option<View> {
-        let mut view = View::default();
-        for key in 0..sent.div_ceil(self.digits) {
-            let mut value = number(&ask(node, "read", &json!({"key": format!("/K/{key}")}))?);
-            for id in key * self.digits..(key + 1) * self.digits {
+    fn read(&self, node: &mut Node, sent: usize, _: bool) -> Result<View, Failure> {
+        let (mut view, _) = begin_view(node)?;
+        let keys = (0..sent.div_ceil(self.digits)).map(|index| json!({"key": self.key(index)}));
+        for (index, value) in ask_all(node, "read", keys)?.iter().enumerate() {
+            let writes = index * self.digits..(index + 1) * self.digits;
+            let Some(mut value) = value.as_ref().map(number) else {
+                mark_unknown(&mut view, writes);
+                continue;
+            };
+            for id in writes {
                 let count = value % 4;
                 if count > 0 {
                     view.counts.insert(id, count);
                 }
                 value /= 4;
             }
-            view.surplus += value;
+            view.surplus = view.surplus.saturating_add(value);
         }
-        Some(view)
+        Ok(view)
+    }
+
+    fn write_local(node: &mut Node) {
+        Self::like(node).expect("the store is intact");
+    }
+
+    fn has_local(node: &mut Node) -> Result<bool, Failure> {
+        let expected = Some(Value::from(LOCAL_RECORDS));
+        Ok(Self::like(node)?.iter().all(|likes| *likes == expected))
     }
 }
 
 /// Each write creates a mailbox, which must end up with one dot.
-pub(crate) struct Causal;
+#[derive(Clone)]
+pub(crate) struct Causal {
+    padding: String,
+}
 
 impl System for Causal {
     const NAME: &str = "causal";
+    const FILE: &str = "messages";
 
-    fn new(folder: &Path) -> Self {
+    fn new(folder: &Path, padding: usize) -> Self {
         let mut command = Command::new(binary());
         command.current_dir(folder);
         command.args(["causal", "certificates", "--out", "pki"]);
         let output = command.args(NAMES).output().expect("the command starts");
         assert!(output.status.success(), "{output:?}");
-        Self
+        let padding = "m".repeat(padding);
+        Self { padding }
     }
 
     fn configure(launch: &Launch, command: &mut Command) {
         let name = NAMES[launch.member];
         launch.name_members(command);
-        command.args(["--dir", &launch.store, "--ca", "pki/root.pem"]);
+        command.arg("--dir").arg(launch.path::<Self>());
+        command.args(["--ca", "pki/root.pem"]);
         command.args(["--cert", &format!("pki/{name}.pem")]);
         command.args(["--key", &format!("pki/{name}.key")]);
     }
 
     fn write(&mut self, id: WriteId) -> (&'static str, Value) {
-        let args = json!({"user": "u", "mailbox": id.to_string(), "tag": format!("t{id}")});
+        let mailbox = format!("{id}{}", self.padding);
+        let args = json!({"user": "u", "mailbox": mailbox, "tag": format!("t{id}")});
         ("create", args)
     }
 
-    fn read(&self, node: &mut Node, _: usize, _: &View) -> Option<View> {
+    fn read(&self, node: &mut Node, sent: usize, _: bool) -> Result<View, Failure> {
+        let (mut view, _) = begin_view(node)?;
         // The clock is read first, so that a concurrent delivery cannot cause a surplus.
-        let mut view = View {
-            clock: ask(node, "clock", &json!({}))?,
-            ..View::default()
+        view.clock = ask(node, "clock", json!({}))?.unwrap_or_default();
+        let Some(set) = ask(node, "orset", json!({"user": "u"}))? else {
+            mark_unknown(&mut view, 0..sent);
+            return Ok(view);
         };
-        let set = ask(node, "orset", &json!({"user": "u"}))?;
         for element in set["structure"].as_array().expect("a list of elements") {
             let dots = element["dots"].as_array().expect("a list of dots").len() as u64;
-            let id = element["value"].as_str().and_then(|id| id.parse().ok());
+            let mailbox = element["value"].as_str();
+            let id = mailbox.and_then(|name| name.strip_suffix(&self.padding)?.parse().ok());
             *view.counts.entry(id.unwrap_or(WriteId::MAX)).or_default() += dots;
         }
-        let members = view.clock.as_object().expect("a count for each member");
-        let delivered: u64 = members.values().map(number).sum();
+        let members = view.clock.as_object().into_iter().flatten();
+        let delivered: u64 = members.map(|(_, count)| number(count)).sum();
         view.surplus = delivered.saturating_sub(view.counts.values().sum());
-        Some(view)
+        Ok(view)
     }
 }
 
 /// Each write uploads a chunk. Bin 0 is never pulled, so all overlays and addresses begin with the bit 0.
+#[derive(Clone)]
 pub(crate) struct Pullsync {
-    /// The address and the hex data of each write.
-    chunks: Vec<(Address, String)>,
+    /// The chunk of each write.
+    chunks: Vec<Chunk>,
+    padding: String,
+}
+
+/// A chunk, with its bytes in hex.
+#[derive(Clone)]
+struct Chunk {
+    address: Address,
+    payload: String,
+    data: String,
+}
+
+/// Chunks of bin 0.
+static LOCAL_CHUNKS: LazyLock<Vec<Chunk>> = LazyLock::new(|| {
+    let chunks = (0..LOCAL_RECORDS).map(|index| Chunk::mine(&format!("local {index}"), 1));
+    chunks.collect()
+});
+
+impl Chunk {
+    /// Returns a chunk that begins with `text`, and whose address begins with `first_bit`.
+    fn mine(text: &str, first_bit: u8) -> Self {
+        let mut nonce = 0;
+        loop {
+            let payload = format!("{text} {nonce}").into_bytes();
+            let (address, data) = chunk::new(&payload).expect("the payload fits a chunk");
+            if address.0[0] >> 7 == first_bit {
+                return Self {
+                    address,
+                    payload: HEXLOWER.encode(&payload),
+                    data: HEXLOWER.encode(&data),
+                };
+            }
+            nonce += 1;
+        }
+    }
+
+    fn get_all(node: &mut Node, chunks: &[Self]) -> Result<Vec<Option<Value>>, Failure> {
+        let addresses = chunks.iter().map(|chunk| json!({"address": chunk.address}));
+        ask_all(node, "get", addresses)
+    }
+
+    /// Returns whether `found` is this chunk, with the blank stamp of the default batch.
+    fn matches(&self, found: &Value) -> bool {
+        let is_blank = |stamp: &str| stamp.bytes().all(|digit| digit == b'0');
+        found["data"] == self.data && found["stamp"].as_str().is_some_and(is_blank)
+    }
 }
 
 impl System for Pullsync {
     const NAME: &str = "pullsync";
+    const FILE: &str = "chunks.redb";
 
-    fn new(_: &Path) -> Self {
-        Self { chunks: Vec::new() }
+    fn new(_: &Path, padding: usize) -> Self {
+        Self {
+            chunks: Vec::new(),
+            padding: "c".repeat(padding),
+        }
     }
 
     fn configure(launch: &Launch, command: &mut Command) {
         command.args(["--overlay", &["1", "3", "5"][launch.member].repeat(64)]);
-        command.args(["--store", &format!("{}/chunks.redb", launch.store)]);
+        command.arg("--store").arg(launch.path::<Self>());
+        if launch.small_cache {
+            command.args(["--cache", "16KiB"]);
+        }
         for (_, address) in &launch.peers {
             command.args(["--peer", &address.to_string()]);
         }
     }
 
     fn write(&mut self, id: WriteId) -> (&'static str, Value) {
-        let mut nonce = 0;
-        loop {
-            let payload = format!("{id} {nonce}").into_bytes();
-            let (address, data) = chunk::new(&payload).expect("the payload fits a chunk");
-            if address.0[0] < 0x80 {
-                self.chunks.push((address, HEXLOWER.encode(&data)));
-                return ("upload", json!({"payload": HEXLOWER.encode(&payload)}));
+        let chunk = Chunk::mine(&format!("{id}{}", self.padding), 0);
+        let args = json!({"payload": chunk.payload});
+        self.chunks.push(chunk);
+        ("upload", args)
+    }
+
+    fn read(&self, node: &mut Node, _: usize, is_intact: bool) -> Result<View, Failure> {
+        // The status is read first, so that a concurrent delivery cannot cause a surplus.
+        let (mut view, status) = begin_view(node)?;
+        for (id, found) in Chunk::get_all(node, &self.chunks)?.iter().enumerate() {
+            match found {
+                None => mark_unknown(&mut view, [id]),
+                Some(Value::Null) => {}
+                Some(found) if self.chunks[id].matches(found) => {
+                    view.counts.insert(id, 1);
+                }
+                Some(_) => view.surplus += 1,
             }
-            nonce += 1;
+        }
+        // A repair between the requests may have dropped chunks, so the smaller of two statuses counts.
+        let statuses = status.into_iter().chain(ask(node, "status", json!({}))?);
+        let surpluses = statuses.map(|status| {
+            let mut held = number(&status["chunks"]).max(number(&status["indexed"]));
+            if is_intact {
+                // Nothing is deleted or fetched again, so a chunk that is indexed twice shows in the cursors.
+                let cursors = status["cursors"].as_array().expect("a cursor for each bin");
+                held = held.max(cursors.iter().map(number).sum());
+            }
+            let explained = (view.counts.len() + view.unknown.len()) as u64;
+            held.saturating_sub(explained + number(&status["not_pulled"]))
+        });
+        view.surplus += surpluses.min().filter(|_| !view.is_repairing).unwrap_or(0);
+        Ok(view)
+    }
+
+    fn write_local(node: &mut Node) {
+        for chunk in &*LOCAL_CHUNKS {
+            node.ask("upload", &json!({"payload": chunk.payload}));
         }
     }
 
-    fn read(&self, node: &mut Node, _: usize, last: &View) -> Option<View> {
-        // The status is read first, so that a concurrent delivery cannot cause a surplus.
-        let status = ask(node, "status", &json!({}))?;
-        let cursors = status["cursors"].as_array().expect("a cursor for each bin");
-        // Nothing is deleted, so a chunk that is indexed twice shows in the cursors.
-        let held = number(&status["chunks"]).max(cursors.iter().map(number).sum());
-        if held == last.counts.len() as u64 {
-            return Some(last.clone());
-        }
-        let mut view = View::default();
-        for (id, (address, data)) in self.chunks.iter().enumerate() {
-            let response = respond(node, "get", &json!({"address": address}))?;
-            if response["returns"]["data"] == *data {
-                view.counts.insert(id, 1);
-            }
-        }
-        view.surplus = held.saturating_sub(view.counts.len() as u64);
-        Some(view)
+    fn has_local(node: &mut Node) -> Result<bool, Failure> {
+        let found = Chunk::get_all(node, &LOCAL_CHUNKS)?;
+        let mut pairs = LOCAL_CHUNKS.iter().zip(found);
+        Ok(pairs.all(|(chunk, found)| found.is_some_and(|found| chunk.matches(&found))))
     }
 }

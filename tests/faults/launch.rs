@@ -1,0 +1,123 @@
+//! Starts node processes, and interprets what they report about their stores.
+
+use std::ffi::OsString;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, fs};
+
+use common::damage::contents;
+use common::served::Node;
+
+use crate::Outcome;
+use crate::oracle::check_error_exit;
+use crate::schedule::MEMBERS;
+use crate::systems::System;
+
+pub(crate) const NAMES: [&str; MEMBERS] = ["a", "b", "c"];
+
+const ACCEPT_LOSS: &str = "--accept-loss";
+
+/// The errors for a file that no longer looks like a store. A node must not replace such a file.
+const NOT_A_STORE: [&str; 2] = ["an empty file", "another kind of file"];
+
+pub(crate) fn binary() -> OsString {
+    let Some(path) = env::var_os("CONCORD_BINARY") else {
+        return env!("CARGO_BIN_EXE_concord").into();
+    };
+    // Nodes run in another directory.
+    let path = Path::new(&path).canonicalize();
+    path.expect("CONCORD_BINARY names a file").into()
+}
+
+/// The parameters of one start of a node.
+#[derive(Default)]
+pub(crate) struct Launch {
+    pub(crate) member: usize,
+    /// The directory for all of the node's data.
+    pub(crate) store: String,
+    pub(crate) peers: Vec<(usize, SocketAddr)>,
+    pub(crate) resume: bool,
+    pub(crate) small_cache: bool,
+    pub(crate) accept_loss: bool,
+}
+
+impl Launch {
+    /// Returns the path of the store. Copies of a damaged store are beside it, and so within [`Launch::store`].
+    pub(crate) fn path<S: System>(&self) -> PathBuf {
+        Path::new(&self.store).join(S::FILE)
+    }
+
+    pub(crate) fn name_members(&self, command: &mut Command) {
+        command.args(["--name", NAMES[self.member]]);
+        for (peer, address) in &self.peers {
+            command.args(["--peer", &format!("{}={address}", NAMES[*peer])]);
+        }
+    }
+
+    /// Starts a node in `folder`. Also returns its address, or `None` if it exits instead.
+    pub(crate) fn spawn<S: System>(
+        &self,
+        folder: &Path,
+        stderr: PathBuf,
+    ) -> (Node, Option<SocketAddr>) {
+        fs::create_dir_all(folder.join(&self.store)).expect("a new directory");
+        // With SIGXFSZ ignored, a write beyond the file size limit returns an error.
+        let mut command = Command::new("sh");
+        command.args(["-c", "trap '' XFSZ; exec \"$0\" \"$@\""]);
+        command.arg(binary()).current_dir(folder);
+        command.args([S::NAME, "node", "--listen", "127.0.0.1:0"]);
+        command.args(self.accept_loss.then_some(ACCEPT_LOSS));
+        S::configure(self, &mut command);
+        let mut node = Node::start_piped(NAMES[self.member], command, stderr);
+        let address = node.try_hear().map(|line| {
+            let address = line["ready"]["listen"].as_str().map(str::parse);
+            address.and_then(Result::ok).expect("a listening address")
+        });
+        (node, address)
+    }
+
+    /// Checks that a node with peers had a reason to refuse its damaged store, and that it refuses again without
+    /// changing the store. Returns whether the error offers `--accept-loss`.
+    pub(crate) fn check_refusal<S: System>(&self, folder: &Path, stderr: &str) -> Outcome<bool> {
+        let error = last_error(stderr);
+        if !is_refusal(stderr) {
+            return Err(format!("has peers, but does not repair its store: {error}"));
+        }
+        let offers_accept_loss = error.contains(ACCEPT_LOSS);
+        if offers_accept_loss && self.accept_loss {
+            return Err(format!("refuses in spite of {ACCEPT_LOSS}: {error}"));
+        }
+        let store = folder.join(&self.store);
+        let before = contents(&store);
+        let (mut node, address) = self.spawn::<S>(folder, folder.join("stderr-refusals"));
+        if address.is_some() {
+            return Err(format!("refused its store only once: {error}"));
+        }
+        check_error_exit(node.wait(), &node.complaints())?;
+        if contents(&store) != before {
+            return Err("changed a store that it refused".to_owned());
+        }
+        Ok(offers_accept_loss)
+    }
+}
+
+/// Returns the number of lines that report damage or a discarded write.
+pub(crate) fn count_reports(stderr: &str) -> usize {
+    let is_report = |line: &&str| line.contains("damaged") || line.contains("discarded");
+    stderr.lines().filter(is_report).count()
+}
+
+/// Returns whether a node exited because peers cannot repair its store: it has lost records that they do not have, or
+/// it is not recognizable.
+pub(crate) fn is_refusal(stderr: &str) -> bool {
+    let error = last_error(stderr);
+    error.contains(ACCEPT_LOSS) || NOT_A_STORE.iter().any(|reason| error.contains(reason))
+}
+
+/// Returns the last error, with its further lines.
+fn last_error(stderr: &str) -> &str {
+    let start = stderr.rfind("\nerror: ");
+    let start = start.or(stderr.starts_with("error: ").then_some(0));
+    start.map_or("", |start| stderr[start..].trim())
+}
