@@ -60,12 +60,26 @@ fn node_exits_on_a_full_disk_and_recovers_with_space() {
 }
 
 #[test]
-fn node_exits_on_a_full_disk_with_background_commits() {
+fn node_exits_when_a_background_commit_fails() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut node = confined(folder.path(), &["--durability", "every=1"]);
     for number in 0..100 {
+        if node.try_tell("increment", &key(number)).is_err() || node.try_hear().is_none() {
+            break;
+        }
+    }
+    node.ends_with(70, "open the counter again");
+}
+
+#[test]
+fn node_exits_when_a_requested_commit_fails() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut node = confined(folder.path(), &["--durability", "on-demand"]);
+    for number in 0..100 {
         node.ask("increment", &key(number));
     }
+    node.tell("commit", &json!({}));
+    assert_eq!(node.hear()["fails"], "write_failed");
     node.ends_with(70, "open the counter again");
 }
 

@@ -7,20 +7,27 @@ use std::path::Path;
 use std::process::Command;
 
 use common::served::{Node, scrape, until};
-use concord::systems::counter::MAX_AMOUNT;
+use concord::adapters::{Database, Ids, MerkleTables};
 use concord::systems::counter::trace::replay;
+use concord::systems::counter::{DataKey, Direction, Generation, MAX_AMOUNT, Space};
+use concord::systems::merkle::driver::Backend;
+use concord::systems::merkle::{Entry, Write};
 use concord::systems::replay::Outcome;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-fn start(folder: &Path, arguments: &[&str]) -> (Node, Value) {
+fn command(folder: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
     command.current_dir(folder);
     command.args(["counter", "node", "--name", "a", "--listen", "127.0.0.1:0"]);
     command
         .args(["--store", "a", "--trace", "trace"])
         .args(arguments);
-    let mut node = Node::start("a", command, folder.join("errors"));
+    command
+}
+
+fn start(folder: &Path, arguments: &[&str]) -> (Node, Value) {
+    let mut node = Node::start("a", command(folder, arguments), folder.join("errors"));
     let ready = node.ready();
     (node, ready)
 }
@@ -91,6 +98,83 @@ fn each_unknown_argument_is_reported_once() {
     let expected = "warning: ignoring the unknown argument \"amount\" of `increment`; expected key, by\n\
                     warning: ignoring the unknown argument \"by\" of `view`; expected tweet\n";
     assert_eq!(errors, expected);
+}
+
+#[test]
+fn field_beside_args_is_reported_once() {
+    let folder = TempDir::new().unwrap();
+    let (mut node, _) = start(folder.path(), &[]);
+    for _ in 0..2 {
+        node.say(r#"{"op":"increment","args":{"key":"k"},"by":5}"#);
+        node.hear();
+    }
+    assert_eq!(node.ask("read", &json!({"key": "k"})), 2);
+    let expected =
+        "warning: ignoring the unknown field \"by\" of a request; arguments belong in \"args\"\n";
+    assert_eq!(node.complaints(), expected);
+    node.close();
+}
+
+#[test]
+fn normalized_keys_are_reported_up_to_a_limit() {
+    let folder = TempDir::new().unwrap();
+    let (mut node, _) = start(folder.path(), &[]);
+    for key in [
+        "k", "/k", "/", "a.b/..c", "a//b", "a//b", "a/b/", "/a/./b", "a/c/../b",
+    ] {
+        node.ask("increment", &json!({"key": key}));
+    }
+    let warnings = node.complaints();
+    assert_eq!(warnings.lines().count(), 4, "{warnings}");
+    assert_eq!(warnings.matches("names the counter \"/a/b\"").count(), 4);
+    for number in 0..20 {
+        node.ask("read", &json!({"key": format!("{number}/")}));
+    }
+    assert_eq!(node.complaints().lines().count(), 10);
+    node.close();
+}
+
+#[test]
+fn overflow_is_refused_and_the_node_keeps_running() {
+    let folder = TempDir::new().unwrap();
+    let key = Ids::full(
+        Direction::Incr,
+        &DataKey::new("/LIKES/INCR/t"),
+        &"b".into(),
+        &Generation([1; 16]),
+    );
+    let entry = Entry {
+        priority: 1,
+        value: Ids::encode(u64::MAX),
+    };
+    let mut store = Database::<MerkleTables<Ids>>::open(folder.path().join("a")).unwrap();
+    store.write(&Write::Entry(key, entry)).unwrap();
+    store.close().unwrap();
+    let (mut node, _) = start(folder.path(), &[]);
+    let key = json!({"key": "/LIKES/INCR/t"});
+    for (op, args) in [
+        ("increment", &key),
+        ("like", &json!({"tweet": "t", "user": "u"})),
+    ] {
+        node.tell(op, args);
+        assert_eq!(node.hear()["fails"], "overflow");
+    }
+    node.ask("decrement", &key);
+    assert_eq!(node.ask("read", &key), u64::MAX - 1);
+    node.close();
+    trace(folder.path());
+}
+
+#[test]
+fn store_of_another_cluster_is_refused() {
+    let folder = TempDir::new().unwrap();
+    start(folder.path(), &["--cluster", "x"]).0.close();
+    let node = Node::start(
+        "a",
+        command(folder.path(), &["--cluster", "y"]),
+        folder.path().join("errors"),
+    );
+    node.ends_with(2, "the store belongs to cluster \"x\"");
 }
 
 #[test]

@@ -125,7 +125,7 @@ proptest! {
                 }
                 Op::Read(key) => {
                     let key = DataKey::new(KEYS[key][0]);
-                    prop_assert_eq!(Ok(live.read(&key)), core.state.value(&key));
+                    prop_assert_eq!(live.read(&key), core.state.exact_value(&key));
                 }
                 Op::Flush(well) => {
                     let mut counted = Vec::new();
@@ -146,7 +146,7 @@ proptest! {
         prop_assert_eq!(all, core.totals());
         for [key, _] in KEYS {
             let key = DataKey::new(key);
-            prop_assert_eq!(Ok(live.reader(&key).value()), core.state.value(&key));
+            prop_assert_eq!(live.reader(&key).value(), core.state.exact_value(&key));
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Black-box tests of the counter.
 
 mod block_peers;
+mod clusters;
 mod disk;
 mod durability;
 mod kill;
@@ -8,6 +9,7 @@ mod laws;
 mod live;
 mod node;
 mod node_traces;
+mod overflow;
 mod pruning;
 mod replica;
 #[cfg(target_os = "linux")]
@@ -16,6 +18,7 @@ mod runs;
 mod shared;
 mod small;
 mod steps;
+mod stopping;
 mod storage;
 mod storage_errors;
 mod traces;

@@ -633,10 +633,18 @@ impl fmt::Debug for Node {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::mpsc::Receiver;
+
+    use concord_systems::counter::Direction;
+    use concord_systems::stats::Op;
+
     use super::*;
 
-    #[test]
-    fn failed_event_follows_a_failure_in_a_callers_commit() {
+    /// Starts a node. Also returns its store's directory and its events.
+    fn start(
+        durability: Durability,
+        repair: Duration,
+    ) -> (Node, tempfile::TempDir, Receiver<String>) {
         let folder = tempfile::tempdir().expect("a directory");
         let config = Config {
             name: "a".to_owned(),
@@ -644,18 +652,58 @@ mod tests {
             listener: TcpListener::bind("127.0.0.1:0").expect("a port"),
             peers: BTreeMap::new(),
             identity: None,
-            durability: Durability::EachIncrement,
+            durability,
             limits: Limits {
-                repair: Duration::from_millis(10),
+                repair,
+                reannounce: repair,
                 ..Limits::default()
             },
         };
         let (sender, events) = std::sync::mpsc::channel();
         let tell = move |event: Event<'_>| drop(sender.send(format!("{event:?}")));
         let node = Node::start(config, tell).expect("the node starts");
+        (node, folder, events)
+    }
+
+    #[test]
+    fn failed_event_follows_a_failure_in_a_callers_commit() {
+        let (node, _folder, events) = start(Durability::EachIncrement, Duration::from_millis(10));
         node.counter().signals.stop();
         let event = events.recv_timeout(Duration::from_secs(30));
         assert_eq!(event.as_deref(), Ok("Failed(Stopped)"));
         node.shutdown().expect("nothing is left to commit");
+    }
+
+    #[test]
+    fn requests_and_posts_fail_after_a_failed_commit() {
+        let every = Durability::Every(Duration::from_millis(1));
+        for durability in [Durability::EachIncrement, every, Durability::OnDemand] {
+            let (node, _folder, events) = start(durability, Duration::from_secs(3600));
+            let posts = node.posts().expect("the store is intact");
+            let mut requests = node.requests();
+            let mut engine = node.counter().locked();
+            requests
+                .stage(Direction::Incr, "k", 1)
+                .expect("the counter is running");
+            engine.stage(
+                None,
+                Some(Box::new(|_| Err(io::Error::other("no space").into()))),
+            );
+            drop(engine);
+            if durability == every {
+                let event = events.recv_timeout(Duration::from_secs(30));
+                assert!(event.expect("a failure").contains("no space"));
+            } else {
+                assert!(node.counter().commit().is_err());
+            }
+            assert!(requests.flush().is_err(), "{durability:?}");
+            for amount in [0, 1, 2] {
+                assert!(requests.stage(Direction::Incr, "k", amount).is_err());
+            }
+            assert!(requests.increment("k").is_err());
+            let view = Op::View { tweet: "t".into() };
+            assert!(requests.stage_action(&posts, view).is_err());
+            assert!(node.shutdown().is_err());
+        }
     }
 }
