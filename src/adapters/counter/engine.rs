@@ -35,6 +35,8 @@ pub(super) struct Signals {
     pub(super) changed: Condvar,
     /// Whether [`Engine::stage`] was called since the last commit.
     pub(super) has_staged: AtomicBool,
+    /// Whether the replica is repairing, so that a read must ask it first. Only set before the node starts.
+    pub(super) is_repairing: AtomicBool,
     /// The reasons to check a count before it is made, in one word so that counting costs one load. Bits are only set,
     /// and only under the lock.
     alerts: AtomicU8,

@@ -54,6 +54,12 @@ pub enum CallError<E: std::error::Error = Error> {
         "the count would overflow: the increments of a key, and its decrements, may each sum to at most 2^64 - 1; nothing was changed"
     )]
     Overflow,
+    /// The answer could depend on entries that the node lost to damage, and has not yet fetched again (CTR-31).
+    #[error(
+        "the store was damaged, and this count is unknown until the node has caught up with all its peers; try again, \
+         or restart with --accept-loss to serve the intact counts; nothing was changed"
+    )]
+    Repairing,
 }
 
 impl<E: std::error::Error> CallError<E> {

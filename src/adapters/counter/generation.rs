@@ -10,6 +10,7 @@ use super::failure::OpenError;
 use super::ticket;
 use crate::cluster::ClusterName;
 use crate::database::schema::{read_cluster, write_cluster};
+use crate::error::Error;
 
 /// A counter's file, and the generation under which this process writes to it.
 pub(super) struct Opened {
@@ -24,19 +25,20 @@ pub(super) struct Opened {
     pub(super) cluster: Option<ClusterName>,
 }
 
-/// Opens or creates a counter's file. The generation is fresh (CTR-5), unless `resume` is set and this process can
-/// prove that it owns the stored generation (CTR-21).
+/// Opens a counter's file with `open_store`. The generation is fresh (CTR-5), unless `resume` is set and this process
+/// can prove that it owns the stored generation (CTR-21).
 pub(super) fn open(
     path: &Path,
     node: &str,
     resume: bool,
     cluster: Option<&ClusterName>,
+    open_store: &dyn Fn(&Path) -> Result<Store, Error>,
 ) -> Result<Opened, OpenError> {
     // These come first, so that their failure leaves no file behind (C-13).
     fit(node).map_err(OpenError::Node)?;
     let mut fresh = [0; 16];
     getrandom::fill(&mut fresh).map_err(OpenError::Random)?;
-    let mut store = Store::open_working(path).map_err(OpenError::Database)?;
+    let mut store = open_store(path).map_err(OpenError::Database)?;
     // This precedes the redemption, so that a refusal leaves the ticket valid.
     let cluster = join_cluster(&mut store, cluster)?;
     let wants_ticket = resume && ticket::is_trusted(path);

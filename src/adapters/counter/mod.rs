@@ -11,6 +11,7 @@ mod failure;
 mod generation;
 mod network;
 mod node;
+mod repair;
 mod shared;
 mod storage;
 mod ticket;

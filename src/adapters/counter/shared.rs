@@ -6,6 +6,7 @@
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::Path;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
@@ -23,6 +24,7 @@ use super::failure::{CallError, OpenError};
 use super::generation::{self, fit};
 use super::network::{Address, Ids, Network};
 use super::node::Recorder;
+use super::repair::open_intact;
 use super::storage::Storage;
 use super::writer::SharedWriter;
 use crate::cluster::ClusterName;
@@ -84,7 +86,8 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
         network: N,
         durability: Durability,
     ) -> Result<Self, OpenError> {
-        Self::open_file(path.as_ref(), node, network, durability, false, None)
+        let opened = generation::open(path.as_ref(), node, false, None, &open_intact)?;
+        Self::on_file(opened, node, network, durability)
     }
 
     /// Like [`SharedCounter::open`], but continues the store's generation if that is safe: see
@@ -98,18 +101,16 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
         network: N,
         durability: Durability,
     ) -> Result<Self, OpenError> {
-        Self::open_file(path.as_ref(), node, network, durability, true, None)
+        let opened = generation::open(path.as_ref(), node, true, None, &open_intact)?;
+        Self::on_file(opened, node, network, durability)
     }
 
-    pub(super) fn open_file(
-        path: &Path,
+    pub(super) fn on_file(
+        opened: generation::Opened,
         node: &str,
         network: N,
         durability: Durability,
-        resume: bool,
-        cluster: Option<&ClusterName>,
     ) -> Result<Self, OpenError> {
-        let opened = generation::open(path, node, resume, cluster)?;
         let mut config = Config::new(node, opened.generation);
         config.is_resumed = opened.is_resumed;
         let archive = Some(Archive::OF_STORE);
@@ -226,6 +227,16 @@ where
         Ok(self.live.reader(&key))
     }
 
+    /// Fails if the value of a key could depend on entries that the node has lost and not yet fetched again.
+    pub(super) fn ensure_readable(&self, key: &str) -> Result<(), CallError<B::Error>> {
+        let is_refused = self.signals.is_repairing.load(Relaxed)
+            && self.locked().replica.refuses_read(&DataKey::new(key));
+        if is_refused {
+            return Err(CallError::Repairing);
+        }
+        Ok(())
+    }
+
     /// Returns whether a failure has stopped the counter. Reads still include every count, but nothing is persisted.
     /// Costs one atomic load.
     pub fn is_stopped(&self) -> bool {
@@ -256,19 +267,21 @@ where
     /// sub-counter that it would overflow saturates. Before you acknowledge its counts, check the result of
     /// [`SharedCounter::commit`], or at least [`SharedCounter::is_stopped`].
     ///
+    /// A handle also counts while a node repairs its store, but its value may then lack the lost counts.
+    ///
     /// # Panics
-    /// As [`SharedCounter::read`].
+    /// If the key cannot be loaded from the database.
     pub fn handle(&self, key: &str, direction: Direction) -> Handle {
-        self.reader(key);
+        self.know(key).unwrap_or_else(|error| panic!("{error}"));
         self.live.handle(&DataKey::new(key), direction)
     }
 
     /// Like [`SharedCounter::handle`], but several times faster, for a handle that no other thread shares.
     ///
     /// # Panics
-    /// As [`SharedCounter::read`].
+    /// As [`SharedCounter::handle`].
     pub fn local_handle(&self, key: &str, direction: Direction) -> LocalHandle {
-        self.reader(key);
+        self.know(key).unwrap_or_else(|error| panic!("{error}"));
         self.live.local_handle(&DataKey::new(key), direction)
     }
 
@@ -277,7 +290,7 @@ where
     /// # Panics
     /// As [`SharedCounter::read`].
     pub fn reader(&self, key: &str) -> Reader {
-        let known = self.know(key);
+        let known = self.ensure_readable(key).and_then(|()| self.know(key));
         known.unwrap_or_else(|error| panic!("{error}"))
     }
 
@@ -285,7 +298,8 @@ where
     /// from the database, and waits for any commit in progress.
     ///
     /// # Panics
-    /// If that load fails. [`SharedCounter::try_read`] returns the error instead.
+    /// If that load fails, or a node refuses the read during a repair, which only [`Options::on_damage`](super::Options)
+    /// starts. [`SharedCounter::try_read`] returns the error instead.
     pub fn read(&self, key: &str) -> u64 {
         self.reader(key).value()
     }
@@ -293,8 +307,9 @@ where
     /// Like [`SharedCounter::read`], but returns an error instead of panicking.
     ///
     /// # Errors
-    /// If the database cannot be read.
+    /// If the database cannot be read, or with [`CallError::Repairing`].
     pub fn try_read(&self, key: &str) -> Result<u64, CallError<B::Error>> {
+        self.ensure_readable(key)?;
         self.know(key).map(|reader| reader.value())
     }
 

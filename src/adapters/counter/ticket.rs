@@ -18,7 +18,7 @@ use crate::database::schema::{Flaw, META};
 use crate::error::Error;
 
 /// The key of the record in the table `meta` that holds the resume ticket: the generation, then the secret.
-const TICKET: &str = "ticket";
+pub(super) const TICKET: &str = "ticket";
 
 /// The key of the record in the table `meta` where storage format 2 kept its generation, without a ticket.
 const UNPROVED: &str = "generation";

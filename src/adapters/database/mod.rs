@@ -121,6 +121,11 @@ impl<S: Schema> Database<S> {
         &self.monitor
     }
 
+    /// Returns the error that refuses this file as damaged.
+    pub(crate) fn damaged(&self, found: &str) -> Error {
+        file::damaged(&self.file, found.to_owned(), &self.image)
+    }
+
     /// Closes the file cleanly, so that the next open needs no repair.
     ///
     /// # Errors

@@ -12,6 +12,7 @@ use data_encoding::HEXLOWER;
 use redb::{ReadTransaction, ReadableTable, TableDefinition, TableHandle, WriteTransaction};
 
 use crate::database::runs::{Record, Tiered};
+use crate::database::salvage::{Gap, Salvage};
 use crate::database::schema::{FORMAT, Flaw, META, Schema, Table, note_pruned, renew};
 use codec::{Bytes, Codec, decode_block, decode_entry, encode_block, encode_entry};
 
@@ -156,6 +157,12 @@ fn record(key: &impl Bytes, value: Vec<u8>) -> Record {
 }
 
 impl<I: Codec> MerkleTables<I> {
+    /// Copies the intact entries of a damaged file, and leaves the new file pruned. Returns the gaps of the entries.
+    pub(crate) fn salvage(from: &Salvage, to: &WriteTransaction) -> Result<Vec<Gap>, redb::Error> {
+        note_pruned(to)?;
+        ENTRIES.salvage(from, to)
+    }
+
     /// Returns the encoding of a stored block.
     pub(crate) fn block(
         from: &ReadTransaction,

@@ -8,6 +8,7 @@ use redb::{
     ReadTransaction, ReadableTable, TableDefinition, TableHandle as _, Value, WriteTransaction,
 };
 
+use crate::database::salvage::Salvage;
 use crate::database::schema::{Flaw, Schema, Table, renew};
 use crate::merkle::codec::{Bytes, Codec, pair, unpair};
 use crate::merkle::{MerkleTables, flaw};
@@ -74,6 +75,17 @@ pub(crate) fn write_local<S: Space<Id: Bytes>>(
     to.open_table(REPLIES)?;
     to.open_table(COUNTERS)?;
     changes.iter().try_for_each(|change| local::<S>(to, change))
+}
+
+/// Copies the intact records of the local statistics tables out of a damaged file. Returns whether any may be lost.
+pub(crate) fn salvage_local(from: &Salvage, to: &WriteTransaction) -> Result<bool, redb::Error> {
+    let gaps = [
+        from.copy(LIKES, to)?,
+        from.copy(RETWEETS, to)?,
+        from.copy(REPLIES, to)?,
+        from.copy(COUNTERS, to)?,
+    ];
+    Ok(gaps.iter().any(|gaps| !gaps.is_empty()))
 }
 
 fn load_tables<S: Space<Id: Bytes>>(from: &ReadTransaction) -> Result<Local<S>, Flaw> {

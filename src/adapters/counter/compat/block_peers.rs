@@ -123,6 +123,7 @@ impl Shared {
                     self.exchange(input, "")?;
                 }
             }
+            self.end_repair();
             // Each late block stays listed while it is fetched, so the node does not appear complete meanwhile.
             let late = locked(&self.late).clone();
             for (sender, blocks) in late {

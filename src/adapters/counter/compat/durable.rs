@@ -19,6 +19,7 @@ use crate::counter::archive::Archive;
 use crate::counter::failure::{Applied, CallError, OpenError};
 use crate::counter::generation::{self, fit};
 use crate::counter::network::{Address, Ids, Network};
+use crate::counter::repair::open_intact;
 use crate::counter::storage::load_with_blocks;
 use crate::counter::ticket;
 use crate::database::Database;
@@ -63,7 +64,7 @@ impl Counter {
     }
 
     fn open_file(path: &Path, node: &str, resume: bool) -> Result<Self, OpenError> {
-        let opened = generation::open(path, node, resume, None)?;
+        let opened = generation::open(path, node, resume, None, &open_intact)?;
         let strategies = if opened.wants_ticket {
             Strategies::CORRECT.resuming()
         } else {

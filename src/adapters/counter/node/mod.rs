@@ -7,6 +7,7 @@
 mod namesakes;
 mod posts;
 mod recorder;
+mod repair;
 mod requests;
 mod transfer;
 mod wire;
@@ -31,12 +32,14 @@ use thiserror::Error;
 use super::commit::CommitError;
 use super::compat::announcement;
 use super::failure::{CallError, OpenError};
+use super::generation;
 use super::network::{Address, Ids, Network, Unreachable};
 use super::shared::{Durability, SharedCounter};
 use super::storage::random;
 use crate::cluster::ClusterName;
 use crate::database::Database;
 use crate::error::Error;
+use crate::integrity::{self, OnDamage};
 use crate::merkle::MerkleTables;
 use crate::peers::{self, Identity, Link, Peer, Peers, PeersError, Served, Upgrade};
 use crate::threads::{Stop, locked, spawn};
@@ -83,6 +86,8 @@ pub struct Options {
     /// The name of the node's cluster. It is stored, and stays in effect if this is `None`. A node replicates only with
     /// peers of the same name, or of none if it has none.
     pub cluster: Option<ClusterName>,
+    /// The reaction to a damaged store. A node without peers cannot repair one, and refuses it instead.
+    pub on_damage: OnDamage,
 }
 
 /// The resource limits and timer periods of a [`Node`].
@@ -110,7 +115,7 @@ impl Default for Limits {
     }
 }
 
-/// A diagnostic event of a node. `Failed` and `DuplicateName` require action.
+/// A diagnostic event of a node. `Failed`, `DuplicateName` and a stop of the `Store` require action.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Event<'a> {
@@ -122,6 +127,8 @@ pub enum Event<'a> {
     NewGeneration,
     /// Two connected processes are alive at the same time under this node name. The node replicates with both.
     DuplicateName(&'a str),
+    /// The node found damage in its store, or made progress in repairing it.
+    Store(integrity::Event<'a>),
 }
 
 /// The state of a node's replication.
@@ -135,6 +142,8 @@ pub struct Status {
     pub heads: usize,
     /// Whether the node has caught up with all configured and all connected peers, and they with theirs (CTR-25).
     pub is_complete: bool,
+    /// Whether the node lost entries to damage, and refuses the reads that depend on them until it is complete (CTR-31).
+    pub is_repairing: bool,
     /// The names of the connected peers from which the node receives, in ascending order.
     pub peers: Vec<String>,
 }
@@ -149,7 +158,8 @@ impl NodeCounter {
         Status {
             generation: recorded.unwrap_or(replica.config().generation),
             heads: replica.blocks().disk().heads.len(),
-            is_complete: replica.is_complete(),
+            is_complete: replica.is_complete() && !replica.is_repairing(),
+            is_repairing: replica.is_repairing(),
             peers,
         }
     }
@@ -368,6 +378,7 @@ impl Node {
                 return Err(error);
             }
         };
+        counter.stop_on_damage(Arc::clone(&tell));
         let shared = Arc::new(Shared {
             counter: Arc::new(counter),
             trace,
@@ -511,14 +522,18 @@ fn open(
     tell: &EventHandler,
 ) -> Result<(NodeCounter, Option<Arc<Recorder>>), NodeError> {
     let had_store = store.exists();
-    let counter = NodeCounter::open_file(
-        store,
-        &announcer.name,
-        announcer.clone(),
-        durability,
-        options.resume,
-        options.cluster.as_ref(),
-    )?;
+    let has_peers = announcer.peers.names().next().is_some();
+    let on_damage = match options.on_damage {
+        OnDamage::Repair if !has_peers => OnDamage::Refuse,
+        on_damage => on_damage,
+    };
+    let name = &announcer.name;
+    let open_store =
+        |path: &Path| super::repair::open(path, on_damage, &|event| tell(Event::Store(event)));
+    let cluster = options.cluster.as_ref();
+    let opened = generation::open(store, name, options.resume, cluster, &open_store)?;
+    let lost = super::repair::read_lost(&opened.store).map_err(OpenError::Database)?;
+    let counter = NodeCounter::on_file(opened, name, announcer.clone(), durability)?;
     let mut engine = counter.locked();
     if options.resume && had_store && !engine.replica.config().is_resumed {
         tell(Event::NewGeneration);
@@ -531,9 +546,10 @@ fn open(
     } else {
         engine.replica.keep_stored_log_for_peers();
     }
+    let has_all_data = had_store && lost.as_ref().is_none_or(Vec::is_empty);
     // The trace is opened after the store, which only one process can open.
     let trace = options.trace.map(|file| {
-        let begun = Recorder::open(&file, &announcer.name, had_store).and_then(|trace| {
+        let begun = Recorder::open(&file, name, has_all_data).and_then(|trace| {
             let entries = engine.entries().map_err(io::Error::other)?;
             trace.start(engine.replica.config().generation, durability, &entries)?;
             Ok(Arc::new(trace))
@@ -542,6 +558,11 @@ fn open(
     });
     let trace = trace.transpose()?;
     drop(engine);
+    // This may end the repair, so the trace must have recorded the loss.
+    if let Some(lost) = lost {
+        let begun = counter.begin_repair(lost, on_damage, tell);
+        begun.map_err(OpenError::Database)?;
+    }
     Ok((counter, trace))
 }
 

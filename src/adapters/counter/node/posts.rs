@@ -59,7 +59,8 @@ impl Posts {
     /// Performs a user's action, and returns once it is durable.
     ///
     /// # Errors
-    /// If the action is invalid, its count would overflow, or the store fails or has failed.
+    /// If the action is invalid, its count would overflow, the count that it returns is lost to damage, or the
+    /// store fails or has failed.
     pub fn act(&self, op: Op<Arc<str>>) -> Result<Returns<Arc<str>>, PostError> {
         let returned = self.stage(op)?;
         self.recorded.commit()?;
@@ -72,8 +73,15 @@ impl Posts {
             Op::Like { tweet, .. } | Op::Unlike { tweet, .. } => Some(Arc::clone(tweet)),
             _ => None,
         };
-        let mut local = locked(&self.local);
         // A refusal must precede the step, which changes the local state.
+        if let Some(tweet) = liked.as_ref().filter(|tweet| !tweet.is_empty()) {
+            let readable = self
+                .recorded
+                .counter
+                .ensure_readable(key(Stat::Likes, tweet).as_str());
+            readable.map_err(RequestError::Call)?;
+        }
+        let mut local = locked(&self.local);
         if self.recorded.counter.signals.has_alert() {
             self.admit(&local.preview(op.clone()))?;
         }
@@ -105,12 +113,13 @@ impl Posts {
     /// Returns one of a post's four counts over all nodes, or the local count if the store has failed (STA-20).
     ///
     /// # Errors
-    /// If the id is empty, or the store has failed and nothing was counted here.
+    /// If the id is empty, the count is lost to damage, or the store has failed and nothing was counted here.
     pub fn count(&self, stat: Stat, post: &str) -> Result<u64, PostError> {
         if post.is_empty() {
             return Err(Failure::EmptyTweetId.into());
         }
-        if self.recorded.counter.is_stopped() {
+        // After damage, the node recovers the whole count at its next start.
+        if self.recorded.counter.is_stopped() && !self.recorded.counter.has_found_damage() {
             return Ok(locked(&self.local).count(stat, &post.into(), true)?);
         }
         Ok(self.recorded.read(key(stat, post).as_str())?)
@@ -119,7 +128,7 @@ impl Posts {
     /// Returns all four counts of a post (STA-7).
     ///
     /// # Errors
-    /// If the id is empty.
+    /// If the id is empty, or a count is lost to damage.
     pub fn stats(&self, post: &str) -> Result<TweetStats<Arc<str>>, PostError> {
         let count = |stat| match self.count(stat, post) {
             Err(PostError::Refused(failure)) if failure == stat.not_found() => Ok(0),

@@ -48,6 +48,7 @@ impl<'a> Session<'a> {
             .replica
             .set_depth(self.peer, self.number, depth);
         counter.signals.changed.notify_all();
+        self.node.end_repair();
     }
 }
 
@@ -223,6 +224,7 @@ impl Shared {
         let origin = (session.peer, session.number, peer);
         let receive = || self.counter.locked().receive(origin, message);
         let (reply, merged) = Recorder::merge(self.trace.as_deref(), receive)?;
+        self.end_repair();
         let differing = range_lens
             .iter()
             .zip(&reply)

@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use super::{ReadableRuns, RunTable};
+use crate::database::salvage::Gap;
 
 /// The capacity of a chunk with its key, chosen to fill a redb page, whose size is a power of two.
 const ROOM: usize = (16 << 10) - 32;
@@ -107,6 +108,19 @@ pub(super) fn remove_before(
 ) -> Result<(), redb::Error> {
     let end = key.map_or_else(|| end(run), |key| name(run, key));
     Ok(table.retain_in(&*name(run, &[])..&*end, |_, _| false)?)
+}
+
+/// Returns the record keys that a run may have lost with a gap among the chunks, or `None` if the gap is outside it.
+/// The lost records lie between the last keys of the intact chunks on either side.
+pub(super) fn lost_keys(gap: &Gap, run: u64) -> Option<Gap> {
+    let start = name(run, &[]);
+    let overlaps = gap.after.as_ref().is_none_or(|after| *after < end(run))
+        && gap.before.as_ref().is_none_or(|before| *before > start);
+    let last_key = |name: &Option<Vec<u8>>| Some(name.as_ref()?.strip_prefix(&*start)?.to_vec());
+    overlaps.then(|| Gap {
+        after: last_key(&gap.after),
+        before: last_key(&gap.before),
+    })
 }
 
 /// The position of a record in its chunk.

@@ -3,7 +3,7 @@
 use super::{ReadableRuns, RunTable};
 
 /// The manifest's key in the chunk table. No chunk has an empty key.
-const KEY: &[u8] = b"";
+pub(super) const KEY: &[u8] = b"";
 
 /// The size ratio that triggers a merge: a run is merged with all newer runs once their total size is this multiple of
 /// its own. So a byte is copied once each time the table grows fourfold.
@@ -36,7 +36,7 @@ impl Manifest {
         manifest.ok_or_else(|| redb::Error::Corrupted("the list of runs is malformed".into()))
     }
 
-    fn decode(bytes: &[u8]) -> Option<Self> {
+    pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         let (numbers, []) = bytes.as_chunks() else {
             return None;
         };

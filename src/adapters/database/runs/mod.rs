@@ -8,6 +8,7 @@
 
 mod chunk;
 mod manifest;
+mod salvage;
 mod scan;
 #[cfg(test)]
 mod tests;

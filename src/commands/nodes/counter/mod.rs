@@ -150,6 +150,7 @@ impl NodeArguments {
         options.keep_blocks = self.keep_blocks;
         options.trace.clone_from(&self.trace);
         options.cluster.clone_from(&self.store_options.cluster);
+        options.on_damage = self.store_options.on_damage(!self.peers.is_empty());
         let health = Arc::clone(health);
         let config = self.config(listener)?;
         let node = Node::start_with(config, options, move |event| tell(&event, &health))?;
@@ -201,6 +202,7 @@ fn tell(event: &Event<'_>, health: &Health) {
             "note: starting a new generation: the store is a copy, or was not closed gracefully with --resume since this \
              machine started, or /dev/shm is not a memory file system separate from the store"
         ),
+        Event::Store(event) => health.note(event),
         Event::Failed(error) => health.fail(error),
         other => eprintln!("note: {other:?}"),
     }

@@ -177,6 +177,7 @@ impl CounterHandler {
             "generation": status.generation.to_string(),
             "heads": status.heads,
             "complete": status.is_complete,
+            "repairing": status.is_repairing,
             "hears": status.peers,
             "listeners": listeners,
             "lost": lost,
@@ -247,6 +248,7 @@ impl From<RequestError> for Failure {
             // Later requests would be missing from the trace.
             RequestError::Trace(_) => Self::new("trace_failed", error).ending(true),
             RequestError::Call(CallError::Overflow) => Self::new("overflow", error),
+            RequestError::Call(CallError::Repairing) => Self::new("repairing", error),
             _ => Self::new("write_failed", error),
         }
     }

@@ -22,5 +22,10 @@ crate::choices::choices! {
         RepairStopsAtHole,
         NothingWithheld,
         WithheldForgotten,
+        ReadsDuringRepair,
+        RebuildResumes,
+        EarlierLossForgotten,
+        RepairByNeighbors,
+        SilentDuringRepair,
     }
 }

@@ -6,13 +6,14 @@
 //! a log of blocks only while a peer replicates by blocks.
 //!
 //! Entries stay in a [`Table`] that the driver provides, so memory does not grow with the store. Models:
-//! `counter/transfer`, `counter/relay`, `counter/backups` and `counter/mixed`.
+//! `counter/transfer`, `counter/relay`, `counter/backups`, `counter/mixed` and `counter/repair`.
 
 mod defect;
 mod entries;
 mod log;
 mod message;
 mod ownership;
+mod repair;
 mod replica;
 mod retention;
 mod sender;
@@ -24,6 +25,7 @@ pub use entries::{Changes, Entries, Version};
 pub use log::{BlockAddress, BlockHash};
 pub use message::{Message, RangeDigest, Reply};
 pub use ownership::Ticket;
+pub use repair::{KeyRange, Rebuild};
 pub use replica::{Config, Incarnation, Replica, Update};
 pub use retention::Retention;
 pub use table::{Table, Visitor};

@@ -9,6 +9,7 @@ use super::defect::Defect;
 use super::entries::{Changes, Entries, Version};
 use super::log::{BlockAddress, BlockHash, Log};
 use super::message::{Message, Reply};
+use super::repair::KeyRange;
 use super::sender::Sender;
 use super::table::{self, Table};
 use crate::counter::{DataKey, Direction, Generation, Place, Space, Text, saturate};
@@ -97,7 +98,10 @@ pub struct Replica<A: BlockAddress> {
     /// number.
     depths: SortedMap<(Arc<str>, u64), Option<u8>>,
     /// The configured peers, which must be connected for this replica to count as caught up.
-    required: Vec<Arc<str>>,
+    pub(super) required: Vec<Arc<str>>,
+    /// The ranges in which damage may have destroyed entries, until the repair ends (CTR-31).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) lost: Vec<KeyRange>,
 }
 
 impl<A: BlockAddress> Replica<A> {
@@ -118,6 +122,7 @@ impl<A: BlockAddress> Replica<A> {
             senders: SortedMap::new(),
             depths: SortedMap::new(),
             required: Vec::new(),
+            lost: Vec::new(),
         })
     }
 
@@ -261,6 +266,9 @@ impl<A: BlockAddress> Replica<A> {
         peer: Incarnation,
         table: &T,
     ) -> Result<Option<Message>, T::Error> {
+        if self.config.has(Defect::SilentDuringRepair) && self.is_repairing() {
+            return Ok(None);
+        }
         let depth = self.depth();
         let sender = self.senders.get_mut(&peer);
         sender.map_or(Ok(None), |sender| sender.next(table, depth, &self.config))
@@ -335,7 +343,7 @@ impl<A: BlockAddress> Replica<A> {
         self.depth() == self.config.max_depth
     }
 
-    fn depth(&self) -> u8 {
+    pub(super) fn depth(&self) -> u8 {
         let max_depth = self.config.max_depth;
         let via = |peer: &str| {
             let connections = self.depths.iter().filter(|((name, _), _)| **name == *peer);

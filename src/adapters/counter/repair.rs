@@ -1,0 +1,114 @@
+//! Rebuilds a counter's damaged file, and stores the key ranges that it lost until peers have supplied them (CTR-31).
+
+use std::path::Path;
+
+use concord_systems::counter::transfer::{KeyRange, Rebuild};
+use concord_systems::merkle::driver::Backend as _;
+use redb::{
+    ReadableTable as _, TableDefinition, TableError, TableHandle as _, Value as _, WriteTransaction,
+};
+
+use super::archive::Store;
+use super::network::Ids;
+use super::ticket::TICKET;
+use crate::database::salvage::{Gap, Salvage};
+use crate::database::schema::{Flaw, META};
+use crate::error::Error;
+use crate::integrity::{Event, OnDamage};
+use crate::merkle::MerkleTables;
+use crate::stats::salvage_local;
+
+/// The bounds of a [`KeyRange`].
+type Bounds = (Option<&'static [u8]>, Option<&'static [u8]>);
+
+/// The lost ranges. The table exists only from a rebuild until the end of the repair.
+const LOST: TableDefinition<'_, Bounds, ()> = TableDefinition::new("lost");
+
+/// Opens or creates the file of a counter without peers, which refuses both damage and an unfinished repair.
+pub(super) fn open_intact(path: &Path) -> Result<Store, Error> {
+    let store = Store::open_working(path)?;
+    if read_lost(&store)?.is_some_and(|lost| !lost.is_empty()) {
+        return Err(store.damaged(
+            "entries are lost, and only a node can finish their repair: start one with its peers, or with \
+             --accept-loss",
+        ));
+    }
+    Ok(store)
+}
+
+/// Opens or creates the file of a node. Rebuilds a damaged file if `on_damage` allows it.
+pub(super) fn open(
+    path: &Path,
+    on_damage: OnDamage,
+    report: &dyn Fn(Event<'_>),
+) -> Result<Store, Error> {
+    let store = match Store::open_working(path) {
+        Err(cause) if on_damage != OnDamage::Refuse => {
+            Store::rebuild(path, cause, report, &mut |old, new| {
+                fill(old, new, on_damage)
+            })?;
+            Store::open_working(path)?
+        }
+        opened => opened?,
+    };
+    if let Some(tail) = store.monitor().torn_tail() {
+        report(Event::TornTail(&tail));
+    }
+    Ok(store)
+}
+
+/// Durably records that the repair has ended.
+pub(super) fn end(store: &mut Store) -> Result<(), Error> {
+    store.write_by(|to| Ok(to.delete_table(LOST).map(drop)?))?;
+    store.sync()
+}
+
+fn fill(old: &Salvage, new: &WriteTransaction, on_damage: OnDamage) -> Result<(), Flaw> {
+    if salvage_local(old, new)? && on_damage != OnDamage::AcceptLoss {
+        return Err(Flaw::Record(
+            "records of users' likes, retweets and replies may be lost, and no peer has them (--accept-loss starts \
+             without them)"
+                .to_owned(),
+        ));
+    }
+    let gaps = MerkleTables::<Ids>::salvage(old, new)?.into_iter();
+    let gaps = gaps.map(|Gap { after, before }| KeyRange { after, before });
+    let rebuild = Rebuild::plan(salvage_lost(old), gaps.collect(), None);
+    let mut lost = new.open_table(LOST)?;
+    for range in &rebuild.lost {
+        lost.insert((range.after.as_deref(), range.before.as_deref()), ())?;
+    }
+    if let Some(ticket) = old.meta(TICKET).filter(|_| rebuild.keeps_ticket) {
+        new.open_table(META)?.insert(TICKET, &*ticket)?;
+    }
+    Ok(())
+}
+
+/// Returns the lost ranges that a damaged file records, or `None` if some of these records may be lost.
+fn salvage_lost(old: &Salvage) -> Option<Vec<KeyRange>> {
+    let mut lost = Vec::new();
+    let Ok(gaps) = old.visit(LOST.name(), &mut |bounds, _| {
+        lost.push(range(Bounds::from_bytes(bounds)));
+        Ok::<(), std::convert::Infallible>(())
+    });
+    gaps.is_empty().then_some(lost)
+}
+
+/// Returns the lost ranges, or `None` unless a repair is unfinished. There are none if the damage hit no entry.
+pub(super) fn read_lost(store: &Store) -> Result<Option<Vec<KeyRange>>, Error> {
+    store.read(|from| {
+        let table = match from.open_table(LOST) {
+            Err(TableError::TableDoesNotExist(_)) => return Ok(None),
+            table => table?,
+        };
+        let ranges = table.iter()?.map(|record| Ok(range(record?.0.value())));
+        ranges.collect::<Result<_, _>>().map(Some)
+    })
+}
+
+fn range((after, before): (Option<&[u8]>, Option<&[u8]>)) -> KeyRange {
+    KeyRange {
+        after: after.map(<[u8]>::to_vec),
+        before: before.map(<[u8]>::to_vec),
+    }
+}
