@@ -112,6 +112,7 @@ impl Kind for AnyKind {
     fn read(&self, from: &ReadTransaction) -> Result<Vec<Damage>, Flaw> {
         match kind_name(Some(&self.0)) {
             "counter" => MerkleTables::<Ids>::load_working(from).map(|_| Vec::new()),
+            "pullsync" => crate::pullsync::invalid_records(from, &self.0),
             _ => Ok(Vec::new()),
         }
     }

@@ -9,6 +9,8 @@ mod store;
 pub mod transport;
 
 pub use node::{
-    Config, Event, Identity, Intervals, Limits, Node, NodeError, Peer, Requests, Status, Tally,
+    Config, Event, Identity, Intervals, Limits, Node, NodeError, Options, Peer, Requests, Status,
+    Tally,
 };
-pub use store::{ChunkStore, Synced};
+pub(crate) use store::invalid_records;
+pub use store::{ChunkStore, Synced, Unrestored};

@@ -1,8 +1,9 @@
 //! Multiplexes the streams between two nodes on one TCP connection.
 //!
-//! Both sides first send a greeting: `/concord/pullsync/1`, a line feed, and the 32 bytes of their overlay. The
-//! connection then runs yamux, with the dialler as client. The opener of a stream sends its protocol ID (spec 6) and a
-//! line feed, and frames follow.
+//! Both sides first send a greeting: `/concord/pullsync/1`, a line feed, and the 32 bytes of their overlay. A node
+//! with a cluster name sends version 2, which earlier releases refuse, and appends the name's length in one byte and
+//! the name. The connection then runs yamux, with the dialler as client. The opener of a stream sends its protocol ID
+//! (spec 6) and a line feed, and frames follow.
 //!
 //! This provides the transport features that spec 6 requires: the stream's kind from its first line, the peer's overlay
 //! from its greeting, half-close by FIN, and reset by RST. A reset surfaces as [`ErrorKind::ConnectionReset`] rather
@@ -36,11 +37,22 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tokio_util::compat::{Compat, FuturesAsyncReadCompatExt, TokioAsyncReadCompatExt};
 use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOwned};
 
+use crate::cluster::{ClusterError, ClusterName};
 use crate::net::sockets::enable_keepalive;
 use crate::net::tls::{Identity, Peer};
 
 /// The prefix of a greeting.
 const GREETING: &[u8] = b"/concord/pullsync/1\n";
+
+/// The prefix of a greeting with a cluster name.
+const NAMED_GREETING: &[u8; GREETING.len()] = b"/concord/pullsync/2\n";
+
+/// The content of this node's greeting.
+#[derive(Clone, Copy)]
+pub(crate) struct Greeting<'a> {
+    pub(crate) overlay: Address,
+    pub(crate) cluster: Option<&'a ClusterName>,
+}
 
 /// The number of bytes read from a stream at once.
 const BLOCK: usize = 1 << 14;
@@ -105,6 +117,9 @@ pub enum TransportError {
     /// The connection has ended.
     #[error("the connection has ended")]
     Ended,
+    /// The peer belongs to another cluster.
+    #[error(transparent)]
+    Cluster(#[from] ClusterError),
 }
 
 /// A connection to a peer. It closes gracefully once this value and all its [`Opener`]s are dropped.
@@ -133,11 +148,25 @@ impl Connection {
     /// Exchanges greetings on a socket, as the node with overlay `me`.
     ///
     /// # Errors
-    /// If the peer's greeting is invalid or late, or names this node's overlay.
+    /// If the peer's greeting is invalid or late, or names a cluster or this node's overlay.
     pub async fn establish(
         socket: TcpStream,
         side: Side,
         me: Address,
+        bounds: Bounds,
+    ) -> Result<Self, TransportError> {
+        let me = Greeting {
+            overlay: me,
+            cluster: None,
+        };
+        Self::establish_as(socket, side, me, bounds).await
+    }
+
+    /// Exchanges greetings like [`Connection::establish`], as a node that may have a cluster name.
+    pub(crate) async fn establish_as(
+        socket: TcpStream,
+        side: Side,
+        me: Greeting<'_>,
         bounds: Bounds,
     ) -> Result<Self, TransportError> {
         prepare(&socket)?;
@@ -153,7 +182,7 @@ impl Connection {
         socket: TcpStream,
         peer: Option<&Peer>,
         identity: &Identity,
-        me: Address,
+        me: Greeting<'_>,
         bounds: Bounds,
     ) -> Result<Self, TransportError> {
         prepare(&socket)?;
@@ -181,7 +210,7 @@ impl Connection {
     async fn over(
         mut socket: Box<dyn Socket>,
         side: Side,
-        me: Address,
+        me: Greeting<'_>,
         bounds: Bounds,
     ) -> Result<Self, TransportError> {
         let greeted = timeout(bounds.patience, greet(&mut *socket, me)).await;
@@ -316,20 +345,30 @@ pub async fn connect(
     Err(failure)
 }
 
-async fn greet(socket: &mut dyn Socket, me: Address) -> Result<Address, TransportError> {
-    let mut greeting = GREETING.to_vec();
-    greeting.extend(me.0);
+async fn greet(socket: &mut dyn Socket, me: Greeting<'_>) -> Result<Address, TransportError> {
+    let overlay = &me.overlay.0[..];
+    let greeting = match me.cluster.map(|name| name.as_str().as_bytes()) {
+        Some(name) => [NAMED_GREETING, overlay, &[name.len() as u8], name].concat(),
+        None => [GREETING, overlay].concat(),
+    };
     socket.write_all(&greeting).await?;
     let mut start = [0; GREETING.len()];
     socket.read_exact(&mut start).await?;
-    if start != GREETING {
+    let is_named = start == *NAMED_GREETING;
+    if start != GREETING && !is_named {
         let found = start.to_vec();
         return Err(TransportError::Greeting { found });
     }
     let mut peer = [0; HASH_SIZE];
     socket.read_exact(&mut peer).await?;
+    let mut cluster = Vec::new();
+    if is_named {
+        cluster.resize(socket.read_u8().await?.into(), 0);
+        socket.read_exact(&mut cluster).await?;
+    }
+    ClusterName::admit(me.cluster, &cluster)?;
     match Address(peer) {
-        peer if peer == me => Err(TransportError::Itself),
+        peer if peer == me.overlay => Err(TransportError::Itself),
         peer => Ok(peer),
     }
 }

@@ -12,9 +12,15 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::topology::Incarnation;
-use super::{Event, Shared, streams};
+use super::{Event, Shared, repair, streams};
 use crate::net::tls::Peer;
-use crate::pullsync::transport::{Connection, Opener, Side, TransportError, connect, receive};
+use crate::pullsync::transport::{
+    Connection, Greeting, Opener, Side, TransportError, connect, receive,
+};
+use crate::threads::locked;
+
+/// The maximum number of other clusters whose refusal is reported.
+const MAX_REFUSALS: usize = 100;
 
 /// Accepts connections until the node stops, continuing after errors.
 pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
@@ -29,10 +35,12 @@ pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
                 shared.connections.spawn(async move {
                     let shared = welcoming;
                     let served = match establish(&shared, socket, None).await {
-                        Ok(connection) => serve(&shared, connection).await,
+                        Ok(connection) => serve(&shared, connection, None).await,
                         Err(error) => Err(error),
                     };
-                    if let Err(error) = &served {
+                    if let Err(error) = &served
+                        && !report_refusal(&shared, error)
+                    {
                         (shared.tell)(Event::Incoming { from, error });
                     }
                     drop(place);
@@ -58,12 +66,19 @@ pub(super) async fn dial(shared: Arc<Shared>, peer: String) {
             Some(Ok(connection)) => {
                 pause = limits.pause;
                 is_lost = false;
-                serve(&shared, connection).await
+                serve(&shared, connection, Some(&peer)).await
             }
             Some(Err(error)) => Err(error),
             None => return,
         };
-        if let (Err(error), false) = (&ended, is_lost) {
+        // All nodes may share one list of peers.
+        if matches!(ended, Err(TransportError::Itself)) {
+            shared.note_searched(&peer);
+        }
+        if let Err(error) = &ended
+            && !report_refusal(&shared, error)
+            && !is_lost
+        {
             let peer = &peer;
             (shared.tell)(Event::Lost { peer, error });
             is_lost = true;
@@ -71,6 +86,19 @@ pub(super) async fn dial(shared: Arc<Shared>, peer: String) {
         shared.stop.run_until_cancelled(sleep(pause)).await;
         pause = (2 * pause).min(limits.longest_pause);
     }
+}
+
+/// Returns whether `error` is the refusal of another cluster, and reports the first for each name.
+fn report_refusal(shared: &Shared, error: &TransportError) -> bool {
+    let TransportError::Cluster(error) = error else {
+        return false;
+    };
+    let mut refusals = locked(&shared.refusals);
+    if refusals.len() < MAX_REFUSALS && !refusals.contains(error) {
+        refusals.push(error.clone());
+        (shared.tell)(Event::Refused(error));
+    }
+    true
 }
 
 async fn reach(shared: &Shared, peer: &str) -> Result<Connection, TransportError> {
@@ -94,29 +122,42 @@ async fn establish(
     socket: TcpStream,
     peer: Option<&Peer>,
 ) -> Result<Connection, TransportError> {
-    let (me, bounds) = (shared.overlay, shared.limits.bounds);
+    let bounds = shared.limits.bounds;
+    let me = Greeting {
+        overlay: shared.overlay,
+        cluster: shared.cluster.as_ref(),
+    };
     if let Some(identity) = &shared.identity {
         return Connection::authenticate(socket, peer, identity, me, bounds).await;
     }
     let side = peer.map_or(Side::Listener, |_| Side::Dialler);
-    Connection::establish(socket, side, me, bounds).await
+    Connection::establish_as(socket, side, me, bounds).await
 }
 
-/// Serves a connection until it is lost, or the node stops.
-async fn serve(shared: &Arc<Shared>, mut connection: Connection) -> Result<(), TransportError> {
+/// Serves a connection until it is lost, or the node stops. `dialled` is the peer's configured address, if this node
+/// dialled it.
+async fn serve(
+    shared: &Arc<Shared>,
+    mut connection: Connection,
+    dialled: Option<&str>,
+) -> Result<(), TransportError> {
     let peer = connection.peer();
     (shared.tell)(Event::Connected { peer });
     let number = shared.next_number();
     let opener = connection.opener().clone();
     // Streams are accepted meanwhile, because the peer identifies this node too.
     let joining = async move {
-        let incarnation = loop {
+        let (incarnation, cursors) = loop {
             match identify(&opener).await {
-                Some(incarnation) => break incarnation,
+                Some(identified) => break identified,
                 None => sleep(shared.limits.pause).await,
             }
         };
-        shared.connected(peer, incarnation, number, opener);
+        shared.connected(peer, incarnation, number, opener.clone());
+        repair::fetch_lost(shared, &opener, &cursors).await;
+        if let Some(dialled) = dialled {
+            shared.note_searched(dialled);
+        }
         pending().await
     };
     let accepting = async {
@@ -139,8 +180,9 @@ async fn serve(shared: &Arc<Shared>, mut connection: Connection) -> Result<(), T
     ended
 }
 
-/// Asks the process at the other end of a connection for its latest epoch. Returns `None` if the stream fails.
-async fn identify(opener: &Opener) -> Option<Incarnation> {
+/// Asks the process at the other end of a connection for its latest epoch and its cursors. Returns `None` if the
+/// stream fails.
+async fn identify(opener: &Opener) -> Option<(Incarnation, Vec<u64>)> {
     let mut stream = opener.open(Protocol::Cursors).await.ok()?;
     stream.write_all(&frame(&Message::Syn).ok()?).await.ok()?;
     stream.flush().await.ok()?;
@@ -148,7 +190,10 @@ async fn identify(opener: &Opener) -> Option<Incarnation> {
     // The answer is valid even if the stream cannot be closed.
     let _ = stream.shutdown().await;
     match answer.ok()? {
-        Message::AckWithEpochs { epochs, .. } => Some(epochs.last().map(|epoch| epoch.id)),
-        _ => Some(None),
+        Message::AckWithEpochs { epochs, cursors } => {
+            Some((epochs.last().map(|epoch| epoch.id), cursors))
+        }
+        Message::Ack { cursors } => Some((None, cursors)),
+        _ => None,
     }
 }

@@ -13,6 +13,7 @@
 
 mod links;
 mod pulling;
+mod repair;
 mod streams;
 mod topology;
 
@@ -36,9 +37,11 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::store::ChunkStore;
+use super::store::{ChunkStore, Unrestored};
 use super::transport::{Bounds, TransportError};
+use crate::cluster::{ClusterError, ClusterName};
 use crate::error::Error;
+use crate::integrity::{self, OnDamage};
 use crate::net::dialer::exposed;
 use crate::threads::locked;
 use streams::Messages;
@@ -68,6 +71,18 @@ pub struct Config {
     pub peers: Vec<String>,
     /// Timeouts and resource limits.
     pub limits: Limits,
+}
+
+/// A node's optional settings.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// The certificate for mutual TLS. Peers then need a certificate from the same root.
+    pub identity: Option<Identity>,
+    /// The name of the node's cluster. A name that the store already has stays in effect without it.
+    pub cluster: Option<ClusterName>,
+    /// The reaction to a damaged store. A repair ends once all of [`Config::peers`] were asked for the lost chunks.
+    pub on_damage: OnDamage,
 }
 
 /// A node's timeouts and resource limits.
@@ -121,7 +136,7 @@ impl Default for Limits {
     }
 }
 
-/// A notification from a running node. Only `Failed` requires action.
+/// A notification from a running node. Only `Failed` and [`integrity::Event::Stopped`] require action.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Event<'a> {
@@ -152,6 +167,12 @@ pub enum Event<'a> {
     /// Two running processes have the overlay `peer`. The node pulls from both, and [`Status`] lists the one that
     /// connected earlier as `alias`.
     Cloned { peer: Address, alias: Address },
+    /// The store is damaged, or its repair has progressed.
+    Store(integrity::Event<'a>),
+    /// A repair ends although chunks are or may be missing.
+    Unrestored(Unrestored),
+    /// A peer of another cluster was refused. Reported once per cluster name.
+    Refused(&'a ClusterError),
 }
 
 /// Why a node could not start, or could not shut down gracefully.
@@ -168,6 +189,9 @@ pub enum NodeError {
     /// The listener is unusable, or threads could not be spawned.
     #[error("the node could not start: {0}; nothing was changed")]
     Start(#[from] io::Error),
+    /// The store belongs to another cluster.
+    #[error(transparent)]
+    Cluster(#[from] ClusterError),
 }
 
 /// A running node. [`Node::shutdown`] stops it gracefully; dropping it is equivalent to a crash.
@@ -187,6 +211,12 @@ struct Shared {
     overlay: Address,
     /// The node's TLS certificate and trusted root. With `None`, every peer is trusted.
     identity: Option<Identity>,
+    cluster: Option<ClusterName>,
+    /// The refusals of other clusters that were reported.
+    refusals: Mutex<Vec<ClusterError>>,
+    /// The configured peers that a pending repair has yet to search for lost chunks. This lock is taken before the
+    /// shell's.
+    unsearched: Mutex<BTreeSet<String>>,
     limits: Limits,
     /// The depth and the connected peers. This lock is taken before the shell's.
     topology: Mutex<Topology>,
@@ -198,7 +228,7 @@ struct Shared {
     messages: Messages,
     stop: CancellationToken,
     connections: TaskTracker,
-    tell: Box<EventHandler>,
+    tell: Arc<EventHandler>,
 }
 
 type EventHandler = dyn Fn(Event<'_>) + Send + Sync;
@@ -225,18 +255,34 @@ impl Node {
         config: Config,
         tell: impl Fn(Event<'_>) + Send + Sync + 'static,
     ) -> Result<Self, NodeError> {
-        Self::start_dyn(identity, config, Box::new(tell))
+        let options = Options {
+            identity,
+            ..Options::default()
+        };
+        Self::start_with(config, options, tell)
+    }
+
+    /// Starts a node like [`Node::start`], with further options.
+    ///
+    /// # Errors
+    /// As [`Node::start`], or if the store belongs to another cluster.
+    pub fn start_with(
+        config: Config,
+        options: Options,
+        tell: impl Fn(Event<'_>) + Send + Sync + 'static,
+    ) -> Result<Self, NodeError> {
+        Self::start_dyn(config, options, Arc::new(tell))
     }
 
     /// Starts a node. Not generic, so that the node is compiled once rather than in every calling crate.
     fn start_dyn(
-        identity: Option<Identity>,
         config: Config,
-        tell: Box<EventHandler>,
+        options: Options,
+        tell: Arc<EventHandler>,
     ) -> Result<Self, NodeError> {
         let limits = config.limits;
         let address = config.listener.local_addr()?;
-        if identity.is_none()
+        if options.identity.is_none()
             && let Some(address) = exposed(
                 address,
                 config
@@ -248,6 +294,14 @@ impl Node {
             tell(Event::Exposed { address: &address });
         }
         config.listener.set_nonblocking(true)?;
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(THREADS)
+            .thread_name("pullsync")
+            .enable_all()
+            .build()?;
+        let (store, cluster) = open_store(&config, &options, &tell)?;
+        let unsearched = config.peers.iter().filter(|_| store.is_repairing());
+        let unsearched = Mutex::new(unsearched.cloned().collect());
         let settings = Settings {
             overlay: config.overlay,
             bins: limits::BINS,
@@ -256,19 +310,15 @@ impl Node {
             verifier: config.batches,
             strategies: Strategies::CORRECT,
         };
-        let runtime = Builder::new_multi_thread()
-            .worker_threads(THREADS)
-            .thread_name("pullsync")
-            .enable_all()
-            .build()?;
-        let mut store = ChunkStore::open(&config.store, config.overlay, limits.cache)?;
-        store.accept(&settings.verifier)?;
         let core = Core::new(Arc::new(settings));
         let (shell, driver) = Shell::around(core, store);
         let shared = Arc::new(Shared {
             shell,
             overlay: config.overlay,
-            identity,
+            identity: options.identity,
+            cluster,
+            refusals: Mutex::default(),
+            unsearched,
             limits,
             topology: Mutex::new(Topology::new(config.depth)),
             numbers: AtomicU64::new(0),
@@ -327,6 +377,30 @@ impl Node {
     }
 }
 
+/// Opens the node's store, and returns it with the cluster name that is in effect.
+fn open_store(
+    config: &Config,
+    options: &Options,
+    tell: &Arc<EventHandler>,
+) -> Result<(ChunkStore, Option<ClusterName>), NodeError> {
+    let store = ChunkStore::open_or_rebuild(
+        &config.store,
+        config.overlay,
+        config.limits.cache,
+        options.on_damage,
+        &|event| tell(Event::Store(event)),
+    )?;
+    let cluster = ClusterName::resolve(store.stored_cluster(), options.cluster.as_ref())?;
+    let mut store = store.with_epoch(cluster.as_ref())?;
+    store.accept(&config.batches)?;
+    if options.on_damage == OnDamage::AcceptLoss {
+        repair::end(&store, &**tell)?;
+    }
+    let tell = Arc::clone(tell);
+    store.on_damage(move |damage| tell(Event::Store(integrity::Event::Stopped(damage))));
+    Ok((store, cluster))
+}
+
 impl Requests {
     /// Stores chunks without validating them. They are durable when this returns.
     ///
@@ -336,7 +410,8 @@ impl Requests {
         self.0.shell.put(mode, chunks)
     }
 
-    /// Deletes a chunk, and returns whether it existed.
+    /// Deletes a chunk, and returns whether it existed. While [`ChunkStore::is_repairing`], a lost chunk counts as
+    /// absent, and may return.
     ///
     /// # Errors
     /// If the storage fails: nothing was deleted.

@@ -20,7 +20,7 @@ use super::metrics::Metrics;
 use super::serving::Handler;
 use super::supervisor::Running;
 use super::{Certificates, listen, serving};
-use crate::adapters::pullsync::{Config, Event, Limits, Node};
+use crate::adapters::pullsync::{Config, Event, Limits, Node, Options, Unrestored};
 use crate::systems::pullsync::limits::BINS;
 use crate::systems::pullsync::{Address, Batches};
 use crate::systems::replay::Args;
@@ -148,11 +148,15 @@ impl NodeArguments {
         health: &Arc<Health>,
     ) -> Result<Running<impl Handler + use<>>> {
         let batch = self.batches[0];
-        let identity = self.certificates.identity()?;
+        let mut options = Options::default();
+        options.identity = self.certificates.identity()?;
+        options.cluster = self.store_options.cluster.clone();
+        options.on_damage = self.store_options.on_damage(!self.peers.is_empty());
         let config = self.config(listener);
         let overlay = config.overlay;
+        let reporting = Arc::clone(health);
+        let node = Node::start_with(config, options, move |event| tell(&event, &reporting))?;
         let health = Arc::clone(health);
-        let node = Node::start_as(identity, config, move |event| tell(&event, &health))?;
         let requests = node.requests();
         let gathering = node.requests();
         Ok(Running {
@@ -168,7 +172,11 @@ impl NodeArguments {
                 }
             },
             gather: Box::new(move || gather(&gathering)),
-            shutdown: Box::new(|| Ok(node.shutdown()?)),
+            shutdown: Box::new(move || match node.shutdown() {
+                // A damaged store takes no more seals, and all acknowledged writes are already durable.
+                Err(_) if health.is_stopped() => Ok(()),
+                result => Ok(result?),
+            }),
         })
     }
 
@@ -209,9 +217,26 @@ fn tell(event: &Event<'_>, health: &Health) {
             "warning: two running nodes have the overlay {peer:?}; pulling from both, and listing one as {alias:?}. \
              Give each node its own overlay"
         ),
+        Event::Refused(error) => eprintln!("warning: {error}"),
+        Event::Store(event) => health.note(event),
+        Event::Unrestored(unrestored) => warn_unrestored(unrestored),
         Event::Failed(error) => health.fail(error),
         other => eprintln!("note: {other:?}"),
     }
+}
+
+fn warn_unrestored(unrestored: &Unrestored) {
+    let chunks = unrestored.chunks;
+    let more = if unrestored.is_exact {
+        ""
+    } else {
+        ", and possibly others whose addresses are lost"
+    };
+    eprintln!(
+        "warning: chunks of the damaged store that are still missing: {chunks}{more}; peers cannot restore chunks \
+         that they never pulled (bin 0, below their depth, cached) or whose batch this node does not accept, so \
+         upload those again"
+    );
 }
 
 #[cfg(test)]

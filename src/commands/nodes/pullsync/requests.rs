@@ -9,7 +9,7 @@ use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
-use crate::adapters::pullsync::Requests;
+use crate::adapters::pullsync::{ChunkStore, Requests};
 use crate::commands::nodes::serving::Failure;
 use crate::systems::pullsync::limits::{BINS, CHUNK_SIZE, SIGNATURE_SIZE};
 use crate::systems::pullsync::shell::Undone;
@@ -19,6 +19,9 @@ use crate::systems::replay::{Args, Flaw};
 
 /// The number of chunks that an upload writes to the store at once.
 const BATCH: usize = 256;
+
+const REPAIRING: &str = "the chunk may be among those that the damaged store lost, and not every --peer has been \
+    asked for them yet; try again later, or restart the node with --accept-loss";
 
 impl From<Undone> for Failure {
     fn from(error: Undone) -> Self {
@@ -48,10 +51,7 @@ pub(super) fn perform(
         "upload" => upload(requests, stamp(args, batch)?, args),
         "generate" => generate(requests, overlay, stamp(args, batch)?, args),
         "get" => get(requests, args.array("address").map(Address)?),
-        "delete" => {
-            let address = args.array("address").map(Address)?;
-            Ok(json!({"existed": requests.delete(address)?}))
-        }
+        "delete" => delete(requests, args.array("address").map(Address)?),
         "evict" => {
             let addresses = args.arrays("addresses")?.into_iter().map(Address);
             requests.evict(addresses.collect())?;
@@ -86,6 +86,7 @@ fn status(requests: &Requests) -> Result<Value, Failure> {
     let status = requests.status()?;
     let mut told = json!(status);
     told["not_pulled"] = requests.inspect(|store| store.entries()[0]).into();
+    told["repairing"] = requests.inspect(ChunkStore::is_repairing).into();
     let bins = usize::from(status.depth.max(1));
     for (peer, at) in status.peers.iter().zip(0..) {
         let cursors = peer.cursors.iter().flatten();
@@ -120,10 +121,25 @@ fn put(requests: &Requests, args: &Args<'_>) -> Result<Value, Failure> {
 }
 
 fn get(requests: &Requests, address: Address) -> Result<Value, Failure> {
-    let found = requests.inspect(|store| store.chunk(&address))?;
-    let chunk = found.ok_or_else(|| Failure::new("not_found", "no such chunk is held"))?;
+    let (found, is_repairing) =
+        requests.inspect(|store| (store.chunk(&address), store.is_repairing()));
+    let chunk = match found? {
+        Some(chunk) => chunk,
+        None if is_repairing => return Err(Failure::new("repairing", REPAIRING)),
+        None => return Err(Failure::new("not_found", "no such chunk is held")),
+    };
     let [data, stamp] = [chunk.data, chunk.stamp].map(|bytes| HEXLOWER.encode(&bytes));
     Ok(json!({"address": address, "data": data, "stamp": stamp}))
+}
+
+fn delete(requests: &Requests, address: Address) -> Result<Value, Failure> {
+    // Read first, because the repair may restore the chunk and end right after the deletion.
+    let was_repairing = requests.inspect(ChunkStore::is_repairing);
+    let existed = requests.delete(address)?;
+    if was_repairing && !existed {
+        return Err(Failure::new("repairing", REPAIRING));
+    }
+    Ok(json!({ "existed": existed }))
 }
 
 /// Returns the stamp for new chunks. Its signature is blank, since the verifier ignores it (spec 2.4).

@@ -4,10 +4,14 @@
 //! has returned, and a seal never survives without the puts before it. The assumptions are those of
 //! [`crate::Database`]. Memory use is bounded by the cache size.
 
+mod repair;
+mod verify;
+
 use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::path::Path;
+use std::sync::OnceLock;
 
 use bytes::Bytes;
 use concord_systems::pullsync::limits::{self, BINS, HASH_SIZE};
@@ -24,9 +28,18 @@ use redb::{
 use serde::Serialize;
 use smol_str::format_smolstr;
 
+use crate::cluster::ClusterName;
 use crate::database::file::{self, Kind, begin};
-use crate::database::schema::Flaw;
+use crate::database::monitor::Monitor;
+use crate::database::schema::{Flaw, read_cluster, write_cluster};
 use crate::error::Error;
+use crate::integrity::Damage;
+
+pub use repair::Unrestored;
+pub(crate) use verify::invalid_records;
+
+/// The format of a chunk store, without its overlay.
+const FORMAT_PREFIX: &str = "concord/1 chunks of ";
 
 type Hash = [u8; HASH_SIZE];
 
@@ -69,17 +82,25 @@ const BATCHES: TableDefinition<'_, &Hash, ()> = TableDefinition::new("batches");
 /// An open chunk store. The file is locked, so a second handle is refused.
 ///
 /// Puts, deletions and removals of interval sets are durable when they return. A written interval set becomes durable
-/// with the next of these, or when the store is closed. After a failed write, all operations fail until the file is
-/// opened again.
+/// with the next of these, or when the store is closed. After a failed write or a damaged read, all operations fail
+/// until the file is opened again.
 pub struct ChunkStore {
     /// Name of the file, for errors.
     file: String,
     redb: redb::Database,
+    monitor: Monitor,
     overlay: Address,
+    cluster: Option<ClusterName>,
     /// The number of indexed chunks in each bin.
     entries: Bins,
     /// The write failure that stopped the store, if any.
     failure: Option<StoreError>,
+    /// The failure of a commit through a shared reference, which stops the store too.
+    failed_commit: OnceLock<StoreError>,
+    /// Whether a repair was pending when the store was opened.
+    was_repairing: bool,
+    /// Set once that repair has ended.
+    repaired: OnceLock<()>,
 }
 
 /// Counters of all chunks ever synced. They are stored with the chunks, so they are exact even after a crash.
@@ -102,9 +123,7 @@ impl ChunkStore {
     /// If the file is not an intact store of this node, is in use, or has no room for the epoch. Its contents are then
     /// unchanged.
     pub fn open(path: impl AsRef<Path>, overlay: Address, cache: usize) -> Result<Self, Error> {
-        let path = path.as_ref();
-        let file::Opened { redb, .. } = file::open(path, &StoreFormat { overlay, cache })?;
-        Self::new(path.display().to_string(), redb, overlay)
+        Self::open_file(path.as_ref(), &StoreFormat { overlay, cache })?.with_epoch(None)
     }
 
     /// Opens the store in a custom backend, or creates it if the backend is empty. `name` is used in error messages.
@@ -117,30 +136,57 @@ impl ChunkStore {
         overlay: Address,
         cache: usize,
     ) -> Result<Self, Error> {
-        let file::Opened { redb, .. } =
-            file::with_backend(name, storage, &StoreFormat { overlay, cache })?;
-        Self::new(name.to_owned(), redb, overlay)
+        let opened = file::with_backend(name, storage, &StoreFormat { overlay, cache })?;
+        Self::new(name.to_owned(), opened, overlay).with_epoch(None)
     }
 
-    fn new(file: String, redb: redb::Database, overlay: Address) -> Result<Self, Error> {
+    fn open_file(path: &Path, format: &StoreFormat) -> Result<Self, Error> {
+        let opened = file::open(path, format)?;
+        Ok(Self::new(
+            path.display().to_string(),
+            opened,
+            format.overlay,
+        ))
+    }
+
+    fn new(file: String, opened: file::Opened<Metadata>, overlay: Address) -> Self {
+        Self {
+            file,
+            redb: opened.redb,
+            monitor: opened.monitor,
+            overlay,
+            cluster: opened.data.cluster,
+            entries: Bins::default(),
+            failure: None,
+            failed_commit: OnceLock::new(),
+            was_repairing: opened.data.is_repairing,
+            repaired: OnceLock::new(),
+        }
+    }
+
+    /// Begins an epoch, which completes the opening, and stores the cluster's name if there is one.
+    pub(super) fn with_epoch(mut self, cluster: Option<&ClusterName>) -> Result<Self, Error> {
         let id = getrandom::u64().map_err(|error| Error::Io {
-            file: file.clone(),
+            file: self.file.clone(),
             task: "given an epoch",
             source: io::Error::other(error.to_string()),
         })?;
-        match begin_epoch(&redb, id.max(1)) {
-            Ok(entries) => Ok(Self {
-                file,
-                redb,
-                overlay,
-                entries,
-                failure: None,
-            }),
-            Err(source) => {
-                let source = Box::new(source);
-                Err(Error::Write { file, source })
-            }
-        }
+        let begun = begin_epoch(&self.redb, id.max(1), cluster);
+        self.entries = begun.map_err(|source| Error::Write {
+            file: self.file.clone(),
+            source: Box::new(source),
+        })?;
+        Ok(self)
+    }
+
+    /// Returns the cluster name that the store had when it was opened.
+    pub(super) fn stored_cluster(&self) -> Option<ClusterName> {
+        self.cluster.clone()
+    }
+
+    /// Sets the function that is called at the first damaged read, before that read fails.
+    pub(super) fn on_damage(&self, listener: impl Fn(&Damage) + Send + Sync + 'static) {
+        self.monitor.on_damage(listener);
     }
 
     /// Returns the overlay of the node that owns the store.
@@ -241,9 +287,9 @@ impl ChunkStore {
     /// # Errors
     /// If syncing or closing fails. All puts are still durable.
     pub fn close(self) -> Result<(), Error> {
-        let synced = match self.failure {
-            Some(_) => Ok(()),
-            None => self.sync().map_err(|error| error.to_string()),
+        let synced = match self.refuse_if_failed() {
+            Err(_) => Ok(()),
+            Ok(()) => self.sync().map_err(|error| error.to_string()),
         };
         let closed = synced.and_then(|()| self.redb.close().map_err(|error| error.to_string()));
         closed.map_err(|cause| Error::InDoubt {
@@ -257,9 +303,13 @@ impl ChunkStore {
     /// # Errors
     /// If the sync fails. All puts are still durable.
     pub fn sync(&self) -> Result<(), StoreError> {
+        self.commit(|| Ok(begin(&self.redb, Durability::Immediate)?.commit()?))
+    }
+
+    /// Runs a transaction that changes no chunk, and stops the store if it fails.
+    fn commit(&self, run: impl FnOnce() -> Result<(), Flaw>) -> Result<(), StoreError> {
         self.refuse_if_failed()?;
-        let synced = begin(&self.redb, Durability::Immediate).and_then(|to| Ok(to.commit()?));
-        synced.map_err(|error| self.told(Flaw::Database(error)))
+        run().map_err(|flaw| self.failed_commit.get_or_init(|| self.told(flaw)).clone())
     }
 
     fn read<T>(
@@ -299,10 +349,20 @@ impl ChunkStore {
     }
 
     fn refuse_if_failed(&self) -> Result<(), StoreError> {
-        self.failure.clone().map_or(Ok(()), Err)
+        let failure = self.failure.as_ref().or(self.failed_commit.get());
+        self.damage().or(failure.cloned()).map_or(Ok(()), Err)
+    }
+
+    /// Returns the error for the damage that a read has found, if any.
+    fn damage(&self) -> Option<StoreError> {
+        let damage = self.monitor.damage()?;
+        Some(StoreError(format_smolstr!("{damage}")))
     }
 
     fn told(&self, flaw: Flaw) -> StoreError {
+        if let Some(damage) = self.damage() {
+            return damage;
+        }
         let file = &self.file;
         StoreError(match flaw {
             Flaw::Database(error) => format_smolstr!("{file}: {error}"),
@@ -478,8 +538,15 @@ impl Storage<Real> for ChunkStore {
 }
 
 /// Begins an epoch at the current cursors, and returns the number of indexed chunks in each bin.
-fn begin_epoch(redb: &redb::Database, id: u64) -> Result<Bins, redb::Error> {
+fn begin_epoch(
+    redb: &redb::Database,
+    id: u64,
+    cluster: Option<&ClusterName>,
+) -> Result<Bins, redb::Error> {
     let to = begin(redb, Durability::Immediate)?;
+    if let Some(cluster) = cluster {
+        write_cluster(&to, cluster)?;
+    }
     let mut entries = Bins::default();
     {
         let mut cursors = Bins::default();
@@ -636,11 +703,17 @@ struct StoreFormat {
     cache: usize,
 }
 
+/// The records that are read when a store is opened.
+struct Metadata {
+    cluster: Option<ClusterName>,
+    is_repairing: bool,
+}
+
 impl Kind for StoreFormat {
-    type Opened = ();
+    type Opened = Metadata;
 
     fn format(&self) -> String {
-        format!("concord/1 chunks of {:?}", self.overlay)
+        format!("{FORMAT_PREFIX}{:?}", self.overlay)
     }
 
     fn cache(&self) -> usize {
@@ -657,10 +730,12 @@ impl Kind for StoreFormat {
         Ok(())
     }
 
-    /// Skips validation. Records are decoded on demand, because they may not fit in memory, and redb has verified their
-    /// checksums.
-    fn read(&self, _: &ReadTransaction) -> Result<(), Flaw> {
-        Ok(())
+    /// Other records are decoded on demand, because they may not fit in memory, and redb has verified their checksums.
+    fn read(&self, from: &ReadTransaction) -> Result<Metadata, Flaw> {
+        Ok(Metadata {
+            cluster: read_cluster(from)?,
+            is_repairing: repair::pending(from)?.is_some(),
+        })
     }
 }
 
