@@ -3,18 +3,47 @@
 //! Layout: magic, body, and the CRC-32 of both (4 bytes). The body has the generation, the node's index (2 bytes), the
 //! number of members (2 bytes), their names and the group's initial clock. Version 1 continues with the clock, the
 //! cursors, the number of users, and each user's name and pairs with their dots. Version 2 continues with an encoded
-//! [`Store`].
+//! [`Store`]. Version 3 has the rest of a [`Header`] before that store: the journal's id, the cluster name, and a flag
+//! and a clock for a pending repair.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::causal::replica::Store;
-use concord_systems::causal::{Contents, Dot, Node, Pair, Record, Set, Settings, UserSets};
+use concord_systems::causal::replica::journal::Format;
+use concord_systems::causal::{
+    Clock, Contents, Dot, Group, Name, Node, Pair, Profile, Record, Set, Settings, Strategies,
+    UserSets,
+};
 
 use super::encoding::{DecodeError, Reader, listed, put, put_clock};
+use crate::ClusterName;
 
-const MAGIC: &[u8] = b"concord causal checkpoint 1\n";
-const STORE_MAGIC: &[u8] = b"concord causal checkpoint 2\n";
+/// The start of every checkpoint. The version follows as one digit and a line feed.
+const MAGIC: &[u8] = b"concord causal checkpoint ";
+
+const VERSION: u8 = 3;
+
+/// The fields of a replica's checkpoint other than its store. The journal's label is a second copy.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Header {
+    /// The generation of the journal that follows the checkpoint.
+    pub(super) generation: u64,
+    pub(super) journal: Format,
+    pub(super) cluster: Option<ClusterName>,
+    /// While a repair is pending, a lower bound on the clock before the damage.
+    pub(super) repair: Option<Clock>,
+}
+
+impl Header {
+    /// The header of a directory before its first checkpoint.
+    pub(super) const UNUSED: Self = Self {
+        generation: 0,
+        journal: Format::Plain,
+        cluster: None,
+        repair: None,
+    };
+}
 
 /// A decoded checkpoint of version 1.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -30,6 +59,8 @@ pub(super) enum CheckpointError {
     Damaged(DecodeError),
     /// The checkpoint belongs to another node. Holds descriptions of the actual and the expected node.
     Other(String, String),
+    /// The checkpoint is intact, but of a later version.
+    Later,
 }
 
 impl From<DecodeError> for CheckpointError {
@@ -38,8 +69,8 @@ impl From<DecodeError> for CheckpointError {
     }
 }
 
-fn header(magic: &[u8], generation: u64, settings: &Settings) -> Vec<u8> {
-    let mut out = magic.to_vec();
+fn header(version: u8, generation: u64, settings: &Settings) -> Vec<u8> {
+    let mut out = [MAGIC, &[b'0' + version, b'\n']].concat();
     out.extend(generation.to_be_bytes());
     out.extend(settings.me.0.to_be_bytes());
     // `Group::new` refuses more than 65,535 members.
@@ -57,45 +88,123 @@ fn with_checksum(mut out: Vec<u8>) -> Vec<u8> {
     out
 }
 
-/// Verifies a checkpoint's checksum and header. Returns its generation, and a reader of the bytes after the header.
-fn open<'a>(
-    file: &'a [u8],
-    magic: &[u8],
-    settings: &Settings,
-) -> Result<(u64, Reader<'a>), CheckpointError> {
-    let mut reader = Reader::new(checked(file, magic)?);
-    reader.take(magic.len() as u64, "a checkpoint of this version")?;
+/// Returns the version that a checkpoint or label claims to have.
+fn version(bytes: &[u8]) -> Option<u8> {
+    match bytes.strip_prefix(MAGIC)? {
+        [digit @ b'1'..=b'9', b'\n', ..] => Some(digit - b'0'),
+        _ => None,
+    }
+}
+
+/// Returns whether a file begins like a checkpoint.
+pub(super) fn has_magic(file: &[u8]) -> bool {
+    file.starts_with(MAGIC)
+}
+
+/// Returns whether a checkpoint claims version 1, which belongs to storage formats 1 and 2.
+pub(super) fn is_legacy(file: &[u8]) -> bool {
+    version(file) == Some(1)
+}
+
+/// Returns whether a file is an intact checkpoint of a later release.
+pub(super) fn is_later_version(file: &[u8]) -> bool {
+    version(file) > Some(VERSION) && verified(file).is_ok()
+}
+
+/// Reads the fields that all versions share: the version, the generation and the node.
+fn open(bytes: &[u8]) -> Result<(u8, u64, Settings, Reader<'_>), CheckpointError> {
+    let mut reader = Reader::new(bytes);
+    let version = version(bytes).ok_or_else(|| reader.flaw("another format", "a checkpoint"))?;
+    if version > VERSION {
+        return Err(CheckpointError::Later);
+    }
+    reader.take(MAGIC.len() as u64 + 2, "a version")?;
     let generation = reader.u64("a generation")?;
-    check_node(&mut reader, settings)?;
-    Ok((generation, reader))
+    let me = Node(reader.u16("the node's index")?);
+    let mut names: Vec<Name> = Vec::new();
+    for _ in 0..reader.u16("a number of members")? {
+        names.push(reader.string("the name of a member")?.into());
+    }
+    let initial = reader.clock(names.len(), "the initial clock")?;
+    let group = Group::new(names.iter().cloned()).ok();
+    let group = group.filter(|group| group.names() == names && me.index() < names.len());
+    let settings = Settings {
+        profile: Profile::Framed,
+        group: group.ok_or_else(|| reader.flaw("invalid members before this offset", "a group"))?,
+        me,
+        initial,
+        strategies: Strategies::CORRECT,
+    };
+    Ok((version, generation, settings, reader))
 }
 
-/// Returns whether a checkpoint is of version 2, which holds a replica's [`Store`].
-pub(super) fn has_store(file: &[u8]) -> bool {
-    file.starts_with(STORE_MAGIC)
+/// Returns the settings of the node that wrote a verified checkpoint or label.
+pub(super) fn settings_in(bytes: &[u8]) -> Option<Settings> {
+    open(bytes).ok().map(|(_, _, settings, _)| settings)
 }
 
-pub(super) fn encode_store(generation: u64, store: &Store, settings: &Settings) -> Vec<u8> {
-    let mut out = header(STORE_MAGIC, generation, settings);
-    put(&store.to_bytes(settings), &mut out);
-    with_checksum(out)
+/// Encodes the label of the journal `id`, with which a checkpoint of version 3 also begins.
+pub(super) fn encode_label(id: u64, fields: &Header, settings: &Settings) -> Vec<u8> {
+    let mut out = header(VERSION, fields.generation, settings);
+    out.extend(id.to_be_bytes());
+    let cluster = fields.cluster.as_ref().map_or("", ClusterName::as_str);
+    put(cluster.as_bytes(), &mut out);
+    out.push(fields.repair.is_some().into());
+    fields
+        .repair
+        .iter()
+        .for_each(|floor| put_clock(floor, &mut out));
+    out
 }
 
-/// Returns the generation and the store of a checkpoint of version 2.
+pub(super) fn decode_label(label: &[u8], settings: &Settings) -> Result<Header, CheckpointError> {
+    decode_header(label, settings).map(|(header, _)| header)
+}
+
+/// Decodes a header of version 2 or 3. Also returns a reader of the bytes after it.
+fn decode_header<'a>(
+    bytes: &'a [u8],
+    settings: &Settings,
+) -> Result<(Header, Reader<'a>), CheckpointError> {
+    let (version, generation, found, mut reader) = open(bytes)?;
+    check_node(&found, settings)?;
+    let mut header = Header {
+        generation,
+        ..Header::UNUSED
+    };
+    if version == VERSION {
+        header.journal = Format::Sealed(reader.u64("a journal id")?);
+        let name = reader.string("a cluster name")?;
+        let cluster = (!name.is_empty()).then(|| name.parse()).transpose();
+        header.cluster = cluster.map_err(|_| reader.flaw(format!("{name:?}"), "a cluster name"))?;
+        if reader.u8("a repair flag")? != 0 {
+            header.repair = Some(reader.clock(settings.group.size(), "a clock")?);
+        }
+    }
+    Ok((header, reader))
+}
+
+/// Encodes a checkpoint of version 3.
+pub(super) fn encode_store(mut label: Vec<u8>, store: &Store, settings: &Settings) -> Vec<u8> {
+    put(&store.to_bytes(settings), &mut label);
+    with_checksum(label)
+}
+
+/// Decodes a checkpoint of version 2 or 3.
 pub(super) fn decode_store(
     file: &Bytes,
     settings: &Settings,
-) -> Result<(u64, Store), CheckpointError> {
-    let (generation, mut reader) = open(file, STORE_MAGIC, settings)?;
+) -> Result<(Header, Store), CheckpointError> {
+    let (header, mut reader) = decode_header(verified(file)?, settings)?;
     let store = Store::from_bytes(settings, &file.slice_ref(reader.part("a store")?));
     let store =
         store.map_err(|error| reader.flaw(format!("{error} before this offset"), "a store"))?;
-    Ok((generation, store))
+    Ok((header, store))
 }
 
 /// Encodes a checkpoint of version 1. O(size of the state).
 pub(super) fn encode(generation: u64, record: &Record, settings: &Settings) -> Vec<u8> {
-    let mut out = header(MAGIC, generation, settings);
+    let mut out = header(1, generation, settings);
     put_clock(&record.clock, &mut out);
     put_clock(&record.cursors, &mut out);
     out.extend((record.payload.users().count() as u64).to_be_bytes());
@@ -128,7 +237,19 @@ fn put_set(set: &Set, out: &mut Vec<u8>) {
 
 /// Decodes a checkpoint of version 1. Allocates at most a small multiple of the file's length.
 pub(super) fn decode(file: &[u8], settings: &Settings) -> Result<Checkpoint, CheckpointError> {
-    let (generation, mut reader) = open(file, MAGIC, settings)?;
+    if !is_legacy(file) {
+        let found = match version(file) {
+            Some(version @ 2..=VERSION) => {
+                format!("version {version}, which `DurableReplica` opens")
+            }
+            _ => String::from("another format or version"),
+        };
+        return Err(Reader::new(file)
+            .flaw(found, "a checkpoint of version 1")
+            .into());
+    }
+    let (_, generation, found, mut reader) = open(verified(file)?)?;
+    check_node(&found, settings)?;
     let members = settings.group.size();
     let clock = reader.clock(members, "a clock")?;
     let cursors = reader.clock(members, "cursors")?;
@@ -153,20 +274,13 @@ pub(super) fn decode(file: &[u8], settings: &Settings) -> Result<Checkpoint, Che
     Ok(Checkpoint { generation, record })
 }
 
-/// Verifies the magic and the checksum, and returns the file without its checksum.
-fn checked<'a>(file: &'a [u8], magic: &[u8]) -> Result<&'a [u8], DecodeError> {
+/// Verifies the checksum, and returns the file without it.
+pub(super) fn verified(file: &[u8]) -> Result<&[u8], DecodeError> {
     let flaw = |offset, found: String, expected| DecodeError {
         offset,
         found,
         expected,
     };
-    if !file.starts_with(magic) {
-        let found = String::from(match has_store(file) {
-            true => "version 2, which `DurableReplica` opens",
-            false => "another format or version",
-        });
-        return Err(flaw(0, found, "a checkpoint of version 1"));
-    }
     let Some((body, sum)) = file.split_last_chunk() else {
         return Err(flaw(
             file.len(),
@@ -187,30 +301,20 @@ fn checked<'a>(file: &'a [u8], magic: &[u8]) -> Result<&'a [u8], DecodeError> {
 }
 
 /// Checks that the checkpoint belongs to this node and group.
-fn check_node(reader: &mut Reader<'_>, settings: &Settings) -> Result<(), CheckpointError> {
-    let me = reader.u16("the node's index")?;
-    let members = reader.u16("a number of members")?;
-    let mut names = Vec::new();
-    for _ in 0..members {
-        names.push(reader.string("the name of a member")?.into());
-    }
-    let initial = reader.clock(names.len(), "the initial clock")?;
-    if me == settings.me.0 && names == settings.group.names() && initial == settings.initial {
+fn check_node(found: &Settings, expected: &Settings) -> Result<(), CheckpointError> {
+    if (found.me, &found.group, &found.initial) == (expected.me, &expected.group, &expected.initial)
+    {
         return Ok(());
     }
-    let describe = |names: &[_], me: u16, initial: &[u64]| {
+    let describe = |settings: &Settings| {
         format!(
-            "member {me} of the group {}, started with the clock {initial:?}",
-            listed(names)
+            "member {} of the group {}, started with the clock {:?}",
+            settings.me.0,
+            listed(settings.group.names()),
+            settings.initial.entries()
         )
     };
-    let expected = describe(
-        settings.group.names(),
-        settings.me.0,
-        settings.initial.entries(),
-    );
-    let found = describe(&names, me, initial.entries());
-    Err(CheckpointError::Other(found, expected))
+    Err(CheckpointError::Other(describe(found), describe(expected)))
 }
 
 fn set(reader: &mut Reader<'_>, members: usize) -> Result<Set, DecodeError> {
@@ -251,7 +355,7 @@ fn contents(reader: &mut Reader<'_>) -> Result<Contents, DecodeError> {
 
 #[cfg(test)]
 mod tests {
-    use concord_systems::causal::{Clock, Group, Name, Profile, Sets, Strategies};
+    use concord_systems::causal::Sets;
     use proptest::prelude::*;
 
     use super::*;

@@ -9,7 +9,9 @@ use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
 use super::error::StoreError;
+use super::layout;
 use crate::database::file::sync_folder;
+use crate::integrity::evidence_path;
 
 /// The name of the lock file that marks the directory as in use.
 const LOCK: &str = "lock";
@@ -73,6 +75,28 @@ pub trait Directory {
     /// # Errors
     /// If the file system fails.
     fn sync_names(&mut self) -> io::Result<()>;
+
+    /// Makes a durable copy of all files before a repair replaces them, and returns its location. By default, each
+    /// copy stays in the directory as `damaged.N.FILE`.
+    ///
+    /// # Errors
+    /// If the file system fails.
+    fn keep_evidence(&mut self) -> io::Result<PathBuf> {
+        copy_in_place(self)
+    }
+}
+
+fn copy_in_place(directory: &mut (impl Directory + ?Sized)) -> io::Result<PathBuf> {
+    let names = directory.files()?;
+    let prefix = layout::unused_name(&names, "damaged");
+    for name in names.iter().filter(|name| layout::is_data(name)) {
+        let copy = format!("{prefix}.{name}");
+        let content = directory.read(name)?.unwrap_or_default();
+        directory.create(&copy, &content)?;
+        directory.sync(&copy)?;
+    }
+    directory.sync_names()?;
+    Ok(Path::new(&directory.name()).join(prefix + ".*"))
 }
 
 /// A directory on the file system, locked for exclusive use.
@@ -82,7 +106,7 @@ pub struct Folder {
     /// The files that are open for appending.
     open: BTreeMap<String, File>,
     /// The open lock file. The lock is released on drop, or when the process exits.
-    _lock: File,
+    _lock: Option<File>,
 }
 
 impl Folder {
@@ -103,14 +127,7 @@ impl Folder {
             .write(true)
             .open(path.join(LOCK))
             .map_err(failed("locked"))?;
-        match lock.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => {
-                let directory = path.display().to_string();
-                return Err(StoreError::InUse { directory });
-            }
-            Err(TryLockError::Error(source)) => return Err(failed("locked")(source)),
-        }
+        check_lock(&path, lock.try_lock())?;
         if let Some(parent) = path.parent() {
             // The parent of a single-component path is the current directory.
             let is_here = parent == Path::new("");
@@ -119,6 +136,29 @@ impl Folder {
         }
         Ok(Self {
             path,
+            open: BTreeMap::new(),
+            _lock: Some(lock),
+        })
+    }
+
+    /// Opens an existing directory for reading, and creates no file.
+    pub(super) fn open_shared(path: &Path) -> Result<Self, StoreError> {
+        let lock = match File::open(path.join(LOCK)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
+            Err(error) => {
+                return Err(StoreError::unchanged(
+                    path.display().to_string(),
+                    "locked",
+                    error,
+                ));
+            }
+            Ok(lock) => {
+                check_lock(path, lock.try_lock_shared())?;
+                Some(lock)
+            }
+        };
+        Ok(Self {
+            path: path.to_owned(),
             open: BTreeMap::new(),
             _lock: lock,
         })
@@ -138,6 +178,14 @@ impl Folder {
             }
         }
     }
+}
+
+fn check_lock(path: &Path, result: Result<(), TryLockError>) -> Result<(), StoreError> {
+    let directory = path.display().to_string();
+    result.map_err(|error| match error {
+        TryLockError::WouldBlock => StoreError::InUse { directory },
+        TryLockError::Error(source) => StoreError::unchanged(directory, "locked", source),
+    })
 }
 
 impl Directory for Folder {
@@ -192,5 +240,27 @@ impl Directory for Folder {
 
     fn sync_names(&mut self) -> io::Result<()> {
         sync_folder(&self.path)
+    }
+
+    /// Copies the files to a new directory `PATH.damaged.N`, or within this one if its parent is not writable.
+    fn keep_evidence(&mut self) -> io::Result<PathBuf> {
+        let evidence = evidence_path(&fs::canonicalize(&self.path)?);
+        if fs::create_dir(&evidence).is_err() {
+            return copy_in_place(self);
+        }
+        for name in self.files()?.iter().filter(|name| layout::is_data(name)) {
+            let (from, to) = (self.path.join(name), evidence.join(name));
+            match fs::copy(&from, &to) {
+                Ok(_) => File::options().append(true).open(&to)?.sync_all()?,
+                // A link keeps a file with unreadable sectors, and needs no space.
+                Err(_) => {
+                    fs::remove_file(&to).unwrap_or_default();
+                    fs::hard_link(&from, &to)?;
+                }
+            }
+        }
+        sync_folder(&evidence)?;
+        sync_folder(evidence.parent().unwrap_or(&evidence))?;
+        Ok(evidence)
     }
 }

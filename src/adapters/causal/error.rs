@@ -6,6 +6,9 @@ use concord_systems::causal::RecoverError;
 use concord_systems::causal::incarnation::TakeOverError;
 use thiserror::Error;
 
+use crate::ClusterError;
+use crate::integrity::Damage;
+
 /// Why a node's directory could not be opened, read or written. Each message says whether files changed.
 #[derive(Debug, Error)]
 #[non_exhaustive]
@@ -95,6 +98,29 @@ pub enum StoreError {
         /// A description of the requested write.
         found: &'static str,
     },
+    /// The directory is damaged, and the peers cannot supply the lost messages.
+    #[error(
+        "{}; cannot repair: {reason}; nothing was changed; start the peers or restore a backup, or pass \
+         --accept-loss to continue without these messages",
+        Vec::from_iter(damages.iter().map(Damage::to_string)).join("; ")
+    )]
+    Unrepaired {
+        damages: Vec<Damage>,
+        /// Why the repair is impossible.
+        reason: String,
+    },
+    /// The directory belongs to another cluster.
+    #[error("{directory}: {source}")]
+    Cluster {
+        directory: String,
+        source: ClusterError,
+    },
+    /// The checkpoint is intact, but has a format that this release does not know.
+    #[error("{file}: written by a later release; nothing was changed")]
+    LaterRelease { file: String },
+    /// The directory has none of a node's files.
+    #[error("{directory}: not the directory of a causal node; nothing was changed")]
+    NotANode { directory: String },
 }
 
 impl StoreError {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use concord_systems::causal::replica::journal::{Format, seal};
 use concord_systems::causal::replica::{Replica, Store};
 use concord_systems::causal::{
     Change, Clock, Dot, FramedRequest, Group, Message, Name, Node, Pair, Profile, Record, Settings,
@@ -31,11 +32,16 @@ fn with_checksum(body: &[u8]) -> Vec<u8> {
 
 #[test]
 fn fuzz_journal_entries() {
-    crate::fuzzer([[journal::seal(b"one"), journal::seal(b"two")].concat()]).run(|bytes| {
-        journal::has_later_entry(bytes);
-        journal::first(bytes)
-            .map(|(body, length)| assert_eq!(journal::seal(body), bytes[..length]))
-            .is_some()
+    let plain = [journal::seal(b"one"), journal::seal(b"two")].concat();
+    let mut sealed = seal(7, 0, 0, b"label");
+    let end = sealed.len() as u64;
+    sealed.extend(seal(7, end, end, b"one"));
+    crate::fuzzer([plain, sealed]).run(|bytes| {
+        let contents = Format::detect(bytes).scan(bytes);
+        for body in contents.bodies {
+            assert!(matches!(&bytes[body], b"one" | b"two"));
+        }
+        contents.gaps.is_empty()
     });
 }
 
@@ -105,7 +111,7 @@ fn fuzz_checkpoints_of_version_1() {
 }
 
 #[test]
-fn fuzz_checkpoints_of_version_2() {
+fn fuzz_checkpoints_of_version_3() {
     let settings = Arc::new(settings());
     let mut replica = Replica::new(settings.clone(), Store::new(&settings), 1);
     let create = FramedRequest::Create {
@@ -114,14 +120,26 @@ fn fuzz_checkpoints_of_version_2() {
         tag: "t".into(),
     };
     replica.submit(&create).unwrap();
-    let sample = checkpoint::encode_store(1, replica.store(), &settings);
+    let encode = |header: &checkpoint::Header, store: &Store| {
+        checkpoint::encode_store(
+            checkpoint::encode_label(7, header, &settings),
+            store,
+            &settings,
+        )
+    };
+    let header = checkpoint::Header {
+        cluster: "production".parse().ok(),
+        repair: Some(Clock::from_entries([2, 0])),
+        ..checkpoint::Header::UNUSED
+    };
+    let sample = encode(&header, replica.store());
     let decode = |file: Vec<u8>| checkpoint::decode_store(&file.into(), &settings);
     crate::fuzzer([without_checksum(&sample)]).run(|body| {
-        let Ok((generation, store)) = decode(with_checksum(body)) else {
+        let Ok((mut header, store)) = decode(with_checksum(body)) else {
             return false;
         };
-        let encoded = checkpoint::encode_store(generation, &store, &settings);
-        assert_eq!(decode(encoded).unwrap(), (generation, store));
+        header.journal = Format::Sealed(7);
+        assert_eq!(decode(encode(&header, &store)).unwrap(), (header, store));
         true
     });
 }

@@ -1,4 +1,4 @@
-//! The journal of changes since the last checkpoint.
+//! The journal of storage formats 1 and 2: the changes since the last checkpoint.
 //!
 //! An entry consists of its length (8 bytes), the CRC-32 of its body (4 bytes) and the body, whose one or more items
 //! apply atomically. A change of the state record ends an entry, and the removals before it belong to that entry. A
@@ -7,6 +7,7 @@
 
 use bytes::Bytes;
 use concord_systems::causal::framed;
+use concord_systems::causal::replica::journal::Format;
 use concord_systems::causal::{Change, Group, areas};
 
 use super::encoding::{DecodeError, Reader, frame_of, message_in, put};
@@ -67,24 +68,9 @@ pub(super) fn seal(body: &[u8]) -> Vec<u8> {
     entry
 }
 
-/// Returns the first entry's body and total length, or `None` if `bytes` start with a torn tail. Entries are never
-/// empty, because zero-filled space would look like one.
-pub(super) fn first(bytes: &[u8]) -> Option<(&[u8], usize)> {
-    let mut reader = Reader::new(bytes);
-    let len = reader.u64("a length").ok().filter(|len| *len > 0)?;
-    let sum = reader.u32("a checksum").ok()?;
-    let body = reader.take(len, "a body").ok()?;
-    (crc32fast::hash(body) == sum).then_some((body, HEAD + body.len()))
-}
-
-/// Returns whether a valid entry follows the invalid entry at the start of `bytes`. That indicates corruption, because
-/// a crash tears only the last entry.
-pub(super) fn has_later_entry(bytes: &[u8]) -> bool {
-    let rest = bytes.split_first_chunk().and_then(|(len, _)| {
-        let len = usize::try_from(u64::from_be_bytes(*len)).ok()?;
-        bytes.get(len.checked_add(HEAD)?..)
-    });
-    rest.and_then(first).is_some()
+/// Returns whether a journal of any format holds more than a new one does.
+pub(super) fn has_updates(journal: &[u8]) -> bool {
+    !Format::detect(journal).scan(journal).bodies.is_empty()
 }
 
 /// Decodes the items of an entry. Error offsets are relative to the body.
@@ -183,15 +169,14 @@ mod tests {
                 encode(item, &group(), &mut body).expect("the reference makes these");
             }
             let entry = seal(&body);
-            let (found, len) = first(&entry).expect("it is whole");
-            prop_assert_eq!(len, entry.len());
-            prop_assert_eq!(decode(found, &group()).expect("it was written"), items);
-            prop_assert_eq!(first(&entry[..cut.index(entry.len())]), None);
+            prop_assert_eq!(Format::Plain.body(&entry, 0), Some(HEAD..entry.len()));
+            prop_assert_eq!(decode(&entry[HEAD..], &group()).expect("it was written"), items);
+            prop_assert_eq!(Format::Plain.body(&entry[..cut.index(entry.len())], 0), None);
         }
 
         #[test]
         fn journal_decoding_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..60), kind in 0_u8..6) {
-            let _ = first(&bytes);
+            let _ = Format::Plain.scan(&bytes);
             let mut body = vec![kind];
             body.extend(bytes);
             let _ = decode(&body, &group());
@@ -200,6 +185,6 @@ mod tests {
 
     #[test]
     fn zeroed_bytes_are_not_a_journal_entry() {
-        assert_eq!(first(&[0; 64]), None);
+        assert_eq!(Format::Plain.body(&[0; 64], 0), None);
     }
 }

@@ -41,3 +41,24 @@ pub(super) fn generation_of(name: &str) -> Option<u64> {
         .or_else(|| name.strip_prefix("journal."))?;
     number.parse().ok()
 }
+
+/// Returns the first name of the form `PREFIX.N` with which none of `names` begins.
+pub(super) fn unused_name(names: &[String], prefix: &str) -> String {
+    let mut candidates = (1_u64..).map(|number| format!("{prefix}.{number}"));
+    let unused = candidates.find(|it| !names.iter().any(|name| name.starts_with(it)));
+    unused.expect("a directory has fewer files than there are numbers")
+}
+
+/// Returns the names of obsolete files: those of other checkpoint generations, and of storage formats 1 and 2.
+pub(super) fn leftovers(mut names: Vec<String>, generation: u64) -> Vec<String> {
+    names.retain(|name| {
+        let is_outdated = generation_of(name).is_some() && *name != journal(generation);
+        is_outdated || [LIVES, LIVES_NEW].contains(&name.as_str())
+    });
+    names
+}
+
+/// Returns whether a file holds a part of the node's state.
+pub(super) fn is_data(name: &str) -> bool {
+    [CHECKPOINT, CLOCK, LIVES].contains(&name) || generation_of(name).is_some()
+}

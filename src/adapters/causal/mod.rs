@@ -6,7 +6,7 @@
 //! [`Files`] and [`Durable`] are compatibility code: they run the reference core on storage formats 1 and 2, which
 //! [`DurableReplica`] migrates.
 //!
-//! Specification: `docs/spec/causal.md`, sections 5, 6.5, 6.9, 10 and 11.
+//! Specification: `docs/spec/causal.md`, sections 5, 6.5, 6.9, 6.11, 10 and 11.
 
 mod certificates;
 mod checkpoint;
@@ -21,8 +21,10 @@ mod layout;
 mod node;
 mod reader;
 mod recorder;
+mod recovery;
 mod replica;
 mod tls;
+mod verify;
 mod writer;
 
 pub use certificates::{Authority, CertificateError, Certified, write_certificates};
@@ -34,5 +36,6 @@ pub use node::{
     Config, Event, Limits, Node, NodeError, Peer, PeerStatus, RequestError, Requests, Status,
 };
 pub use recorder::{Found, Mark, Past, Recorder, Since};
-pub use replica::DurableReplica;
+pub use replica::{DurableReplica, Options};
 pub use tls::{ConnectionError, Identity, IdentityError, Incoming, MAX_BODY, Outgoing, Timeouts};
+pub(crate) use verify::verify;

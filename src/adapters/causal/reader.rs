@@ -6,6 +6,7 @@ use super::checkpoint::CheckpointError;
 use super::directory::Directory;
 use super::encoding::DecodeError;
 use super::error::StoreError;
+use super::journal;
 use super::layout::{self, CHECKPOINT, CLOCK};
 
 /// Returns a file's path for error messages.
@@ -67,7 +68,10 @@ impl<'a, D: Directory> Scan<'a, D> {
     pub(super) fn check_unused(&mut self) -> Result<(), StoreError> {
         for name in self.files()? {
             let is_first = match layout::generation_of(&name) {
-                Some(1) => self.read(&name)?.is_none_or(|content| content.is_empty()),
+                Some(1) => self.read(&name)?.is_none_or(|content| {
+                    !journal::has_updates(&content)
+                        && (content.is_empty() || name == layout::journal(1))
+                }),
                 Some(_) => false,
                 None => name != CLOCK,
             };
@@ -87,6 +91,9 @@ impl<'a, D: Directory> Scan<'a, D> {
     pub(super) fn unusable(&self, unusable: CheckpointError) -> StoreError {
         match unusable {
             CheckpointError::Damaged(flaw) => self.flawed(CHECKPOINT, 0, flaw),
+            CheckpointError::Later => StoreError::LaterRelease {
+                file: path(self.directory, CHECKPOINT),
+            },
             CheckpointError::Other(found, expected) => StoreError::OtherNode {
                 file: path(self.directory, CHECKPOINT),
                 found,

@@ -2,35 +2,81 @@
 //!
 //! | file | content |
 //! |---|---|
-//! | `checkpoint` | the store, and the generation `g` of its journal; replaced atomically |
-//! | `journal.g` | the updates since the checkpoint, each with a checksum |
+//! | `checkpoint` | the store, the generation `g` and id of its journal, the cluster name and any pending repair; replaced atomically |
+//! | `journal.g` | a copy of the checkpoint's header, and the updates since the checkpoint |
 //! | `clock` | the clock at the checkpoint, for other programs |
+//! | `discarded.n` | the bytes of a torn write |
 //!
-//! Each step appends one journal entry, so a crash leaves the state before or after it.
+//! Each step appends one journal entry, so a crash leaves the state before or after it. The files are read only when
+//! the directory is opened.
 
 use std::collections::BTreeSet;
 use std::mem;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use bytes::Bytes;
-use concord_systems::causal::replica::{Commit, Replica, Store, Update};
+use concord_systems::causal::replica::journal::{self, Format};
+use concord_systems::causal::replica::{Commit, Replica};
 use concord_systems::causal::trace::live::{self, Look};
 use concord_systems::causal::{
-    Disk, FramedRequest, Node, Output, Profile, Settings, State, SubmitError, Submitted,
+    FramedRequest, Node, Output, Profile, Settings, SubmitError, Submitted,
 };
 use concord_systems::replay::Answer;
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
+use super::checkpoint::{self, Header};
 use super::compat::durable::Durable;
 use super::directory::Directory;
 use super::error::StoreError;
-use super::layout::{self, CHECKPOINT, LIVES, LIVES_NEW, SPARE_BYTES};
-use super::reader::Scan;
+use super::layout::{self, CHECKPOINT, SPARE_BYTES};
 use super::recorder::{Found, Mark, Recorder, Since};
+use super::recovery::{self, Recovered, Source};
 use super::writer::Writer;
-use super::{checkpoint, journal};
+use crate::ClusterName;
+use crate::integrity::{Event, OnDamage};
+
+/// The options that protect a node's directory.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// The name of the node's cluster. It is stored, and stays in effect if none is given later.
+    pub cluster: Option<ClusterName>,
+    /// The reaction to a damaged directory.
+    pub on_damage: OnDamage,
+}
+
+impl Options {
+    /// Reads a directory without changing it, and checks that a replica may start from it.
+    pub(super) fn recover(
+        &self,
+        directory: &mut impl Directory,
+        settings: &Arc<Settings>,
+    ) -> Result<Recovered, StoreError> {
+        assert_eq!(
+            settings.profile,
+            Profile::Framed,
+            "only the framed profile can be stored"
+        );
+        let mut found = recovery::recover(directory, settings)?;
+        let cluster = ClusterName::resolve(found.header.cluster.clone(), self.cluster.as_ref());
+        let cluster = cluster.map_err(|source| StoreError::Cluster {
+            directory: directory.name(),
+            source,
+        })?;
+        found.is_clean &= cluster == found.header.cluster;
+        found.header.cluster = cluster;
+        match found.damages.first() {
+            Some(damage) if self.on_damage == OnDamage::Refuse => Err(StoreError::Damaged {
+                file: damage.file.clone(),
+                offset: damage.bytes.start,
+                found: format!("{} (affects {})", damage.cause, damage.records),
+                expected: String::from("intact data"),
+            }),
+            _ => Ok(found),
+        }
+    }
+}
 
 /// A [`Replica`] that persists each step, and optionally traces it, before returning its result.
 ///
@@ -40,8 +86,12 @@ pub struct DurableReplica<D> {
     replica: Replica,
     writer: Writer<D>,
     recorder: Option<Recorder>,
-    generation: u64,
+    header: Header,
     journal_bytes: u64,
+    /// The length of the journal at its last sync.
+    synced_bytes: u64,
+    /// The length of the journal without updates.
+    label_bytes: u64,
     checkpoint_bytes: u64,
     /// The peers whose backlog overflowed ([`Commit::late`]) since the last call of `take_late`.
     late: BTreeSet<Node>,
@@ -52,141 +102,112 @@ impl<D: Directory> DurableReplica<D> {
     /// release refuses it. The trace is continued or created.
     ///
     /// # Errors
-    /// If the files cannot be used.
+    /// If the files are damaged or cannot be used.
     ///
     /// # Panics
     /// If the profile is not the framed one.
     pub fn open(
-        mut directory: D,
-        settings: Arc<Settings>,
-        trace: Option<&Path>,
-    ) -> Result<Self, StoreError> {
-        assert_eq!(
-            settings.profile,
-            Profile::Framed,
-            "only the framed profile can be stored"
-        );
-        let incarnation = fresh_incarnation()?;
-        let file = Scan::new(&mut directory, &settings).read(CHECKPOINT)?;
-        let (mut opened, must_checkpoint) = match file {
-            Some(file) if checkpoint::has_store(&file) => {
-                Self::recover(directory, settings, trace, file.into(), incarnation)?
-            }
-            Some(_) => (
-                Self::migrate(directory, settings, trace, incarnation)?,
-                true,
-            ),
-            None => (Self::create(directory, settings, trace, incarnation)?, true),
-        };
-        let digits = HEXLOWER.encode(&incarnation.to_be_bytes());
-        opened.begin(|| ("start", json!({ "incarnation": digits })))?;
-        if must_checkpoint {
-            opened.checkpoint()?;
-        }
-        opened.end(live::started)?;
-        Ok(opened)
-    }
-
-    fn new(replica: Replica, directory: D, recorder: Option<Recorder>, generation: u64) -> Self {
-        Self {
-            replica,
-            writer: Writer::new(directory),
-            recorder,
-            generation,
-            journal_bytes: 0,
-            checkpoint_bytes: 0,
-            late: BTreeSet::new(),
-        }
-    }
-
-    /// Creates a replica in a directory that has no checkpoint yet. It starts at generation 0, which has no files.
-    fn create(
-        mut directory: D,
-        settings: Arc<Settings>,
-        trace: Option<&Path>,
-        incarnation: u64,
-    ) -> Result<Self, StoreError> {
-        Scan::new(&mut directory, &settings).check_unused()?;
-        // The initial clock counts as messages of an earlier release.
-        let initial = State::recover(Arc::clone(&settings), Disk::new(&settings), &mut Vec::new());
-        let (state, _) = initial.map_err(|source| StoreError::Unrecoverable {
-            directory: directory.name(),
-            source,
-        })?;
-        let replica = Replica::new(
-            settings,
-            migrated(&mut directory, &state, &[])?,
-            incarnation,
-        );
-        let mut opened = Self::new(replica, directory, None, 0);
-        if let Some(path) = trace {
-            let (mut recorder, past) = Recorder::open(path, opened.replica.settings())?;
-            if recorder
-                .begin_recovery(&past, Found::New, opened.mark())?
-                .is_some()
-            {
-                recorder.end(&live::started(&opened.replica))?;
-            }
-            opened.recorder = Some(recorder);
-        }
-        Ok(opened)
-    }
-
-    /// Creates a replica from a directory that an earlier release wrote.
-    fn migrate(
         directory: D,
         settings: Arc<Settings>,
         trace: Option<&Path>,
-        incarnation: u64,
     ) -> Result<Self, StoreError> {
-        let (member, files, recorder) =
-            Durable::open(directory, Arc::clone(&settings), trace)?.into_parts();
-        let (generation, mut directory) = (files.mark().generation, files.into_directory());
-        let store = migrated(&mut directory, member.state(), &member.incarnations().met)?;
-        let replica = Replica::new(settings, store, incarnation);
-        Ok(Self::new(replica, directory, recorder, generation))
+        Self::open_with(directory, settings, trace, &Options::default(), |_| {})
     }
 
-    /// Recovers a replica from its checkpoint and journal. Also returns whether the files must be rewritten: after a
-    /// kill or a failed sync, the journal's content may not be durable.
-    fn recover(
+    /// Like [`Self::open`], but with options. `report` receives all damage and every discarded write.
+    ///
+    /// After [`OnDamage::Repair`], the replica [is repairing](Self::is_repairing). The caller must then fetch the
+    /// messages of all peers, and call [`Self::finish_repair`].
+    ///
+    /// # Errors
+    /// If the files cannot be used, or belong to another cluster.
+    ///
+    /// # Panics
+    /// If the profile is not the framed one.
+    pub fn open_with(
         mut directory: D,
         settings: Arc<Settings>,
         trace: Option<&Path>,
-        file: Bytes,
-        incarnation: u64,
-    ) -> Result<(Self, bool), StoreError> {
-        let mut scan = Scan::new(&mut directory, &settings);
-        let (generation, mut store) =
-            checkpoint::decode_store(&file, &settings).map_err(|error| scan.unusable(error))?;
-        let name = layout::journal(generation);
-        let bytes = Bytes::from(scan.read_required(&name)?);
-        let mut end = 0;
-        while let Some((body, len)) = journal::first(&bytes[end..]) {
-            let update = Update::from_bytes(&bytes.slice_ref(body));
-            (update.and_then(|update| store.apply(&settings, &update)))
-                .map_err(|error| scan.damaged(&name, end as u64, error.to_string(), "an update"))?;
-            end += len;
-        }
-        if journal::has_later_entry(&bytes[end..]) {
-            let found = "an entry with a wrong checksum";
-            return Err(scan.damaged(&name, end as u64, found, "only the last entry to be torn"));
-        }
-        let has_leftovers = !leftovers(scan.files()?, generation).is_empty();
+        options: &Options,
+        mut report: impl FnMut(Event<'_>),
+    ) -> Result<Self, StoreError> {
+        let found = options.recover(&mut directory, &settings)?;
+        let ends_repair = options.on_damage == OnDamage::AcceptLoss;
+        Self::start(directory, settings, trace, found, ends_repair, &mut report)
+    }
 
-        let replica = Replica::new(Arc::clone(&settings), store, incarnation);
-        let mut opened = Self::new(replica, directory, None, generation);
-        (opened.journal_bytes, opened.checkpoint_bytes) = (end as u64, file.len() as u64);
-        if let Some(path) = trace {
-            opened.recorder = Some(opened.resume_trace(path)?);
+    /// Starts a new incarnation from the contents of a directory, and replaces its files unless they are clean.
+    pub(super) fn start(
+        directory: D,
+        settings: Arc<Settings>,
+        trace: Option<&Path>,
+        mut found: Recovered,
+        ends_repair: bool,
+        report: &mut dyn FnMut(Event<'_>),
+    ) -> Result<Self, StoreError> {
+        let incarnation = fresh_incarnation()?;
+        let mut writer = Writer::new(directory);
+        let evidence = preserve(&mut writer, &found, report)?;
+        let mut recorder = None;
+        if found.source == Source::Legacy {
+            let (member, files, old_recorder) =
+                Durable::open(writer.directory, Arc::clone(&settings), trace)?.into_parts();
+            found.header.generation = files.mark().generation;
+            writer = Writer::new(files.into_directory());
+            let met = &member.incarnations().met;
+            found.store = recovery::migrated(&mut writer.directory, member.state(), met)?;
+            recorder = old_recorder;
         }
-        // A checkpoint's rename may not have been durable when the process ended.
-        (opened.writer).run(CHECKPOINT, "synced", 0, Directory::sync_names)?;
-        Ok((opened, has_leftovers || !bytes.is_empty()))
+        let ends_repair = ends_repair && found.header.repair.take().is_some();
+        let mut opened = Self {
+            replica: Replica::new(settings, found.store, incarnation),
+            writer,
+            recorder,
+            header: found.header,
+            journal_bytes: found.journal_bytes,
+            synced_bytes: found.journal_bytes,
+            label_bytes: found.journal_bytes,
+            checkpoint_bytes: found.checkpoint_bytes,
+            late: BTreeSet::new(),
+        };
+        match (found.source, trace) {
+            (Source::Unused, Some(path)) => opened.recorder = Some(opened.begin_trace(path)?),
+            (Source::Files, Some(path)) => {
+                opened.recorder = Some(opened.resume_trace(path, found.has_loss)?);
+            }
+            _ => {}
+        }
+        if found.source == Source::Files {
+            // A checkpoint's rename may not have been durable when the process ended.
+            (opened.writer).run(CHECKPOINT, "synced", 0, Directory::sync_names)?;
+        }
+        let digits = HEXLOWER.encode(&incarnation.to_be_bytes());
+        opened.begin(|| ("start", json!({ "incarnation": digits })))?;
+        if !found.is_clean || ends_repair {
+            opened.checkpoint()?;
+        }
+        opened.end(live::started)?;
+        if let Some(evidence) = &evidence {
+            report(Event::Rebuilt { evidence });
+        }
+        if (ends_repair || evidence.is_some()) && !opened.is_repairing() {
+            report(Event::Repaired);
+        }
+        Ok(opened)
+    }
+
+    /// Opens the trace of a replica whose directory is new.
+    fn begin_trace(&self, path: &Path) -> Result<Recorder, StoreError> {
+        let (mut recorder, past) = Recorder::open(path, self.replica.settings())?;
+        let recovery = recorder.begin_recovery(&past, Found::New, self.mark())?;
+        if recovery.is_some() {
+            recorder.end(&live::started(&self.replica))?;
+        }
+        Ok(recorder)
     }
 
     /// Reopens the trace, and records how the previous run ended and that the node has recovered.
-    fn resume_trace(&self, path: &Path) -> Result<Recorder, StoreError> {
+    fn resume_trace(&self, path: &Path, has_loss: bool) -> Result<Recorder, StoreError> {
         let (settings, now) = (self.replica.settings(), self.mark());
         let (mut recorder, mut past) = Recorder::open(path, settings)?;
         let began = past.mark().filter(|it| it.generation == now.generation);
@@ -200,7 +221,7 @@ impl<D: Directory> DurableReplica<D> {
             }
         });
         let found = Found::Used { since, tails: 0 };
-        if !past.leads_to(now) {
+        if has_loss || !past.leads_to(now) {
             let checkpoint = self.replica.store().to_bytes(settings);
             recorder.restore(&mut past, &HEXLOWER.encode(&checkpoint))?;
         } else if past.replaced_all(found) {
@@ -214,6 +235,34 @@ impl<D: Directory> DurableReplica<D> {
     /// Returns the replica.
     pub const fn replica(&self) -> &Replica {
         &self.replica
+    }
+
+    /// Returns the name of the replica's cluster.
+    pub const fn cluster(&self) -> Option<&ClusterName> {
+        self.header.cluster.as_ref()
+    }
+
+    /// Returns whether the replica may lack messages that damage destroyed. This state survives restarts.
+    pub const fn is_repairing(&self) -> bool {
+        self.header.repair.is_some()
+    }
+
+    /// Ends a repair durably. Call it once the replica has the messages of all peers. Returns the number of messages
+    /// that are known to be still missing; the repair goes on unless it is 0.
+    ///
+    /// # Errors
+    /// If a write fails.
+    pub fn finish_repair(&mut self) -> Result<u64, StoreError> {
+        self.writer.check_running()?;
+        let Some(floor) = &self.header.repair else {
+            return Ok(0);
+        };
+        let missing = journal::shortfall(self.replica.store(), floor);
+        if missing == 0 {
+            self.header.repair = None;
+            self.checkpoint()?;
+        }
+        Ok(missing)
     }
 
     /// Submits a request, and returns once its message is durable.
@@ -280,10 +329,10 @@ impl<D: Directory> DurableReplica<D> {
     pub fn look(&mut self, look: &Look) -> Result<Answer, StoreError> {
         self.writer.check_running()?;
         let answer = look.answer_of(&self.replica);
-        if let Some(recorder) = &mut self.recorder {
+        self.record(|recorder, _| {
             let (op, args) = live::look(look);
-            recorder.note(op, args, &answer)?;
-        }
+            recorder.note(op, args, &answer)
+        })?;
         Ok(answer)
     }
 
@@ -298,12 +347,12 @@ impl<D: Directory> DurableReplica<D> {
         }
     }
 
-    /// Shuts down gracefully, and leaves an empty journal.
+    /// Shuts down gracefully, and leaves a journal without updates.
     ///
     /// # Errors
     /// If a write fails. No acknowledged message is lost.
     pub fn close(mut self) -> Result<(), StoreError> {
-        if self.journal_bytes > 0 {
+        if self.journal_bytes > self.label_bytes {
             self.checkpoint()?;
         }
         self.begin(|| ("shutdown", json!({})))?;
@@ -312,14 +361,26 @@ impl<D: Directory> DurableReplica<D> {
 
     fn checkpoint(&mut self) -> Result<(), StoreError> {
         let (settings, store) = (self.replica.settings(), self.replica.store());
-        let generation = self.generation + 1;
-        let content = checkpoint::encode_store(generation, store, settings);
-        self.writer.create(&layout::journal(generation), &[])?;
+        // A random id keeps apart the journals of all generations, members and restored copies.
+        let id = fresh_incarnation().inspect_err(|_| self.writer.stop())?;
+        let generation = self.header.generation + 1;
+        let header = Header {
+            generation,
+            journal: Format::Sealed(id),
+            ..self.header.clone()
+        };
+        let label = checkpoint::encode_label(id, &header, settings);
+        let entry = journal::seal(id, 0, 0, &label);
+        let content = checkpoint::encode_store(label, store, settings);
+        self.writer.create(&layout::journal(generation), &entry)?;
         (self.writer).checkpoint(&content, &settings.group, store.clock())?;
-        (self.generation, self.journal_bytes) = (generation, 0);
+        self.header = header;
+        self.label_bytes = entry.len() as u64;
+        self.journal_bytes = self.label_bytes;
+        self.synced_bytes = self.label_bytes;
         self.checkpoint_bytes = content.len() as u64;
         let names = self.writer.run(".", "listed", 0, Directory::files)?;
-        for name in leftovers(names, generation) {
+        for name in layout::leftovers(names, generation) {
             self.writer.remove(&name)?;
         }
         Ok(())
@@ -327,19 +388,25 @@ impl<D: Directory> DurableReplica<D> {
 
     /// Writes `body`, the encoded update of `commit`, to the journal.
     fn append(&mut self, body: &[u8], commit: &Commit) -> Result<(), StoreError> {
-        let (name, entry) = (layout::journal(self.generation), journal::seal(body));
-        self.writer.append(&name, self.journal_bytes, &entry)?;
-        if commit.needs_sync {
-            self.writer.sync(&name, self.journal_bytes)?;
-        }
+        let Format::Sealed(id) = self.header.journal else {
+            unreachable!("a start replaces a journal of an earlier format");
+        };
+        let name = layout::journal(self.header.generation);
+        let offset = self.journal_bytes;
+        let entry = journal::seal(id, offset, self.synced_bytes, body);
+        self.writer.append(&name, offset, &entry)?;
         self.journal_bytes += entry.len() as u64;
+        if commit.needs_sync {
+            self.writer.sync(&name, offset)?;
+            self.synced_bytes = self.journal_bytes;
+        }
         self.late.extend(&commit.late);
         Ok(())
     }
 
     const fn mark(&self) -> Mark {
         Mark {
-            generation: self.generation,
+            generation: self.header.generation,
             send: 0,
             receive: 0,
             journal: self.journal_bytes,
@@ -379,24 +446,22 @@ pub(super) fn fresh_incarnation() -> Result<u64, StoreError> {
     Ok(random?.max(1))
 }
 
-/// Converts a node state of the earlier directory format to a replica's store.
-fn migrated(
-    directory: &mut impl Directory,
-    state: &State,
-    met: &[u64],
-) -> Result<Store, StoreError> {
-    Store::migrate(state, met).map_err(|error| {
-        let expected = "a state that can be migrated";
-        Scan::new(directory, state.settings()).damaged(CHECKPOINT, 0, error.to_string(), expected)
-    })
-}
-
-/// Returns the names of obsolete files: those of other checkpoint generations, and of the earlier format.
-fn leftovers(mut names: Vec<String>, generation: u64) -> Vec<String> {
-    names.retain(|name| {
-        let is_outdated =
-            layout::generation_of(name).is_some() && *name != layout::journal(generation);
-        is_outdated || [LIVES, LIVES_NEW].contains(&name.as_str())
-    });
-    names
+/// Reports the damaged and torn parts of a directory, and keeps their bytes. Returns the location of the copy of a
+/// damaged directory.
+fn preserve<D: Directory>(
+    writer: &mut Writer<D>,
+    found: &Recovered,
+    report: &mut dyn FnMut(Event<'_>),
+) -> Result<Option<PathBuf>, StoreError> {
+    for damage in &found.damages {
+        report(Event::Found(damage));
+    }
+    for tail in &found.torn {
+        let names = writer.run(".", "listed", 0, Directory::files)?;
+        writer.create(&layout::unused_name(&names, "discarded"), &tail.bytes)?;
+        writer.run(".", "synced", 0, Directory::sync_names)?;
+        report(Event::TornTail(&tail.location));
+    }
+    let keep = || writer.run(".", "copied", 0, Directory::keep_evidence);
+    (!found.damages.is_empty()).then(keep).transpose()
 }

@@ -10,6 +10,7 @@ use concord_systems::causal::replica::Update;
 use concord_systems::causal::{Group, framed};
 use rustls::{ClientConnection, ServerConnection, StreamOwned};
 
+use crate::ClusterName;
 use crate::net::tls::{failed, names_of_peer, part};
 
 pub use crate::net::tls::{ConnectionError, Identity, IdentityError, Timeouts};
@@ -81,6 +82,17 @@ impl Outgoing {
         welcome.transpose().map_err(|error| malformed(&error))
     }
 
+    /// Sends this node's cluster name, and returns the peer's. That is empty if the peer has none, or runs an earlier
+    /// release, which reads the request as an empty bulk.
+    pub(super) fn introduce(
+        &mut self,
+        cluster: Option<&ClusterName>,
+    ) -> Result<Bytes, ConnectionError> {
+        let answer = self.ask(&encode_cluster(cluster), INTRODUCING)?;
+        let theirs = framed::decode_cluster(&answer).map_err(|error| malformed(&error))?;
+        Ok(theirs.unwrap_or_default())
+    }
+
     /// Sends a request in fragments of at most `max_bytes`. Returns the reply, or `None` if the peer runs an earlier
     /// release.
     pub(super) fn exchange(
@@ -118,6 +130,12 @@ impl Outgoing {
 }
 
 const CONFIRMATION: &str = "a confirmation";
+
+const INTRODUCING: &str = "sending the cluster name";
+
+fn encode_cluster(cluster: Option<&ClusterName>) -> Bytes {
+    framed::encode_cluster(cluster.map_or("", ClusterName::as_str).as_bytes())
+}
 
 pub(super) fn malformed(error: &dyn std::error::Error) -> ConnectionError {
     ConnectionError::Malformed {
@@ -209,6 +227,8 @@ impl From<OtherMember> for ConnectionError {
 /// A request from a peer.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum PeerRequest {
+    /// The cluster name with which a peer starts a connection. It is empty if the peer has none.
+    Cluster(Bytes),
     /// An update from a replica.
     Update(Update),
     /// The handshake request with which a peer of an earlier release starts a connection.
@@ -235,7 +255,7 @@ impl Incoming {
             None => Ok(None),
             Some(PeerRequest::Bulk(bulk)) => Ok(Some(bulk)),
             // Treat these as an empty bulk, as an earlier release does.
-            Some(PeerRequest::Greeting(_) | PeerRequest::Update(_)) => Ok(Some(Bytes::new())),
+            Some(_) => Ok(Some(Bytes::new())),
         }
     }
 
@@ -270,6 +290,9 @@ impl Incoming {
             let greeting = Greeting::from_bytes(&greeting).map_err(|error| malformed(&error))?;
             return Ok(Some(PeerRequest::Greeting(greeting)));
         }
+        if let Some(name) = framed::decode_cluster(&body).map_err(|error| malformed(&error))? {
+            return Ok(Some(PeerRequest::Cluster(name)));
+        }
         let bulk = framed::decode_bulk(&body).map_err(|error| malformed(&error))?;
         Ok(Some(PeerRequest::Bulk(bulk)))
     }
@@ -286,6 +309,14 @@ impl Incoming {
         max_bytes: usize,
     ) -> Result<(), ConnectionError> {
         write_update(&mut self.stream, reply, max_bytes)
+    }
+
+    /// Answers a peer's cluster name with that of this node.
+    pub(super) fn introduce(
+        &mut self,
+        cluster: Option<&ClusterName>,
+    ) -> Result<(), ConnectionError> {
+        write_frame(&mut self.stream, &encode_cluster(cluster), INTRODUCING)
     }
 
     /// Sends the reply to a peer's handshake request.

@@ -9,6 +9,14 @@ use super::error::StoreError;
 use super::layout::{CHECKPOINT, CHECKPOINT_NEW, CLOCK, CLOCK_NEW};
 use super::reader::path;
 
+/// Returns the content of the clock file (spec 5).
+pub(super) fn clock_text(group: &Group, clock: &Clock) -> String {
+    // A group's names are legal and sorted, as the clock file requires.
+    let entries = group.names().iter().zip(clock.entries());
+    let entries = entries.map(|(name, count)| format!("{name}:{count}"));
+    entries.collect::<Vec<_>>().join(";")
+}
+
 /// A writer of a directory's files. A failed operation counts as a crash, so all later operations are refused.
 #[derive(Debug)]
 pub(super) struct Writer<D> {
@@ -84,10 +92,7 @@ impl<D: Directory> Writer<D> {
     ) -> Result<(), StoreError> {
         self.run(CHECKPOINT, "prepared", 0, Directory::sync_names)?;
         self.replace(CHECKPOINT, CHECKPOINT_NEW, content)?;
-        // A group's names are legal and sorted, as the clock file requires.
-        let entries = group.names().iter().zip(clock.entries());
-        let entries = entries.map(|(name, count)| format!("{name}:{count}"));
-        let text = entries.collect::<Vec<_>>().join(";");
+        let text = clock_text(group, clock);
         self.replace(CLOCK, CLOCK_NEW, text.as_bytes())
     }
 

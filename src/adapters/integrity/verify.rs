@@ -45,7 +45,11 @@ pub enum VerifyError {
 /// # Errors
 /// If `path` is not a store, cannot be opened, or is in use.
 pub fn verify(path: impl AsRef<Path>) -> Result<Verification, VerifyError> {
-    Ok(verify_database(path.as_ref())?)
+    let path = path.as_ref();
+    if path.is_dir() {
+        return Ok(crate::causal::verify(path)?);
+    }
+    Ok(verify_database(path)?)
 }
 
 fn verify_database(path: &Path) -> Result<Verification, Error> {

@@ -16,7 +16,7 @@ use super::metrics::{Metric, Metrics};
 use super::serving::{self, Failure, Handler, response};
 use super::supervisor::Running;
 use crate::adapters::causal::{
-    Config, Event, Identity, Limits, Node, Peer, PeerStatus, RequestError, Requests,
+    Config, Event, Identity, Limits, Node, Options, Peer, PeerStatus, RequestError, Requests,
     write_certificates,
 };
 use crate::systems::causal::trace::Words;
@@ -146,7 +146,10 @@ impl NodeArguments {
         let config = self.config(listener)?;
         let words = Words::new(Profile::Framed, config.settings.group.clone());
         let health = Arc::clone(health);
-        let node = Node::start(config, move |event| tell(&event, &health))?;
+        let mut options = Options::default();
+        options.cluster.clone_from(&self.store_options.cluster);
+        options.on_damage = self.store_options.on_damage(true);
+        let node = Node::start_with(config, &options, move |event| tell(&event, &health))?;
         let requests = node.requests();
         let gathering = node.requests();
         Ok(Running {
@@ -207,11 +210,20 @@ fn tell(event: &Event<'_>, health: &Health) {
              can impersonate this node"
         ),
         Event::Behind => eprintln!(
-            "note: the directory was lost, restored or cloned; fetching the missing messages"
+            "note: the directory was lost, damaged, restored or cloned; fetching the missing messages"
         ),
         Event::CaughtUp { .. } => eprintln!("note: recovered the missing messages from a peer"),
         Event::Incompatible { peer, reason } => {
             eprintln!("warning: peer {peer} gets no messages until it is upgraded: {reason}");
+        }
+        Event::Store(event) => health.note(event),
+        Event::Unrepairable { messages } => eprintln!(
+            "warning: the directory was damaged: at least {messages} messages are lost or depend on lost \
+             ones, and no peer has them; restart with --accept-loss to continue without them"
+        ),
+        Event::Refused { peer, error } => eprintln!("warning: peer {peer}: {error}"),
+        Event::Duplicate { peer } => {
+            eprintln!("warning: two live processes use the name of peer {peer}");
         }
         Event::Failed(error) => health.fail(error),
         other => eprintln!("note: {other:?}"),
@@ -222,6 +234,7 @@ impl From<RequestError> for Failure {
     fn from(error: RequestError) -> Self {
         let code = match error {
             RequestError::TooLarge { .. } => "too_large",
+            RequestError::Repairing => "repairing",
             _ => "node_down",
         };
         Self::new(code, error)
@@ -281,6 +294,7 @@ fn status(requests: &Requests) -> Result<Value, Failure> {
     });
     Ok(json!({"returns": {
         "state": state,
+        "repairing": status.repairing,
         "peers": status.peers,
         "incarnation": format!("{:016x}", status.incarnation),
         "heads": Vec::from_iter(heads),

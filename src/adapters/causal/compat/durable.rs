@@ -119,19 +119,25 @@ impl<D: Directory> Durable<D> {
     /// # Panics
     /// If a trace is recorded, and the input has the text profile or names a peer outside the group.
     pub fn step(&mut self, input: Input) -> Result<Output, StoreError> {
-        if let Some(answer) = self.member.held_back(&input) {
+        let held_back = self.files.guard(|files| {
+            if let Some(answer) = self.member.held_back(&input) {
+                return Ok(Some(answer));
+            }
+            if let Some(recorder) = &mut self.recorder {
+                let (op, args) = live::step(&self.member.state().settings().group, &input);
+                recorder.begin(op, args, files.mark())?;
+            }
+            self.outputs.clear();
+            self.member.step(input, &mut self.outputs);
+            carry_out(files, &self.outputs)?;
+            if let Some(recorder) = &mut self.recorder {
+                let group = &self.member.state().settings().group;
+                recorder.end(&live::answer(group, &self.outputs))?;
+            }
+            Ok(None)
+        })?;
+        if let Some(answer) = held_back {
             return Ok(answer);
-        }
-        if let Some(recorder) = &mut self.recorder {
-            let (op, args) = live::step(&self.member.state().settings().group, &input);
-            recorder.begin(op, args, self.files.mark())?;
-        }
-        self.outputs.clear();
-        self.member.step(input, &mut self.outputs);
-        carry_out(&mut self.files, &self.outputs)?;
-        if let Some(recorder) = &mut self.recorder {
-            let group = &self.member.state().settings().group;
-            recorder.end(&live::answer(group, &self.outputs))?;
         }
         // With some strategies, writes follow the answer.
         let mut outputs = self.outputs.drain(..);
@@ -144,12 +150,14 @@ impl<D: Directory> Durable<D> {
     /// # Errors
     /// If the trace cannot be written.
     pub fn look(&mut self, look: &Look) -> Result<Answer, StoreError> {
-        let answer = look.answer(self.member.state());
-        if let Some(recorder) = &mut self.recorder {
-            let (op, args) = live::look(look);
-            recorder.note(op, args, &answer)?;
-        }
-        Ok(answer)
+        self.files.guard(|_| {
+            let answer = look.answer(self.member.state());
+            if let Some(recorder) = &mut self.recorder {
+                let (op, args) = live::look(look);
+                recorder.note(op, args, &answer)?;
+            }
+            Ok(answer)
+        })
     }
 
     /// Compacts the files if they hold more garbage than live data. Call it between steps, when no caller is waiting.
@@ -243,6 +251,7 @@ impl<D: Directory> Durable<D> {
         &mut self,
         change: impl FnOnce(&mut Member) -> Result<T, TakeOverError>,
     ) -> Result<T, StoreError> {
+        self.files.guard(|_| Ok(()))?;
         change(&mut self.member).map_err(|source| StoreError::SetBack {
             directory: self.files.directory().name(),
             source,
@@ -250,23 +259,25 @@ impl<D: Directory> Durable<D> {
     }
 
     fn save(&mut self, saves: &[Save]) -> Result<(), StoreError> {
-        for save in saves {
-            match save {
-                Save::Disk(rejoin) => {
-                    let state = self.member.state();
-                    if let Some(recorder) = &mut self.recorder {
-                        let (op, args) = live::rejoin(&state.settings().group, rejoin);
-                        recorder.begin(op, args, self.files.mark())?;
+        self.files.guard(|files| {
+            for save in saves {
+                match save {
+                    Save::Disk(rejoin) => {
+                        let state = self.member.state();
+                        if let Some(recorder) = &mut self.recorder {
+                            let (op, args) = live::rejoin(&state.settings().group, rejoin);
+                            recorder.begin(op, args, files.mark())?;
+                        }
+                        files.replace_image(state.disk())?;
+                        if let Some(recorder) = &mut self.recorder {
+                            recorder.end(&live::rejoined(state))?;
+                        }
                     }
-                    self.files.replace_image(state.disk())?;
-                    if let Some(recorder) = &mut self.recorder {
-                        recorder.end(&live::rejoined(state))?;
-                    }
+                    Save::Incarnations => files.save_lives(self.member.incarnations(), false)?,
                 }
-                Save::Incarnations => self.files.save_lives(self.member.incarnations(), false)?,
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 }
 

@@ -31,18 +31,36 @@ use crate::causal::directory::Directory;
 use crate::causal::error::StoreError;
 use crate::causal::journal::{self, Item};
 use crate::causal::layout::{LIVES, LIVES_NEW, SPARE_BYTES};
-use crate::causal::reader::path;
+use crate::causal::reader::Scan;
 use crate::causal::recorder::{Mark, Since};
 use crate::causal::writer::Writer;
 use crate::causal::{checkpoint, layout};
 
 /// The contents of the file `incarnations`.
 #[derive(Debug, Serialize, Deserialize)]
-struct IncarnationFile {
+pub(super) struct IncarnationFile {
     #[serde(flatten)]
     incarnations: Incarnations,
     /// The file lengths at the last graceful shutdown, or `None` while the files are in use.
     closed: Option<Mark>,
+}
+
+/// Reads the file `incarnations`, if there is one.
+pub(super) fn read_lives(
+    directory: &mut impl Directory,
+    settings: &Settings,
+) -> Result<Option<IncarnationFile>, StoreError> {
+    let mut scan = Scan::new(directory, settings);
+    let Some(content) = scan.read(LIVES)? else {
+        return Ok(None);
+    };
+    let members = settings.group.size();
+    let lives: Option<IncarnationFile> = serde_json::from_slice(&content).ok();
+    let lives = lives.filter(|lives| lives.incarnations.fits(members));
+    let expected = format!("the incarnations of a node in a group of {members}");
+    lives
+        .map(Some)
+        .ok_or_else(|| scan.damaged(LIVES, 0, "invalid content", expected))
 }
 
 /// The result of opening a node's files.
@@ -156,6 +174,15 @@ impl<D: Directory> Files<D> {
         self.writer.directory
     }
 
+    /// Runs `task` unless an earlier one failed. A failure refuses all later operations.
+    pub(super) fn guard<T>(
+        &mut self,
+        task: impl FnOnce(&mut Self) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        self.writer.check_running()?;
+        task(self).inspect_err(|_| self.writer.stop())
+    }
+
     /// Returns the underlying directory.
     pub fn directory(&self) -> &D {
         &self.writer.directory
@@ -210,22 +237,10 @@ impl<D: Directory> Files<D> {
     /// # Errors
     /// If the file cannot be read.
     pub(super) fn lives(&mut self) -> Result<(Incarnations, bool), StoreError> {
-        let members = self.settings.group.size();
-        let file = path(self.directory(), LIVES);
-        let read = self.writer.directory.read(LIVES);
-        let content = read.map_err(|source| StoreError::unchanged(file.clone(), "read", source))?;
-        let Some(content) = content else {
+        let Some(lives) = read_lives(&mut self.writer.directory, &self.settings)? else {
             // Earlier releases did not write this file.
-            return Ok((Incarnations::new(members), false));
+            return Ok((Incarnations::new(self.settings.group.size()), false));
         };
-        let lives: Option<IncarnationFile> = serde_json::from_slice(&content).ok();
-        let lives = lives.filter(|lives| lives.incarnations.fits(members));
-        let lives = lives.ok_or_else(|| StoreError::Damaged {
-            file,
-            offset: 0,
-            found: String::from("invalid content"),
-            expected: format!("the incarnations of a node in a group of {members}"),
-        })?;
         let is_durable = lives.closed == Some(self.mark());
         Ok((lives.incarnations, is_durable))
     }

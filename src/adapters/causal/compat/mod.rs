@@ -5,3 +5,5 @@
 pub(super) mod durable;
 pub(super) mod files;
 mod scan;
+
+pub(super) use scan::inspect;

@@ -3,8 +3,10 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use concord_systems::causal::replica::journal::Format;
 use concord_systems::causal::{Change, LogName, Record, Settings, clock_file, framed};
 
+use super::files::read_lives;
 use crate::causal::checkpoint::{self, Checkpoint};
 use crate::causal::directory::Directory;
 use crate::causal::encoding::message_in;
@@ -105,6 +107,40 @@ pub(super) fn scan(
     }))
 }
 
+/// The summary of an intact directory.
+pub(in crate::causal) struct Inspection {
+    /// The number of records, counting the checkpoint with its journal as one.
+    pub(in crate::causal) records: u64,
+    /// The name, offset and bytes of each incomplete end of a file.
+    pub(in crate::causal) tails: Vec<(String, u64, Bytes)>,
+}
+
+/// Validates a directory that has a checkpoint.
+pub(in crate::causal) fn inspect(
+    directory: &mut impl Directory,
+    settings: &Settings,
+) -> Result<Inspection, StoreError> {
+    let mut inspection = Inspection {
+        records: 0,
+        tails: Vec::new(),
+    };
+    let Some(found) = scan(directory, settings, None)? else {
+        return Ok(inspection);
+    };
+    read_lives(directory, settings)?;
+    inspection.records = 1 + (found.send.records.len() + found.receive.records.len()) as u64;
+    let ends = [found.send.end, found.receive.end, found.journal];
+    for (name, end) in layout::generation(found.generation).into_iter().zip(ends) {
+        let file = Scan::new(directory, settings).read_required(&name)?;
+        if let Some(tail) = file.get(end as usize..).filter(|tail| !tail.is_empty()) {
+            inspection
+                .tails
+                .push((name, end, Bytes::copy_from_slice(tail)));
+        }
+    }
+    Ok(inspection)
+}
+
 /// Strips trailing zeros.
 fn without_zeros(bytes: &[u8]) -> &[u8] {
     let last = bytes.iter().rposition(|byte| *byte != 0);
@@ -144,8 +180,13 @@ impl<D: Directory> Scan<'_, D> {
             end: 0,
             len: bytes.len() as u64,
         };
-        while let Some((body, len)) = journal::first(&bytes[journal.end as usize..]) {
-            let end = journal.end + len as u64;
+        let contents = Format::Plain.scan(&bytes);
+        if let Some(gap) = contents.gaps.iter().find(|gap| !gap.is_torn) {
+            let expected = "only the last entry to be torn";
+            return Err(self.damaged(&name, gap.bytes.start as u64, "an invalid entry", expected));
+        }
+        for body in contents.bodies {
+            let (end, body) = (body.end as u64, &bytes[body]);
             let items = journal::decode(body, &self.settings.group);
             let items = items.map_err(|flaw| self.flawed(&name, end - body.len() as u64, flaw))?;
             let is_later = mark.is_some_and(|mark| journal.end >= mark.journal);

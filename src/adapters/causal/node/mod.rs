@@ -6,17 +6,19 @@
 //!
 //! See spec 6.9 and 10.
 
+mod duplicates;
 mod owner;
 mod receiver;
+mod repair;
 mod sender;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -31,11 +33,13 @@ use thiserror::Error;
 
 use super::directory::Folder;
 use super::error::StoreError;
-use super::replica::DurableReplica;
+use super::replica::{DurableReplica, Options};
 use super::tls::{ConnectionError, Identity, MAX_BODY, Timeouts, bound};
+use crate::integrity::{self, OnDamage};
 use crate::net::listener::Listener;
 use crate::net::sockets::Sockets;
 use crate::threads::{self, Stop};
+use crate::{ClusterError, ClusterName};
 use owner::Job;
 
 pub use crate::net::tls::Peer;
@@ -133,6 +137,21 @@ pub enum Event<'a> {
     },
     /// The node has stopped, because it cannot write its files.
     Failed(&'a StoreError),
+    /// The node found or repaired damage in its directory, or discarded a torn write.
+    Store(integrity::Event<'a>),
+    /// No peer has the messages that a repair needs. The node refuses requests until the loss is accepted.
+    Unrepairable {
+        /// A lower bound on the number of messages that are lost, or depend on lost ones.
+        messages: u64,
+    },
+    /// A peer of another cluster was refused. Reported once for each peer and cluster name.
+    Refused {
+        /// The peer's name, or its host if its certificate names no member.
+        peer: &'a str,
+        error: &'a ClusterError,
+    },
+    /// Two live processes use the name of this peer.
+    Duplicate { peer: &'a Name },
 }
 
 /// Why a node could not start, or why it stopped.
@@ -188,6 +207,12 @@ pub enum RequestError {
     /// The node has stopped or is stopping.
     #[error(transparent)]
     Unanswered(#[from] Unanswered),
+    /// The answer could depend on messages that damage destroyed.
+    #[error(
+        "the directory was damaged, and the node has not yet recovered its messages from all peers; nothing was \
+         changed; restart it with --accept-loss to continue without them"
+    )]
+    Repairing,
 }
 
 /// A running node. It runs until [`Node::shutdown`] is called or the process exits.
@@ -204,6 +229,9 @@ struct Shared {
     peers: BTreeMap<Name, Peer>,
     identity: Identity,
     limits: Limits,
+    cluster: Option<ClusterName>,
+    /// The peers that were reported as refused, each with the reason.
+    refusals: Mutex<BTreeSet<(String, String)>>,
     shell: Shell<Job>,
     outgoing: Arc<Sockets>,
     stop: Stop,
@@ -221,11 +249,29 @@ impl Node {
         config: Config,
         tell: impl Fn(Event<'_>) + Send + Sync + 'static,
     ) -> Result<Self, NodeError> {
-        Self::start_dyn(config, Box::new(tell))
+        Self::start_with(config, &Options::default(), tell)
     }
 
-    /// Implements [`Self::start`] without generics, so that it is compiled once rather than in every calling crate.
-    fn start_dyn(config: Config, tell: Box<EventHandler>) -> Result<Self, NodeError> {
+    /// Like [`Self::start`], but with options. With [`OnDamage::Repair`], a node with a damaged directory first fetches
+    /// the messages of the peers that it reaches within a few seconds.
+    ///
+    /// # Errors
+    /// As [`Self::start`]. Also if the directory belongs to another cluster, or if a repair reaches no peer or finds that
+    /// none has the lost messages. The directory is then unchanged.
+    pub fn start_with(
+        config: Config,
+        options: &Options,
+        tell: impl Fn(Event<'_>) + Send + Sync + 'static,
+    ) -> Result<Self, NodeError> {
+        Self::start_dyn(config, options, Box::new(tell))
+    }
+
+    /// Implements [`Self::start_with`] without generics, so that it is compiled once rather than in every calling crate.
+    fn start_dyn(
+        config: Config,
+        options: &Options,
+        tell: Box<EventHandler>,
+    ) -> Result<Self, NodeError> {
         config.check_peers()?;
         let settings = &config.settings;
         let me = settings.group.name(settings.me);
@@ -237,13 +283,11 @@ impl Node {
                 return Err(NodeError::Certificate { found, expected });
             }
         }
-        let listener = config.listener;
         // Reject an unusable listener before touching any file.
-        listener.local_addr().map_err(NodeError::Listen)?;
-        let directory = Folder::open(&config.directory)?;
+        config.listener.local_addr().map_err(NodeError::Listen)?;
+        let durable = config.open(options, &tell)?;
+        let listener = config.listener;
         let settings = config.settings;
-        let durable =
-            DurableReplica::open(directory, Arc::clone(&settings), config.trace.as_deref())?;
         let peers: Vec<Member> = settings.group.peers(settings.me).collect();
         let (shell, owner) = Shell::with_limit(MAX_REQUESTS, peers.len());
         let shared = Arc::new(Shared {
@@ -252,6 +296,8 @@ impl Node {
             identity: config.identity,
             outgoing: Sockets::new(usize::MAX),
             limits: config.limits,
+            cluster: durable.cluster().cloned(),
+            refusals: Mutex::default(),
             shell,
             stop: Stop::default(),
             tell,
@@ -325,7 +371,7 @@ impl Requests {
     /// Submits a request, and returns once its message is durable (spec 6.2).
     ///
     /// # Errors
-    /// If the node has stopped, or the message is too large to transfer.
+    /// If the node has stopped or is repairing, or the message is too large to transfer.
     pub fn submit(
         &self,
         request: FramedRequest,
@@ -336,7 +382,11 @@ impl Requests {
         if bytes > limit {
             return Err(RequestError::TooLarge { bytes, limit });
         }
-        Ok(shared.ask(move |owned, shared| owned.submit(shared, &request))?)
+        let answer = shared.ask(move |owned, shared| {
+            let is_ready = !owned.durable.is_repairing();
+            is_ready.then(|| owned.submit(shared, &request)).transpose()
+        });
+        answer?.ok_or(RequestError::Repairing)
     }
 
     /// Returns the node's incarnation, its latest delivered messages, and the status of each peer.
@@ -344,15 +394,20 @@ impl Requests {
     /// # Errors
     /// If the node has stopped.
     pub fn status(&self) -> Result<Status, RequestError> {
-        Ok(self.0.ask(|owned, _| Ok(owned.status()))?)
+        Ok(self.0.ask(|owned, shared| Ok(owned.status(shared)))?)
     }
 
     /// Answers a query about the node's state.
     ///
     /// # Errors
-    /// If the node has stopped.
+    /// If the node has stopped, or is repairing and the query reads a set.
     pub fn look(&self, look: Look) -> Result<replay::Answer, RequestError> {
-        Ok(self.0.ask(move |owned, _| owned.durable.look(&look))?)
+        let reports_progress = matches!(look, Look::Clock | Look::Log | Look::SendLog);
+        let answer = self.0.ask(move |owned, _| {
+            let is_ready = reports_progress || !owned.durable.is_repairing();
+            is_ready.then(|| owned.durable.look(&look)).transpose()
+        });
+        answer?.ok_or(RequestError::Repairing)
     }
 
     /// Returns the node's immutable settings.
@@ -362,6 +417,28 @@ impl Requests {
 }
 
 impl Config {
+    /// Opens the node's directory, and repairs it as far as the reachable peers allow.
+    fn open(
+        &self,
+        options: &Options,
+        tell: &EventHandler,
+    ) -> Result<DurableReplica<Folder>, StoreError> {
+        let mut directory = Folder::open(&self.directory)?;
+        let mut found = options.recover(&mut directory, &self.settings)?;
+        let ends_repair = match options.on_damage {
+            OnDamage::Repair if found.has_loss => repair::fetch(self, &mut found)?,
+            on_damage => on_damage == OnDamage::AcceptLoss,
+        };
+        DurableReplica::start(
+            directory,
+            Arc::clone(&self.settings),
+            self.trace.as_deref(),
+            found,
+            ends_repair,
+            &mut |event| tell(Event::Store(event)),
+        )
+    }
+
     fn check_peers(&self) -> Result<(), NodeError> {
         let group = &self.settings.group;
         let expected = group.peers(self.settings.me).map(|peer| group.name(peer));
@@ -378,9 +455,22 @@ impl Config {
 }
 
 impl Shared {
+    /// Returns the interval between two exchanges with an idle peer.
+    fn heartbeat(&self) -> Duration {
+        self.limits.pause.saturating_mul(5).max(MIN_HEARTBEAT)
+    }
+
+    /// Reports a peer of another cluster, but not again at each redial.
+    fn report_refusal(&self, peer: &str, error: &ClusterError) {
+        let mut refusals = self.refusals.lock().unwrap_or_else(PoisonError::into_inner);
+        if refusals.insert((peer.to_owned(), error.to_string())) {
+            (self.tell)(Event::Refused { peer, error });
+        }
+    }
+
     /// Wakes the sender threads periodically, so that peers catch up even when no new message is submitted.
     fn beat(&self) {
-        let interval = self.limits.pause.saturating_mul(5).max(MIN_HEARTBEAT);
+        let interval = self.heartbeat();
         self.wake_senders();
         while self.stop.pause(interval) && !self.shell.sender(0).is_closed() {
             self.wake_senders();

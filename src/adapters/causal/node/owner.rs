@@ -1,6 +1,7 @@
 //! The thread that owns the replica and its files. Other threads send it closures.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use concord_systems::causal::replica::{Commit, MessageId, Replica, Update, UpdateError};
 use concord_systems::causal::shell::{self, Unanswered};
@@ -9,7 +10,15 @@ use concord_systems::causal::{FramedRequest, Name, Node as Member, SubmitError, 
 use super::super::directory::Folder;
 use super::super::error::StoreError;
 use super::super::replica::DurableReplica;
+use super::duplicates::Incarnations;
 use super::{Event, Shared};
+use crate::integrity;
+
+/// The number of heartbeats that a peer may miss before its status is unknown.
+const MAX_MISSED_HEARTBEATS: u32 = 6;
+
+/// The minimum silence after which a peer's status is unknown, since a sync can delay its replies.
+const MIN_SILENCE: Duration = Duration::from_secs(2);
 
 /// A closure to run on the thread that owns the replica. An error stops the node.
 pub(super) type Job = Box<dyn FnOnce(&mut OwnerState, &Shared) -> Result<(), StoreError> + Send>;
@@ -18,7 +27,11 @@ pub(super) struct OwnerState {
     pub(super) durable: DurableReplica<Folder>,
     /// The result of the latest exchange with each member, indexed by member.
     pub(super) contacts: Vec<Contact>,
+    /// The recently heard incarnations of each member.
+    incarnations: Vec<Incarnations>,
     recovery: Recovery,
+    /// Whether it was reported that no peer has the messages that a repair needs.
+    is_loss_reported: bool,
     /// Whether the directory held no message at the start.
     was_empty: bool,
 }
@@ -27,7 +40,7 @@ pub(super) struct OwnerState {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Contact {
     None,
-    Heard,
+    Heard(Instant),
     Incompatible,
 }
 
@@ -49,6 +62,8 @@ pub struct Status {
     pub heads: Vec<MessageId>,
     /// The status of each other member.
     pub peers: BTreeMap<Name, PeerStatus>,
+    /// Whether the node still fetches messages that damage destroyed, and so refuses requests.
+    pub repairing: bool,
 }
 
 /// The synchronization status of one peer, as far as this node knows.
@@ -56,7 +71,7 @@ pub struct Status {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum PeerStatus {
-    /// The peer has not been heard since the node started. It may have messages that the node lacks.
+    /// The peer has not been heard since the node started, or for six heartbeats. It may have messages that the node lacks.
     Unknown,
     /// The peer reported messages that the node has not delivered.
     Ahead,
@@ -92,7 +107,9 @@ pub(super) fn own(
         was_empty: durable.replica().store().heads().is_empty(),
         durable,
         contacts: vec![Contact::None; shared.settings.group.size()],
+        incarnations: vec![Incarnations::default(); shared.settings.group.size()],
         recovery: Recovery::NotNeeded,
+        is_loss_reported: false,
     };
     owner.serve(|_, job| {
         job(&mut owned, shared)?;
@@ -100,6 +117,7 @@ pub(super) fn own(
             let peer = shared.settings.group.name(peer);
             (shared.tell)(Event::Late { peer });
         }
+        owned.continue_repair(shared)?;
         owned.durable.tidy()
     })?;
     owned.durable.close()
@@ -131,11 +149,36 @@ impl OwnerState {
     ) -> Result<Result<Option<Update>, UpdateError>, StoreError> {
         // Peers keep messages until this node confirms them, so an empty directory that needs a snapshot was lost.
         let is_lost = self.was_empty && update.has_snapshot();
+        let incarnation = update.incarnation();
         let answer = self.merge(shared, is_lost, |replica| replica.receive(update))?;
         if answer.is_ok() {
-            self.contacts[peer.index()] = Contact::Heard;
+            self.contacts[peer.index()] = Contact::Heard(Instant::now());
+            if self.incarnations[peer.index()].hear(incarnation) {
+                let peer = shared.settings.group.name(peer);
+                (shared.tell)(Event::Duplicate { peer });
+            }
         }
         Ok(answer)
+    }
+
+    /// Ends a pending repair once the node has all messages that its peers have reported since the start.
+    fn continue_repair(&mut self, shared: &Shared) -> Result<(), StoreError> {
+        let store = self.replica().store();
+        let is_fetched =
+            |peer: Member| self.contacts[peer.index()] != Contact::None && !store.is_behind(peer);
+        let mut peers = shared.settings.group.peers(shared.settings.me);
+        if !self.durable.is_repairing() || !peers.all(is_fetched) {
+            return Ok(());
+        }
+        match self.durable.finish_repair()? {
+            0 => (shared.tell)(Event::Store(integrity::Event::Repaired)),
+            _ if self.is_loss_reported => {}
+            messages => {
+                self.is_loss_reported = true;
+                (shared.tell)(Event::Unrepairable { messages });
+            }
+        }
+        Ok(())
     }
 
     /// Runs a step that merges a peer's state, and reports a data loss that it reveals or repairs.
@@ -170,15 +213,19 @@ impl OwnerState {
         Ok(result)
     }
 
-    pub(super) fn status(&self) -> Status {
+    pub(super) fn status(&self, shared: &Shared) -> Status {
+        let max_silence = shared
+            .heartbeat()
+            .saturating_mul(MAX_MISSED_HEARTBEATS)
+            .max(MIN_SILENCE);
         let replica = self.replica();
         let (settings, store) = (replica.settings(), replica.store());
         let peers = settings.group.peers(settings.me).map(|peer| {
             let status = match self.contacts[peer.index()] {
                 Contact::Incompatible => PeerStatus::Incompatible,
                 _ if store.is_behind(peer) => PeerStatus::Ahead,
-                Contact::Heard => PeerStatus::Current,
-                Contact::None => PeerStatus::Unknown,
+                Contact::Heard(time) if time.elapsed() < max_silence => PeerStatus::Current,
+                Contact::Heard(_) | Contact::None => PeerStatus::Unknown,
             };
             (settings.group.name(peer).clone(), status)
         });
@@ -186,6 +233,7 @@ impl OwnerState {
             incarnation: replica.incarnation(),
             heads: store.heads().to_vec(),
             peers: peers.collect(),
+            repairing: self.durable.is_repairing(),
         }
     }
 }

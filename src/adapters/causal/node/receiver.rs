@@ -12,6 +12,7 @@ use concord_systems::causal::shell::Unanswered;
 use super::super::tls::{ConnectionError, Incoming, PeerRequest, bound};
 use super::sender::LinkError;
 use super::{Event, Shared};
+use crate::ClusterName;
 use crate::net::listener::Service;
 use crate::threads::Stop;
 
@@ -55,8 +56,23 @@ fn receive(shared: &Shared, socket: TcpStream, from: SocketAddr) -> Result<(), L
         incoming,
         greeting: None,
     };
+    let cluster = shared.cluster.as_ref();
+    // A peer of an earlier release sends no cluster name.
+    let mut theirs = Bytes::new();
     while let Some(said) = session.incoming.hear()? {
+        if let PeerRequest::Cluster(name) = &said {
+            theirs.clone_from(name);
+            session.incoming.introduce(cluster)?;
+        }
+        if let Err(error) = ClusterName::admit(cluster, &theirs) {
+            shared.report_refusal(&session.peer_name(), &error);
+            if !matches!(said, PeerRequest::Cluster(_)) {
+                session.incoming.confirm(REFUSED)?;
+            }
+            break;
+        }
         match said {
+            PeerRequest::Cluster(_) => {}
             PeerRequest::Update(update) => session.update(update)?,
             PeerRequest::Greeting(greeting) => session.greeting(greeting)?,
             PeerRequest::Bulk(frames) => session.bulk(frames)?,
@@ -124,6 +140,15 @@ impl Session<'_> {
             // Another incarnation has greeted since. Closing the connection makes this one greet again.
             None => Err(Unanswered::Refused.into()),
         }
+    }
+
+    /// Returns the member that the peer's certificate names, or else the peer's host.
+    fn peer_name(&self) -> String {
+        let group = &self.shared.settings.group;
+        let member = self.names.iter().find(|name| group.node(name).is_some());
+        member
+            .cloned()
+            .unwrap_or_else(|| self.from.ip().to_string())
     }
 
     fn authorize(&self, member: &str) -> Result<(), ConnectionError> {

@@ -4,15 +4,16 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use concord_systems::causal::incarnation::Greeting;
-use concord_systems::causal::replica::{Bridge, LegacyRequest, UpdateError};
+use concord_systems::causal::replica::{Bridge, LegacyRequest, Update, UpdateError};
 use concord_systems::causal::shell::Unanswered;
-use concord_systems::causal::{Name, Node as Member};
+use concord_systems::causal::{Name, Node as Member, Settings};
 use thiserror::Error;
 
 use super::super::tls::{ConnectionError, Outgoing, bound, malformed};
 use super::owner::Contact;
 use super::{Event, Shared};
 use crate::net::sockets::Permit;
+use crate::{ClusterError, ClusterName};
 
 /// Why a connection ended early.
 #[derive(Debug, Error)]
@@ -22,6 +23,20 @@ pub(super) enum LinkError {
     Ended(#[from] Unanswered),
     #[error(transparent)]
     Connection(#[from] ConnectionError),
+    #[error(transparent)]
+    Cluster(#[from] ClusterError),
+}
+
+/// Checks that an update is a reply from `peer`.
+pub(super) fn check_reply(
+    settings: &Settings,
+    peer: Member,
+    reply: &Update,
+) -> Result<(), ConnectionError> {
+    if reply.peer(settings) != Ok(peer) || reply.is_request() {
+        return Err(malformed(&UpdateError::Inconsistent("sender")));
+    }
+    Ok(())
 }
 
 /// Runs an exchange with `peer` after each wake-up, until the node stops.
@@ -42,13 +57,16 @@ pub(super) fn send(shared: &Arc<Shared>, number: usize, peer: Member) {
             match link.catch_up() {
                 Ok(()) => break,
                 Err(LinkError::Ended(_)) => return,
-                Err(LinkError::Connection(error)) => {
+                Err(error) => {
                     if std::mem::take(&mut link.progressed) {
                         pause = limits.pause;
                     }
-                    if !is_lost && !shared.stop.is_set() {
-                        let error = &error;
-                        (shared.tell)(Event::Lost { peer: name, error });
+                    match &error {
+                        LinkError::Cluster(error) => shared.report_refusal(name, error),
+                        LinkError::Connection(error) if !is_lost && !shared.stop.is_set() => {
+                            (shared.tell)(Event::Lost { peer: name, error });
+                        }
+                        _ => {}
                     }
                     is_lost = true;
                     if !shared.stop.pause(pause) {
@@ -120,9 +138,7 @@ impl Link<'_> {
                 return Ok(());
             };
             connection.has_answered = true;
-            if reply.peer(&self.shared.settings) != Ok(peer) || reply.is_request() {
-                return Err(malformed(&UpdateError::Inconsistent("sender")).into());
-            }
+            check_reply(&self.shared.settings, peer, &reply)?;
             let received =
                 (self.shared).ask(move |owned, shared| owned.receive(shared, peer, reply))?;
             next = received.map_err(|error| malformed(&error))?;
@@ -149,7 +165,7 @@ impl Link<'_> {
                         let peer = shared.settings.group.name(peer);
                         (shared.tell)(Event::Incompatible { peer, reason });
                     }
-                    Ok(None) => *contact = Contact::Heard,
+                    Ok(None) => *contact = Contact::Heard(Instant::now()),
                     _ => {}
                 }
                 Ok((request.ok().flatten(), copy.greeting(owned.replica())))
@@ -207,13 +223,15 @@ impl Link<'_> {
         }
         let peer = &self.shared.peers[self.name];
         let admit = |socket: &_| self.shared.outgoing.admit(socket);
-        let (outgoing, permit) =
+        let (mut outgoing, permit) =
             self.shared
                 .identity
                 .dial(&peer.address, &peer.server_name, timeouts, admit)?;
         // Several members may share a host name.
         let bound = bound(&outgoing.names(), &self.shared.settings.group, self.name);
         bound.map_err(ConnectionError::from)?;
+        let cluster = self.shared.cluster.as_ref();
+        ClusterName::admit(cluster, &outgoing.introduce(cluster)?)?;
         Ok(Connection {
             outgoing,
             used: Instant::now(),

@@ -69,6 +69,21 @@ pub fn decode_fragment(raw: &Bytes) -> Result<Option<(Bytes, bool)>, Error> {
     })
 }
 
+/// Returns a `BinMsgs` or `Conf` that carries the sender's cluster name, which is empty if it has none (spec 10).
+pub fn encode_cluster(name: &[u8]) -> Bytes {
+    let mut out = Vec::with_capacity(name.len() + 11);
+    proto::put_bytes(5, name, &mut out);
+    out.into()
+}
+
+/// Returns the cluster name in a `BinMsgs` or `Conf`, if it has that field.
+///
+/// # Errors
+/// `invalid_protobuf`.
+pub fn decode_cluster(raw: &Bytes) -> Result<Option<Bytes>, Error> {
+    last_bytes(raw, 5)
+}
+
 /// Returns the last occurrence of a bytes field.
 fn last_bytes(raw: &Bytes, number: u64) -> Result<Option<Bytes>, Error> {
     let mut found = None;

@@ -6,5 +6,7 @@ crate::choices::choices! {
     Defect {
         /// A replica sends only its own messages, so those of a dead member never spread.
         NoRelay,
+        /// Recovery takes the first invalid entry of a journal for its torn tail, and drops all later ones.
+        DamageAsTornTail,
     }
 }

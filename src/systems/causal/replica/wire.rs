@@ -163,6 +163,11 @@ impl Update {
         peer(settings, name)
     }
 
+    /// Returns the incarnation of the peer that sent the update, or 0 if it has no sender.
+    pub fn incarnation(&self) -> u64 {
+        (self.0.sender.as_ref()).map_or(0, |sender| sender.incarnation)
+    }
+
     /// Returns whether the update expects a reply.
     pub fn is_request(&self) -> bool {
         self.kind() == Ok(Kind::Request)

@@ -1,0 +1,93 @@
+//! Fetches the messages that damage destroyed, before the node changes its directory (spec 6.11).
+//!
+//! A message that depends on a lost one cannot be delivered, so a node without peers could answer almost nothing. It
+//! refuses to start instead, and the operator keeps every option.
+
+use std::sync::Arc;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use concord_systems::causal::Node as Member;
+use concord_systems::causal::replica::{Replica, journal};
+
+use super::super::error::StoreError;
+use super::super::recovery::Recovered;
+use super::super::replica::fresh_incarnation;
+use super::super::tls::{bound, malformed};
+use super::Config;
+use super::sender::{LinkError, check_reply};
+use crate::ClusterName;
+
+/// The time after which no further attempt to reach a peer begins.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// Adds the messages of all reachable peers to the recovered store, in memory. Returns whether all peers supplied
+/// theirs.
+///
+/// # Errors
+/// If no peer is reachable, or if all are and the store still lacks messages that it once had.
+pub(super) fn fetch(config: &Config, found: &mut Recovered) -> Result<bool, StoreError> {
+    let settings = &config.settings;
+    let store = found.store.clone();
+    let mut replica = Replica::new(Arc::clone(settings), store, fresh_incarnation()?);
+    let unrepaired = |reason| StoreError::Unrepaired {
+        damages: found.damages.clone(),
+        reason,
+    };
+    let start = Instant::now();
+    let is_complete = loop {
+        let cluster = found.header.cluster.as_ref();
+        let peers = settings.group.peers(settings.me);
+        let results = Vec::from_iter(peers.map(|peer| pull(config, cluster, &mut replica, peer)));
+        if results.iter().any(Result::is_ok) {
+            break results.iter().all(|result| matches!(result, Ok(true)));
+        }
+        if start.elapsed() >= TIMEOUT {
+            let errors = results.into_iter().filter_map(Result::err);
+            let errors = Vec::from_iter(errors.map(|error| error.to_string())).join("; ");
+            return Err(unrepaired(format!("no peer is reachable ({errors})")));
+        }
+        thread::sleep(RETRY_DELAY);
+    };
+    let floor = found.header.repair.as_ref();
+    let missing = floor.map_or(0, |floor| journal::shortfall(replica.store(), floor));
+    if is_complete && missing > 0 {
+        return Err(unrepaired(format!(
+            "at least {missing} messages are lost or depend on lost ones, and no peer has them"
+        )));
+    }
+    found.store = replica.store().clone();
+    Ok(is_complete)
+}
+
+/// Fetches the messages of one peer. Returns `false` if the peer has storage format 1 or 2, which only a running node
+/// can fetch from.
+fn pull(
+    config: &Config,
+    cluster: Option<&ClusterName>,
+    replica: &mut Replica,
+    peer: Member,
+) -> Result<bool, LinkError> {
+    let settings = &config.settings;
+    let name = settings.group.name(peer);
+    let target = &config.peers[name];
+    let timeouts = config.limits.timeouts;
+    let (mut outgoing, ()) =
+        (config.identity).dial(&target.address, &target.server_name, timeouts, |_| Ok(()))?;
+    bound(&outgoing.names(), &settings.group, name).map_err(super::ConnectionError::from)?;
+    ClusterName::admit(cluster, &outgoing.introduce(cluster)?)?;
+    let mut next = Some(replica.probe(peer));
+    let mut max_bytes = usize::MAX;
+    while let Some(request) = next {
+        let Some(reply) = outgoing.exchange(&request, max_bytes)? else {
+            return Ok(false);
+        };
+        max_bytes = config.limits.bulk;
+        check_reply(settings, peer, &reply)?;
+        (_, next) = replica.receive(reply).map_err(|error| malformed(&error))?;
+    }
+    outgoing.close();
+    Ok(!replica.store().is_behind(peer))
+}

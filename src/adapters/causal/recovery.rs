@@ -1,0 +1,373 @@
+//! Reads a replica's directory without changing it: verifies every file, and salvages what is intact (spec 6.11).
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use concord_systems::causal::replica::Store;
+use concord_systems::causal::replica::journal::{self, Format};
+use concord_systems::causal::{Clock, Disk, LogName, Settings, State, clock_file};
+
+use super::checkpoint::{self, CheckpointError, Header};
+use super::compat;
+use super::directory::Directory;
+use super::error::StoreError;
+use super::layout::{self, CHECKPOINT, CLOCK};
+use super::reader::{Scan, path};
+use super::writer::clock_text;
+use crate::integrity::{Damage, is_media_error};
+
+/// The origin of a recovered store.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Source {
+    /// No node has used the directory.
+    Unused,
+    /// The directory is intact and has storage format 1 or 2. The store is not read yet.
+    Legacy,
+    /// The store was read from a checkpoint and a journal, or from their intact parts.
+    Files,
+}
+
+/// The bytes of a write that a crash interrupted.
+#[derive(Debug)]
+pub(super) struct TornTail {
+    pub(super) location: Damage,
+    pub(super) bytes: Bytes,
+}
+
+/// The contents of a directory.
+#[derive(Debug)]
+pub(super) struct Recovered {
+    pub(super) source: Source,
+    pub(super) store: Store,
+    /// The checkpoint's header. After damage, it has the pending repair and a generation above that of every file.
+    pub(super) header: Header,
+    /// The length of the journal up to its last valid entry.
+    pub(super) journal_bytes: u64,
+    pub(super) checkpoint_bytes: u64,
+    /// The number of intact checkpoints, journal entries and log records.
+    pub(super) records: u64,
+    /// Whether the files can be used as they are. A journal's updates may not be durable after a kill or a failed sync.
+    pub(super) is_clean: bool,
+    pub(super) damages: Vec<Damage>,
+    /// Whether the damage may have destroyed messages.
+    pub(super) has_loss: bool,
+    pub(super) torn: Vec<TornTail>,
+}
+
+/// Reads a directory of any format.
+///
+/// # Errors
+/// If a file cannot be accessed, or belongs to another node or a later release. Damage is no error.
+pub(super) fn recover(
+    directory: &mut impl Directory,
+    settings: &Arc<Settings>,
+) -> Result<Recovered, StoreError> {
+    let store = initial_store(directory, settings)?;
+    let mut scan = Scan::new(directory, settings);
+    let mut recovery = Recovery {
+        names: scan.files()?,
+        scan,
+        found: Recovered {
+            source: Source::Files,
+            store,
+            header: Header::UNUSED,
+            journal_bytes: 0,
+            checkpoint_bytes: 0,
+            records: 0,
+            is_clean: false,
+            damages: Vec::new(),
+            has_loss: false,
+            torn: Vec::new(),
+        },
+    };
+    recovery.run()?;
+    Ok(recovery.found)
+}
+
+/// Returns the store of a new node. The group's initial clock counts as messages of an earlier release.
+fn initial_store(
+    directory: &mut impl Directory,
+    settings: &Arc<Settings>,
+) -> Result<Store, StoreError> {
+    let initial = State::recover(Arc::clone(settings), Disk::new(settings), &mut Vec::new());
+    let (state, _) = initial.map_err(|source| StoreError::Unrecoverable {
+        directory: directory.name(),
+        source,
+    })?;
+    migrated(directory, &state, &[])
+}
+
+/// Converts a node state of storage format 1 or 2 to a replica's store.
+pub(super) fn migrated(
+    directory: &mut impl Directory,
+    state: &State,
+    met: &[u64],
+) -> Result<Store, StoreError> {
+    Store::migrate(state, met).map_err(|error| {
+        let expected = "a state that can be migrated";
+        Scan::new(directory, state.settings()).damaged(CHECKPOINT, 0, error.to_string(), expected)
+    })
+}
+
+/// Returns the label of a journal, which is a copy of its checkpoint's header.
+pub(super) fn label(journal: &[u8]) -> Option<&[u8]> {
+    Some(&journal[Format::detect(journal).body(journal, 0)?])
+}
+
+struct Recovery<'a, D> {
+    scan: Scan<'a, D>,
+    names: Vec<String>,
+    found: Recovered,
+}
+
+/// The description of the records in a checkpoint.
+pub(super) const CHECKPOINT_RECORDS: &str = "all messages up to the last checkpoint";
+
+impl<D: Directory> Recovery<'_, D> {
+    fn run(&mut self) -> Result<(), StoreError> {
+        let file = match self.read(CHECKPOINT)? {
+            Ok(file) => file,
+            Err(_) if !self.has(CHECKPOINT) && self.scan.check_unused().is_ok() => {
+                self.found.source = Source::Unused;
+                return Ok(());
+            }
+            Err(cause) => return self.lose_checkpoint(0, cause),
+        };
+        self.found.checkpoint_bytes = file.len() as u64;
+        let decoded = if checkpoint::is_legacy(&file) {
+            checkpoint::decode(&file, self.scan.settings).map(|_| None)
+        } else {
+            checkpoint::decode_store(&file, self.scan.settings).map(Some)
+        };
+        match decoded {
+            Ok(Some((header, store))) => self.resume(header, store),
+            Ok(None) => self.inspect_legacy(),
+            Err(CheckpointError::Damaged(flaw)) => self.lose_checkpoint(file.len(), flaw.found),
+            Err(error) => Err(self.scan.unusable(error)),
+        }
+    }
+
+    /// Continues from an intact checkpoint.
+    fn resume(&mut self, header: Header, store: Store) -> Result<(), StoreError> {
+        let (generation, format) = (header.generation, header.journal);
+        (self.found.header, self.found.store) = (header, store);
+        self.found.records = 1;
+        self.check_clock()?;
+        self.replay(generation, Some(format))?;
+        for later in self.journals().into_iter().filter(|it| *it > generation) {
+            // An interrupted checkpoint leaves a later journal, but one without updates.
+            let name = layout::journal(later);
+            if (self.read(&name)?).is_ok_and(|bytes| super::journal::has_updates(&bytes)) {
+                let len = self.found.checkpoint_bytes;
+                self.lose(
+                    CHECKPOINT,
+                    0..len,
+                    format!("older than {name}"),
+                    CHECKPOINT_RECORDS,
+                );
+                self.replay(later, None)?;
+            }
+        }
+        let found = &mut self.found;
+        found.is_clean = format != Format::Plain
+            && found.records == 1
+            && found.damages.is_empty()
+            && found.torn.is_empty()
+            && self.names.iter().any(|name| name == CLOCK)
+            && layout::leftovers(self.names.clone(), generation).is_empty();
+        if found.has_loss {
+            // Decoding again is cheaper than copying the store at every start.
+            let file = self.read(CHECKPOINT)?.unwrap_or_default();
+            let checkpoint = checkpoint::decode_store(&file, self.scan.settings);
+            self.begin_repair(checkpoint.ok().map(|(_, store)| store));
+        }
+        Ok(())
+    }
+
+    /// Continues without a checkpoint, from the journals and the clock file.
+    fn lose_checkpoint(&mut self, len: usize, cause: String) -> Result<(), StoreError> {
+        self.lose(CHECKPOINT, 0..len as u64, cause, CHECKPOINT_RECORDS);
+        self.salvage()
+    }
+
+    fn salvage(&mut self) -> Result<(), StoreError> {
+        for generation in self.journals() {
+            // A journal of storage format 1 or 2 holds no updates.
+            if !self.has(&layout::log(LogName::Send, generation)) {
+                self.replay(generation, None)?;
+            }
+        }
+        let settings = self.scan.settings;
+        let file = self.read(CLOCK)?.unwrap_or_default();
+        let mut floor = Clock::zero(settings.group.size());
+        for (name, count) in clock_file::parse(&file, settings.profile).unwrap_or_default() {
+            if let Some(member) = settings.group.node(&name) {
+                floor.set(member, count.unsigned_abs());
+            }
+        }
+        self.raise_floor(&floor);
+        self.begin_repair(None);
+        Ok(())
+    }
+
+    fn inspect_legacy(&mut self) -> Result<(), StoreError> {
+        let (file, offset, cause) = match compat::inspect(self.scan.directory, self.scan.settings) {
+            Ok(inspection) => {
+                self.found.source = Source::Legacy;
+                self.found.records = inspection.records;
+                for (name, offset, bytes) in inspection.tails {
+                    self.tear(&name, offset, bytes, "the last operation".to_owned());
+                }
+                return Ok(());
+            }
+            Err(StoreError::Damaged {
+                file,
+                offset,
+                found,
+                expected,
+            }) => (file, offset, format!("{found}, expected {expected}")),
+            Err(error) => return Err(error),
+        };
+        self.found.has_loss = true;
+        self.found.damages.push(Damage {
+            file,
+            bytes: offset..offset,
+            cause,
+            records: "all messages, since storage formats 1 and 2 cannot be read in part"
+                .to_owned(),
+        });
+        self.salvage()
+    }
+
+    /// Applies the valid entries of a journal. Without a `format`, the journal's checkpoint is lost.
+    fn replay(&mut self, generation: u64, format: Option<Format>) -> Result<(), StoreError> {
+        let name = layout::journal(generation);
+        let bytes = match self.read(&name)? {
+            Ok(bytes) => bytes,
+            Err(cause) => {
+                self.lose(&name, 0..0, cause, "all updates since the checkpoint");
+                return Ok(());
+            }
+        };
+        let settings = self.scan.settings;
+        if format.is_none()
+            && let Some(label) = label(&bytes)
+        {
+            match checkpoint::decode_label(label, settings) {
+                Ok(header) => {
+                    self.found.header.cluster = header.cluster;
+                    header.repair.inspect(|floor| self.raise_floor(floor));
+                }
+                Err(error @ CheckpointError::Other(..)) => return Err(self.scan.unusable(error)),
+                Err(_) => {}
+            }
+        }
+        let format = format.unwrap_or_else(|| Format::detect(&bytes));
+        let contents = format.replay(&bytes, &mut self.found.store, settings, None);
+        self.found.records += contents.bodies.len() as u64;
+        self.found.journal_bytes = bytes.len() as u64;
+        for gap in contents.gaps {
+            let (before, all) = (gap.preceding, contents.bodies.len());
+            let after = all.saturating_sub(before);
+            let records = format!("the updates between {before} earlier and {after} later ones");
+            let range = gap.bytes.start as u64..gap.bytes.end as u64;
+            if gap.bytes.end == bytes.len() {
+                self.found.journal_bytes = range.start;
+            }
+            if gap.is_torn {
+                self.tear(&name, range.start, bytes.slice(gap.bytes), records);
+            } else {
+                self.lose(&name, range, "no valid entry".to_owned(), &records);
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares the clock file with the checkpoint, from which it is derived.
+    fn check_clock(&mut self) -> Result<(), StoreError> {
+        let generation = self.found.header.generation;
+        let expected = clock_text(&self.scan.settings.group, self.found.store.clock());
+        // A checkpoint replaces the clock file before it removes the files of the previous generation.
+        let mut generations = self.names.iter().filter_map(|it| layout::generation_of(it));
+        if generations.any(|it| it < generation) || (generation == 1 && !self.has(CLOCK)) {
+            return Ok(());
+        }
+        let (len, cause) = match self.read(CLOCK)? {
+            Ok(file) if file == expected => return Ok(()),
+            Ok(file) => (file.len(), "differs from the checkpoint".to_owned()),
+            Err(cause) => (0, cause),
+        };
+        let damage = self.locate(CLOCK, 0..len as u64, cause, "no message");
+        self.found.damages.push(damage);
+        Ok(())
+    }
+
+    /// Records that messages must be fetched from peers. `checkpoint` is the store without its journal, if intact.
+    fn begin_repair(&mut self, checkpoint: Option<Store>) {
+        let settings = self.scan.settings;
+        let checkpoint = checkpoint.unwrap_or_else(|| Store::new(settings));
+        let floor = journal::clock_before_damage(settings, &checkpoint, &self.found.store);
+        self.raise_floor(&floor);
+        let generations = self.names.iter().filter_map(|it| layout::generation_of(it));
+        let header = &mut self.found.header;
+        header.generation = generations.fold(header.generation.max(1), u64::max);
+    }
+
+    fn raise_floor(&mut self, floor: &Clock) {
+        let repair = self
+            .found
+            .header
+            .repair
+            .get_or_insert_with(|| floor.clone());
+        repair.merge(floor);
+    }
+
+    /// Reads a file. The inner error says why its content is lost.
+    fn read(&mut self, name: &str) -> Result<Result<Bytes, String>, StoreError> {
+        match self.scan.read(name) {
+            Ok(file) => Ok(file
+                .map(Bytes::from)
+                .ok_or_else(|| "no such file".to_owned())),
+            Err(StoreError::Unchanged { source, .. }) if is_media_error(&source) => {
+                Ok(Err(source.to_string()))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self.names.iter().any(|it| it == name)
+    }
+
+    /// Returns the generations that have a journal, in ascending order.
+    fn journals(&self) -> Vec<u64> {
+        let generations = self.names.iter().filter_map(|name| {
+            layout::generation_of(name).filter(|it| *name == layout::journal(*it))
+        });
+        let mut generations: Vec<u64> = generations.collect();
+        generations.sort_unstable();
+        generations
+    }
+
+    fn locate(&self, name: &str, bytes: Range<u64>, cause: String, records: &str) -> Damage {
+        Damage {
+            file: path(self.scan.directory, name),
+            bytes,
+            cause,
+            records: records.to_owned(),
+        }
+    }
+
+    fn lose(&mut self, name: &str, bytes: Range<u64>, cause: String, records: &str) {
+        let damage = self.locate(name, bytes, cause, records);
+        self.found.damages.push(damage);
+        self.found.has_loss = true;
+    }
+
+    fn tear(&mut self, name: &str, offset: u64, bytes: Bytes, records: String) {
+        let range = offset..offset + bytes.len() as u64;
+        let location = self.locate(name, range, "incomplete entry".to_owned(), &records);
+        self.found.torn.push(TornTail { location, bytes });
+    }
+}
