@@ -68,10 +68,6 @@ impl<'a> Reader<'a> {
         self.array(expected).map(u16::from_be_bytes)
     }
 
-    pub(super) fn u32(&mut self, expected: &'static str) -> Result<u32, DecodeError> {
-        self.array(expected).map(u32::from_be_bytes)
-    }
-
     pub(super) fn u64(&mut self, expected: &'static str) -> Result<u64, DecodeError> {
         self.array(expected).map(u64::from_be_bytes)
     }
