@@ -1,4 +1,4 @@
-//! Nodes keep clusters apart, and report two live processes with one name (CTR-31).
+//! Nodes keep clusters apart, and report two live processes with one name (CTR-32).
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
