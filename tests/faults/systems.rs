@@ -15,7 +15,7 @@ use crate::oracle::{View, WriteId};
 /// The number of records that [`System::write_local`] writes.
 const LOCAL_RECORDS: usize = 8;
 
-pub(crate) trait System: Clone + Sync {
+pub(crate) trait System: Clone + Send + Sync {
     /// The subcommand.
     const NAME: &str;
 

@@ -41,7 +41,7 @@ const SMALL: [Preparation; 4] = {
     ]
 };
 
-/// A store of about 48 MiB, of which a counter node caches 32. Each key takes a page of 8 KiB.
+/// A store that exceeds the 32 MiB that a counter node caches. Each key takes a page of 8 KiB.
 const LARGE: Preparation = Preparation {
     writes: 6000,
     padding: 4100,
@@ -78,7 +78,7 @@ impl Summary {
 }
 
 /// Runs `count` cases. Consecutive seeds take turns among the preparations, and then among the values of `running`.
-fn run<S: System + Send>(preparations: &[Preparation], running: &[bool], count: u64) {
+fn run<S: System>(name: &str, preparations: &[Preparation], running: &[bool], count: u64) {
     let originals: Vec<_> = preparations.iter().map(|_| OnceLock::new()).collect();
     let summary = Mutex::new(Summary::default());
     run_concurrently(seed()..seed() + count, |seed| {
@@ -98,7 +98,6 @@ fn run<S: System + Send>(preparations: &[Preparation], running: &[bool], count: 
             }
             Err(violation) => {
                 summary.failed_seeds.push(seed);
-                let name = S::NAME;
                 let report = case.report();
                 println!(
                     "{name}: CONCORD_SEED={seed} failed: {violation}\n{preparation:?}\n{report}"
@@ -107,18 +106,25 @@ fn run<S: System + Send>(preparations: &[Preparation], running: &[bool], count: 
         }
     });
     let summary = summary.into_inner().expect("not poisoned");
-    println!("{}", summary.render(S::NAME));
+    println!("{}", summary.render(name));
     let failed = summary.failed_seeds;
     assert!(failed.is_empty(), "failed seeds: {failed:?}");
 }
 
-fn run_small<S: System + Send>() {
-    run::<S>(&SMALL, &[false, true], seed_count(8, 1000));
+/// Runs the cases of small stores, and returns their number.
+fn run_small<S: System>() -> u64 {
+    let count = seed_count(8, 1000);
+    run::<S>(S::NAME, &SMALL, &[false, true], count);
+    count
 }
 
 #[test]
 fn counter_store_survives_damage() {
-    run_small::<Counter>();
+    // A large case costs as much as a hundred small ones.
+    let large_count = run_small::<Counter>() / 200;
+    if large_count > 0 {
+        run::<Counter>("counter, large store", &[LARGE], &[true], large_count);
+    }
 }
 
 #[test]
@@ -129,9 +135,4 @@ fn causal_store_survives_damage() {
 #[test]
 fn pullsync_store_survives_damage() {
     run_small::<Pullsync>();
-}
-
-#[test]
-fn running_counter_survives_damage_beyond_its_cache() {
-    run::<Counter>(&[LARGE], &[true], seed_count(1, 1000).div_ceil(100));
 }
