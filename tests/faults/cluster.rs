@@ -16,7 +16,7 @@ use common::served::Node;
 use concord::history::Outcome::{Info, Ok as Acknowledged};
 use tempfile::TempDir;
 
-use crate::launch::{Launch, count_reports, is_refusal};
+use crate::launch::{Launch, Remedy, asks_to_accept_loss, count_reports, is_refusal};
 use crate::oracle::{Oracle, View, WriteId, check_error_exit};
 use crate::schedule::{CLONE, Fault, HOSTS, MEMBERS, Step};
 use crate::systems::{System, is_unavailable};
@@ -322,8 +322,8 @@ impl<S: System> Cluster<S> {
             self.hosts[host].accept_loss = false;
             self.note_reports(host).map(drop)
         } else if self.hosts[host].store.was_damaged {
-            let stderr = self.reap(host)?;
-            self.handle_refusal(host, &stderr)
+            self.reap(host)?;
+            self.handle_refusal(host)
         } else {
             self.handle_exit(host)
         }
@@ -437,7 +437,7 @@ impl<S: System> Cluster<S> {
     fn handle_exit(&mut self, host: usize) -> Outcome {
         let stderr = self.reap(host)?;
         if self.hosts[host].store.was_damaged && is_refusal(&stderr) {
-            return self.handle_refusal(host, &stderr);
+            return self.handle_refusal(host);
         }
         self.check_may_refuse(host)?;
         self.hosts[host].exits += 1;
@@ -448,31 +448,33 @@ impl<S: System> Cluster<S> {
     }
 
     /// Acts as an operator whose node has refused its damaged store.
-    fn handle_refusal(&mut self, host: usize, stderr: &str) -> Outcome {
+    fn handle_refusal(&mut self, host: usize) -> Outcome {
         let launch = self.launch(host);
-        let checked = launch.check_refusal::<S>(self.folder.path(), stderr);
-        if checked.map_err(blame(host))? {
-            self.count("refusals ended by --accept-loss");
-            self.hosts[host].accept_loss = true;
-        } else {
-            self.count("refusals ended by a new store");
-            self.discard_store(host)?;
+        let remedy = launch.check_refusal::<S>(self.folder.path(), self.stderr(host));
+        match remedy.map_err(blame(host))? {
+            Remedy::Retry => self.count("refusals ended by a peer"),
+            Remedy::AcceptLoss => {
+                self.count("refusals ended by --accept-loss");
+                self.hosts[host].accept_loss = true;
+            }
+            Remedy::NewStore => {
+                self.count("refusals ended by a new store");
+                self.discard_store(host)?;
+            }
         }
         self.start(host)
     }
 
-    /// Lets repairs finish: unblocks the links of repairing nodes, or accepts their loss if a peer is gone forever.
+    /// Lets repairs finish: unblocks the links of repairing nodes, or accepts a loss that no peer can make up for.
     fn assist_repairs(&mut self) -> Outcome {
         for host in self.live_hosts() {
-            if !self
-                .running(host)
-                .is_some_and(|process| process.is_repairing)
-            {
+            let Some(process) = self.running(host).filter(|process| process.is_repairing) else {
                 continue;
-            }
+            };
+            let is_hopeless = asks_to_accept_loss(&process.node.complaints());
             let member = self.hosts[host].member;
             let is_gone = |peer: usize| peer != member && self.hosts[peer].process.is_none();
-            if (0..MEMBERS).any(is_gone) {
+            if is_hopeless || (0..MEMBERS).any(is_gone) {
                 self.history.push(format!("host {host} accepts its loss"));
                 self.count("repairs ended by --accept-loss");
                 self.stop(host, self.next_signal(host), 0)?;

@@ -78,10 +78,15 @@ impl Launch {
     }
 
     /// Checks that a node with peers had a reason to refuse its damaged store, and that it refuses again without
-    /// changing the store. Returns whether the error offers `--accept-loss`.
-    pub(crate) fn check_refusal<S: System>(&self, folder: &Path, stderr: &str) -> Outcome<bool> {
-        let error = last_error(stderr);
-        if !is_refusal(stderr) {
+    /// changing the store. `stderr` is the file that has the error.
+    pub(crate) fn check_refusal<S: System>(
+        &self,
+        folder: &Path,
+        stderr: PathBuf,
+    ) -> Outcome<Remedy> {
+        let text = fs::read_to_string(&stderr).expect("the node has run");
+        let error = last_error(&text);
+        if !is_refusal(&text) {
             return Err(format!("has peers, but does not repair its store: {error}"));
         }
         let offers_accept_loss = error.contains(ACCEPT_LOSS);
@@ -90,16 +95,41 @@ impl Launch {
         }
         let store = folder.join(&self.store);
         let before = contents(&store);
-        let (mut node, address) = self.spawn::<S>(folder, folder.join("stderr-refusals"));
-        if address.is_some() {
+        let (mut node, address) = self.spawn::<S>(folder, stderr);
+        if address.is_some() && S::REPAIRS_BEFORE_READY {
+            return Ok(Remedy::Retry);
+        } else if address.is_some() {
             return Err(format!("refused its store only once: {error}"));
         }
         check_error_exit(node.wait(), &node.complaints())?;
         if contents(&store) != before {
-            return Err("changed a store that it refused".to_owned());
+            Err("changed a store that it refused".to_owned())
+        } else if offers_accept_loss {
+            Ok(Remedy::AcceptLoss)
+        } else {
+            Ok(Remedy::NewStore)
         }
-        Ok(offers_accept_loss)
     }
+}
+
+/// The operator's response to a refusal.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Remedy {
+    /// The refusal depended on the peers, and they have answered differently since.
+    Retry,
+    AcceptLoss,
+    NewStore,
+}
+
+/// Returns whether a repairing node has warned that its peers cannot complete the repair.
+pub(crate) fn asks_to_accept_loss(stderr: &str) -> bool {
+    let mut lines = stderr.lines();
+    lines.any(|line| line.contains("no peer has them") && line.contains(ACCEPT_LOSS))
+}
+
+/// Returns whether a node exited because it needs a peer to start.
+pub(crate) fn lacks_peer(stderr: &str) -> bool {
+    last_error(stderr).contains("no peer is reachable")
 }
 
 /// Returns the number of lines that report damage or a discarded write.

@@ -22,6 +22,12 @@ pub(crate) trait System: Clone + Send + Sync {
     /// The name of the store's file or directory within [`Launch::store`].
     const FILE: &str;
 
+    /// Whether a node asks its peers before it starts on a damaged store, so that its refusal depends on them.
+    const REPAIRS_BEFORE_READY: bool = false;
+
+    /// The warning with which a repair may drop records that are never replicated. Without one, the node must refuse.
+    const LOCAL_LOSS_WARNING: Option<&str> = None;
+
     /// Prepares a cluster whose nodes run in `folder`. With `padding`, each write is a record of at least that size.
     fn new(folder: &Path, padding: usize) -> Self;
 
@@ -189,6 +195,7 @@ pub(crate) struct Causal {
 impl System for Causal {
     const NAME: &str = "causal";
     const FILE: &str = "messages";
+    const REPAIRS_BEFORE_READY: bool = true;
 
     fn new(folder: &Path, padding: usize) -> Self {
         let mut command = Command::new(binary());
@@ -291,6 +298,7 @@ impl Chunk {
 impl System for Pullsync {
     const NAME: &str = "pullsync";
     const FILE: &str = "chunks.redb";
+    const LOCAL_LOSS_WARNING: Option<&str> = Some("peers cannot restore");
 
     fn new(_: &Path, padding: usize) -> Self {
         Self {

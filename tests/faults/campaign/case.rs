@@ -13,7 +13,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::pair::{Original, PEER, Pair, VICTIM, poll};
 use crate::Outcome;
-use crate::launch::{binary, count_reports};
+use crate::launch::{Remedy, binary, count_reports, lacks_peer};
 use crate::oracle::{View, check_error_exit};
 use crate::systems::{Failure, System};
 
@@ -22,6 +22,9 @@ static HAS_VERIFY: LazyLock<bool> = LazyLock::new(|| {
     let help = Command::new(binary()).args(["verify", "--help"]).output();
     help.expect("the command starts").status.success()
 });
+
+/// The maximum number of starts that may fail because the peer is slow or not yet running.
+const MAX_RETRIES: usize = 5;
 
 type Files = Vec<(PathBuf, Vec<u8>)>;
 
@@ -45,6 +48,7 @@ pub(super) struct Case<S> {
     rng: ChaCha8Rng,
     has_local: bool,
     was_refused: bool,
+    retries: usize,
     history: Vec<String>,
     /// Observations that are counted over all cases.
     pub(super) remarks: BTreeSet<&'static str>,
@@ -59,6 +63,7 @@ impl<S: System> Case<S> {
             rng: ChaCha8Rng::seed_from_u64(!seed),
             has_local: original.has_local,
             was_refused: false,
+            retries: 0,
             history: Vec::new(),
             remarks: BTreeSet::new(),
         }
@@ -73,6 +78,10 @@ impl<S: System> Case<S> {
         self.history.push(damage.to_string());
         if is_running {
             self.continue_running()?;
+        }
+        // Such a node waits for seconds before it refuses to start without its peer.
+        if S::REPAIRS_BEFORE_READY && self.rng.random_ratio(7, 8) {
+            self.start_peer();
         }
         self.start_damaged()?;
         // Without the peer, a repair cannot finish, and must not be forgotten.
@@ -138,9 +147,10 @@ impl<S: System> Case<S> {
         self.converge()?;
         if self.pair.stderr(VICTIM).contains("damaged") {
             self.remarks.insert("found by a running node");
-            if !self.was_refused && self.evidence().is_empty() {
-                return Err("a running node kept no evidence".to_owned());
-            }
+        }
+        // If the damaged page is no longer in use, the node finds its store intact when it opens it again.
+        if self.has_rebuilt() && self.evidence().is_empty() {
+            return Err("a running node kept no evidence".to_owned());
         }
         let kill = self.rng.random();
         self.stop(kill)?;
@@ -148,7 +158,7 @@ impl<S: System> Case<S> {
         Ok(())
     }
 
-    /// Starts the node without its peer, and compares its reaction with the verdict of `concord verify`.
+    /// Starts the node, and compares its reaction with the verdict of `concord verify`.
     fn start_damaged(&mut self) -> Outcome {
         let before = contents(&self.directory());
         let code = self.verify()?;
@@ -252,7 +262,19 @@ impl<S: System> Case<S> {
         let stderr = node.complaints();
         check_error_exit(status, &stderr)?;
         let launch = self.pair.launch(VICTIM, false);
-        let accept_loss = launch.check_refusal::<S>(self.pair.folder(), &stderr)?;
+        let remedy =
+            launch.check_refusal::<S>(self.pair.folder(), self.pair.stderr_path(VICTIM))?;
+        if lacks_peer(&stderr) && self.retries < MAX_RETRIES {
+            self.retries += 1;
+            self.remarks.insert("waited for the peer to start");
+            self.start_peer();
+            return self.start_damaged();
+        } else if lacks_peer(&stderr) {
+            return Err("the node does not reach its peer".to_owned());
+        } else if remedy == Remedy::Retry {
+            return Err("the node refused its store only once".to_owned());
+        }
+        let accept_loss = remedy == Remedy::AcceptLoss;
         self.was_refused = true;
         if !self.has_local {
             self.remarks
@@ -291,6 +313,10 @@ impl<S: System> Case<S> {
         }
     }
 
+    fn has_rebuilt(&self) -> bool {
+        self.pair.stderr(VICTIM).contains("rebuilt")
+    }
+
     /// Returns whether the node may serve without records that it had, and without waiting for its peer.
     fn may_forget(&self) -> bool {
         self.was_refused || self.pair.stderr(VICTIM).contains("discarded")
@@ -310,7 +336,7 @@ impl<S: System> Case<S> {
         let [own, peer] = &self.pair.writes;
         let denied = view.denied(own);
         if !denied.is_empty() && !self.may_forget() {
-            if count_reports(&self.pair.stderr(VICTIM)) == 0 {
+            if count_reports(&self.pair.stderr(VICTIM)) == 0 || !self.has_rebuilt() {
                 return Err(format!("the node silently lost the writes {denied:?}"));
             }
             if !self.pair.is_running(PEER) || !denied.is_disjoint(peer) {
@@ -341,10 +367,16 @@ impl<S: System> Case<S> {
         Ok(view)
     }
 
+    fn start_peer(&mut self) {
+        if !self.pair.is_running(PEER) {
+            self.history.push("start the peer".to_owned());
+            self.pair.start(PEER, false);
+        }
+    }
+
     /// Starts the peer, and waits until both nodes agree, also on new writes.
     fn converge(&mut self) -> Outcome {
-        self.history.push("start the peer".to_owned());
-        self.pair.start(PEER, false);
+        self.start_peer();
         let mut has_written = false;
         poll(|| {
             has_written = has_written || self.write()?;
@@ -369,8 +401,14 @@ impl<S: System> Case<S> {
         if !self.has_local || self.may_forget() {
             return Ok(());
         }
+        let stderr = self.pair.stderr(VICTIM);
         match S::has_local(self.pair.node(VICTIM)) {
             Ok(true) => Ok(()),
+            Ok(false) if S::LOCAL_LOSS_WARNING.is_some_and(|warning| stderr.contains(warning)) => {
+                self.remarks
+                    .insert("lost records that are never replicated, with a warning");
+                Ok(())
+            }
             found => Err(format!("the node lost records that no peer has: {found:?}")),
         }
     }

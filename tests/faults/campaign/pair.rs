@@ -148,7 +148,7 @@ impl<S: System> Pair<S> {
         }
     }
 
-    fn stderr_path(&self, member: usize) -> PathBuf {
+    pub(super) fn stderr_path(&self, member: usize) -> PathBuf {
         self.folder().join(format!("stderr-{member}"))
     }
 
