@@ -1,7 +1,9 @@
-//! Models of pullsync: chains of nodes, one exchange at the byte level, and the interval set data structure.
+//! Models of pullsync: chains of nodes, a server with damaged records, one exchange at the byte level, and the interval
+//! set data structure.
 
 #[doc(hidden)]
 pub mod chain;
+mod damage;
 mod display;
 mod intervals;
 mod large_intervals;
@@ -28,6 +30,7 @@ const CORE: &str = "Checks the current core, `pullsync::Node` or a part of it, w
 
 fn models() -> Vec<Box<dyn Subject>> {
     let mut models = chain::models();
+    models.push(damage::model());
     models.push(stream::model());
     models.push(intervals::model());
     models.push(lockstep::model::<large_intervals::LargeSet>());

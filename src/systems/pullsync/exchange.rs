@@ -237,6 +237,14 @@ impl<S: Space> Exchange<S> {
         }
     }
 
+    /// Returns the offer's topmost ID and the number of accepted chunks, while deliveries are expected.
+    pub(super) fn progress(&self) -> Option<(u64, usize)> {
+        match &self.phase {
+            Phase::Deliveries(delivering) => Some((delivering.topmost, delivering.kept.len())),
+            Phase::Offer | Phase::Ended => None,
+        }
+    }
+
     fn check_topmost(&self, topmost: u64, how: Topmost) -> Result<(), ExchangeError> {
         let (from, to) = (self.from, self.to);
         let is_right = (from..=to).contains(&topmost) && topmost != MAX;

@@ -41,6 +41,8 @@ pub use error::{
 pub use exchange::{Broken, Complete, Delivered, Exchange, Offered};
 pub use interval::{Gap, IntervalSet};
 pub use message::{Exchanged, Failure, Input, Message, Output, Protocol, Purpose};
+#[doc(hidden)]
+pub use node::Defect;
 pub use node::{Node, Running, Settings};
 pub use puller::{
     Arrived, Changed, CursorsError, Neighbour, Outcome, Puller, Range, Start, Worker, WorkerState,

@@ -1,5 +1,6 @@
 //! The puller, which tracks peers and their cursors, schedules workers and seals ranges (spec 9).
 
+mod bad_page;
 mod faulty;
 mod lost;
 
@@ -34,7 +35,8 @@ pub struct Puller<S: Space> {
 /// A peer from which ranges are pulled.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Tracked {
-    /// One cursor per bin, or `None` until they are fetched. No bin is active before that.
+    /// One cursor per bin, or `None` until they are fetched. No bin is active before that. A live page with a bad
+    /// record raises its bin's cursor.
     cursors: Option<Vec<u64>>,
     /// The bins that are being pulled from the peer, each with the states of its two workers.
     bins: SortedMap<u8, Workers>,

@@ -1,5 +1,6 @@
 //! A node: a server, a puller and their running exchanges, on top of a storage.
 
+mod defect;
 mod faulty;
 mod pull;
 mod serve;
@@ -21,6 +22,7 @@ use super::store::{Mode, Placed, Storage};
 use super::strategy::{Eviction, SecondClose, Strategies};
 use super::wire::Kind;
 
+pub use defect::Defect;
 use pull::Cause;
 
 /// A node's immutable configuration.
@@ -58,6 +60,8 @@ pub struct Node<S: Space> {
     accepted: SortedMap<S::Stream, (S::Peer, Protocol)>,
     /// Whether the node has crashed. Faulty variants only (D33).
     halted: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    defect: Option<Defect>,
 }
 
 /// Identifies a worker by peer, bin and kind.
@@ -119,6 +123,7 @@ impl<S: Space> Node<S> {
             fetches: SortedMap::new(),
             accepted: SortedMap::new(),
             halted: false,
+            defect: None,
         }
     }
 
@@ -274,7 +279,7 @@ impl<S: Space> Node<S> {
     /// Handles the end of a stream's input.
     fn ended(&mut self, host: &mut impl Host<S>, stream: S::Stream, reason: Reason) {
         if self.exchanges.contains(&stream) {
-            return self.break_off(host, stream, Cause::Read(reason));
+            return self.end_early(host, stream, reason);
         }
         if let Some(peer) = self.fetches.remove(&stream) {
             reset_unless_reset(host, stream, reason);

@@ -1,6 +1,6 @@
 //! Outgoing streams: cursor fetches, exchanges and cancels (spec 7 and 9).
 
-use super::{Host, Node, Running, WorkerKey, failed, faulty, reset_unless_reset};
+use super::{Defect, Host, Node, Running, WorkerKey, failed, faulty, reset_unless_reset};
 use crate::pullsync::epoch::Epoch;
 use crate::pullsync::error::{ExchangeError, Reason, SealError, StoreError};
 use crate::pullsync::exchange::{Complete, Exchange};
@@ -256,6 +256,9 @@ impl<S: Space> Node<S> {
         let has = |address: &S::Address| storage.has(address);
         let offered = match running.exchange.offer(topmost, hashes, has, &how) {
             Ok(offered) => offered,
+            Err(error @ ExchangeError::ZeroAddress(_)) => {
+                return self.isolate(host, stream, Cause::Error(error), topmost);
+            }
             Err(error) => return self.break_off(host, stream, Cause::Error(error)),
         };
         if let Some(want) = offered.want {
@@ -286,13 +289,47 @@ impl<S: Space> Node<S> {
         let address = delivery.address;
         let how = &self.settings.strategies;
         let verifier = &self.settings.verifier;
-        let delivered = match running.exchange.delivery(delivery, verifier, how) {
-            Ok(delivered) => delivered,
-            Err(error) => return self.break_off(host, stream, Cause::Error(error)),
+        let progress = running.exchange.progress();
+        let delivered = match (running.exchange.delivery(delivery, verifier, how), progress) {
+            (Ok(delivered), _) => delivered,
+            (Err(error @ ExchangeError::InvalidChunk), Some((topmost, _))) => {
+                return self.isolate(host, stream, Cause::Error(error), topmost);
+            }
+            (Err(error), _) => return self.break_off(host, stream, Cause::Error(error)),
         };
         faulty::receive_early(host, address, &delivered, self.how().hook);
         if let Some(complete) = delivered.complete {
             self.complete(host, stream, complete);
+        }
+    }
+
+    /// Handles the end of an exchange's input before its page is complete (spec 7, rule 8).
+    pub(super) fn end_early(&mut self, host: &mut impl Host<S>, stream: S::Stream, reason: Reason) {
+        let running = self.exchanges.get(&stream);
+        match running.and_then(|running| running.exchange.progress()) {
+            // The server offers chunks that it does not deliver, so a plain retry may never make progress.
+            Some((topmost, 0)) if reason == Reason::Eof => {
+                self.isolate(host, stream, Cause::Read(reason), topmost);
+            }
+            _ => self.break_off(host, stream, Cause::Read(reason)),
+        }
+    }
+
+    /// Aborts an exchange whose page up to `topmost` has a bad record, and pulls around that record (spec 9.4, step 6).
+    fn isolate(&mut self, host: &mut impl Host<S>, stream: S::Stream, cause: Cause, topmost: u64) {
+        let Some(running) = self.exchanges.get(&stream) else {
+            return;
+        };
+        let (peer, bin, worker) = running.place();
+        let (from, _) = running.exchange.range();
+        self.break_off(host, stream, cause);
+        if self.defect == Some(Defect::BadPageRetried) {
+            return;
+        }
+        let page = Range { from, to: topmost };
+        match self.puller.isolate(host.storage(), peer, bin, worker, page) {
+            Ok(starts) => self.open(host, starts),
+            Err(error) => host.emit(failed(error)),
         }
     }
 
@@ -332,9 +369,11 @@ impl<S: Space> Node<S> {
 
     /// Continues a worker with its next range (spec 9.4, step 3).
     fn go_on(&mut self, host: &mut impl Host<S>, (peer, bin, worker): WorkerKey<S>, topmost: u64) {
-        let next = self.puller.next(host.storage(), peer, bin, worker, topmost);
+        let next = self
+            .puller
+            .advance(host.storage(), peer, bin, worker, topmost);
         let outcome = match next {
-            Ok(Some(range)) => {
+            Ok(Ok(range)) => {
                 let start = Start {
                     peer,
                     bin,
@@ -343,7 +382,7 @@ impl<S: Space> Node<S> {
                 };
                 return self.open(host, [start]);
             }
-            Ok(None) => Outcome::Finished,
+            Ok(Err(outcome)) => outcome,
             Err(error) => {
                 host.emit(failed(error));
                 Outcome::Failed

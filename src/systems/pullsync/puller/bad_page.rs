@@ -1,0 +1,102 @@
+//! Pulls past a record that a server cannot deliver intact (spec 9.4, step 6).
+//!
+//! An offer does not say which ID a hash has, so the historical worker bisects the page until one ID is left, and
+//! passes over it. That ID stays unsealed, so every restart of the worker asks for it again. No other state is needed.
+
+use super::{Outcome, Puller, Range, Start, Worker, WorkerState, set_of};
+use crate::pullsync::error::StoreError;
+use crate::pullsync::space::Space;
+use crate::pullsync::store::Storage;
+
+impl<S: Space> Puller<S> {
+    /// Returns the workers to start after `worker` has failed because `page` has a bad record.
+    pub(in crate::pullsync) fn isolate(
+        &mut self,
+        storage: &impl Storage<S>,
+        peer: S::Peer,
+        bin: u8,
+        worker: Worker,
+        page: Range,
+    ) -> Result<Vec<Start<S>>, StoreError> {
+        if worker == Worker::Live {
+            return self.hand_over(storage, peer, bin, page.to);
+        }
+        let range = if page.from < page.to {
+            let to = page.from.midpoint(page.to);
+            Some(Range { to, ..page })
+        } else {
+            self.missing_above(storage, &peer, bin, page.to)?
+        };
+        let tracked = self.tracked.get_mut(&peer);
+        let workers = tracked.and_then(|tracked| tracked.bins.get_mut(&bin));
+        let Some((workers, range)) = workers.zip(range) else {
+            return Ok(Vec::new());
+        };
+        workers.hist = WorkerState::Running;
+        Ok(vec![Start {
+            peer,
+            bin,
+            worker,
+            range,
+        }])
+    }
+
+    /// Returns a worker's next range after it sealed up to `topmost`, or its outcome. A historical worker that has
+    /// passed over an ID goes on, and fails at the end so that it is restarted.
+    pub(in crate::pullsync) fn advance(
+        &self,
+        storage: &impl Storage<S>,
+        peer: S::Peer,
+        bin: u8,
+        worker: Worker,
+        topmost: u64,
+    ) -> Result<Result<Range, Outcome>, StoreError> {
+        Ok(match self.next(storage, peer, bin, worker, topmost)? {
+            Some(range) if worker == Worker::Hist && range.to < topmost => self
+                .missing_above(storage, &peer, bin, topmost)?
+                .ok_or(Outcome::Failed),
+            next => next.ok_or(Outcome::Finished),
+        })
+    }
+
+    /// Leaves the IDs up to `topmost` to the historical worker, and restarts the live worker above them.
+    fn hand_over(
+        &mut self,
+        storage: &impl Storage<S>,
+        peer: S::Peer,
+        bin: u8,
+        topmost: u64,
+    ) -> Result<Vec<Start<S>>, StoreError> {
+        let Some(tracked) = self.tracked.get_mut(&peer) else {
+            return Ok(Vec::new());
+        };
+        let cursors = tracked.cursors.as_mut();
+        let cursor = cursors.and_then(|cursors| cursors.get_mut(usize::from(bin)));
+        let Some((cursor, workers)) = cursor.zip(tracked.bins.get_mut(&bin)) else {
+            return Ok(Vec::new());
+        };
+        *cursor = topmost.max(*cursor);
+        if workers.hist == WorkerState::Finished {
+            workers.hist = WorkerState::Failed;
+        }
+        tracked.start(storage, peer, bin..bin + 1, &self.how)
+    }
+
+    /// Returns the first run of unsealed IDs above `id`, up to the peer's cursor.
+    fn missing_above(
+        &self,
+        storage: &impl Storage<S>,
+        peer: &S::Peer,
+        bin: u8,
+        id: u64,
+    ) -> Result<Option<Range>, StoreError> {
+        let tracked = self.tracked.get(peer);
+        let cursor = tracked.and_then(|tracked| tracked.cursor(bin)).unwrap_or(0);
+        let gap = set_of(storage, peer, bin)?.gap_from(id.saturating_add(1));
+        let range = gap.map(|(from, end)| Range {
+            from,
+            to: end.map_or(cursor, |end| end.min(cursor)),
+        });
+        Ok(range.filter(|range| range.from <= range.to))
+    }
+}
