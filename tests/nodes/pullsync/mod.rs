@@ -1,5 +1,6 @@
 //! Two nodes as processes on TCP: one has chunks, the other pulls them.
 
+mod damage;
 mod stores;
 
 use std::fs;

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{BATCH, Home, PULLER, SOURCE, generate, number};
 
-fn holds(node: &mut Node, count: u64) {
+pub(super) fn holds(node: &mut Node, count: u64) {
     until(|| {
         let status = node.ask("status", &json!({}));
         let is_done = status["indexed"] == count;

@@ -12,7 +12,7 @@ use concord_adapters::Error;
 use concord_adapters::pullsync::{ChunkStore, Synced};
 use concord_systems::pullsync::limits::{BINS, MAX};
 use concord_systems::pullsync::{
-    Address, Batches, Chunk, Disk, Epoch, IntervalSet, Mode, Real, Storage, Strategies,
+    Address, Batches, Chunk, Disk, Epoch, IntervalSet, Mode, Real, Storage, StoreError, Strategies,
 };
 use proptest::collection::vec;
 use proptest::option;
@@ -329,6 +329,54 @@ fn write_failure_stops_the_store_and_is_reported() {
     assert_eq!(store.has(&small(1).address), Err(failed));
 }
 
+/// Returns the outcomes of calls that read, write, or find nothing to change.
+fn outcomes(store: &mut ChunkStore) -> [Result<(), StoreError>; 7] {
+    [
+        store.has(&small(1).address).map(drop),
+        store.chunk(&small(9).address).map(drop),
+        store.put(Mode::Upload, &[small(1)]).map(drop),
+        store.put(Mode::Upload, &[small(3)]).map(drop),
+        store.delete(&small(9).address).map(drop),
+        store.set_intervals(&OVERLAY, 1, &set(&[(1, 2)])),
+        store.sync(),
+    ]
+}
+
+#[test]
+fn first_failed_commit_stops_the_store_although_the_disk_recovers() {
+    let commits: [fn(&mut ChunkStore) -> Result<(), StoreError>; 3] = [
+        |store| store.put(Mode::Upload, &[small(2)]).map(drop),
+        |store| store.delete(&small(1).address).map(drop),
+        |store| store.sync(),
+    ];
+    for commit in commits {
+        let storage = failing::Memory::default();
+        let mut store = ChunkStore::with_backend("memory", storage.clone(), OVERLAY, CACHE)
+            .expect("nothing fails yet");
+        store.put(Mode::Upload, &[small(1)]).expect("it is stored");
+        storage.fail();
+        let failure = commit(&mut store).expect_err("the storage fails");
+        storage.recover();
+        for outcome in outcomes(&mut store) {
+            assert_eq!(outcome, Err(failure.clone()));
+        }
+    }
+}
+
+#[test]
+fn damaged_read_fails_every_later_call() {
+    let storage = failing::Memory::default();
+    let mut store =
+        ChunkStore::with_backend("memory", storage.clone(), OVERLAY, 0).expect("nothing fails yet");
+    store.put(Mode::Upload, &[small(1)]).expect("it is stored");
+    storage.zero_pages();
+    let failure = store.chunk(&small(1).address).expect_err("it is damaged");
+    assert!(failure.to_string().contains("memory: damaged"), "{failure}");
+    for outcome in outcomes(&mut store) {
+        assert_eq!(outcome, Err(failure.clone()));
+    }
+}
+
 mod failing {
     use std::io;
     use std::sync::Arc;
@@ -344,6 +392,16 @@ mod failing {
     impl Memory {
         pub(super) fn fail(&self) {
             self.0.1.store(true, Ordering::SeqCst);
+        }
+
+        pub(super) fn recover(&self) {
+            self.0.1.store(false, Ordering::SeqCst);
+        }
+
+        /// Overwrites everything after the header's page with zeros.
+        pub(super) fn zero_pages(&self) {
+            let zeros = vec![0; self.len().unwrap() as usize - 4096];
+            self.write(4096, &zeros).unwrap();
         }
 
         fn works(&self) -> io::Result<&InMemoryBackend> {
