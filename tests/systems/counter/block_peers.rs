@@ -8,6 +8,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex};
 
 use common::served::until;
+use concord_adapters::integrity::OnDamage;
 use concord_adapters::peers::{self, Peers, Served};
 use concord_adapters::{Address, Counter, Offline};
 use concord_systems::broadcast::{PubSub as _, TOPIC};
@@ -15,6 +16,7 @@ use tempfile::TempDir;
 
 use crate::node::{KEY, add, config, reads, start};
 use crate::pruning::{Fetching, await_pruning};
+use crate::repair::{await_repair, damage, options, start_with};
 
 const NAME: &str = "old";
 
@@ -146,5 +148,29 @@ fn a_block_peer_converges_across_pruning_and_the_loss_of_its_disk() {
     }
     for node in [a, b, c] {
         node.shutdown().unwrap();
+    }
+}
+
+#[test]
+fn block_peer_repairs_a_node_that_keeps_blocks() {
+    let folder = TempDir::new().unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let peers = [(NAME, listener.local_addr().unwrap())];
+    let mut options = options(OnDamage::Repair);
+    options.keep_blocks = true;
+    let counter = open(&folder.path().join(NAME));
+    for (round, expected) in [(0, 11), (1, 22)] {
+        let (a, _) = start_with(folder.path(), "a", &peers, &options).unwrap();
+        assert_eq!(a.counter().status().is_repairing, round == 1);
+        let old = BlockPeer::connect(&counter, &listener, &[("a", a.address())]);
+        await_repair(&a);
+        assert_eq!(a.counter().read(KEY), expected - 11);
+        old.increment();
+        add(&a, 10);
+        reads(&a, expected);
+        old.reads(expected);
+        old.peers.stop();
+        a.shutdown().unwrap();
+        damage(&folder.path().join("a"), KEY);
     }
 }

@@ -11,6 +11,7 @@ mod node;
 mod node_traces;
 mod overflow;
 mod pruning;
+mod repair;
 mod replica;
 #[cfg(target_os = "linux")]
 mod resuming;

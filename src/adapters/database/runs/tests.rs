@@ -1,12 +1,13 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use redb::backends::InMemoryBackend;
 use redb::{Database, ReadableDatabase, ReadableTableMetadata};
 
 use super::*;
+use crate::database::salvage::{Gap, Salvage};
 
 const TABLE: Tiered<&[u8]> = Tiered::new("table", "table.runs");
 
@@ -133,4 +134,57 @@ fn corrupt_manifest_or_chunk_is_an_error() {
         let read = open(&database).and_then(|table| scanned(&table, b""));
         assert!(matches!(read, Err(redb::Error::Corrupted(_))), "{value:?}");
     }
+}
+
+#[test]
+fn salvage_keeps_the_latest_value_of_every_key_outside_its_gaps() {
+    const PAGE: usize = 4096;
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("table");
+    let stored = Database::create(&path).unwrap();
+    change(&stored, |to| TABLE.renew(to));
+    let mut history: Vec<Record> = Vec::new();
+    // Write until the tree has records, and a large merge is under way.
+    for write in 0.. {
+        let mut records = scattered(write, 500);
+        records.truncate(if write % 5 == 0 { MANY - 1 } else { MANY });
+        history.extend(records.clone());
+        change(&stored, |to| TABLE.write(to, records));
+        let runs = open(&stored).unwrap().runs;
+        if write > 20 && runs.is_some_and(|(manifest, _)| !manifest.merges().is_empty()) {
+            break;
+        }
+    }
+    drop(stored);
+    let latest = BTreeMap::from_iter(history.clone());
+    let history = BTreeSet::from_iter(history);
+    let intact = std::fs::read(&path).unwrap();
+    let mut partial_losses = 0;
+    for start in (0..intact.len()).step_by(PAGE).skip(1) {
+        // The types of redb's leaf and branch pages.
+        if !matches!(intact[start], 1 | 2) {
+            continue;
+        }
+        let mut bytes = intact.clone();
+        bytes[start + 2] ^= 1;
+        std::fs::write(&path, bytes).unwrap();
+        let (from, copy) = (Salvage::open_shared(&path).unwrap(), database());
+        let mut gaps = Vec::new();
+        change(&copy, |to| {
+            TABLE.salvage(&from, to).map(|found| gaps = found)
+        });
+        let copied = BTreeMap::from_iter(scanned(&open(&copy).unwrap(), b"").unwrap());
+        let is_lost = |key: &Vec<u8>| {
+            gaps.iter().any(|Gap { after, before }| {
+                after.as_ref().is_none_or(|after| after < key)
+                    && before.as_ref().is_none_or(|before| key < before)
+            })
+        };
+        for (key, value) in latest.iter().filter(|(key, _)| !is_lost(key)) {
+            assert_eq!(copied.get(key), Some(value), "page at {start}");
+        }
+        partial_losses += usize::from(copied != latest && !latest.keys().all(is_lost));
+        assert!(copied.into_iter().all(|record| history.contains(&record)));
+    }
+    assert!(partial_losses >= 5, "{partial_losses}");
 }
