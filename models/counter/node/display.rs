@@ -4,10 +4,10 @@ use concord_systems::counter::transfer::{Message, Version};
 use concord_systems::merkle::Store;
 use serde_json::{Map, Value, json};
 
-use super::Transfer;
 use super::block_peer::{self, End, Exchange};
 use super::host::{Ids, NAMES};
 use super::transition::{Action, Cluster, LinkStep, NodeStep};
+use super::{DriverBug, Transfer};
 use crate::checker::{Checkable as _, Mark, MarkKind};
 use crate::violation::joined;
 
@@ -43,6 +43,13 @@ pub(super) fn describe(model: &Transfer, action: &Action) -> String {
                 NodeStep::Backup => format!("back up {node}"),
                 NodeStep::CloseAndBackup => format!("close {node}, back it up, restart"),
                 NodeStep::LoseData => format!("lose the disk of {node}, restart"),
+                NodeStep::Damage(entry) if model.driver_bug == Some(DriverBug::DamageTrusted) => {
+                    format!("flip a bit in entry {entry} of {node}")
+                }
+                NodeStep::Damage(entry) => format!("damage entry {entry} of {node}, restart"),
+                NodeStep::CloseAndDamage(entry) => {
+                    format!("close {node}, damage entry {entry}, restart")
+                }
                 NodeStep::Crash | NodeStep::Close | NodeStep::Restore => {
                     format!("{kind} {node}, restart")
                 }
@@ -104,6 +111,9 @@ pub(super) fn readable(cluster: &Cluster) -> Value {
             "complete": host.replica.is_complete(),
             "log": log(host.replica.blocks()),
         });
+        if host.replica.is_repairing() {
+            node["repairing"] = true.into();
+        }
         if let Some(backup) = &host.backup {
             node["backup"] = backup.sum().into();
         }

@@ -3,18 +3,22 @@
 use std::sync::Arc;
 
 use concord_systems::counter::transfer::{
-    Config, Defect, Incarnation, Replica, Retention, Ticket, Update, Version,
+    Config, Defect, Incarnation, KeyRange, Replica, Retention, Ticket, Update, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation, Text};
 use concord_systems::merkle::driver::mixed;
 use concord_systems::merkle::{self, Block, SortedMap, SortedSet, Write};
 use serde::Serialize;
 
+use super::damage::FLIPPED_BIT;
 use super::{DriverBug, Transfer, block_peer};
 
 pub(super) type Ids = Text<u64>;
 
 pub(super) const NAMES: [&str; 4] = ["a", "b", "c", "d"];
+
+/// The numbers of the counters.
+pub(super) const KEYS: [u8; 2] = [0, 1];
 
 /// Returns the content address of a block.
 pub(super) fn address(block: &Block<Ids>) -> u64 {
@@ -42,13 +46,25 @@ pub(super) fn counter(key: u8) -> (Direction, DataKey) {
 pub(super) struct Disk {
     pub(super) table: SortedMap<Arc<str>, Version>,
     pub(super) log: merkle::Disk<Ids>,
-    ticket: Option<Ticket>,
+    pub(super) ticket: Option<Ticket>,
+    /// The ranges of an unfinished repair.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) lost: Vec<KeyRange>,
+    /// Whether this disk has damaged a total, and the node has not noticed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_flipped_bit: bool,
 }
 
 impl Disk {
     /// Returns the sum of all sub-counters. Each increment adds its own power of two, so the sum is a set of increments.
+    /// A bit that this disk flipped is left out: it is a fault, and a violation only once it is read or replicated.
     pub(super) fn sum(&self) -> u64 {
-        self.table.values().map(|version| version.total).sum()
+        let sum: u64 = self.table.values().map(|version| version.total).sum();
+        if self.has_flipped_bit {
+            sum % FLIPPED_BIT
+        } else {
+            sum
+        }
     }
 }
 
@@ -142,6 +158,7 @@ impl Host {
         }
         let Ok(replica) = Replica::open(config, self.disk.log.clone(), &self.disk.table);
         self.replica = replica;
+        self.begin_repair(model);
         for peer in model.neighbors(self.node) {
             self.replica.require(NAMES[usize::from(peer)]);
             self.replica
@@ -150,7 +167,7 @@ impl Host {
         if model.has_block_peer && self.node == 0 {
             self.replica.require(block_peer::NAME);
         }
-        let sums = [0, 1].map(|key| {
+        let sums = KEYS.map(|key| {
             let (direction, key) = counter(key);
             let Ok(sum) = Replica::<u64>::sum(&self.disk.table, direction, &key);
             sum

@@ -1,4 +1,5 @@
-//! Models of the core that nodes run, `transfer::Replica`: state transfer, pruning and resuming (spec section 12).
+//! Models of the core that nodes run, `transfer::Replica`: state transfer, pruning, resuming and repair (spec
+//! section 12).
 //!
 //! Increment number `i` adds `2^i`. The sum on a disk is therefore a set of increments, and one that is lost or counted
 //! twice changes that set. A node restarts within the step that stops it: until it connects again, its peers cannot
@@ -7,6 +8,7 @@
 mod block_peer;
 mod connections;
 mod crdt;
+mod damage;
 mod display;
 mod host;
 mod network;
@@ -44,6 +46,8 @@ struct Transfer {
     faults: Faults,
     /// The number of nodes that can stop. They are the first nodes of the chain.
     faulty_nodes: u8,
+    /// Whether the model has the bound `damages`.
+    has_damage: bool,
     is_fair: bool,
     defect: Option<Defect>,
     driver_bug: Option<DriverBug>,
@@ -58,6 +62,12 @@ struct Faults {
     restores: u8,
     disconnects: u8,
     block_peer_losses: u8,
+    #[serde(skip_serializing_if = "is_zero")]
+    damages: u8,
+}
+
+fn is_zero<N: Copy + Into<u64>>(number: &N) -> bool {
+    (*number).into() == 0
 }
 
 /// A seeded bug in the code that drives the core.
@@ -66,9 +76,11 @@ enum DriverBug {
     PeersByName,
     SecretKept,
     NeverPrunes,
+    DamageTrusted,
+    RepairInMemory,
 }
 
-pub(super) fn models() -> [Named; 6] {
+pub(super) fn models() -> [Named; 8] {
     let model = |name, build: fn(Budget) -> Transfer, variants| {
         let check = move |budget| {
             let check = Check::declared(build(budget)).documented(properties);
@@ -81,6 +93,8 @@ pub(super) fn models() -> [Named; 6] {
         model("counter/relay", relay, variants::relay()),
         model("counter/backups", backups, variants::backups()),
         model("counter/mixed", mixed, variants::mixed()),
+        model("counter/damage", damage, variants::damage()),
+        model("counter/repair", repair, variants::repair()),
         crdt::model(),
         network::model(),
     ]
@@ -135,6 +149,40 @@ fn mixed(budget: Budget) -> Transfer {
     model
 }
 
+/// Returns the model in which a node that counts and resumes its generation finds a damaged entry.
+fn damage(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(2, &[(0, 0), (0, 0)]);
+    model.has_damage = true;
+    model.page_len = 3;
+    model.faulty_nodes = 1;
+    model.faults.damages = 1;
+    model.faults.closes = 1;
+    if budget == Budget::Full {
+        model.faults.crashes = 1;
+    }
+    model
+}
+
+/// Returns the model in which two nodes find damaged entries, also both at once or during a repair. With the full
+/// budget, a lost increment may survive only at a third node.
+fn repair(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(2, &[]);
+    model.has_damage = true;
+    model.page_len = 3;
+    model.faults.damages = 2;
+    if budget == Budget::Full {
+        (model.nodes, model.stored, model.calls) = (3, 1, vec![(0, 0)]);
+    } else {
+        three_entries(&mut model);
+    }
+    model
+}
+
+/// Replaces the cluster with two nodes that store three entries, so that one can separate two lost ranges.
+fn three_entries(model: &mut Transfer) {
+    (model.nodes, model.stored, model.calls) = (2, 2, vec![(0, 0), (0, 1), (1, 1)]);
+}
+
 impl Transfer {
     fn new(nodes: u8, calls: &[(u8, u8)]) -> Self {
         Self {
@@ -145,6 +193,7 @@ impl Transfer {
             page_len: 1,
             faults: Faults::default(),
             faulty_nodes: nodes,
+            has_damage: false,
             is_fair: true,
             defect: None,
             driver_bug: None,
@@ -165,6 +214,14 @@ impl Transfer {
     fn stored_sum(&self) -> u64 {
         let stored = (0..=self.nodes).flat_map(|node| self.amounts(node).take(self.stored.into()));
         stored.map(|(_, amount)| amount).sum()
+    }
+
+    /// Returns the sum of all increments of a key.
+    fn sum_of_key(&self, key: u8) -> u64 {
+        let amounts = (0..=self.nodes).flat_map(|node| self.amounts(node));
+        amounts
+            .filter_map(|(counted, amount)| (counted == key).then_some(amount))
+            .sum()
     }
 
     fn writers(&self) -> u64 {
@@ -190,7 +247,7 @@ impl Transfer {
 impl Checkable for Transfer {
     fn bounds(&self) -> Bounds {
         let faults = self.faults;
-        checker::bounds([
+        let mut bounds = checker::bounds([
             ("replicas", self.nodes + u8::from(self.has_block_peer)),
             ("calls", self.calls.len() as u8),
             ("stored_calls", self.stored),
@@ -202,12 +259,16 @@ impl Checkable for Transfer {
             ("restores", faults.restores),
             ("disconnects", faults.disconnects),
             ("block_peer_losses", faults.block_peer_losses),
-        ])
+        ]);
+        if self.has_damage {
+            bounds.extend(checker::bounds([("damages", faults.damages)]));
+        }
+        bounds
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
         let faults = &mut self.faults;
-        vec![
+        let mut bounds = vec![
             ("page_entries", Bound::number(&mut self.page_len)),
             ("crashes", Bound::number(&mut faults.crashes)),
             ("closes", Bound::number(&mut faults.closes)),
@@ -218,7 +279,11 @@ impl Checkable for Transfer {
                 "block_peer_losses",
                 Bound::number(&mut faults.block_peer_losses),
             ),
-        ]
+        ];
+        if self.has_damage {
+            bounds.push(("damages", Bound::number(&mut faults.damages)));
+        }
+        bounds
     }
 
     fn kinds(&self) -> Vec<&'static str> {
@@ -229,9 +294,10 @@ impl Checkable for Transfer {
             restores,
             disconnects,
             block_peer_losses,
+            damages,
         } = self.faults;
         let (has_links, has_blocks) = (self.nodes > 1, self.has_block_peer);
-        let stops = crashes > 0 || closes > 0 || data_losses > 0 || restores > 0;
+        let stops = crashes > 0 || closes > 0 || data_losses > 0 || restores > 0 || damages > 0;
         let loses_peer = has_blocks && block_peer_losses > 0;
         let interrupts_blocks = has_blocks && (stops || disconnects > 0 || loses_peer);
         let increments = self.calls.len() > self.stored_sum().count_ones() as usize;
@@ -248,6 +314,7 @@ impl Checkable for Transfer {
             ("lose_data", data_losses > 0 || loses_peer),
             ("backup", restores > 0),
             ("restore", restores > 0),
+            ("damage", damages > 0),
             ("announce", has_blocks),
             ("fetch", has_blocks),
             ("repair", interrupts_blocks),
@@ -274,6 +341,7 @@ impl Checkable for Transfer {
             ("closes", faults.closes, &["close"]),
             ("data_losses", faults.data_losses, &["lose_data"]),
             ("restores", faults.restores, &["restore"]),
+            ("damages", faults.damages, &["damage"]),
             ("disconnects", faults.disconnects, &["disconnect"]),
             ("block_peer_losses", faults.block_peer_losses, peer_loss),
         ])
@@ -287,7 +355,15 @@ impl Checkable for Transfer {
             ("one message in flight per connection", has_links),
             ("replies arrive at once", has_links),
             ("nodes restart at once", has_faults),
-            ("only the first node fails", has_spared_nodes),
+            ("damage is found at once", self.faults.damages > 0),
+            (
+                "only the first node fails",
+                has_spared_nodes && self.faulty_nodes == 1,
+            ),
+            (
+                "only the first nodes fail",
+                has_spared_nodes && self.faulty_nodes > 1,
+            ),
         ]);
         restrictions.into_iter().map(str::to_owned).collect()
     }
@@ -308,6 +384,7 @@ impl Checkable for Transfer {
                 NodeStep::LoseData => "lose_data",
                 NodeStep::Backup | NodeStep::CloseAndBackup => "backup",
                 NodeStep::Restore => "restore",
+                NodeStep::Damage(_) | NodeStep::CloseAndDamage(_) => "damage",
             },
             Action::Blocks { step, .. } => match step {
                 Exchange::Announce => "announce",

@@ -1,5 +1,6 @@
 //! The properties of a cluster with state transfer.
 
+use super::damage::{low_read, serves_during_repair, unfinished_repair};
 use super::display::name;
 use super::transition::{Action, Cluster};
 use super::{Faults, Transfer};
@@ -16,14 +17,18 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
     let fairness = fairness_if(model.is_fair, FAIR);
     let is_relay = model.nodes > 2
         && model.stored > 0
-        && model.faults.data_losses + model.faults.restores == 0;
+        && model.faults.data_losses + model.faults.restores + model.faults.damages == 0;
     vec![
         Claim::always("counted_exactly_once", |model, cluster: &Cluster| !cluster.has_lost && wrong_sum(model, cluster).is_none())
-            .stated(
+            .stated(if model.has_damage {
+                "Every read or replicated sum consists of distinct acknowledged increments. An \
+                 increment is stored when it is acknowledged, and stays on a disk unless its entry \
+                 is damaged or that disk is lost or restored."
+            } else {
                 "Every stored or read sum consists of distinct acknowledged increments. An \
                  increment is stored when it is acknowledged, and stays on a disk unless that disk \
-                 is lost or restored.",
-            ).explains_path(miscount)
+                 is lost or restored."
+            }).explains_path(miscount)
             .id("CTR-S17")
             .witness("converged_after_every_fault"),
         invariant!("bounded_storage", excess_blocks, "Without a peer that replicates by blocks, no disk holds more blocks than entries.")
@@ -42,6 +47,19 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
             .id("CTR-S20")
             .witness("converged_after_every_fault")
             .when(model.has_block_peer),
+        invariant!("reads_survive_damage", low_read, "A read that a node answers includes every \
+            increment that the node lost to damage, as long as another disk has had it ever since. \
+            Assumes that no disk is lost or restored and, among more than two nodes, that the \
+            increment did not arrive on a connection that had ended.")
+            .id("CTR-S21")
+            .witness("converged_after_every_fault")
+            .when(model.has_damage),
+        Claim::leads_to("repair_ends", |_, _| true, |model, cluster| unfinished_repair(model, cluster).is_none(), fairness)
+            .stated("Eventually no node is repairing. Assumes that every stopped node restarts.")
+            .explains(|model, cluster| unfinished_repair(model, cluster).unwrap_or_default())
+            .id("CTR-L5")
+            .witness("converged_after_every_fault")
+            .when(model.has_damage),
         Claim::leads_to("convergence", |_, _| true, |_, cluster| is_converged(cluster), fairness)
             .stated(match model.has_block_peer {
                 true => "Eventually all nodes have the same increments. Assumes that every stopped node restarts.",
@@ -54,6 +72,9 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
             is_done && cluster.remaining == Faults::default() && is_converged(cluster)
         })
         .stated("All increments are done, every budgeted fault has occurred, and the nodes agree."),
+        Claim::sometimes("serves_during_repair", |_, cluster| serves_during_repair(cluster))
+            .stated("A repairing node refuses the read of one key, and answers that of another.")
+            .when(model.has_damage && model.sum_of_key(1) > 0),
         Claim::sometimes("resumed", |_, cluster: &Cluster| {
             let mut replicas = cluster.hosts.iter().map(|host| &host.replica);
             replicas.any(|replica| replica.config().is_resumed && replica.has_counted())

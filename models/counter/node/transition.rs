@@ -8,7 +8,7 @@ use stateright::Model;
 
 use super::block_peer::{BlockPeer, End, Exchange};
 use super::host::{Disk, Host, NAMES, address};
-use super::{Faults, Transfer};
+use super::{DriverBug, Faults, Transfer, is_zero};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Cluster {
@@ -20,6 +20,14 @@ pub(super) struct Cluster {
     pub(super) remaining: Faults,
     /// Whether a step removed an increment from a store, or acknowledged one without storing it.
     pub(super) has_lost: bool,
+    /// For each node, the increments that it lost to damage and that another disk has had ever since. Empty until the
+    /// first damage.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) recoverable: Vec<u64>,
+    /// The increments that reached a disk by a message of an ended connection, in a chain with damage. The
+    /// receiver may have reported its depth before, so they do not count as recoverable.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(super) delayed: u64,
 }
 
 /// One direction of a connection.
@@ -88,6 +96,10 @@ pub(super) enum NodeStep {
     /// Shuts the process down gracefully, and backs up the disk before it restarts.
     CloseAndBackup,
     Restore,
+    /// Damages the entry with this index while the process is running.
+    Damage(u8),
+    /// Shuts the process down gracefully, and damages the entry with this index before it restarts.
+    CloseAndDamage(u8),
 }
 
 /// The connection id of an open link.
@@ -127,6 +139,8 @@ impl Model for Transfer {
             block_peer,
             remaining: self.faults,
             has_lost: false,
+            recoverable: Vec::new(),
+            delayed: 0,
         }]
     }
 
@@ -173,6 +187,14 @@ impl Model for Transfer {
                 ),
             ] {
                 offer(is_enabled, Action::Node { node, step });
+            }
+            for entry in (0..host.disk.table.len() as u8).filter(|_| remaining.damages > 0) {
+                for (is_enabled, step) in [
+                    (true, NodeStep::Damage(entry)),
+                    (remaining.closes > 0, NodeStep::CloseAndDamage(entry)),
+                ] {
+                    offer(is_enabled, Action::Node { node, step });
+                }
             }
         }
         let mut is_connected = cluster.links.iter().any(|link| link.is_open);
@@ -228,6 +250,13 @@ impl Model for Transfer {
                     .iter()
                     .position(|link| (link.from, link.to) == (from, to))?;
                 cluster.step_link(self, link, step)?;
+            }
+            Action::Node {
+                node,
+                step: NodeStep::Damage(entry),
+            } if self.driver_bug == Some(DriverBug::DamageTrusted) => {
+                cluster.remaining.damages -= 1;
+                cluster.host(node).disk.flip(entry)?;
             }
             Action::Node { node, step } => cluster.step_node(self, node, step),
             Action::Blocks { end, step } => {
@@ -290,6 +319,13 @@ impl Transfer {
                         node,
                         step: NodeStep::LoseData | NodeStep::Restore,
                     } if node == at => 0,
+                    Action::Node {
+                        node,
+                        step: NodeStep::Damage(entry) | NodeStep::CloseAndDamage(entry),
+                    } if node == at => {
+                        let mut versions = before.hosts[usize::from(node)].disk.table.values();
+                        earlier & !versions.nth(entry.into())?.total
+                    }
                     Action::LoseBlockPeer if at == self.nodes => 0,
                     _ => earlier,
                 };
@@ -337,7 +373,11 @@ impl Cluster {
             }
             LinkStep::DeliverLate => {
                 let (message, sender) = self.links[link].late.take()?;
+                let before = self.host(to).disk.sum();
                 self.deliver(to, (name, EARLIER, sender), message);
+                if model.has_damage && model.nodes > 2 {
+                    self.delayed |= self.host(to).disk.sum() & !before;
+                }
                 self.host(to).replica.stop_receiving(name, EARLIER);
             }
             LinkStep::Disconnect => {
@@ -360,6 +400,7 @@ impl Cluster {
             .replica
             .receive(origin, message, &host.disk.table, address);
         host.apply(&update);
+        host.end_repair();
         reply
     }
 
@@ -400,6 +441,7 @@ impl Cluster {
         }
         let remaining = &mut self.remaining;
         let host = Arc::make_mut(&mut self.hosts[usize::from(node)]);
+        let before = host.disk.sum();
         match step {
             NodeStep::Crash => remaining.crashes -= 1,
             NodeStep::Close | NodeStep::CloseAndBackup => {
@@ -417,8 +459,22 @@ impl Cluster {
                 remaining.restores -= 1;
                 host.disk = host.backup.take().unwrap_or_default();
             }
+            NodeStep::Damage(entry) | NodeStep::CloseAndDamage(entry) => {
+                remaining.damages -= 1;
+                if step == NodeStep::CloseAndDamage(entry) {
+                    remaining.closes -= 1;
+                    host.close();
+                }
+                host.disk.rebuild(model, entry);
+            }
             NodeStep::Backup => {}
         }
         host.start(model);
+        match step {
+            NodeStep::Damage(_) | NodeStep::CloseAndDamage(_) => self.note_loss(node, before),
+            // A node cannot know that its whole disk was replaced, so it refuses no read.
+            NodeStep::LoseData | NodeStep::Restore => self.recoverable.clear(),
+            _ => {}
+        }
     }
 }

@@ -1,15 +1,19 @@
-//! The variants of the state-transfer models: plausible but wrong rules for transfer, pruning and resuming.
+//! The variants of the state-transfer models: plausible but wrong rules for transfer, pruning, resuming and repair.
 
 use concord_systems::counter::transfer::Defect;
 
-use super::{DriverBug, Faults, Transfer};
+use super::{DriverBug, Faults, Transfer, three_entries};
 use crate::registry::{Status, VariantOf};
 
 type Variant = VariantOf<Transfer>;
 
 const COUNTED: &[&str] = &["counted_exactly_once"];
 const CONVERGENCE: &[&str] = &["convergence"];
+const READS: &[&str] = &["reads_survive_damage"];
+const REPAIR_ENDS: &[&str] = &["repair_ends", "convergence"];
 const COMPLETE: &[&str] = &["complete_has_all"];
+
+const UNFAIR: &str = "The correct counter without fairness: connections may stall forever.";
 
 /// Returns a variant with a bug in the core. `adjust` changes its bounds.
 fn bug(
@@ -40,12 +44,23 @@ fn pair(model: &mut Transfer) {
     without_faults(model);
 }
 
+/// Replaces the cluster with two nodes that store one entry each.
+fn pair_with_entries(model: &mut Transfer) {
+    (model.nodes, model.stored, model.calls) = (2, 1, vec![(0, 0), (1, 0)]);
+}
+
 fn unfair() -> Variant {
-    let statement = "The correct counter without fairness: connections may stall forever.";
-    Variant::mutant("unfair", CONVERGENCE, statement, |model| {
+    Variant::mutant("unfair", CONVERGENCE, UNFAIR, |model| {
         model.is_fair = false;
         (model.stored, model.calls) = (0, vec![(0, 0)]);
         without_faults(model);
+    })
+}
+
+fn unfair_repair() -> Variant {
+    Variant::mutant("unfair", REPAIR_ENDS, UNFAIR, |model| {
+        model.is_fair = false;
+        pair_with_entries(model);
     })
 }
 
@@ -265,5 +280,74 @@ pub(super) fn mixed() -> Vec<Variant> {
             },
         ),
         unfair(),
+    ]
+}
+
+pub(super) fn damage() -> Vec<Variant> {
+    vec![
+        blocks_kept(),
+        Variant::mutant(
+            "damage_trusted",
+            COUNTED,
+            "A running node does not verify the entries that it reads, so a flipped bit spreads to \
+             its peers.",
+            |model| {
+                model.faults.closes = 0;
+                model.driver_bug = Some(DriverBug::DamageTrusted);
+            },
+        ),
+        bug(
+            "rebuild_resumes",
+            COUNTED,
+            "A rebuilt store keeps its resume ticket, so the node counts a lost sub-counter from \
+             zero under the same generation.",
+            Defect::RebuildResumes,
+            |_| {},
+        ),
+        bug(
+            "reads_during_repair",
+            READS,
+            "A repairing node answers all reads from its intact entries.",
+            Defect::ReadsDuringRepair,
+            |_| {},
+        ),
+        Variant::mutant(
+            "repair_in_memory",
+            READS,
+            "The lost ranges are not stored, so a restart ends the repair.",
+            |model| model.driver_bug = Some(DriverBug::RepairInMemory),
+        ),
+        unfair_repair(),
+    ]
+}
+
+pub(super) fn repair() -> Vec<Variant> {
+    vec![
+        blocks_kept(),
+        state_overwrites(),
+        bug(
+            "earlier_loss_forgotten",
+            READS,
+            "Damage during a repair replaces the lost ranges instead of adding to them.",
+            Defect::EarlierLossForgotten,
+            three_entries,
+        ),
+        bug(
+            "repair_by_neighbors",
+            READS,
+            "A repair ends once the node has the entries of its direct peers, which may be \
+             repairing too.",
+            Defect::RepairByNeighbors,
+            |model| (model.nodes, model.faulty_nodes, model.calls) = (3, 2, vec![(0, 0)]),
+        ),
+        bug(
+            "silent_during_repair",
+            REPAIR_ENDS,
+            "A node sends nothing until its repair has ended, so two repairing nodes wait for each \
+             other.",
+            Defect::SilentDuringRepair,
+            pair_with_entries,
+        ),
+        unfair_repair(),
     ]
 }

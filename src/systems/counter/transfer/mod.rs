@@ -6,7 +6,8 @@
 //! a log of blocks only while a peer replicates by blocks.
 //!
 //! Entries stay in a [`Table`] that the driver provides, so memory does not grow with the store. Models:
-//! `counter/transfer`, `counter/relay`, `counter/backups`, `counter/mixed` and `counter/repair`.
+//! `counter/transfer`, `counter/relay`, `counter/backups`, `counter/mixed`, `counter/damage` and
+//! `counter/repair`.
 
 mod defect;
 mod entries;
