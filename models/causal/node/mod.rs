@@ -3,6 +3,7 @@
 //!
 //! The variant `handshake` runs the earlier design (spec 6.8) within the same bounds.
 
+mod damage;
 mod network;
 mod properties;
 mod protocol;
@@ -22,7 +23,7 @@ use protocol::{Design, Replicas};
 
 type Cluster = cluster::Cluster<Replicas>;
 
-pub(super) fn models() -> [Named; 5] {
+pub(super) fn models() -> [Named; 6] {
     let with_losses = |violates, statement| {
         vec![
             handshake(violates, statement),
@@ -63,6 +64,7 @@ pub(super) fn models() -> [Named; 5] {
         erased_model_with("causal/relay", relay, vec![relay_variant, unfair()]),
         erased_model_with("causal/restarts", restarts, vec![restart_variant, unfair()]),
         network::model(),
+        crate::lockstep::model::<damage::Damage>(),
     ]
 }
 

@@ -68,6 +68,17 @@ impl Home {
         peers: &[String],
     ) -> Node {
         let complaints = self.path(&format!("{name}.stderr"));
+        Node::start(name, self.command(binary, name, listen, peers), complaints)
+    }
+
+    /// Returns the command that runs the node `name`.
+    pub(super) fn command(
+        &self,
+        binary: &OsStr,
+        name: &str,
+        listen: &str,
+        peers: &[String],
+    ) -> Command {
         let [root, certificate, key] = self.certificates(name);
         let mut command = Command::new(binary);
         command.args(["causal", "node", "--name", name, "--listen", listen]);
@@ -84,7 +95,7 @@ impl Home {
         ] {
             command.arg(option).arg(path);
         }
-        Node::start(name, command, complaints)
+        command
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests three causal nodes that run as processes and communicate by TLS over loopback.
 
 mod client;
+mod damage;
 mod evidence;
 mod group;
 mod link;
@@ -15,6 +16,7 @@ use std::thread;
 use bytes::Bytes;
 use common::served::scrape;
 use common::{seed, soak};
+use concord::adapters::integrity::verify;
 use concord::models::causal::oracle::{Element, Elements, Place, expected};
 use concord::systems::causal::strategy::Strategies;
 use concord::systems::causal::{Clock, Group, Message, Name, Pair, Profile, Settings, framed};
@@ -615,17 +617,17 @@ fn check_traces(home: &Home, evidence: &[Evidence], seed: u64) {
     }
 }
 
-/// Asserts that the journal is empty and that no other generation remains.
+/// Asserts that the checkpoint is the only record, and that no other generation remains.
 fn has_nothing_to_recover(home: &Home, name: &str) {
-    let files = std::fs::read_dir(home.node(name))
-        .expect("the node made it")
-        .flatten();
-    let journals = files.filter(|file| file.file_name().to_string_lossy().contains('.'));
-    let lengths: Vec<u64> = journals
-        .flat_map(|file| file.metadata())
-        .map(|it| it.len())
-        .collect();
-    assert_eq!(lengths, [0], "{name}");
+    let found = verify(home.node(name)).expect("the node has stopped");
+    let parts = (found.records, found.damages, found.torn_tail);
+    assert_eq!(parts, (1, Vec::new(), None), "{name}");
+    let files = std::fs::read_dir(home.node(name)).expect("the node made it");
+    let names = files
+        .flatten()
+        .map(|file| file.file_name().to_string_lossy().into_owned());
+    let journals = names.filter(|name| name.contains('.') && !name.starts_with("discarded."));
+    assert_eq!(journals.count(), 1, "{name}");
 }
 
 /// Formats a table of crash counts by crash point and node.

@@ -164,7 +164,7 @@ impl Format {
     }
 
     /// Returns whether an interrupted append can have left the invalid entry at `start`: it is cut short, or has zeros
-    /// in place of its end or of a sector.
+    /// in place of a sector.
     fn looks_torn(self, journal: &[u8], start: usize) -> bool {
         let is_zero = |bytes: &[u8]| bytes.iter().all(|byte| *byte == 0);
         let header = self.header(journal, start);
@@ -176,8 +176,13 @@ impl Format {
             });
         }
         let mut sectors = (start / SECTOR..end.div_ceil(SECTOR)).map(|sector| sector * SECTOR);
-        is_zero(&journal[end - 1..])
-            || sectors.any(|at| is_zero(&journal[at.max(start)..journal.len().min(at + SECTOR)]))
+        let has_hole = sectors.any(|sector| {
+            let part = &journal[sector.max(start)..journal.len().min(sector + SECTOR)];
+            // A length begins with zeros of its own.
+            (sector > start || part.len() >= size_of::<u64>()) && is_zero(part)
+        });
+        // Earlier releases also allowed zeros from any byte on.
+        has_hole || (self == Self::Plain && is_zero(&journal[end - 1..]))
     }
 
     /// Finds all valid entries of a journal, and classifies the ranges between them.

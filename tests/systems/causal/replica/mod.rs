@@ -1,6 +1,7 @@
 //! The replica that nodes run (spec 6.9), with more operations and faults than its models have.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+mod damage;
 mod files;
 mod mixed;
 
