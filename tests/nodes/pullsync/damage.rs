@@ -168,6 +168,34 @@ fn accepted_loss_reports_the_missing_chunks() {
 }
 
 #[test]
+fn unrestored_chunk_stays_lost_until_the_loss_is_accepted() {
+    let home = Home::new();
+    let chunks = replicate(&home, 40);
+    damage(&home.store("source"), payload(&chunks[0]));
+    damage(&home.store("source"), payload(&chunks[1]));
+    let mut empty = home.start("empty", PULLER, &[]);
+    let peer = listen(&mut empty);
+    let mut source = home.start("source", SOURCE, &["--peer", &peer]);
+    source.ready();
+    says(&source, "still missing");
+    source.ask("delete", &json!({"address": chunks[1].address}));
+    source.kill();
+    for (arguments, code) in [
+        (&[][..], "lost"),
+        (&["--accept-loss"], "not_found"),
+        (&[], "not_found"),
+    ] {
+        let mut source = home.start("source", SOURCE, arguments);
+        source.ready();
+        assert_eq!(answer(&mut source, "get", chunks[0].address)["fails"], code);
+        for address in [chunks[1].address, Address([9; 32])] {
+            assert_eq!(answer(&mut source, "get", address)["fails"], "not_found");
+        }
+        source.close();
+    }
+}
+
+#[test]
 fn running_node_repairs_damage_instead_of_reporting_an_absent_chunk() {
     let home = Home::new();
     let chunks = replicate(&home, 700);

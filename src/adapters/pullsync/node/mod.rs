@@ -394,7 +394,7 @@ fn open_store(
     let mut store = store.with_epoch(cluster.as_ref())?;
     store.accept(&config.batches)?;
     if options.on_damage == OnDamage::AcceptLoss {
-        repair::end(&store, &**tell)?;
+        repair::end(&store, true, &**tell)?;
     }
     let tell = Arc::clone(tell);
     store.on_damage(move |damage| tell(Event::Store(integrity::Event::Stopped(damage))));

@@ -134,7 +134,9 @@ impl Shared {
     pub(super) fn note_searched(&self, peer: &str) {
         let mut unsearched = locked(&self.unsearched);
         if unsearched.remove(peer) && unsearched.is_empty() {
-            let ended = self.shell.inspect(|_, store| end(store, &*self.tell));
+            let ended = self
+                .shell
+                .inspect(|_, store| end(store, false, &*self.tell));
             self.checked(ended);
         }
     }
@@ -148,8 +150,12 @@ impl Shared {
 }
 
 /// Ends a pending repair, and reports its result.
-pub(super) fn end(store: &ChunkStore, tell: &dyn Fn(Event<'_>)) -> Result<(), StoreError> {
-    if let Some(unrestored) = store.end_repair()? {
+pub(super) fn end(
+    store: &ChunkStore,
+    accepts_loss: bool,
+    tell: &dyn Fn(Event<'_>),
+) -> Result<(), StoreError> {
+    if let Some(unrestored) = store.end_repair(accepts_loss)? {
         if unrestored.chunks > 0 || !unrestored.is_exact {
             tell(Event::Unrestored(unrestored));
         }

@@ -436,7 +436,8 @@ impl Storage<Real> for ChunkStore {
             if let Some(place) = place {
                 to.open_table(INDEX)?.remove(place)?;
             }
-            Ok(Changed::if_so(existed, (existed, place)))
+            let was_lost = repair::forget(to, address)?;
+            Ok(Changed::if_so(existed || was_lost, (existed, place)))
         })?;
         if let Some((bin, _)) = place {
             self.entries[usize::from(bin)] -= 1;

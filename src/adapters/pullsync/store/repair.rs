@@ -1,4 +1,4 @@
-//! Rebuilds a damaged chunk store, and keeps the record of its lost chunks until peers were asked for them (spec 3.3).
+//! Rebuilds a damaged chunk store, and keeps the record of its lost chunks until they return or are given up (spec 3.3).
 
 use std::path::Path;
 
@@ -16,16 +16,19 @@ use crate::database::schema::{Flaw, META};
 use crate::error::Error;
 use crate::integrity::{Event, OnDamage};
 
-/// The addresses of the indexed chunks that are known to be lost. Exists only during a repair.
+/// The addresses of the indexed chunks that are known to be lost. Exists only with [`REPAIR`] or [`UNRESTORED`].
 const LOST: TableDefinition<'_, &Hash, ()> = TableDefinition::new("lost");
 
 /// The key of the record in [`META`] that marks a pending repair.
 const REPAIR: &str = "repair";
 
-/// The value of [`REPAIR`] if [`LOST`] lists every indexed chunk that was lost.
+/// The key of the record in [`META`] that replaces [`REPAIR`] if a repair ends without all chunks.
+const UNRESTORED: &str = "unrestored";
+
+/// The value of either record if [`LOST`] lists every indexed chunk that was lost.
 const LISTED: &[u8] = b"listed";
 
-/// The value of [`REPAIR`] if chunks with unknown addresses may be lost too.
+/// The value of either record if chunks with unknown addresses may be lost too.
 const UNLISTED: &[u8] = b"unlisted";
 
 /// The chunks that a repair did not restore.
@@ -81,19 +84,37 @@ impl ChunkStore {
         is_plausible: bool,
     ) -> Result<bool, StoreError> {
         self.read(|from| {
-            let Some(is_listed) = pending(from)? else {
+            let Some(is_exact) = pending(from)? else {
                 return Ok(false);
             };
             let is_lost =
-                (is_plausible && !is_listed) || from.open_table(LOST)?.get(&address.0)?.is_some();
+                (is_plausible && !is_exact) || from.open_table(LOST)?.get(&address.0)?.is_some();
             Ok(is_lost && from.open_table(PLACES)?.get(&address.0)?.is_none())
         })
     }
 
-    /// Ends a pending repair durably, and returns its result. Returns `None` if none is pending.
-    pub(in crate::pullsync) fn end_repair(&self) -> Result<Option<Unrestored>, StoreError> {
+    /// Returns whether an absent chunk may be one that the store lost to damage, and that no repair restored. That
+    /// holds until the chunk is deleted, or the loss is accepted.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub fn is_lost(&self, address: &Address) -> Result<bool, StoreError> {
+        self.read(|from| match is_listed(from, UNRESTORED)? {
+            None => Ok(false),
+            Some(false) => Ok(true),
+            Some(true) => Ok(from.open_table(LOST)?.get(&address.0)?.is_some()),
+        })
+    }
+
+    /// Ends a pending repair durably, and returns its result, or `None` if there is nothing to end. Missing chunks stay
+    /// [lost](Self::is_lost), unless `accepts_loss` is set, which also gives up those of an earlier repair.
+    pub(in crate::pullsync) fn end_repair(
+        &self,
+        accepts_loss: bool,
+    ) -> Result<Option<Unrestored>, StoreError> {
         let unrestored = self.read(|from| {
-            let Some(is_exact) = pending(from)? else {
+            let earlier = is_listed(from, UNRESTORED)?.filter(|_| accepts_loss);
+            let Some(is_exact) = pending(from)?.or(earlier) else {
                 return Ok(None);
             };
             let held = from.open_table(CHUNKS)?;
@@ -103,11 +124,18 @@ impl ChunkStore {
             }
             Ok(Some(Unrestored { chunks, is_exact }))
         })?;
-        if unrestored.is_some() {
+        if let Some(Unrestored { chunks, is_exact }) = unrestored {
             self.commit(|| {
                 let to = begin(&self.redb, Durability::Immediate)?;
-                to.open_table(META)?.remove(REPAIR)?;
-                to.delete_table(LOST)?;
+                let mut meta = to.open_table(META)?;
+                meta.remove(REPAIR)?;
+                if accepts_loss || (chunks == 0 && is_exact) {
+                    meta.remove(UNRESTORED)?;
+                    to.delete_table(LOST)?;
+                } else {
+                    meta.insert(UNRESTORED, if is_exact { LISTED } else { UNLISTED })?;
+                }
+                drop(meta);
                 Ok(to.commit()?)
             })?;
             self.repaired.get_or_init(|| ());
@@ -116,9 +144,19 @@ impl ChunkStore {
     }
 }
 
+/// Removes a deleted chunk from those that a repair did not restore, and returns whether it was among them.
+pub(super) fn forget(to: &WriteTransaction, address: &Address) -> Result<bool, Flaw> {
+    let has_lost = to.open_table(META)?.get(UNRESTORED)?.is_some();
+    Ok(has_lost && to.open_table(LOST)?.remove(&address.0)?.is_some())
+}
+
 /// Returns `None` unless a repair is pending, and otherwise whether all lost chunks are listed.
 pub(super) fn pending(from: &ReadTransaction) -> Result<Option<bool>, Flaw> {
-    let record = from.open_table(META)?.get(REPAIR)?;
+    is_listed(from, REPAIR)
+}
+
+fn is_listed(from: &ReadTransaction, record: &str) -> Result<Option<bool>, Flaw> {
+    let record = from.open_table(META)?.get(record)?;
     Ok(record.map(|record| record.value() == LISTED))
 }
 
@@ -158,8 +196,8 @@ fn fill(old: &Salvage, to: &WriteTransaction, overlay: &Address) -> Result<(), F
     if has_lost_entries {
         tables.index_unplaced(&place_gaps)?;
     }
-    // An earlier repair may still be pending. Its record shares a page with the format.
-    let earlier = old.meta(REPAIR);
+    // An earlier repair may be pending or incomplete. Its record shares a page with the format.
+    let earlier = old.meta(REPAIR).or_else(|| old.meta(UNRESTORED));
     let has_unlisted = (has_lost_entries && !chunk_gaps.is_empty())
         || !lost_gaps.is_empty()
         || earlier.as_deref() == Some(UNLISTED)

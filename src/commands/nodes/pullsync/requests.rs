@@ -23,6 +23,9 @@ const BATCH: usize = 256;
 const REPAIRING: &str = "the chunk may be among those that the damaged store lost, and not every --peer has been \
     asked for them yet; try again later, or restart the node with --accept-loss";
 
+const LOST: &str = "the chunk may be among those that the damaged store lost, and no --peer had it; upload it again, \
+    or restart the node with --accept-loss";
+
 impl From<Undone> for Failure {
     fn from(error: Undone) -> Self {
         match error {
@@ -126,6 +129,9 @@ fn get(requests: &Requests, address: Address) -> Result<Value, Failure> {
     let chunk = match found? {
         Some(chunk) => chunk,
         None if is_repairing => return Err(Failure::new("repairing", REPAIRING)),
+        None if requests.inspect(|store| store.is_lost(&address))? => {
+            return Err(Failure::new("lost", LOST));
+        }
         None => return Err(Failure::new("not_found", "no such chunk is held")),
     };
     let [data, stamp] = [chunk.data, chunk.stamp].map(|bytes| HEXLOWER.encode(&bytes));
