@@ -32,3 +32,4 @@ mod symmetry;
 mod together;
 mod toy;
 mod validate;
+mod verify;

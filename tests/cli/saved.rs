@@ -37,7 +37,7 @@ const SAVED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/saved");
 const CACHE: usize = 1 << 16;
 
 /// Returns an unpacked copy of a saved folder, because opening writes to it, and the expected values by name.
-fn copied(folder: &str) -> (TempDir, Map<String, Value>) {
+pub(crate) fn copied(folder: &str) -> (TempDir, Map<String, Value>) {
     let copy = tempdir().unwrap();
     copy_into(&Path::new(SAVED).join(folder), copy.path());
     let expected = fs::read(copy.path().join("expected.json")).unwrap();

@@ -18,7 +18,7 @@ const STORES: [(&str, &str, &str); 7] = [
     ("databases", "catalog2.redb", "catalog"),
     ("pullsync", "killed.redb", "pullsync"),
     ("pullsync", "stopped.redb", "pullsync"),
-    ("causal/killed", "a", "causal"),
+    ("causal/killed", "b", "causal"),
     ("causal/stopped", "a", "causal"),
 ];
 
@@ -62,7 +62,11 @@ fn verify_names_the_table_and_the_bytes_of_damage() {
         assert!(offsets.iter().any(|offset| (start..end).contains(offset)));
     }
     let ran = verify(&path, "human");
-    assert!(ran.output.contains("affects the records of table \"entries"), "{ran:?}");
+    assert!(
+        ran.output
+            .contains("affects the records of table \"entries"),
+        "{ran:?}"
+    );
 }
 
 #[test]

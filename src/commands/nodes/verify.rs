@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use clap::Args;
 use concord_cli::internal::Format;
 use concord_cli::{Console, exit};
@@ -31,7 +31,8 @@ pub(crate) struct Verify {
 
 impl Verify {
     pub(super) fn run(self, console: &mut Console<'_>) -> Result<u8> {
-        let verification = verify(&self.path)?;
+        // The message already includes its source.
+        let verification = verify(&self.path).map_err(|error| anyhow!("{error}"))?;
         if self.format == Format::Json {
             console.print_document(&document(&verification))?;
         } else {
