@@ -37,9 +37,14 @@ fn fuzz_journal_entries() {
     let end = sealed.len() as u64;
     sealed.extend(seal(7, end, end, b"one"));
     crate::fuzzer([plain, sealed]).run(|bytes| {
-        let contents = Format::detect(bytes).scan(bytes);
+        let format = Format::detect(bytes);
+        let contents = format.scan(bytes);
         for body in contents.bodies {
-            assert!(matches!(&bytes[body], b"one" | b"two"));
+            if format == Format::Plain {
+                assert!(bytes[..body.end].ends_with(&journal::seal(&bytes[body])));
+            } else {
+                assert_eq!(&bytes[body], b"one");
+            }
         }
         contents.gaps.is_empty()
     });
