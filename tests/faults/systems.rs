@@ -25,9 +25,6 @@ pub(crate) trait System: Clone + Send + Sync {
     /// Whether a node asks its peers before it starts on a damaged store, so that its refusal depends on them.
     const REPAIRS_BEFORE_READY: bool = false;
 
-    /// The warning with which a repair may drop records that are never replicated. Without one, the node must refuse.
-    const LOCAL_LOSS_WARNING: Option<&str> = None;
-
     /// Prepares a cluster whose nodes run in `folder`. With `padding`, each write is a record of at least that size.
     fn new(folder: &Path, padding: usize) -> Self;
 
@@ -43,11 +40,24 @@ pub(crate) trait System: Clone + Send + Sync {
     /// Writes records that are never replicated, if the system has such records.
     fn write_local(_: &mut Node) {}
 
-    /// Returns whether the node has the records of [`System::write_local`].
-    fn has_local(_: &mut Node) -> Result<bool, Failure> {
-        Ok(true)
+    /// Reads the records of [`System::write_local`], and returns the worst state of one.
+    fn read_local(_: &mut Node) -> Result<Local, Failure> {
+        Ok(Local::Intact)
     }
 }
+
+/// The state of a record that is never replicated.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Local {
+    Intact,
+    /// Reading the record fails with `lost`.
+    KnownLost,
+    /// The node answers as if the record were different, or had never been written.
+    Wrong,
+}
+
+/// The error code for a record that no peer could restore.
+const LOST: &str = "lost";
 
 /// A response that a working node does not give, or `None` if the process has exited.
 pub(crate) type Failure = Option<Value>;
@@ -57,7 +67,8 @@ pub(crate) fn is_unavailable(response: &Value) -> bool {
     response["fails"] == "repairing" || response["fails"] == "store_damaged"
 }
 
-/// Sends all requests, then reads their results. A result is `None` if damage prevents it, and null if not found.
+/// Sends all requests, then reads their results. A result is `None` if damage prevents it for now, null if the record
+/// is not found, and [`LOST`] if it is lost.
 fn ask_all(
     node: &mut Node,
     op: &str,
@@ -69,6 +80,7 @@ fn ask_all(
     let results = responses.into_iter().map(|response| match response {
         Some(response) if is_unavailable(&response) => Ok(None),
         Some(response) if response["fails"] == "not_found" => Ok(Some(Value::Null)),
+        Some(response) if response["fails"] == LOST => Ok(Some(LOST.into())),
         Some(mut response) if response["fails"].is_null() => Ok(Some(response["returns"].take())),
         failure => Err(failure),
     });
@@ -180,9 +192,13 @@ impl System for Counter {
         Self::like(node).expect("the store is intact");
     }
 
-    fn has_local(node: &mut Node) -> Result<bool, Failure> {
+    fn read_local(node: &mut Node) -> Result<Local, Failure> {
         let expected = Some(Value::from(LOCAL_RECORDS));
-        Ok(Self::like(node)?.iter().all(|likes| *likes == expected))
+        if Self::like(node)?.iter().all(|likes| *likes == expected) {
+            Ok(Local::Intact)
+        } else {
+            Ok(Local::Wrong)
+        }
     }
 }
 
@@ -298,7 +314,6 @@ impl Chunk {
 impl System for Pullsync {
     const NAME: &str = "pullsync";
     const FILE: &str = "chunks.redb";
-    const LOCAL_LOSS_WARNING: Option<&str> = Some("peers cannot restore");
 
     fn new(_: &Path, padding: usize) -> Self {
         Self {
@@ -332,6 +347,7 @@ impl System for Pullsync {
             match found {
                 None => mark_unknown(&mut view, [id]),
                 Some(Value::Null) => {}
+                Some(found) if found == LOST && !is_intact => {}
                 Some(found) if self.chunks[id].matches(found) => {
                     view.counts.insert(id, 1);
                 }
@@ -360,9 +376,13 @@ impl System for Pullsync {
         }
     }
 
-    fn has_local(node: &mut Node) -> Result<bool, Failure> {
+    fn read_local(node: &mut Node) -> Result<Local, Failure> {
         let found = Chunk::get_all(node, &LOCAL_CHUNKS)?;
-        let mut pairs = LOCAL_CHUNKS.iter().zip(found);
-        Ok(pairs.all(|(chunk, found)| found.is_some_and(|found| chunk.matches(&found))))
+        let states = LOCAL_CHUNKS.iter().zip(found).map(|pair| match pair {
+            (chunk, Some(found)) if chunk.matches(&found) => Local::Intact,
+            (_, Some(found)) if found == LOST => Local::KnownLost,
+            _ => Local::Wrong,
+        });
+        Ok(states.max().unwrap_or(Local::Intact))
     }
 }

@@ -15,7 +15,7 @@ use super::pair::{Original, PEER, Pair, VICTIM, poll};
 use crate::Outcome;
 use crate::launch::{Remedy, binary, count_reports, lacks_peer};
 use crate::oracle::{View, check_error_exit};
-use crate::systems::{Failure, System};
+use crate::systems::{Failure, Local, System};
 
 /// Whether the binary has `concord verify`. An earlier release is checked without it.
 static HAS_VERIFY: LazyLock<bool> = LazyLock::new(|| {
@@ -278,7 +278,7 @@ impl<S: System> Case<S> {
         self.was_refused = true;
         if !self.has_local {
             self.remarks
-                .insert("refused although the store had only replicated kinds of records");
+                .insert("refused, in a preparation without local records");
         }
         if !accept_loss {
             self.remarks.insert("replaced by an empty store");
@@ -393,7 +393,7 @@ impl<S: System> Case<S> {
         })
     }
 
-    /// Checks that no repair has dropped records that a peer cannot supply.
+    /// Checks that no repair hides the loss of records that a peer cannot supply.
     fn check_local(&mut self) -> Outcome {
         if self.pair.stderr(VICTIM).contains("discarded") {
             self.remarks.insert("discarded as an incomplete write");
@@ -401,12 +401,11 @@ impl<S: System> Case<S> {
         if !self.has_local || self.may_forget() {
             return Ok(());
         }
-        let stderr = self.pair.stderr(VICTIM);
-        match S::has_local(self.pair.node(VICTIM)) {
-            Ok(true) => Ok(()),
-            Ok(false) if S::LOCAL_LOSS_WARNING.is_some_and(|warning| stderr.contains(warning)) => {
+        match S::read_local(self.pair.node(VICTIM)) {
+            Ok(Local::Intact) => Ok(()),
+            Ok(Local::KnownLost) if self.has_rebuilt() => {
                 self.remarks
-                    .insert("lost records that are never replicated, with a warning");
+                    .insert("lost records that are never replicated, and fails their reads");
                 Ok(())
             }
             found => Err(format!("the node lost records that no peer has: {found:?}")),
