@@ -13,6 +13,7 @@ use tempfile::TempPath;
 use super::deferred::{DeferredWrites, Failure};
 use super::monitor::Monitor;
 use super::pages::{FLAGS, HEADER_SIZE, Header, MAGIC, SLOTS, TWO_PHASE_COMMIT};
+use super::salvage::Salvage;
 use super::schema::{Flaw, is_format, read_format, write_format};
 use crate::error::Error;
 use crate::integrity::{Damage, is_media_error};
@@ -59,8 +60,22 @@ pub(crate) fn open<K: Kind>(path: &Path, kind: &K) -> Result<Opened<K::Opened>, 
         Err(error) if error.kind() == ErrorKind::NotFound => create(path, name, kind),
         Err(source) => Err(io_error(name, "found", source)),
         Ok(metadata) if !metadata.is_file() => Err(not_a_database(name, "no file", kind)),
-        Ok(_) => open_file(path, name, kind),
+        Ok(_) => open_file(path, name, kind).map_err(|error| located(error, path)),
     }
+}
+
+/// Replaces redb's description of damage, which says neither where it is nor what it affects.
+fn located(mut error: Error, path: &Path) -> Error {
+    if let Error::Damaged { found, .. } = &mut error
+        && let Ok(salvage) = Salvage::open_shared(path)
+        && let [first, others @ ..] = &*salvage.survey().1
+    {
+        *found = first.detail();
+        if !others.is_empty() {
+            *found += &format!("; further damaged parts: {}", others.len());
+        }
+    }
+    error
 }
 
 /// Opens the database in `storage`, or creates one if `storage` is empty. `name` appears in errors.

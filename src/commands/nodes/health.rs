@@ -7,12 +7,13 @@ use std::process;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, OnceLock};
 
+use anyhow::anyhow;
 use clap::Args;
 use concord_cli::exit;
 
 use super::metrics::Metric;
-use crate::adapters::ClusterName;
 use crate::adapters::integrity::{Event, OnDamage};
+use crate::adapters::{ClusterName, Error};
 
 /// The options that protect a node's store.
 #[derive(Args, Clone)]
@@ -36,6 +37,16 @@ impl StoreOptions {
         } else {
             OnDamage::Refuse
         }
+    }
+}
+
+/// Says what to do about a store that a node without peers has refused as damaged.
+pub(super) fn with_repair_hint(error: Error) -> anyhow::Error {
+    match error {
+        Error::Damaged { .. } => anyhow!(
+            "{error}. Start the node with a --peer to repair the store, or with --accept-loss to keep its intact records"
+        ),
+        other => other.into(),
     }
 }
 

@@ -15,12 +15,13 @@ use concord_cli::Console;
 use serde_json::json;
 
 use super::causal::parse_peer;
-use super::health::{Health, StoreOptions};
+use super::health::{Health, StoreOptions, with_repair_hint};
 use super::metrics::Metrics;
 use super::supervisor::Running;
 use super::{Certificates, listen, serving};
 use crate::adapters::Durability;
-use crate::adapters::counter::{Config, Event, Limits, Node, Options};
+use crate::adapters::counter::{Config, Event, Limits, Node, NodeError, OpenError, Options};
+use crate::adapters::integrity::OnDamage;
 use crate::adapters::peers::{self, Peer};
 use metrics::{RequestMetrics, gather};
 use requests::CounterHandler;
@@ -151,9 +152,14 @@ impl NodeArguments {
         options.trace.clone_from(&self.trace);
         options.cluster.clone_from(&self.store_options.cluster);
         options.on_damage = self.store_options.on_damage(!self.peers.is_empty());
+        let is_alone = options.on_damage == OnDamage::Refuse;
         let health = Arc::clone(health);
         let config = self.config(listener)?;
-        let node = Node::start_with(config, options, move |event| tell(&event, &health))?;
+        let node = Node::start_with(config, options, move |event| tell(&event, &health));
+        let node = node.map_err(|error| match error {
+            NodeError::Open(OpenError::Database(error)) if is_alone => with_repair_hint(error),
+            other => other.into(),
+        })?;
         Ok(Running {
             ready: json!({"name": self.name, "listen": node.address().to_string()}),
             handler: CounterHandler::new(self.name.clone(), &node, answered.clone())?,

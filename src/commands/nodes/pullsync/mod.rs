@@ -15,12 +15,13 @@ use concord_cli::internal::{parse_seconds, parse_size};
 use data_encoding::HEXLOWER;
 use serde_json::json;
 
-use super::health::{Health, StoreOptions};
+use super::health::{Health, StoreOptions, with_repair_hint};
 use super::metrics::Metrics;
 use super::serving::Handler;
 use super::supervisor::Running;
 use super::{Certificates, listen, serving};
-use crate::adapters::pullsync::{Config, Event, Limits, Node, Options, Unrestored};
+use crate::adapters::integrity::OnDamage;
+use crate::adapters::pullsync::{Config, Event, Limits, Node, NodeError, Options, Unrestored};
 use crate::systems::pullsync::limits::BINS;
 use crate::systems::pullsync::{Address, Batches};
 use crate::systems::replay::Args;
@@ -154,8 +155,13 @@ impl NodeArguments {
         options.on_damage = self.store_options.on_damage(!self.peers.is_empty());
         let config = self.config(listener);
         let overlay = config.overlay;
+        let is_alone = options.on_damage == OnDamage::Refuse;
         let reporting = Arc::clone(health);
-        let node = Node::start_with(config, options, move |event| tell(&event, &reporting))?;
+        let node = Node::start_with(config, options, move |event| tell(&event, &reporting));
+        let node = node.map_err(|error| match error {
+            NodeError::Store(error) if is_alone => with_repair_hint(error),
+            other => other.into(),
+        })?;
         let health = Arc::clone(health);
         let requests = node.requests();
         let gathering = node.requests();
