@@ -75,6 +75,8 @@ pub(in crate::causal) enum Fault {
     Zeroed,
     /// The entry is replaced by the one at the same offset of another journal.
     Misplaced,
+    /// The journal is cut exactly before the entry.
+    Cut,
 }
 
 impl Damage {
@@ -120,27 +122,27 @@ impl Damage {
 
     fn seal(&self, commit: &Commit) -> Vec<u8> {
         let body = commit.update.to_bytes();
-        journal::seal(
-            self.id(),
-            self.journal.len() as u64,
-            self.synced as u64,
-            &body,
-        )
+        journal::seal(self.id(), self.end() as u64, self.synced as u64, &body)
+    }
+
+    /// Returns the end of the last entry, where the end mark is.
+    fn end(&self) -> usize {
+        self.journal.len() - 1
     }
 
     fn append(&mut self, commit: &Commit, added: Messages) {
-        let start = self.journal.len();
-        self.journal.extend(self.seal(commit));
+        let start = self.end();
+        self.journal.splice(start.., self.seal(commit));
         for entry in &mut self.entries {
             entry.is_confirmed = entry.bytes.end <= self.synced;
         }
         self.entries.push(Entry {
-            bytes: start..self.journal.len(),
+            bytes: start..self.end(),
             added,
             is_confirmed: false,
         });
         if commit.needs_sync {
-            self.synced = self.journal.len();
+            self.synced = self.end();
         }
     }
 
@@ -187,6 +189,7 @@ impl Damage {
     fn tear(&mut self) -> Comparison {
         let submitted = self.a.clone().submit(&self.request());
         let entry = self.seal(&submitted.expect("the mailbox is new").1);
+        self.journal.pop();
         self.journal.extend(&entry[..entry.len() / 2]);
         let before = self.a.store().clone();
         let is_torn = self.restart();
@@ -214,11 +217,15 @@ impl Damage {
             Fault::Misplaced => {
                 let offset = range.start as u64;
                 let other = journal::seal(self.id() + 1, offset, offset, &self.journal[body]);
-                self.journal[range].copy_from_slice(&other);
+                self.journal[range.clone()].copy_from_slice(&other[..range.len()]);
+            }
+            Fault::Cut => {
+                self.journal.truncate(range.start);
+                self.entries.truncate(entry);
             }
         }
-        // A power failure can leave zeros in place of unsynced entries.
-        let may_be_torn = fault == Fault::Zeroed && !is_confirmed;
+        // A power failure can leave zeros in place of unsynced entries, or a file that ends early.
+        let may_be_torn = fault == Fault::Cut || (fault == Fault::Zeroed && !is_confirmed);
         let mut survivors = self.held(&self.checkpoint);
         survivors.extend(self.entries.iter().flat_map(|entry| &entry.added));
         let is_torn = self.restart();
@@ -259,7 +266,7 @@ impl Damage {
     fn write_checkpoint(&mut self) {
         self.checkpoint = self.a.store().clone();
         self.journal = journal::seal(self.id(), 0, 0, b"label");
-        self.synced = self.journal.len();
+        self.synced = self.end();
         self.entries.clear();
     }
 
@@ -350,9 +357,9 @@ impl Pair for Damage {
             actions.extend([Action::Submit, Action::Tear]);
         }
         if self.survivors.is_none() {
-            use Fault::{FlippedBody, FlippedLength, Misplaced, Zeroed};
+            use Fault::{Cut, FlippedBody, FlippedLength, Misplaced, Zeroed};
             for entry in 0..self.entries.len() {
-                let faults = [FlippedLength, FlippedBody, Zeroed, Misplaced];
+                let faults = [FlippedLength, FlippedBody, Zeroed, Misplaced, Cut];
                 actions.extend(faults.map(|fault| Action::Damage { entry, fault }));
             }
         }
@@ -404,6 +411,7 @@ impl Pair for Damage {
                     Fault::FlippedLength => "a flipped bit in the length of",
                     Fault::FlippedBody => "a flipped bit in the body of",
                     Fault::Zeroed => "zeros in place of",
+                    Fault::Cut => "its end just before",
                     Fault::Misplaced => "another journal's bytes in place of",
                 };
                 format!("a restarts with {fault} journal entry {}", entry + 1)

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::fs::{self, File, TryLockError};
-use std::io::{self, ErrorKind, Write as _};
+use std::io::{self, ErrorKind, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
 use super::error::StoreError;
@@ -51,6 +51,16 @@ pub trait Directory {
     /// # Errors
     /// If the file system fails.
     fn cut(&mut self, file: &str, len: u64) -> io::Result<()>;
+
+    /// Replaces the end of an existing file, from `offset` on, with `bytes`, which must not be shorter. By default,
+    /// truncates the file and appends.
+    ///
+    /// # Errors
+    /// If the file system fails. The file may then end with any prefix of the bytes.
+    fn replace_end(&mut self, file: &str, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        self.cut(file, offset)?;
+        self.append(file, bytes)
+    }
 
     /// Makes the content of a file durable, but not its name.
     ///
@@ -103,7 +113,7 @@ fn copy_in_place(directory: &mut (impl Directory + ?Sized)) -> io::Result<PathBu
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
-    /// The files that are open for appending.
+    /// The files that are open for writing.
     open: BTreeMap<String, File>,
     /// The open lock file. The lock is released on drop, or when the process exits.
     _lock: Option<File>,
@@ -169,11 +179,17 @@ impl Folder {
         &self.path
     }
 
+    fn write(&mut self, name: &str, position: SeekFrom, bytes: &[u8]) -> io::Result<()> {
+        let file = self.file(name)?;
+        file.seek(position)?;
+        file.write_all(bytes)
+    }
+
     fn file(&mut self, name: &str) -> io::Result<&mut File> {
         match self.open.entry(name.to_owned()) {
             Entry::Occupied(entry) => Ok(entry.into_mut()),
             Entry::Vacant(entry) => {
-                let file = File::options().append(true).open(self.path.join(name))?;
+                let file = File::options().write(true).open(self.path.join(name))?;
                 Ok(entry.insert(file))
             }
         }
@@ -216,7 +232,11 @@ impl Directory for Folder {
     }
 
     fn append(&mut self, file: &str, bytes: &[u8]) -> io::Result<()> {
-        self.file(file)?.write_all(bytes)
+        self.write(file, SeekFrom::End(0), bytes)
+    }
+
+    fn replace_end(&mut self, file: &str, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        self.write(file, SeekFrom::Start(offset), bytes)
     }
 
     fn cut(&mut self, file: &str, len: u64) -> io::Result<()> {

@@ -34,6 +34,7 @@ fn with_checksum(body: &[u8]) -> Vec<u8> {
 fn fuzz_journal_entries() {
     let plain = [journal::seal(b"one"), journal::seal(b"two")].concat();
     let mut sealed = seal(7, 0, 0, b"label");
+    sealed.pop();
     let end = sealed.len() as u64;
     sealed.extend(seal(7, end, end, b"one"));
     crate::fuzzer([plain, sealed]).run(|bytes| {

@@ -266,15 +266,12 @@ impl<D: Directory> Recovery<'_, D> {
         let format = format.unwrap_or_else(|| Format::detect(&bytes));
         let contents = format.replay(&bytes, &mut self.found.store, settings, None);
         self.found.records += contents.bodies.len() as u64;
-        self.found.journal_bytes = bytes.len() as u64;
+        self.found.journal_bytes = contents.end as u64;
         for gap in contents.gaps {
             let (before, all) = (gap.preceding, contents.bodies.len());
             let after = all.saturating_sub(before);
             let records = format!("the updates between {before} earlier and {after} later ones");
             let range = gap.bytes.start as u64..gap.bytes.end as u64;
-            if gap.bytes.end == bytes.len() {
-                self.found.journal_bytes = range.start;
-            }
             if gap.is_torn {
                 self.tear(&name, range.start, bytes.slice(gap.bytes), records);
             } else {
@@ -367,7 +364,12 @@ impl<D: Directory> Recovery<'_, D> {
 
     fn tear(&mut self, name: &str, offset: u64, bytes: Bytes, records: String) {
         let range = offset..offset + bytes.len() as u64;
-        let location = self.locate(name, range, "incomplete entry".to_owned(), &records);
+        let cause = if bytes.is_empty() {
+            "the end of the file is missing"
+        } else {
+            "incomplete entry"
+        };
+        let location = self.locate(name, range, cause.to_owned(), &records);
         self.found.torn.push(TornTail { location, bytes });
     }
 }

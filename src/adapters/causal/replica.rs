@@ -375,7 +375,7 @@ impl<D: Directory> DurableReplica<D> {
         self.writer.create(&layout::journal(generation), &entry)?;
         (self.writer).checkpoint(&content, &settings.group, store.clock())?;
         self.header = header;
-        self.label_bytes = entry.len() as u64;
+        self.label_bytes = entry.len() as u64 - 1;
         self.journal_bytes = self.label_bytes;
         self.synced_bytes = self.label_bytes;
         self.checkpoint_bytes = content.len() as u64;
@@ -394,8 +394,10 @@ impl<D: Directory> DurableReplica<D> {
         let name = layout::journal(self.header.generation);
         let offset = self.journal_bytes;
         let entry = journal::seal(id, offset, self.synced_bytes, body);
-        self.writer.append(&name, offset, &entry)?;
-        self.journal_bytes += entry.len() as u64;
+        let write = |directory: &mut D| directory.replace_end(&name, offset, &entry);
+        self.writer.run(&name, "written", offset, write)?;
+        // The next entry replaces the end mark.
+        self.journal_bytes += entry.len() as u64 - 1;
         if commit.needs_sync {
             self.writer.sync(&name, offset)?;
             self.synced_bytes = self.journal_bytes;
@@ -457,9 +459,11 @@ fn preserve<D: Directory>(
         report(Event::Found(damage));
     }
     for tail in &found.torn {
-        let names = writer.run(".", "listed", 0, Directory::files)?;
-        writer.create(&layout::unused_name(&names, "discarded"), &tail.bytes)?;
-        writer.run(".", "synced", 0, Directory::sync_names)?;
+        if !tail.bytes.is_empty() {
+            let names = writer.run(".", "listed", 0, Directory::files)?;
+            writer.create(&layout::unused_name(&names, "discarded"), &tail.bytes)?;
+            writer.run(".", "synced", 0, Directory::sync_names)?;
+        }
         report(Event::TornTail(&tail.location));
     }
     let keep = || writer.run(".", "copied", 0, Directory::keep_evidence);

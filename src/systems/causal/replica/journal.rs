@@ -14,6 +14,9 @@
 //! for Consensus-Based Storage" (FAST 2018), a later entry proves that invalid bytes were durable, and so are damaged
 //! rather than torn.
 //!
+//! A journal ends with the byte [`END`], which each append overwrites. Without it, a journal that was cut between two
+//! entries would equal an earlier state of itself.
+//!
 //! Model: `causal/damage`.
 
 use std::ops::Range;
@@ -24,6 +27,9 @@ use super::{Defect, Store, Update};
 use crate::causal::{Clock, Settings};
 
 const HEADER: usize = 32;
+
+/// The last byte of a journal of [`Format::Sealed`]. No entry starts with it.
+pub const END: u8 = 0xff;
 
 /// The length of a header of [`Format::Plain`].
 const PLAIN_HEADER: usize = 12;
@@ -60,8 +66,10 @@ pub struct Gap {
 pub struct Contents {
     /// The positions of the bodies of the valid entries, except the label.
     pub bodies: Vec<Range<usize>>,
-    /// The invalid ranges, in order.
+    /// The invalid ranges, in order. An empty range stands for a missing [`END`].
     pub gaps: Vec<Gap>,
+    /// The end of the last valid entry.
+    pub end: usize,
 }
 
 /// The fields of a header that passed its checks.
@@ -71,15 +79,17 @@ struct Header {
     synced: usize,
 }
 
-/// Returns the entry that holds `body` at `offset` of the journal `id`, of which `synced` bytes are durable.
+/// Returns the entry that holds `body` at `offset` of the journal `id`, of which `synced` bytes are durable, and
+/// an [`END`] after it.
 pub fn seal(id: u64, offset: u64, synced: u64, body: &[u8]) -> Vec<u8> {
-    let mut entry = Vec::with_capacity(HEADER + body.len());
+    let mut entry = Vec::with_capacity(HEADER + body.len() + 1);
     for field in [body.len() as u64, id, synced] {
         entry.extend(field.to_be_bytes());
     }
     entry.extend(crc32fast::hash(body).to_be_bytes());
     entry.extend(header_checksum(offset, &entry).to_be_bytes());
     entry.extend(body);
+    entry.push(END);
     entry
 }
 
@@ -178,8 +188,12 @@ impl Format {
         let mut sectors = (start / SECTOR..end.div_ceil(SECTOR)).map(|sector| sector * SECTOR);
         let has_hole = sectors.any(|sector| {
             let part = &journal[sector.max(start)..journal.len().min(sector + SECTOR)];
-            // A length begins with zeros of its own.
-            (sector > start || part.len() >= size_of::<u64>()) && is_zero(part)
+            match part {
+                // The sector is as it was before the append.
+                [END, rest @ ..] if sector <= start => is_zero(rest),
+                // A length begins with zeros of its own.
+                _ => (sector > start || part.len() >= size_of::<u64>()) && is_zero(part),
+            }
         });
         // Earlier releases also allowed zeros from any byte on.
         has_hole || (self == Self::Plain && is_zero(&journal[end - 1..]))
@@ -197,16 +211,25 @@ impl Format {
                 synced = synced.max(header.synced);
                 let is_label = has_label && offset == 0;
                 offset = header.body.end;
+                contents.end = offset;
                 contents.bodies.extend((!is_label).then_some(header.body));
-            } else if offset < journal.len() || (has_label && journal.is_empty()) {
-                let next = self.next_entry(journal, offset);
-                contents.gaps.push(Gap {
-                    bytes: offset..next,
-                    is_torn: self.looks_torn(journal, offset),
-                    preceding: contents.bodies.len(),
-                });
-                offset = next;
+                continue;
             }
+            let is_complete = if has_label {
+                offset > 0 && journal[offset..] == [END]
+            } else {
+                offset == journal.len()
+            };
+            if is_complete {
+                break;
+            }
+            let next = self.next_entry(journal, offset);
+            contents.gaps.push(Gap {
+                bytes: offset..next,
+                is_torn: self.looks_torn(journal, offset),
+                preceding: contents.bodies.len(),
+            });
+            offset = next;
             if offset == journal.len() {
                 break;
             }

@@ -7,7 +7,7 @@ use concord_adapters::causal::{
     Directory as _, Durable, DurableReplica, Folder, Options, StoreError,
 };
 use concord_adapters::integrity::{Event, OnDamage, VerifyError, verify};
-use concord_systems::causal::replica::journal::Format;
+use concord_systems::causal::replica::journal::{END, Format};
 use concord_systems::causal::replica::{Replica, Store};
 use concord_systems::causal::{Input, Node, Request};
 use rand::{RngExt, SeedableRng};
@@ -103,7 +103,9 @@ fn every_flipped_byte_is_refused_or_repaired() {
         (&current, "clock"),
         (&downgraded(&current), "journal.2"),
     ] {
-        for offset in 0..directory.content(file).unwrap().len() {
+        // A damaged end mark loses nothing, and counts as torn.
+        let has_mark = file == "journal.2" && std::ptr::eq(directory, &current);
+        for offset in 0..directory.content(file).unwrap().len() - usize::from(has_mark) {
             let damaged = changed(directory, file, |it| it[offset] ^= 1 << (offset % 8));
             let error = refusing(&damaged)
                 .map(drop)
@@ -150,14 +152,24 @@ fn damaged_sectors_never_lose_a_message_silently() {
         let content = damaged.content("journal.2").unwrap();
         let (node, events) = open(&damaged, OnDamage::Repair, None);
         let mut node = node.unwrap();
-        // A cut between two entries leaves a journal that once was complete.
-        let is_earlier_state = journal.starts_with(&content)
-            && Format::detect(&journal).scan(&content).gaps.is_empty();
         let is_reported = events.contains("damaged") || events.contains("discarded");
-        assert_eq!(is_reported, !is_earlier_state, "round {round}: {events}");
+        assert_eq!(is_reported, content != journal, "round {round}: {events}");
         assert!(round % 4 == 3 || held(node.replica().store()) >= 33 - 7);
         fetch(&mut node, &mut peer.clone());
         assert_eq!(node.replica().store().sets(), peer.store().sets());
+    }
+}
+
+#[test]
+fn journal_cut_at_any_length_is_reported() {
+    let (directory, _) = killed(3);
+    for len in 0..directory.content("journal.2").unwrap().len() {
+        let cut = changed(&directory, "journal.2", |file| file.truncate(len));
+        let (_, events) = open(&cut, OnDamage::Repair, None);
+        assert!(
+            events.contains("damaged") || events.contains("discarded"),
+            "{len} bytes"
+        );
     }
 }
 
@@ -226,7 +238,12 @@ fn hole_in_unsynced_entries_is_not_damage() {
             .unwrap();
     }
     node.submit(&create("N")).unwrap().unwrap();
-    let hole = |directory: &Sim| changed(directory, "journal.2", |file| file[synced..512].fill(0));
+    let hole = |directory: &Sim| {
+        changed(directory, "journal.2", |file| {
+            file[synced - 1] = END;
+            file[synced..512].fill(0);
+        })
+    };
     let (opened, events) = open(&hole(&directory), OnDamage::Refuse, None);
     assert!(events.contains("discarded"), "{events}");
     assert_eq!(held(opened.unwrap().replica().store()), 4);
