@@ -4,7 +4,7 @@ use common::soak;
 use shuttle::sync::{Arc, Mutex};
 use shuttle::thread;
 
-pub(crate) use concord::systems::counter::{DataKey, Direction, Totals};
+pub(crate) use concord::systems::counter::{DataKey, Direction, Totals, saturate};
 
 use crate::explore::{explore, fails};
 
