@@ -344,7 +344,8 @@ fn outcomes(store: &mut ChunkStore) -> [Result<(), StoreError>; 7] {
 
 #[test]
 fn first_failed_commit_stops_the_store_although_the_disk_recovers() {
-    let commits: [fn(&mut ChunkStore) -> Result<(), StoreError>; 3] = [
+    type Commit = fn(&mut ChunkStore) -> Result<(), StoreError>;
+    let commits: [Commit; 3] = [
         |store| store.put(Mode::Upload, &[small(2)]).map(drop),
         |store| store.delete(&small(1).address).map(drop),
         |store| store.sync(),
