@@ -83,7 +83,7 @@ impl Cell {
     ///
     /// It reads the decrements, the increments, and the decrements again. Sums only grow, so if both reads of the
     /// decrements agree, the difference was the value when the increments were read. It retries only after a concurrent
-    /// decrement or merge, so it is lock-free, unless the sum of the increments has saturated.
+    /// decrement or merge, so it is lock-free, unless the sum of the increments has reached [`CAP`].
     #[inline]
     pub(super) fn value(&self) -> u64 {
         // Single-writer counts are not sequentially consistent. The fence orders this thread's own counts before its
@@ -94,7 +94,7 @@ impl Cell {
         let mut decr = self.decr.sum();
         loop {
             let incr = self.incr.sum();
-            if incr == u64::MAX {
+            if incr >= CAP {
                 return self.exact_value();
             }
             let again = self.decr.sum();
@@ -105,7 +105,7 @@ impl Cell {
         }
     }
 
-    /// Like [`Self::value`], with exact sums: subtracting from a saturated sum would give too low a value.
+    /// Like [`Self::value`], with exact sums: subtracting from a capped sum would give too low a value.
     #[cold]
     fn exact_value(&self) -> u64 {
         loop {
@@ -118,11 +118,15 @@ impl Cell {
     }
 }
 
+/// The value from which a lock-free sum may be too low. Adding this process's counts to it cannot overflow, so reads need
+/// no checked arithmetic.
+const CAP: u64 = 1 << 63;
+
 /// The increments or the decrements of one counter: this process's per-thread counts, and the sum of all other
 /// sub-counters.
 #[derive(Debug)]
 pub(super) struct Side {
-    /// The sum of all sub-counters except this generation's, saturating.
+    /// The sum of all sub-counters except this generation's, or [`CAP`] if that is less.
     pub(super) others: SeqCstU64,
     /// The number of slots that a read must sum, packed with the number of single-writer counts from bit [`SINGLES`]
     /// up. Each number is raised before a new slot or count is used.
@@ -192,21 +196,29 @@ impl Side {
     }
 
     /// Returns the sum of all sub-counters in this direction at some instant during the call. Merges raise it by more
-    /// than one, so it retries after a concurrent merge; see [`Self::own`].
+    /// than one, so it retries after a concurrent merge; see [`Self::own`]. Exact only below [`CAP`].
     #[inline]
-    pub(super) fn sum(&self) -> u64 {
+    fn sum(&self) -> u64 {
         let mut others = self.others.load();
         loop {
             let own = self.own();
             let again = self.others.load();
             if again == others {
-                return others.saturating_add(own);
+                return others.wrapping_add(own);
             }
             others = again;
         }
     }
 
-    /// Like [`Self::sum`], without saturation. Takes the lock.
+    /// Like [`Self::sum`], but exact up to `u64::MAX`.
+    pub(super) fn saturating_sum(&self) -> u64 {
+        match self.sum() {
+            CAP.. => saturate(self.exact_sum()),
+            sum => sum,
+        }
+    }
+
+    /// Like [`Self::sum`], but exact. Takes the lock.
     fn exact_sum(&self) -> u128 {
         let admin = lock_small(&self.admin);
         admin.sum + u128::from(self.own())
@@ -303,7 +315,7 @@ impl Side {
     fn tell(&self, admin: &mut SideState, sum: u128) {
         if admin.sum != sum {
             admin.sum = sum;
-            self.others.store(saturate(sum));
+            self.others.store(saturate(sum).min(CAP));
         }
     }
 }

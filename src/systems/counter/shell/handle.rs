@@ -99,12 +99,12 @@ impl Reader {
 
     /// Returns the sum of the counter's increments or of its decrements, saturating (CTR-30).
     pub fn sum(&self, direction: Direction) -> u64 {
-        self.cell.side(direction).sum()
+        self.cell.side(direction).saturating_sum()
     }
 
     /// Returns the value of the counter at some instant during the call (CTR-9, CTR-10). Lock-free and without
     /// allocation. Linear in the number of threads that count this key concurrently, at most 16, and independent of the
-    /// number of sub-counters. Takes a lock only if the sum of the increments has saturated.
+    /// number of sub-counters. Takes a lock only if the sum of the increments has reached 2^63.
     #[inline]
     pub fn value(&self) -> u64 {
         self.cell.value()

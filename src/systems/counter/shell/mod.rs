@@ -2,7 +2,7 @@
 //!
 //! Every increment is counted exactly once. A read returns a value that the counter had at some instant during the call
 //! (CTR-S9). Flushed totals never decrease or exceed the counts, and a flush covers every caller that waited for it.
-//! This assumes that one process counts fewer than 2^64 single increments. See CTR-2, CTR-7 to CTR-10 and defect C-3 in
+//! This assumes that one process counts fewer than 2^63 single increments. See CTR-2, CTR-7 to CTR-10 and defect C-3 in
 //! `docs/spec/counter.md`. The double collect is from Afek et al., "Atomic Snapshots of Shared Memory", JACM 40(4),
 //! 1993. The interleaving tests compile and check these same files.
 //!
