@@ -8,7 +8,7 @@ use std::path::Path;
 
 use redb::backends::FileBackend;
 use redb::{Durability, ReadTransaction, ReadableDatabase, StorageBackend, WriteTransaction};
-use tempfile::TempPath;
+use tempfile::{NamedTempFile, TempPath};
 
 use super::deferred::{DeferredWrites, Failure};
 use super::monitor::Monitor;
@@ -187,7 +187,11 @@ fn open_file<K: Kind>(path: &Path, name: String, kind: &K) -> Result<Opened<K::O
 /// Creates the database under a temporary name and renames it, unless another process created the file first.
 fn create<K: Kind>(path: &Path, name: String, kind: &K) -> Result<Opened<K::Opened>, Error> {
     let failed = |source| io_error(name.clone(), "made", source);
-    let (made, temporary) = create_temporary(path, &name, kind)?;
+    let temporary = tempfile::Builder::new()
+        .prefix(".concord-")
+        .tempfile_in(folder_of(path))
+        .map_err(failed)?;
+    let (made, temporary) = create_in(temporary, &name, kind)?;
     match TempPath::persist_noclobber(temporary, path) {
         Ok(()) => {
             sync_folder(folder_of(path)).map_err(failed)?;
@@ -201,16 +205,12 @@ fn create<K: Kind>(path: &Path, name: String, kind: &K) -> Result<Opened<K::Open
     }
 }
 
-/// Creates an empty database under a temporary name in the directory of `path`.
-pub(super) fn create_temporary<K: Kind>(
-    path: &Path,
+/// Creates an empty database in a temporary file.
+pub(super) fn create_in<K: Kind>(
+    temporary: NamedTempFile,
     name: &str,
     kind: &K,
 ) -> Result<(Opened<K::Opened>, TempPath), Error> {
-    let temporary = tempfile::Builder::new()
-        .prefix(".concord-")
-        .tempfile_in(folder_of(path))
-        .map_err(|source| io_error(name.to_owned(), "made", source))?;
     let (file, temporary) = temporary.into_parts();
     let storage = FileBackend::new(file).map_err(|error| refused(name, error.into(), kind))?;
     Ok((start(name, storage, kind, true)?, temporary))

@@ -3,11 +3,13 @@
 //! The new file is complete and synced before it takes the old one's name, so a crash leaves either the damaged file,
 //! which the next start rebuilds again, or the new one.
 
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
 use redb::{Durability, WriteTransaction};
+use tempfile::NamedTempFile;
 
 use super::file::{self, Kind, begin, folder_of, sync_folder};
 use super::salvage::Salvage;
@@ -56,7 +58,8 @@ pub(crate) fn rebuild<K: Kind>(
         .iter()
         .for_each(|damage| report(Event::Found(damage)));
     let name = old.name();
-    let (new, temporary) = file::create_temporary(path, name, kind)?;
+    let temporary = temporary_file(path).map_err(|source| not_rebuilt(name, source))?;
+    let (new, temporary) = file::create_in(temporary, name, kind)?;
     fill_from(&old, &new.redb, fill).map_err(|flaw| match flaw {
         Flaw::Record(reason) => file::damaged(name, reason, kind),
         Flaw::Database(error) => not_rebuilt(name, io::Error::other(error)),
@@ -79,6 +82,20 @@ pub(crate) fn rebuild<K: Kind>(
     let evidence = &replaced.map_err(|source| not_rebuilt(name, source))?;
     report(Event::Rebuilt { evidence });
     Ok(())
+}
+
+/// Creates the file `.concord-rebuild-NAME` beside the store. The name is fixed, so that repeated crashes do not fill the
+/// disk; the lock on the damaged file excludes other rebuilds.
+fn temporary_file(path: &Path) -> io::Result<NamedTempFile> {
+    let mut name = OsString::from(".concord-rebuild-");
+    name.push(path.file_name().unwrap_or_default());
+    let folder = folder_of(path);
+    // If a leftover cannot be removed, the creation fails.
+    let _ = fs::remove_file(folder.join(&name));
+    tempfile::Builder::new()
+        .prefix(&name)
+        .rand_bytes(0)
+        .tempfile_in(folder)
 }
 
 fn fill_from(old: &Salvage, new: &redb::Database, fill: &mut Fill<'_>) -> Result<(), Flaw> {

@@ -300,6 +300,8 @@ fn discarded_commit_is_reported() {
 #[test]
 fn rebuild_keeps_intact_records_and_the_damaged_file() {
     let fixture = Fixture::closed();
+    let interrupted = fixture.path.with_file_name(".concord-rebuild-store");
+    fs::write(interrupted, "left by a crash").expect("room");
     for number in 1..3 {
         let damaged = fixture.flip(fixture.offset_of(b"key 0250key 0251"), number);
         let (gaps, events) = fixture.rebuild(None).expect("a repair");
