@@ -17,6 +17,7 @@
 //! # Ok::<(), concord_checker::history::LogError>(())
 //! ```
 
+mod convergence;
 mod eventual;
 mod linearizability;
 mod models;
@@ -25,11 +26,14 @@ mod read;
 mod report;
 mod sequential;
 mod values;
+mod visibility;
 
-pub use eventual::{Convergence, Eventual};
+pub use convergence::Convergence;
+pub use eventual::Eventual;
 pub use operation::{Event, Operation, Outcome};
-pub use report::{Counts, Report, Violation};
+pub use report::{Counts, Link, Relation, Report, Violation};
 pub use sequential::{Effect, Sequential};
+pub use visibility::Causal;
 
 pub use crate::conformance::{Conformance, LogError};
 pub use crate::search::limits::{Limits, Stop};
@@ -51,6 +55,8 @@ pub struct History {
     ignored: usize,
     /// The file locations at which records are missing because the file ends within a record.
     torn: Vec<String>,
+    /// The value of every object before its first update. Null stands for the model's default.
+    initial: Value,
 }
 
 impl History {
@@ -62,8 +68,7 @@ impl History {
 
     /// Adds an operation whose invocation and completion times are already set by [`Operation::during`].
     pub fn push(&mut self, operation: Operation) {
-        let last = operation.completed.as_ref().unwrap_or(&operation.invoked);
-        self.end = self.end.max(last.position.saturating_add(1));
+        self.end = self.end.max(operation.end().saturating_add(1));
         self.operations.push(operation);
     }
 
@@ -85,6 +90,11 @@ impl History {
         operation.result = result.into();
         operation.completed = Some(Event::at(self.end));
         self.end = self.end.saturating_add(1);
+    }
+
+    /// Sets the value that every object of a built-in [`Model`] has before its first update.
+    pub fn set_initial(&mut self, value: impl Into<Value>) {
+        self.initial = value.into();
     }
 
     /// Returns the operations in the order in which they were added or read.

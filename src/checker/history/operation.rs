@@ -134,6 +134,11 @@ impl Operation {
         (self.outcome == Outcome::Ok).then_some(completed.position)
     }
 
+    /// Returns the position of the last recorded event.
+    pub(super) fn end(&self) -> u64 {
+        self.completed.as_ref().unwrap_or(&self.invoked).position
+    }
+
     /// Returns the file and line of the invocation, or else its position.
     pub(super) fn place(&self) -> String {
         match (&self.file, self.invoked.line) {

@@ -62,6 +62,36 @@ pub struct Violation {
     pub culprit: usize,
     /// Whether `operations` is fully minimized. It is `false` if minimization reached a limit.
     pub minimal: bool,
+    /// The name of the anomaly, such as `WriteCORead`, if the check classifies it.
+    pub pattern: Option<&'static str>,
+    /// The relations between `operations` that lead to the contradiction, causes first.
+    pub chain: Vec<Link>,
+}
+
+/// One step in the chain of causes of a [`Violation`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Link {
+    /// The index of the cause in [`Violation::operations`].
+    pub from: usize,
+    /// The index of the effect in [`Violation::operations`].
+    pub to: usize,
+    pub relation: Relation,
+}
+
+/// The reason why one operation is ordered before another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Relation {
+    /// One process performed both, in this order.
+    Session,
+    /// The read returned the update's value, or shows its effect.
+    ReadFrom,
+    /// The read is final, so it sees the earlier update, or the updates that the earlier read saw.
+    Final,
+    /// A read saw both updates and ordered them this way.
+    Arbitration,
 }
 
 impl Report {

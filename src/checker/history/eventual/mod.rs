@@ -10,15 +10,12 @@ mod sums;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{HashMap, HashSet};
-use std::fmt::{self, Display};
+use std::collections::HashMap;
 
-use indexmap::IndexMap;
-use serde::Serialize;
-use serde_json::Value;
-
+use super::convergence::FinalReads;
+use super::visibility;
 use super::{History, Limits, LogError, Model, Operation, Outcome, Report, Stop, Violation};
-use crate::readable::{counted, sorted_by_key};
+use crate::readable::sorted_by_key;
 use crate::search::limits::Clock;
 
 /// The number of operations between two checks of the limits.
@@ -28,9 +25,9 @@ const LIMITS_INTERVAL: usize = 1024;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[must_use]
 pub struct Eventual {
-    read_your_writes: bool,
-    monotonic_reads: bool,
-    only_marked_final: bool,
+    pub(super) read_your_writes: bool,
+    pub(super) monotonic_reads: bool,
+    pub(super) only_marked_final: bool,
 }
 
 impl Eventual {
@@ -57,7 +54,7 @@ impl Eventual {
         self
     }
 
-    fn name(self) -> String {
+    pub(super) fn name(self) -> String {
         let parts = [
             (true, "eventual"),
             (self.read_your_writes, "read-your-writes"),
@@ -65,39 +62,6 @@ impl Eventual {
         ];
         let names = parts.iter().filter(|(on, _)| *on).map(|(_, name)| *name);
         Vec::from_iter(names).join("+")
-    }
-}
-
-/// The coverage of a convergence check: the final reads that the history has, and the keys that lack one.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct Convergence {
-    /// The number of final reads.
-    pub final_reads: usize,
-    /// Whether the final reads were inferred: no read is marked, so the last read of each process counts as final.
-    pub inferred: bool,
-    /// The number of keys without a final read after their last update.
-    pub unchecked_keys: usize,
-}
-
-impl Display for Convergence {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (reads, keys) = (self.final_reads, self.unchecked_keys);
-        if reads == 0 {
-            return f.write_str("convergence was not checked: the history has no final reads");
-        }
-        f.write_str(&counted(reads, "final read"))?;
-        if self.inferred {
-            f.write_str(" (none is marked, so each process's last read after all updates counts)")?;
-        }
-        if keys > 0 {
-            write!(
-                f,
-                "; convergence was not checked for {}",
-                counted(keys, "key")
-            )?;
-        }
-        Ok(())
     }
 }
 
@@ -142,11 +106,6 @@ trait Pass<'a>: Default {
 
     fn is_read(action: &Self::Action) -> bool;
 
-    /// Returns the single element that a read tests, or `None` if it reads the whole value.
-    fn scope(_action: &Self::Action) -> Option<&'a Value> {
-        None
-    }
-
     /// Checks the last operation in `steps` against the earlier ones, which were already processed.
     fn advance(
         &mut self,
@@ -176,10 +135,7 @@ impl History {
         match model {
             Model::Counter => check::<counter::Counter>(self, model, options, limits),
             Model::Set => check::<set::Set<'_>>(self, model, options, limits),
-            Model::Register | Model::Kv => Err(LogError::new(
-                format_args!("model {model}"),
-                "eventual consistency is defined only for counters and sets",
-            )),
+            Model::Register | Model::Kv => visibility::check_eventual(self, model, options, limits),
         }
     }
 }
@@ -191,69 +147,37 @@ fn check<'a, P: Pass<'a>>(
     limits: &Limits,
 ) -> Result<Report, LogError> {
     let clock = Clock::start(limits);
-    let mut keys = IndexMap::<_, Vec<_>, foldhash::fast::RandomState>::default();
-    let (mut is_marked, mut updates_end) = (options.only_marked_final, None);
-    for operation in history.operations() {
+    let operations = history.operations();
+    let finals = FinalReads::new(history, options.only_marked_final);
+    let step = |&index: &usize| {
+        let operation = &operations[index];
         let action = P::parse(operation).map_err(|why| operation.error(why))?;
         let is_read = P::is_read(&action);
-        is_marked |= is_read && operation.is_final;
-        if !is_read && operation.outcome != Outcome::Fail {
-            updates_end = updates_end.max(Some(end(operation)));
-        }
-        keys.entry(&operation.key).or_default().push(Step {
+        Ok(Step {
             operation,
             action,
             is_read,
-            is_final: is_read && operation.is_final,
+            is_final: finals.is_final[index],
             is_settled: is_read && operation.is_final,
             session: None,
-        });
-    }
-    let mut convergence = Convergence {
-        inferred: !is_marked,
-        ..Convergence::default()
+        })
     };
+    let keys = finals.keys.iter().map(|key| key.iter().map(step).collect());
+    let keys: Vec<Vec<_>> = keys.collect::<Result<_, LogError>>()?;
     let mut result = Ok(None);
-    for steps in keys.values_mut() {
-        steps.sort_by_cached_key(|step| match step.is_read {
-            true => (end(step.operation), true),
-            false => (step.operation.invoked.position, false),
-        });
-        if !is_marked {
-            infer_final_reads::<P>(steps, updates_end);
-        }
-        prepare(steps);
-        convergence.final_reads += steps.iter().filter(|step| step.is_final).count();
-        let mut last_reads = steps.iter().rev().take_while(|step| step.is_read);
-        convergence.unchecked_keys += usize::from(!last_reads.any(|step| step.is_final));
+    for mut steps in keys {
         if let Ok(None) = result {
-            result = first_violation::<P>(steps, options, &clock);
+            prepare(&mut steps);
+            result = first_violation::<P>(&steps, options, &clock);
         }
     }
     let mut report = Report::new(history, model.name(), &options.name(), result);
-    report.counts.partitions = keys.len();
-    report.convergence = Some(convergence);
+    report.counts.partitions = finals.keys.len();
+    report.convergence = Some(finals.convergence);
     Ok(report)
 }
 
-/// Returns the position of the last recorded event of an operation.
-fn end(operation: &Operation) -> u64 {
-    let last = operation.completed.as_ref().unwrap_or(&operation.invoked);
-    last.position
-}
-
-/// Marks a read as final if it began after `updates_end` and no later read of its process covers the same data.
-fn infer_final_reads<'a, P: Pass<'a>>(steps: &mut [Step<'a, P::Action>], updates_end: Option<u64>) {
-    let mut later = HashSet::new();
-    for step in steps.iter_mut().rev().take_while(|step| step.is_read) {
-        let process = &step.operation.process;
-        let is_last =
-            !later.contains(&(process, None)) && later.insert((process, P::scope(&step.action)));
-        step.is_final = is_last && updates_end < Some(step.operation.invoked.position);
-    }
-}
-
-/// Drops the operations that constrain nothing, assigns sessions, and unmarks final reads that overlap an update.
+/// Drops the operations that constrain nothing, and assigns sessions.
 fn prepare<A>(steps: &mut Vec<Step<'_, A>>) {
     steps.retain(|step| match step.operation.outcome {
         Outcome::Ok => true,
@@ -262,14 +186,9 @@ fn prepare<A>(steps: &mut Vec<Step<'_, A>>) {
     });
     let mut sessions =
         HashMap::<&str, (usize, Option<u64>), foldhash::fast::RandomState>::default();
-    let mut updates_end = None;
     for step in steps {
         let operation = step.operation;
         let start = Some(operation.invoked.position);
-        step.is_final &= updates_end < start;
-        if !step.is_read {
-            updates_end = updates_end.max(Some(end(operation)));
-        }
         let next = sessions.len();
         let (index, deadline) = sessions.entry(&operation.process).or_insert((next, None));
         if operation.outcome == Outcome::Ok && *deadline < start {
@@ -300,6 +219,8 @@ fn first_violation<'a, P: Pass<'a>>(
             culprit: indices.partition_point(|other| order(other) < order(&index)),
             operations: Vec::from_iter(indices.iter().map(|at| steps[*at].operation.clone())),
             minimal: anomaly.minimal,
+            pattern: None,
+            chain: Vec::new(),
         }));
     }
     Ok(None)

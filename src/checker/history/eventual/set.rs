@@ -127,13 +127,6 @@ impl<'a> Pass<'a> for Set<'a> {
         matches!(action, Action::Contains(..) | Action::Read(_))
     }
 
-    fn scope(action: &Action<'a>) -> Option<&'a Value> {
-        match action {
-            Action::Contains(element, _) => Some(element),
-            _ => None,
-        }
-    }
-
     fn advance(&mut self, steps: &[Step<'a>], options: Eventual) -> Result<(), Anomaly> {
         let index = steps.len() - 1;
         let step = &steps[index];

@@ -111,6 +111,8 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
             operations,
             culprit,
             minimal: self.is_exact,
+            pattern: None,
+            chain: Vec::new(),
         }
     }
 
