@@ -220,6 +220,42 @@ fn kv_append_preserves_list_order() {
 }
 
 #[test]
+#[rustfmt::skip]
+fn every_model_starts_at_the_initial_value() {
+    for (model, initial, function, argument, result) in [
+        (Model::Register, json!(0), "cas", json!([0, 1]), json!(1)),
+        (Model::Kv, json!("a"), "append", json!("b"), json!("ab")),
+        (Model::Kv, json!([1]), "append", json!(2), json!([1, 2])),
+        (Model::Set, json!([1, 2, 2]), "remove", json!(1), json!([2])),
+        (Model::Counter, json!(-5), "add", json!(2), json!(-3)),
+    ] {
+        let mut history = sequence([(function, argument, json!(null)), ("read", json!(null), result)]);
+        assert_eq!(check(&history, model).verdict, Conformance::Refused, "{initial}");
+        history.set_initial(initial);
+        check(&history, model).assert_conforms();
+    }
+}
+
+#[test]
+fn lost_initial_element_is_reported_alone() {
+    let mut history = sequence([("read", json!(null), json!([1, 3]))]);
+    history.set_initial([1, 2, 3]);
+    let report = check(&history, Model::Set);
+    assert_eq!(shown(&report), ["read() -> []"]);
+    assert!(report.to_string().contains("the element 2"), "{report}");
+}
+
+#[test]
+fn initial_value_of_the_wrong_type_is_an_error() {
+    for (model, initial) in [(Model::Set, json!(1)), (Model::Counter, json!([1]))] {
+        let mut history = sequence([("add", json!(1), json!(null))]);
+        history.set_initial(initial);
+        let error = history.check(model, &Limits::default()).unwrap_err();
+        assert!(error.to_string().contains("initial value"), "{error}");
+    }
+}
+
+#[test]
 fn each_limit_is_named_in_an_inconclusive_report() {
     let none = Limits::default;
     let interrupt = Some(Arc::new(AtomicBool::new(true)));

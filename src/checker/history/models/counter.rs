@@ -1,22 +1,24 @@
 //! The sequential specification of an integer counter. The results of updates are not checked.
 
 use crate::history::values::{CounterCall as Call, Function, delta};
-use crate::history::{Effect, History, Model, Operation, Sequential};
+use crate::history::{Effect, History, LogError, Model, Operation, Sequential};
 
 pub(super) struct Counter {
+    initial: i128,
     can_rise: bool,
     can_fall: bool,
 }
 
 impl Counter {
-    pub(super) fn new(history: &History) -> Self {
+    pub(super) fn new(history: &History) -> Result<Self, LogError> {
         let updates = history.operations().iter();
         let updates = updates.filter(|operation| Function::of(operation) != Some(Function::Read));
         let mut deltas = updates.filter_map(|operation| delta(operation).ok());
-        Counter {
+        Ok(Counter {
+            initial: history.initial_count()?,
             can_rise: deltas.clone().any(|delta| delta > 0),
             can_fall: deltas.any(|delta| delta < 0),
-        }
+        })
     }
 }
 
@@ -29,7 +31,7 @@ impl Sequential for Counter {
     }
 
     fn initial(&self) -> i128 {
-        0
+        self.initial
     }
 
     fn call(&self, operation: &Operation) -> Result<Option<Call>, String> {

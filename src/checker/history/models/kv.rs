@@ -17,6 +17,7 @@ const OTHER: u8 = 0xfe;
 const END: u8 = 0xfd;
 
 pub(super) struct Kv<'a> {
+    initial: &'a Value,
     /// The encodings of all values that an operation compares the state with, sorted.
     observed: Vec<Cow<'a, [u8]>>,
     /// Whether `append` adds an element to a list, rather than text to a string.
@@ -76,8 +77,9 @@ fn encode(value: &Value) -> Cow<'_, [u8]> {
 impl<'a> Kv<'a> {
     pub(super) fn new(history: &'a History) -> Self {
         let mut kv = Kv {
+            initial: &history.initial,
             observed: Vec::new(),
-            has_lists: false,
+            has_lists: history.initial.is_array(),
             has_cas: false,
             has_mismatch: false,
         };
@@ -97,6 +99,14 @@ impl<'a> Kv<'a> {
         kv.observed.sort_unstable();
         kv.observed.dedup();
         kv
+    }
+
+    fn state(&self, value: &Value) -> Prefix {
+        let empty = Prefix {
+            end: self.observed.len(),
+            ..Prefix::default()
+        };
+        self.append(empty, &encode(value))
     }
 
     fn append(&self, prefix: Prefix, suffix: &[u8]) -> Prefix {
@@ -121,10 +131,7 @@ impl Sequential for Kv<'_> {
     }
 
     fn initial(&self) -> Prefix {
-        Prefix {
-            end: self.observed.len(),
-            ..Prefix::default()
-        }
+        self.state(self.initial)
     }
 
     fn call(&self, operation: &Operation) -> Result<Option<Call>, String> {
@@ -134,7 +141,7 @@ impl Sequential for Kv<'_> {
                 element => delimited(ELEMENT, element),
             })));
         }
-        let convert = |value: &Value| self.append(self.initial(), &encode(value));
+        let convert = |value: &Value| self.state(value);
         let access = Access::parse(operation, "get, put, append, cas or delete", convert)?;
         Ok(access.map(Call::Access))
     }

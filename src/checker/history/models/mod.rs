@@ -5,6 +5,10 @@ mod kv;
 mod register;
 mod set;
 
+use serde_json::Value;
+
+use super::operation::shown;
+use super::values::elements;
 use super::{History, Limits, LogError, Model, Report};
 
 impl History {
@@ -12,13 +16,32 @@ impl History {
     ///
     /// # Errors
     ///
-    /// If the history is empty or malformed, or has an operation that the model does not know.
+    /// If the history is empty or malformed, or if an operation or the initial value does not fit the model.
     pub fn check(&self, model: Model, limits: &Limits) -> Result<Report, LogError> {
         match model {
-            Model::Register => self.check_with(&register::Register, limits),
+            Model::Register => self.check_with(&register::Register(&self.initial), limits),
             Model::Kv => self.check_with(&kv::Kv::new(self), limits),
             Model::Set => set::check(self, limits),
-            Model::Counter => self.check_with(&counter::Counter::new(self), limits),
+            Model::Counter => self.check_with(&counter::Counter::new(self)?, limits),
         }
+    }
+
+    /// Returns the initial value of a counter.
+    pub(super) fn initial_count(&self) -> Result<i128, LogError> {
+        let count = match &self.initial {
+            Value::Null => Some(0),
+            value => value.as_number().and_then(|number| number.as_i128()),
+        };
+        count.ok_or_else(|| self.invalid_initial("an integer for a counter"))
+    }
+
+    /// Returns the initial elements of a set, which may repeat.
+    pub(super) fn initial_elements(&self) -> Result<&[Value], LogError> {
+        elements(&self.initial).ok_or_else(|| self.invalid_initial("a list or a set of elements"))
+    }
+
+    fn invalid_initial(&self, expected: &str) -> LogError {
+        let why = format!("expected {expected}, got {}", shown(&self.initial));
+        LogError::new("initial value", why)
     }
 }

@@ -5,7 +5,8 @@ use serde_json::Value;
 use crate::history::values::{Function, cas_arguments, is_mismatch, result, unknown_function};
 use crate::history::{Effect, Model, Operation, Sequential};
 
-pub(super) struct Register;
+/// A register with this initial value.
+pub(super) struct Register<'a>(pub(super) &'a Value);
 
 /// A call on a register of `T`.
 #[derive(PartialEq, Eq, Hash)]
@@ -58,7 +59,7 @@ impl<T: Clone + PartialEq> Access<T> {
     }
 }
 
-impl Sequential for Register {
+impl Sequential for Register<'_> {
     type State = Value;
     type Call = Access<Value>;
 
@@ -67,7 +68,7 @@ impl Sequential for Register {
     }
 
     fn initial(&self) -> Value {
-        Value::Null
+        self.0.clone()
     }
 
     fn call(&self, operation: &Operation) -> Result<Option<Self::Call>, String> {

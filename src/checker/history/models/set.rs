@@ -18,7 +18,9 @@ const MAX_SUSPECTS: usize = 8;
 /// The specification of a set. Its states are hash-consed binary trees with 64 elements per leaf, so a state is one id,
 /// and a history of large sets needs little memory.
 struct Set<'a> {
+    /// All elements, the initial ones first.
     elements: IndexSet<&'a Value, FixedState>,
+    initial_size: usize,
     height: u32,
     /// The interned tree nodes: a leaf's bit set, or the ids of two children. Id 0 is the empty tree of any height.
     nodes: RefCell<IndexSet<u64, FixedState>>,
@@ -36,8 +38,9 @@ enum Call {
 }
 
 impl<'a> Set<'a> {
-    fn new(history: &'a History) -> Self {
-        let mut all = IndexSet::default();
+    fn new(history: &'a History, initial: &'a [Value]) -> Self {
+        let mut all = IndexSet::from_iter(initial);
+        let initial_size = all.len();
         for operation in history.operations() {
             match Function::of(operation) {
                 Some(Function::Read) => {
@@ -49,6 +52,7 @@ impl<'a> Set<'a> {
         Set {
             height: all.len().div_ceil(64).next_power_of_two().ilog2(),
             elements: all,
+            initial_size,
             nodes: RefCell::new(IndexSet::from_iter([0])),
         }
     }
@@ -122,7 +126,7 @@ impl Sequential for Set<'_> {
     }
 
     fn initial(&self) -> u32 {
-        0
+        self.toggle(0, self.height, &Vec::from_iter(0..self.initial_size))
     }
 
     fn call(&self, operation: &Operation) -> Result<Option<Call>, String> {
@@ -207,20 +211,24 @@ impl Sequential for Set<'_> {
 
 /// Checks a history of sets. If one element explains a violation, the violation shows only that element.
 pub(super) fn check(history: &History, limits: &Limits) -> Result<Report, LogError> {
-    let mut report = history.check_with(&Set::new(history), limits)?;
-    if let Some(narrower) = report.violation.as_ref().and_then(|it| narrow(it, limits)) {
+    let initial = history.initial_elements()?;
+    let mut report = history.check_with(&Set::new(history, initial), limits)?;
+    if let Some(violation) = &report.violation
+        && let Some(narrower) = narrow(violation, initial, limits)
+    {
         report.violation = Some(narrower);
     }
     Ok(report)
 }
 
-fn narrow(violation: &Violation, limits: &Limits) -> Option<Violation> {
+fn narrow(violation: &Violation, initial: &[Value], limits: &Limits) -> Option<Violation> {
     let culprit = &violation.operations[violation.culprit];
     let read =
         elements(&culprit.result).filter(|_| Function::of(culprit) == Some(Function::Read))?;
     let read: IndexSet<_, FixedState> = read.iter().collect();
-    // The suspects: elements that are read and not added, or that an earlier update contradicts.
-    let mut suspects = read.clone();
+    // The suspects: elements in which the read differs from the initial set or from an earlier update.
+    let initial: IndexSet<_, FixedState> = initial.iter().collect();
+    let mut suspects = &read ^ &initial;
     for update in &violation.operations {
         let is_added = match Function::of(update) {
             Some(Function::Add) => true,
@@ -236,8 +244,9 @@ fn narrow(violation: &Violation, limits: &Limits) -> Option<Violation> {
     suspects.iter().take(MAX_SUSPECTS).find_map(|&element| {
         let operations = violation.operations.iter();
         let history: History = operations.filter_map(|it| project(it, element)).collect();
+        let initial = Vec::from_iter(initial.contains(element).then(|| element.clone()));
         let mut narrower = history
-            .check_with(&Set::new(&history), limits)
+            .check_with(&Set::new(&history, &initial), limits)
             .ok()?
             .violation?;
         narrower.message += &format!(" (reads show only the element {})", shown(element));
