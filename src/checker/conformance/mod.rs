@@ -12,6 +12,7 @@ mod graph;
 mod log;
 mod mapping;
 mod model;
+mod number;
 mod order;
 mod partition;
 mod paths;
@@ -24,7 +25,9 @@ mod space;
 mod stepper;
 #[cfg(test)]
 mod tests;
+pub(crate) mod time;
 mod validated;
+pub(crate) mod value;
 
 pub use crate::model::logged::LogLine;
 pub use cases::{Cases, Cover};

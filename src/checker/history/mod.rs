@@ -42,6 +42,7 @@ use std::fmt::{self, Display};
 
 use serde_json::Value;
 
+use crate::conformance::value::canonicalize;
 use values::Function;
 
 /// The operations that clients performed in one run.
@@ -67,7 +68,9 @@ impl History {
     }
 
     /// Adds an operation whose invocation and completion times are already set by [`Operation::during`].
-    pub fn push(&mut self, operation: Operation) {
+    pub fn push(&mut self, mut operation: Operation) {
+        let values = [&mut operation.argument, &mut operation.result];
+        (values.into_iter().chain(&mut operation.key)).for_each(canonicalize);
         self.end = self.end.max(operation.end().saturating_add(1));
         self.operations.push(operation);
     }
@@ -88,6 +91,7 @@ impl History {
         let operation = &mut self.operations[index];
         operation.outcome = outcome;
         operation.result = result.into();
+        canonicalize(&mut operation.result);
         operation.completed = Some(Event::at(self.end));
         self.end = self.end.saturating_add(1);
     }
@@ -95,6 +99,7 @@ impl History {
     /// Sets the value that every object of a built-in [`Model`] has before its first update.
     pub fn set_initial(&mut self, value: impl Into<Value>) {
         self.initial = value.into();
+        canonicalize(&mut self.initial);
     }
 
     /// Returns the operations in the order in which they were added or read.

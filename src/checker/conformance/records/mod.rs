@@ -64,6 +64,22 @@ pub(crate) struct Record {
     pub(crate) span: Option<Box<Span>>,
 }
 
+impl Record {
+    /// Removes a field and returns its value in [canonical form](super::value::canonicalize).
+    ///
+    /// # Errors
+    ///
+    /// If the field is duplicated, or if any part of it is unreadable. The message names the field.
+    pub(crate) fn take(&mut self, name: &str) -> Result<Option<Value>, String> {
+        let Some(mut field) = self.fields.remove(name) else {
+            return Ok(None);
+        };
+        super::value::check(name, &field)?;
+        super::value::canonicalize(&mut field);
+        Ok(Some(field))
+    }
+}
+
 /// The time and the causes of an OTLP record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Span {
