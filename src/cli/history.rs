@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
-use concord_checker::history::{Eventual, History, Limits, Model};
+use concord_checker::history::{Causal, Eventual, History, Limits, LogError, Model, Report};
 use serde_json::json;
 
 use crate::check::junit;
@@ -32,8 +32,10 @@ enum Consistency {
     /// Each operation takes effect at one instant between its invocation and its completion.
     #[default]
     Linearizable,
-    /// Reads may be stale, but no update is lost or invented, and final reads agree. For counters and sets.
+    /// Reads may be stale, but no update is lost or invented, and final reads agree.
     Eventual,
+    /// An operation sees its causes, and replicas converge. Implies the session guarantees. Not for counters.
+    Causal,
 }
 
 /// Check histories of client operations, such as Jepsen's, against a built-in data type.
@@ -60,7 +62,7 @@ pub struct HistoryCommand {
     #[arg(long)]
     monotonic_reads: bool,
 
-    /// With `eventual`: treat only marked reads as final, for a run that ends before the replicas converge.
+    /// With `eventual` or `causal`: treat only marked reads as final, for a run that ends before the replicas converge.
     #[arg(long)]
     only_marked_final: bool,
 
@@ -97,7 +99,7 @@ fn model_parser() -> impl TypedValueParser<Value = Model> {
 
 impl HistoryCommand {
     pub(crate) fn run(&self, program: &str, console: &mut Console<'_>) -> Result<u8> {
-        let eventual = self.eventual()?;
+        self.validate()?;
         let mut inputs = Inputs::new(&self.inputs, &[&self.html, &self.junit]);
         let files = inputs.resolve(&self.files, console)?;
         self.junit.as_deref().map(files::create).transpose()?;
@@ -122,14 +124,7 @@ impl HistoryCommand {
                 break;
             }
             let history = history?;
-            let report = match eventual {
-                Some(options) => history.check_eventual(self.model, options, &limits)?,
-                None => history.check(self.model, &limits)?,
-            };
-            if exit_code(report.verdict) == exit::HOLDS && !history.has_read() {
-                let warning = "no read succeeded, so the history cannot show a violation";
-                console.warning(format_args!("{}: {warning}", input.name));
-            }
+            let report = self.check(&history, self.model, &limits)?;
             cases.push(junit::FileCase {
                 name: input.name,
                 code: exit_code(report.verdict),
@@ -161,24 +156,34 @@ impl HistoryCommand {
         })
     }
 
-    /// Returns the options of eventual consistency, or `None` for linearizability.
-    fn eventual(&self) -> Result<Option<Eventual>> {
-        let options = Eventual::new()
-            .read_your_writes(self.read_your_writes)
-            .monotonic_reads(self.monotonic_reads)
-            .only_marked_final(self.only_marked_final);
-        if self.consistency == Consistency::Linearizable {
-            ensure!(
-                options == Eventual::new(),
-                "--read-your-writes, --monotonic-reads and --only-marked-final need --consistency eventual"
-            );
-            return Ok(None);
-        }
+    /// Fails if the flags contradict each other.
+    fn validate(&self) -> Result<()> {
+        let has_options = self.read_your_writes || self.monotonic_reads || self.only_marked_final;
         ensure!(
-            matches!(self.model, Model::Counter | Model::Set),
-            "--consistency eventual needs --model counter or --model set, got {}",
-            self.model
+            self.consistency != Consistency::Linearizable || !has_options,
+            "--read-your-writes, --monotonic-reads and --only-marked-final need --consistency eventual or causal"
         );
-        Ok(Some(options))
+        ensure!(
+            self.consistency != Consistency::Causal || self.model != Model::Counter,
+            "--consistency causal needs --model register, kv or set; check a counter with --consistency eventual"
+        );
+        Ok(())
+    }
+
+    fn check(&self, history: &History, model: Model, limits: &Limits) -> Result<Report, LogError> {
+        match self.consistency {
+            Consistency::Linearizable => history.check(model, limits),
+            Consistency::Eventual => {
+                let options = Eventual::new()
+                    .read_your_writes(self.read_your_writes)
+                    .monotonic_reads(self.monotonic_reads)
+                    .only_marked_final(self.only_marked_final);
+                history.check_eventual(model, options, limits)
+            }
+            Consistency::Causal => {
+                let options = Causal::new().only_marked_final(self.only_marked_final);
+                history.check_causal(model, options, limits)
+            }
+        }
     }
 }

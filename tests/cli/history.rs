@@ -104,8 +104,8 @@ fn usage_errors_and_unusable_files_are_reported() {
     let folder = folder(&reads(&[(0, "\"one\"")]));
     for (arguments, why) in [
         (
-            "--model kv --consistency eventual ~/h",
-            "needs --model counter",
+            "--model counter --consistency causal ~/h",
+            "needs --model register, kv or set",
         ),
         (
             "--model set --monotonic-reads ~/h",
@@ -150,7 +150,7 @@ fn each_file_is_a_junit_case() {
 #[test]
 fn piped_input_is_limited_by_max_pipe() {
     for (command, input) in [
-        ("history --model counter", reads(&[])),
+        ("history --model counter", reads(&[(0, "1")])),
         (
             "validate counter/replicated",
             "{\"kind\":\"start\"}".to_owned(),

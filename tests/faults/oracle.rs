@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter::repeat_n;
 use std::process::ExitStatus;
 
-use concord::history::{Conformance, Eventual, History, Limits, Model, Operation, Outcome};
+use concord::history::{Eventual, History, Limits, Model, Operation, Outcome};
 use serde_json::Value;
 
 /// Writes are numbered from 0 in the order in which they are sent.
@@ -125,9 +125,10 @@ fn check(history: &History, options: Eventual) -> Result<(), String> {
     }
     let report = history.check_eventual(Model::Set, options, &Limits::default());
     let report = report.expect("these are operations of a set");
-    match report.verdict {
-        Conformance::Conforms => Ok(()),
-        _ => Err(report.to_string()),
+    // A schedule may have no read so far, which is inconclusive.
+    match report.violation {
+        None => Ok(()),
+        Some(_) => Err(report.to_string()),
     }
 }
 

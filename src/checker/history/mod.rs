@@ -43,7 +43,6 @@ use std::fmt::{self, Display};
 use serde_json::Value;
 
 use crate::conformance::value::canonicalize;
-use values::Function;
 
 /// The operations that clients performed in one run.
 #[derive(Clone, Debug, Default)]
@@ -106,23 +105,6 @@ impl History {
     #[must_use]
     pub fn operations(&self) -> &[Operation] {
         &self.operations
-    }
-
-    /// Returns whether a successful operation observes the state of a built-in [`Model`]. Otherwise every order of the
-    /// operations conforms.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn has_read(&self) -> bool {
-        self.operations.iter().any(|operation| {
-            let function = Function::of(operation);
-            let observes = match function {
-                Some(Function::Read | Function::Contains | Function::Cas) => true,
-                // An update of a set may return whether it changed the set.
-                Some(Function::Add | Function::Delete) => operation.result.is_boolean(),
-                _ => false,
-            };
-            observes && operation.outcome == Outcome::Ok
-        })
     }
 
     /// Fails if the history is empty, or if an operation's positions contradict its outcome.

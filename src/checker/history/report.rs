@@ -5,6 +5,7 @@ use std::fmt::{self, Display};
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
+use super::values::Function::{self, Contains, Read};
 use super::{Conformance, Convergence, History, Operation, Outcome, Stop};
 use crate::conformance::reached;
 use crate::readable::{counted, visible};
@@ -30,6 +31,8 @@ pub struct Report {
     /// The limit that made the check inconclusive.
     #[serde(serialize_with = "serialize_limit")]
     pub limit: Option<Stop>,
+    /// Sentences that qualify the verdict, such as the reason why it is inconclusive.
+    pub notes: Vec<String>,
 }
 
 /// The numbers of operations in a history, and the size of the search that checked it.
@@ -43,6 +46,9 @@ pub struct Counts {
     pub unknown: usize,
     /// The number of records that are not client operations, such as those of Jepsen's nemesis.
     pub ignored: usize,
+    /// The number of successful operations whose result was compared with the model, such as reads. A history without
+    /// one cannot violate anything, so its check is inconclusive.
+    pub constraining: usize,
     /// The number of keys, each of which is checked independently.
     pub partitions: usize,
     /// The number of search states visited.
@@ -96,16 +102,20 @@ pub enum Relation {
 
 impl Report {
     /// Creates the report of a check from its `result`: a violation, none, or the limit that ended it.
+    /// `constraining` is [`Counts::constraining`].
     pub(super) fn new(
         history: &History,
         model: &str,
         consistency: &str,
+        constraining: usize,
         result: Result<Option<Violation>, Stop>,
     ) -> Self {
         let count = |outcome| {
             let operations = history.operations.iter();
             operations.filter(|o| o.outcome == outcome).count()
         };
+        let is_unrefuted = matches!(result, Ok(None));
+        let vacuity = vacuity(history, constraining).filter(|_| is_unrefuted);
         Report {
             files: history.files.clone(),
             model: model.to_owned(),
@@ -114,6 +124,7 @@ impl Report {
                 Err(_) => Conformance::Inconclusive,
                 Ok(_) if !history.torn.is_empty() => Conformance::Incomplete,
                 Ok(Some(_)) => Conformance::Refused,
+                Ok(None) if vacuity.is_some() => Conformance::Inconclusive,
                 Ok(None) => Conformance::Conforms,
             },
             counts: Counts {
@@ -122,12 +133,14 @@ impl Report {
                 failed: count(Outcome::Fail),
                 unknown: count(Outcome::Info),
                 ignored: history.ignored,
+                constraining,
                 ..Counts::default()
             },
             torn: history.torn.clone(),
             convergence: None,
             limit: result.as_ref().err().copied(),
             violation: result.ok().flatten(),
+            notes: Vec::from_iter(vacuity.map(str::to_owned)),
         }
     }
 
@@ -139,6 +152,24 @@ impl Report {
     #[track_caller]
     pub fn assert_conforms(&self) {
         assert!(self.verdict == Conformance::Conforms, "{self}");
+    }
+}
+
+/// Returns the reason why the absence of a violation proves nothing about this history, if there is one.
+fn vacuity(history: &History, constraining: usize) -> Option<&'static str> {
+    let is_ok = |operation: &Operation| operation.outcome == Outcome::Ok;
+    let mut final_reads = history.operations.iter().filter(|operation| {
+        let is_read = || matches!(Function::of(operation), None | Some(Read | Contains));
+        operation.is_final && is_read()
+    });
+    if !history.operations.iter().any(is_ok) {
+        Some("no operation succeeded, so nothing was checked")
+    } else if constraining == 0 {
+        Some("no read succeeded, so nothing was checked")
+    } else if final_reads.clone().next().is_some() && !final_reads.any(is_ok) {
+        Some("no read that is marked as final succeeded, so the final state was not checked")
+    } else {
+        None
     }
 }
 
@@ -181,6 +212,9 @@ impl Display for Report {
         if let Some(limit) = self.limit {
             writeln!(f, "  {}", reached(limit))?;
         }
+        for note in &self.notes {
+            writeln!(f, "  {}", visible(note))?;
+        }
         self.violation.iter().try_for_each(|v| v.fmt(f))
     }
 }
@@ -201,13 +235,39 @@ impl Display for Counts {
         if self.ignored > 0 {
             write!(f, "; {} ignored", self.ignored)?;
         }
-        Ok(())
+        write!(f, "; {} constrained the verdict", self.constraining)
+    }
+}
+
+impl Link {
+    /// Returns how the effect follows from the cause, which it names by its number in the text report.
+    fn explanation(self) -> String {
+        let cause = self.from + 1;
+        match self.relation {
+            Relation::Session => format!("follows #{cause} in the same process"),
+            Relation::ReadFrom => format!("reads from #{cause}"),
+            Relation::Final => format!("is a final read after #{cause}"),
+            Relation::Arbitration => format!("wins over #{cause}, as a read of both shows"),
+        }
+    }
+}
+
+impl Violation {
+    /// Returns the column with an operation's number, which is empty unless the chain refers to operations.
+    fn number(&self, index: usize) -> String {
+        if self.chain.is_empty() {
+            return String::new();
+        }
+        let width = self.operations.len().to_string().len();
+        format!("#{:<width$} ", index + 1)
     }
 }
 
 impl Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "  {}", visible(&self.message))?;
+        let pattern = self.pattern.map(|pattern| format!("{pattern}: "));
+        let message = visible(&self.message);
+        writeln!(f, "  {}{message}", pattern.unwrap_or_default())?;
         let first = (self.culprit + 1).saturating_sub(MAX_PRINTED);
         let operations = self.operations.iter().enumerate();
         for (index, operation) in operations.skip(first).take(MAX_PRINTED) {
@@ -216,10 +276,18 @@ impl Display for Violation {
             let start = operation.invoked.position;
             let span = format!("{start}..{}", end.unwrap_or_default());
             let process = visible(&operation.process);
-            write!(f, "  {mark} {span:<12} process {process}: {operation}")?;
+            let number = self.number(index);
+            write!(
+                f,
+                "  {mark} {number}{span:<12} process {process}: {operation}"
+            )?;
             match operation.file {
                 Some(_) => writeln!(f, "  ({})", visible(&operation.place()))?,
                 None => writeln!(f)?,
+            }
+            for link in self.chain.iter().filter(|link| link.to == index) {
+                let indent = number.len() + 18;
+                writeln!(f, "{:indent$} {}", "", link.explanation())?;
             }
         }
         if let Some(more @ 1..) = self.operations.len().checked_sub(MAX_PRINTED) {

@@ -56,7 +56,7 @@ fn property_selection_keeps_the_deadlock_flag() {
 }
 
 #[test]
-fn history_without_a_successful_read_gets_a_warning() {
+fn history_without_a_successful_read_is_inconclusive() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("history.jsonl");
     let arguments = format!("history --model register {}", file.display());
@@ -68,7 +68,7 @@ fn history_without_a_successful_read_gets_a_warning() {
             format!("{write}\n{}\n", read.replace("OUTCOME", outcome)),
         )
         .unwrap();
-        let text = command(&[], &arguments, 0);
+        let text = command(&[], &arguments, if is_vacuous { 3 } else { 0 });
         assert_eq!(text.contains("no read succeeded"), is_vacuous, "{text}");
     }
 }

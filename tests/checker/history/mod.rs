@@ -2,6 +2,7 @@
 
 mod oracle;
 mod reading;
+mod verdicts;
 mod workload;
 
 use std::sync::Arc;
@@ -162,7 +163,7 @@ fn a_stale_read_is_shown_with_its_write_and_the_overwrite() {
     assert_eq!(shown(&report), ["write(7)", "write(99)", "read() -> 7"]);
     assert_eq!(
         report.to_string(),
-        "refused (register, linearizable), 401 operations: 401 ok
+        "refused (register, linearizable), 401 operations: 401 ok; 201 constrained the verdict
   read() -> 7 of process 0 is not linearizable: no order of the 2 other operations that respects real time explains it
     28..29       process 0: write(7)
     396..397     process 0: write(99)

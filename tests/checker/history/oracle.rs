@@ -95,10 +95,12 @@ fn agrees(model: Model, functions: &'static [&'static str], check: impl Fn(&Hist
         let report = check(&operations.iter().cloned().collect());
         let context = || format!("{functions:?}, seed {seed}: {report}{operations:#?}");
         let is_valid = is_linearizable(model, &operations);
-        let expected = if is_valid {
-            Conformance::Conforms
-        } else {
+        let expected = if !is_valid {
             Conformance::Refused
+        } else if report.counts.constraining == 0 {
+            Conformance::Inconclusive
+        } else {
+            Conformance::Conforms
         };
         assert_eq!(report.verdict, expected, "{}", context());
         if let Some(violation) = &report.violation {

@@ -28,7 +28,7 @@ fn events_are_paired_by_process() {
     assert_eq!((lines, read.is_final), ((Some(7), Some(8)), true));
     assert_eq!(
         check(&history, Model::Register).to_string(),
-        "h: conforms (register, linearizable), 4 operations: 1 ok, 1 failed, 2 unknown; 1 ignored\n"
+        "h: conforms (register, linearizable), 4 operations: 1 ok, 1 failed, 2 unknown; 1 ignored; 1 constrained the verdict\n"
     );
 }
 

@@ -164,6 +164,10 @@ fn check<'a, P: Pass<'a>>(
     };
     let keys = finals.keys.iter().map(|key| key.iter().map(step).collect());
     let keys: Vec<Vec<_>> = keys.collect::<Result<_, LogError>>()?;
+    let reads = keys.iter().flatten().filter(|step| step.is_read);
+    let constraining = reads
+        .filter(|step| step.operation.outcome == Outcome::Ok)
+        .count();
     let mut result = Ok(None);
     for mut steps in keys {
         if let Ok(None) = result {
@@ -171,7 +175,7 @@ fn check<'a, P: Pass<'a>>(
             result = first_violation::<P>(&steps, options, &clock);
         }
     }
-    let mut report = Report::new(history, model.name(), &options.name(), result);
+    let mut report = Report::new(history, model.name(), &options.name(), constraining, result);
     report.counts.partitions = finals.keys.len();
     report.convergence = Some(finals.convergence);
     Ok(report)

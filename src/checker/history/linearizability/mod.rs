@@ -44,9 +44,11 @@ impl History {
         };
         let views = self.partitions();
         let plans = views.iter().map(|view| Ok((view, Plan::new(spec, view)?)));
-        let plans = plans.collect::<Result<_, LogError>>()?;
+        let plans = plans.collect::<Result<Vec<_>, LogError>>()?;
+        let steps = plans.iter().flat_map(|(_, plan)| &plan.steps);
+        let constraining = steps.filter(|step| step.is_constraining()).count();
         let result = find_violation(plans, &mut meter);
-        let mut report = Report::new(self, spec.name(), "linearizable", result);
+        let mut report = Report::new(self, spec.name(), "linearizable", constraining, result);
         (report.counts.partitions, report.counts.states) = (views.len(), meter.states);
         Ok(report)
     }

@@ -28,6 +28,13 @@ pub(super) struct Step {
     pub(super) pool: u32,
 }
 
+impl Step {
+    /// Returns whether the operation succeeded and is impossible in some state.
+    pub(super) fn is_constraining(&self) -> bool {
+        self.cursor != NONE && !self.effect.is_total()
+    }
+}
+
 /// The completion event of a successful operation. Its index in the order of completions is a *cursor*.
 #[derive(Clone, Copy)]
 pub(super) struct Completion {
