@@ -20,6 +20,7 @@
 mod convergence;
 mod eventual;
 mod linearizability;
+mod meter;
 mod models;
 mod operation;
 mod read;

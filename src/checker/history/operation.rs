@@ -139,6 +139,13 @@ impl Operation {
         self.completed.as_ref().unwrap_or(&self.invoked).position
     }
 
+    /// Returns the function with its key and argument, as in `write("x", 3)`.
+    pub(super) fn call(&self) -> String {
+        let argument = Some(&self.argument).filter(|argument| !argument.is_null());
+        let inputs: Vec<_> = self.key.iter().chain(argument).map(shown).collect();
+        format!("{}({})", visible(&self.function), inputs.join(", "))
+    }
+
     /// Returns the file and line of the invocation, or else its position.
     pub(super) fn place(&self) -> String {
         match (&self.file, self.invoked.line) {
@@ -156,8 +163,7 @@ impl Operation {
 impl Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let argument = Some(&self.argument).filter(|argument| !argument.is_null());
-        let inputs: Vec<_> = self.key.iter().chain(argument).map(shown).collect();
-        write!(f, "{}({})", visible(&self.function), inputs.join(", "))?;
+        f.write_str(&self.call())?;
         match self.outcome {
             // Jepsen repeats the argument of an update as its result.
             Outcome::Ok if argument.is_some_and(|a| *a == self.result || self.result.is_null()) => {

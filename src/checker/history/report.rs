@@ -75,7 +75,7 @@ pub struct Violation {
 }
 
 /// One step in the chain of causes of a [`Violation`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[non_exhaustive]
 pub struct Link {
     /// The index of the cause in [`Violation::operations`].
@@ -86,7 +86,7 @@ pub struct Link {
 }
 
 /// The reason why one operation is ordered before another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Relation {

@@ -18,11 +18,9 @@ use self::minimize::Reducer;
 use self::plan::Plan;
 use self::search::{Answer, Search};
 use self::view::{Entry, View};
+use super::meter::Meter;
 use super::{History, Limits, LogError, Outcome, Report, Sequential, Stop, Violation};
-use crate::search::limits::Clock;
 
-/// The number of search moves between two checks of the time and memory limits.
-const CHECK_INTERVAL: usize = 256;
 /// The number of search moves in a key's first time slice: a constant, plus a number per operation. Each later slice is
 /// twice as long.
 const FIRST_TURN: (usize, usize) = (256, 2);
@@ -37,11 +35,7 @@ impl History {
     /// If the history is empty or malformed, or if the specification rejects an operation.
     pub fn check_with<S: Sequential>(&self, spec: &S, limits: &Limits) -> Result<Report, LogError> {
         self.validate()?;
-        let mut meter = Meter {
-            clock: Clock::start(limits),
-            limits,
-            states: 0,
-        };
+        let mut meter = Meter::new(limits);
         let views = self.partitions();
         let plans = views.iter().map(|view| Ok((view, Plan::new(spec, view)?)));
         let plans = plans.collect::<Result<Vec<_>, LogError>>()?;
@@ -112,39 +106,4 @@ fn find_violation<S: Sequential>(
         waiting.push_back((view, search, turn.saturating_mul(2)));
     }
     Ok(None)
-}
-
-/// Counts search states and enforces the limits.
-struct Meter<'a> {
-    clock: Clock<'a>,
-    limits: &'a Limits,
-    states: usize,
-}
-
-impl Meter<'_> {
-    fn count(&mut self) -> Result<(), Stop> {
-        if self.limits.max_states.is_some_and(|max| self.states >= max) {
-            return Err(Stop::States);
-        }
-        if self.states.is_multiple_of(CHECK_INTERVAL) {
-            self.check()?;
-        }
-        self.states += 1;
-        Ok(())
-    }
-
-    fn check(&self) -> Result<(), Stop> {
-        match self.limits.memory {
-            Some(_) => self.clock.stop_growing().map_or(Ok(()), Err),
-            None => self.clock.check(),
-        }
-    }
-
-    /// Fails if allocating `bytes` would exceed the memory limit.
-    fn reserve(&self, bytes: usize) -> Result<(), Stop> {
-        if bytes < 1 << 20 || self.limits.memory.is_none() {
-            return Ok(());
-        }
-        self.clock.memory().stop_before(bytes).map_or(Ok(()), Err)
-    }
 }

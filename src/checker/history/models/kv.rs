@@ -20,7 +20,6 @@ pub(super) struct Kv<'a> {
     initial: &'a Value,
     /// The encodings of all values that an operation compares the state with, sorted.
     observed: Vec<Cow<'a, [u8]>>,
-    /// Whether `append` adds an element to a list, rather than text to a string.
     has_lists: bool,
     has_cas: bool,
     has_mismatch: bool,
@@ -65,7 +64,30 @@ fn delimited(mark: u8, value: &Value) -> Vec<u8> {
     [&[mark], value.to_string().as_bytes(), &[END]].concat()
 }
 
-fn encode(value: &Value) -> Cow<'_, [u8]> {
+/// Returns whether `append` adds an element to a list, rather than text to a string.
+pub(in crate::history) fn has_lists(history: &History) -> bool {
+    let values = history.operations().iter().filter_map(compared);
+    values.chain([&history.initial]).any(Value::is_array)
+}
+
+/// Returns the value that an operation compares the state with.
+fn compared(operation: &Operation) -> Option<&Value> {
+    match Function::of(operation) {
+        Some(Function::Read) => result(operation),
+        Some(Function::Cas) => cas_arguments(operation).ok().map(|(old, _)| old),
+        _ => None,
+    }
+}
+
+/// Returns the bytes that an append adds to an encoded value.
+pub(in crate::history) fn appended(argument: &Value, has_lists: bool) -> Vec<u8> {
+    match argument {
+        Value::String(text) if !has_lists => text.clone().into_bytes(),
+        element => delimited(ELEMENT, element),
+    }
+}
+
+pub(in crate::history) fn encode(value: &Value) -> Cow<'_, [u8]> {
     match value {
         Value::Null => Cow::Borrowed(&[]),
         Value::String(text) => text.as_bytes().into(),
@@ -79,22 +101,16 @@ impl<'a> Kv<'a> {
         let mut kv = Kv {
             initial: &history.initial,
             observed: Vec::new(),
-            has_lists: history.initial.is_array(),
+            has_lists: has_lists(history),
             has_cas: false,
             has_mismatch: false,
         };
         for operation in history.operations() {
-            let compared = match Function::of(operation) {
-                Some(Function::Read) => result(operation),
-                Some(Function::Cas) => {
-                    kv.has_cas = true;
-                    kv.has_mismatch |= is_mismatch(operation);
-                    cas_arguments(operation).ok().map(|(old, _)| old)
-                }
-                _ => None,
-            };
-            kv.has_lists |= compared.is_some_and(Value::is_array);
-            kv.observed.extend(compared.map(encode));
+            if Function::of(operation) == Some(Function::Cas) {
+                kv.has_cas = true;
+                kv.has_mismatch |= is_mismatch(operation);
+            }
+            kv.observed.extend(compared(operation).map(encode));
         }
         kv.observed.sort_unstable();
         kv.observed.dedup();
@@ -136,10 +152,8 @@ impl Sequential for Kv<'_> {
 
     fn call(&self, operation: &Operation) -> Result<Option<Call>, String> {
         if Function::of(operation) == Some(Function::Append) {
-            return Ok(Some(Call::Append(match &operation.argument {
-                Value::String(text) if !self.has_lists => text.clone().into_bytes(),
-                element => delimited(ELEMENT, element),
-            })));
+            let suffix = appended(&operation.argument, self.has_lists);
+            return Ok(Some(Call::Append(suffix)));
         }
         let convert = |value: &Value| self.state(value);
         let access = Access::parse(operation, "get, put, append, cas or delete", convert)?;

@@ -1,7 +1,7 @@
 //! The built-in sequential specifications. They use only the public [`Sequential`](super::Sequential) interface.
 
 mod counter;
-mod kv;
+pub(super) mod kv;
 mod register;
 mod set;
 

@@ -1,6 +1,26 @@
 //! Causal consistency, and eventual consistency of registers and key-value stores.
+//!
+//! A history conforms if each operation can be given a *view*, the set of updates that it sees, and the updates one
+//! *arbitration order*, such that every result follows from its view. The levels differ only in what a view must contain.
+//! With distinct written values, the least views are unique, and a history conforms exactly if it has none of the bad
+//! patterns of Bouajjani, Enea, Guerraoui and Hamza, "On Verifying Causal Consistency", POPL 2017.
 
-use super::{Eventual, History, Limits, LogError, Model, Report};
+mod anomaly;
+mod clock;
+mod execution;
+mod graph;
+mod register;
+mod search;
+mod set;
+mod views;
+
+use self::execution::Execution;
+use self::register::Registers;
+use self::search::DataType;
+use self::set::Sets;
+use super::convergence::FinalReads;
+use super::meter::Meter;
+use super::{Eventual, History, Limits, LogError, Model, Operation, Report};
 
 /// The options of [`History::check_causal`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -15,15 +35,25 @@ impl Causal {
         Self::default()
     }
 
-    /// Treats no read as final unless it is [marked](super::Operation::mark_final), even if no read is marked.
+    /// Treats no read as final unless it is [marked](Operation::mark_final), even if no read is marked.
     pub fn only_marked_final(mut self, enabled: bool) -> Self {
         self.only_marked_final = enabled;
         self
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Level {
+    Causal,
+    Eventual(Eventual),
+}
+
 impl History {
     /// Checks that a register, a key-value store or a set is causally consistent and converges.
+    ///
+    /// Each process is a session, and causality spans all keys. Final reads are those of [`History::check_eventual`].
+    /// The check takes polynomial time if each result has one possible source, as with distinct written values.
+    /// Otherwise it searches within the `limits`.
     ///
     /// # Errors
     ///
@@ -31,20 +61,66 @@ impl History {
     pub fn check_causal(
         &self,
         model: Model,
-        _options: Causal,
-        _limits: &Limits,
+        options: Causal,
+        limits: &Limits,
     ) -> Result<Report, LogError> {
-        let why = "causal consistency is not supported";
-        Err(LogError::new(format_args!("model {model}"), why))
+        if model == Model::Counter {
+            let why = "causal consistency is defined only for registers, key-value stores and sets";
+            return Err(LogError::new(format_args!("model {model}"), why));
+        }
+        self.validate()?;
+        let finals = FinalReads::new(self, options.only_marked_final);
+        check(self, model, Level::Causal, &finals, limits)
     }
 }
 
+/// Checks eventual consistency of a register or a key-value store.
 pub(super) fn check_eventual(
-    _history: &History,
+    history: &History,
     model: Model,
-    _options: Eventual,
-    _limits: &Limits,
+    options: Eventual,
+    limits: &Limits,
 ) -> Result<Report, LogError> {
-    let why = "eventual consistency is defined only for counters and sets";
-    Err(LogError::new(format_args!("model {model}"), why))
+    let finals = FinalReads::new(history, options.only_marked_final);
+    check(history, model, Level::Eventual(options), &finals, limits)
+}
+
+fn check(
+    history: &History,
+    model: Model,
+    level: Level,
+    finals: &FinalReads,
+    limits: &Limits,
+) -> Result<Report, LogError> {
+    let mut meter = Meter::new(limits);
+    let initial = Operation::new("", "", ());
+    let execution = Execution::new(history, &initial, finals, level, |operation| match model {
+        Model::Set => set::access(operation),
+        _ => register::access(operation, model),
+    })?;
+    let data_type: Box<dyn DataType> = match model {
+        Model::Set => Box::new(Sets::new(history.initial_elements()?, &execution)),
+        _ => Box::new(Registers::new(history, &execution, model)),
+    };
+    let anomaly = search::find_anomaly(&execution, &*data_type, &mut meter);
+    let is_inferred = matches!(&anomaly, Ok(Some(anomaly)) if anomaly.needs_final_read())
+        && finals.convergence.inferred;
+    let result = anomaly.map(|anomaly| Some(anomaly?.violation(&execution)));
+    let name = match level {
+        Level::Causal => "causal".to_owned(),
+        Level::Eventual(options) => options.name(),
+    };
+    let reads = execution
+        .nodes
+        .iter()
+        .filter(|node| node.is_read && node.is_certain);
+    let mut report = Report::new(history, model.name(), &name, reads.count(), result);
+    report.counts.partitions = finals.keys.len();
+    report.counts.states = meter.states;
+    report.convergence = Some(finals.convergence);
+    if is_inferred {
+        let note = "the violation relies on an inferred final read; if the run does not wait for convergence, pass --only-marked-final";
+        report.notes.push(note.to_owned());
+    }
+    Ok(report)
 }

@@ -1,0 +1,50 @@
+//! The limits of a search.
+
+use super::{Limits, Stop};
+use crate::search::limits::Clock;
+
+/// The number of search moves between two checks of the time and memory limits.
+const CHECK_INTERVAL: usize = 256;
+
+/// Counts search states and enforces the limits.
+pub(super) struct Meter<'a> {
+    clock: Clock<'a>,
+    limits: &'a Limits,
+    pub(super) states: usize,
+}
+
+impl<'a> Meter<'a> {
+    pub(super) fn new(limits: &'a Limits) -> Self {
+        Meter {
+            clock: Clock::start(limits),
+            limits,
+            states: 0,
+        }
+    }
+
+    pub(super) fn count(&mut self) -> Result<(), Stop> {
+        if self.limits.max_states.is_some_and(|max| self.states >= max) {
+            return Err(Stop::States);
+        }
+        if self.states.is_multiple_of(CHECK_INTERVAL) {
+            self.check()?;
+        }
+        self.states += 1;
+        Ok(())
+    }
+
+    pub(super) fn check(&self) -> Result<(), Stop> {
+        match self.limits.memory {
+            Some(_) => self.clock.stop_growing().map_or(Ok(()), Err),
+            None => self.clock.check(),
+        }
+    }
+
+    /// Fails if allocating `bytes` would exceed the memory limit.
+    pub(super) fn reserve(&self, bytes: usize) -> Result<(), Stop> {
+        if bytes < 1 << 20 || self.limits.memory.is_none() {
+            return Ok(());
+        }
+        self.clock.memory().stop_before(bytes).map_or(Ok(()), Err)
+    }
+}

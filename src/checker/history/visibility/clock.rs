@@ -1,0 +1,136 @@
+//! Vector clocks as persistent tries.
+//!
+//! Jepsen gives a client a new process after each timeout, so a long history has thousands of sessions, of which few are
+//! active at once. Clocks share the blocks in which they agree, so that a join or a difference costs only as much as the
+//! two clocks differ.
+
+use super::execution::{Id, Stamp};
+
+const BITS: u32 = 4;
+const WIDTH: usize = 1 << BITS;
+
+/// A set of updates that contains a prefix of each writer's updates. The default is empty.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Clock(u32);
+
+/// The storage of all clocks.
+pub(super) struct Clocks {
+    /// A leaf holds the latest update of each writer, and any other block the indices of its children. Block 0 is the
+    /// empty trie of any height.
+    blocks: Vec<[u32; WIDTH]>,
+    height: u32,
+}
+
+impl Clocks {
+    pub(super) fn new(writers: usize) -> Self {
+        Clocks {
+            blocks: vec![[0; WIDTH]],
+            height: writers.saturating_sub(1).max(1).ilog2() / BITS,
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.blocks.len()
+    }
+
+    /// Discards the clocks that were created since [`Clocks::len`] returned `len`.
+    pub(super) fn truncate(&mut self, len: usize) {
+        self.blocks.truncate(len);
+    }
+
+    pub(super) fn contains(&self, clock: Clock, stamp: Stamp) -> bool {
+        let levels = (0..=self.height).rev();
+        let latest = levels.fold(clock.0, |block, level| {
+            self.blocks[block as usize][slot(stamp, level)]
+        });
+        latest as Id >= stamp.update
+    }
+
+    /// Returns `clock` with a later update of one writer.
+    pub(super) fn insert(&mut self, clock: Clock, stamp: Stamp) -> Clock {
+        Clock(self.insert_below(clock.0, stamp, self.height))
+    }
+
+    fn insert_below(&mut self, index: u32, stamp: Stamp, level: u32) -> u32 {
+        let mut block = self.blocks[index as usize];
+        let entry = &mut block[slot(stamp, level)];
+        *entry = match level.checked_sub(1) {
+            Some(lower) => self.insert_below(*entry, stamp, lower),
+            None => stamp.update as u32,
+        };
+        self.push(block)
+    }
+
+    pub(super) fn join(&mut self, left: Clock, right: Clock) -> Clock {
+        Clock(self.join_below(left.0, right.0, self.height))
+    }
+
+    fn join_below(&mut self, left: u32, right: u32, level: u32) -> u32 {
+        let older = left.min(right);
+        let newer = left.max(right);
+        if older == 0 || older == newer {
+            return newer;
+        }
+        let mut block = self.blocks[older as usize];
+        for (entry, other) in block.iter_mut().zip(self.blocks[newer as usize]) {
+            *entry = match level.checked_sub(1) {
+                Some(lower) => self.join_below(*entry, other, lower),
+                None => other.max(*entry),
+            };
+        }
+        // Preferring the older of two equal blocks makes all clocks converge on one copy.
+        let mut existing = [older, newer].into_iter();
+        let existing = existing.find(|index| self.blocks[*index as usize] == block);
+        existing.unwrap_or_else(|| self.push(block))
+    }
+
+    fn push(&mut self, block: [u32; WIDTH]) -> u32 {
+        self.blocks.push(block);
+        u32::try_from(self.blocks.len() - 1).expect("the blocks would take 256 GiB")
+    }
+
+    /// Returns those of the sorted `updates` that are in `new` and not in `old`, as a nonempty run for each writer.
+    pub(super) fn difference<'a>(
+        &self,
+        new: Clock,
+        old: Clock,
+        updates: &'a [Stamp],
+    ) -> Vec<&'a [Stamp]> {
+        let mut runs = Vec::new();
+        self.collect_runs([new.0, old.0], self.height, updates, &mut runs);
+        runs
+    }
+
+    fn collect_runs<'a>(
+        &self,
+        blocks: [u32; 2],
+        level: u32,
+        mut updates: &'a [Stamp],
+        runs: &mut Vec<&'a [Stamp]>,
+    ) {
+        let [new, old] = blocks.map(|index| &self.blocks[index as usize]);
+        for index in (0..WIDTH).filter(|index| new[*index] != old[*index] && new[*index] != 0) {
+            // The length of the prefix of `updates` that ends with this slot's update `last`.
+            let through = |updates: &[Stamp], last: u32| {
+                updates.partition_point(|stamp| {
+                    (slot(*stamp, level), stamp.update) <= (index, last as Id)
+                })
+            };
+            let Some(lower) = level.checked_sub(1) else {
+                updates = &updates[through(updates, old[index])..];
+                let run = &updates[..through(updates, new[index])];
+                runs.extend((!run.is_empty()).then_some(run));
+                continue;
+            };
+            updates = &updates[through(updates, 0)..];
+            let below = &updates[..through(updates, u32::MAX)];
+            if !below.is_empty() {
+                self.collect_runs([new[index], old[index]], lower, below, runs);
+            }
+        }
+    }
+}
+
+fn slot(stamp: Stamp, level: u32) -> usize {
+    (stamp.writer >> (level * BITS)) % WIDTH
+}

@@ -1,0 +1,241 @@
+//! The facts that a history records: its operations in the order of invocation, their keys and their sessions.
+
+use foldhash::HashMap;
+use indexmap::IndexSet;
+use serde_json::Value;
+
+use super::Level;
+use crate::history::convergence::FinalReads;
+use crate::history::{History, LogError, Operation, Outcome};
+use crate::readable::sorted_by_key;
+
+/// The index of an operation in [`Execution::nodes`].
+pub(super) type Id = usize;
+
+/// The update that gives every object its initial value. It precedes every operation.
+pub(super) const INITIAL: Id = 0;
+
+/// An update with its writer: the entry of a vector clock that counts it. One writer's updates are ordered by session.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Stamp {
+    pub(super) writer: usize,
+    pub(super) update: Id,
+}
+
+/// How an operation uses its object. A compare-and-set both reads and updates.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Access {
+    pub(super) is_read: bool,
+    pub(super) is_update: bool,
+    /// Whether the operation may have had no effect, although it succeeded.
+    pub(super) is_optional: bool,
+}
+
+/// An operation that succeeded, or an update with an unknown outcome.
+pub(super) struct Node<'a> {
+    pub(super) operation: &'a Operation,
+    pub(super) key: usize,
+    pub(super) is_read: bool,
+    pub(super) is_update: bool,
+    /// Whether the operation has certainly taken effect. Any other takes effect only if a read needs it.
+    pub(super) is_certain: bool,
+    pub(super) is_final: bool,
+    /// The number of earlier invocations of updates of the key.
+    round: usize,
+    pub(super) session: usize,
+    /// Whether the later operations of the session follow this one: it is certain, and overlaps no earlier one.
+    pub(super) extends_session: bool,
+    /// The latest operation that this one follows in its session, or [`INITIAL`].
+    pub(super) previous: Id,
+    pub(super) previous_read: Id,
+    pub(super) previous_update: Id,
+    writer: usize,
+}
+
+#[derive(Default)]
+pub(super) struct Key {
+    /// The updates of the key, sorted.
+    pub(super) updates: Vec<Stamp>,
+    /// The final reads of the key, in the order of completion.
+    pub(super) final_reads: Vec<Id>,
+    pub(super) has_uncertain_update: bool,
+}
+
+#[derive(Default)]
+struct Session {
+    last: Id,
+    writer: Option<usize>,
+}
+
+pub(super) struct Execution<'a> {
+    pub(super) level: Level,
+    pub(super) nodes: Vec<Node<'a>>,
+    pub(super) keys: Vec<Key>,
+    pub(super) writers: usize,
+    pub(super) are_finals_marked: bool,
+}
+
+impl<'a> Execution<'a> {
+    /// Collects the operations that may have an effect or a result. `initial` is a placeholder for [`INITIAL`].
+    pub(super) fn new(
+        history: &'a History,
+        initial: &'a Operation,
+        finals: &FinalReads,
+        level: Level,
+        access: impl Fn(&Operation) -> Result<Access, String>,
+    ) -> Result<Self, LogError> {
+        let mut nodes = vec![Node::new(initial, Access::default())];
+        let mut keys = IndexSet::<&Option<Value>, foldhash::fast::RandomState>::default();
+        let operations = history.operations().iter().zip(&finals.is_final);
+        let order =
+            |(operation, _): &(&Operation, _)| (operation.invoked.position, operation.end());
+        for (operation, &is_final) in sorted_by_key(operations, order) {
+            let access = access(operation).map_err(|why| operation.error(why))?;
+            let is_relevant = match operation.outcome {
+                Outcome::Ok => access.is_read || access.is_update,
+                Outcome::Info => access.is_update,
+                Outcome::Fail => false,
+            };
+            if is_relevant {
+                nodes.push(Node {
+                    key: keys.insert_full(&operation.key).0,
+                    is_final,
+                    ..Node::new(operation, access)
+                });
+            }
+        }
+        let mut execution = Execution {
+            level,
+            nodes,
+            keys: Vec::from_iter(keys.iter().map(|_| Key::default())),
+            writers: 0,
+            are_finals_marked: !finals.convergence.inferred,
+        };
+        execution.link_sessions();
+        execution.index_keys();
+        Ok(execution)
+    }
+
+    fn link_sessions(&mut self) {
+        let is_causal = self.level == Level::Causal;
+        let mut numbers = HashMap::default();
+        let mut sessions = Vec::new();
+        for id in self.ids() {
+            let node = &self.nodes[id];
+            // Session guarantees hold for each key on its own.
+            let name = (&node.operation.process, (!is_causal).then_some(node.key));
+            let number = *numbers.entry(name).or_insert_with(|| {
+                sessions.push(Session::default());
+                sessions.len() - 1
+            });
+            let session = &mut sessions[number];
+            let last = &self.nodes[session.last];
+            let follows = session.last == INITIAL
+                || last.operation.precedes(node.operation)
+                || is_causal && last.operation.end() == node.start();
+            let previous = if follows { session.last } else { last.previous };
+            let before = &self.nodes[previous];
+            let previous_read = if before.is_read {
+                previous
+            } else {
+                before.previous_read
+            };
+            let previous_update = if before.is_update {
+                previous
+            } else {
+                before.previous_update
+            };
+
+            let node = &mut self.nodes[id];
+            node.session = number;
+            node.extends_session = follows && node.is_certain;
+            node.previous = previous;
+            node.previous_read = previous_read;
+            node.previous_update = previous_update;
+            if node.extends_session {
+                session.last = id;
+            }
+            if node.is_update {
+                node.writer = self.writers;
+                if node.extends_session {
+                    node.writer = *session.writer.get_or_insert(self.writers);
+                }
+                self.writers = self.writers.max(node.writer + 1);
+            }
+        }
+    }
+
+    fn index_keys(&mut self) {
+        for id in self.ids() {
+            let stamp = self.stamp(id);
+            let node = &mut self.nodes[id];
+            let key = &mut self.keys[node.key];
+            node.round = key.updates.len();
+            key.updates.extend(node.is_update.then_some(stamp));
+            key.has_uncertain_update |= !node.is_certain;
+        }
+        for key in &mut self.keys {
+            key.updates.sort_unstable();
+        }
+        let final_reads = self.ids().filter(|id| self.nodes[*id].is_final);
+        for id in self.by_completion(final_reads) {
+            self.keys[self.nodes[id].key].final_reads.push(id);
+        }
+    }
+
+    /// Returns the groups of final reads that have one key and no update of it in between.
+    pub(super) fn rounds(&self) -> impl Iterator<Item = &[Id]> {
+        let is_one_round =
+            |one: &Id, other: &Id| self.nodes[*one].round == self.nodes[*other].round;
+        let final_reads = self.keys.iter().map(|key| &key.final_reads);
+        final_reads.flat_map(move |reads| reads.chunk_by(is_one_round))
+    }
+
+    /// Returns every operation but [`INITIAL`].
+    pub(super) fn ids(&self) -> std::ops::Range<Id> {
+        1..self.nodes.len()
+    }
+
+    pub(super) fn by_completion(&self, ids: impl Iterator<Item = Id>) -> Vec<Id> {
+        let ends = sorted_by_key(ids.map(|id| (self.nodes[id].end(), id)), |pair| *pair);
+        ends.into_iter().map(|(_, id)| id).collect()
+    }
+
+    pub(super) fn stamp(&self, update: Id) -> Stamp {
+        let writer = self.nodes[update].writer;
+        Stamp { writer, update }
+    }
+
+    /// Returns the prefix of the sorted `ids` that was invoked at or before a position.
+    pub(super) fn invoked_by<'b>(&self, ids: &'b [Id], position: u64) -> &'b [Id] {
+        &ids[..ids.partition_point(|id| self.nodes[*id].start() <= position)]
+    }
+}
+
+impl<'a> Node<'a> {
+    fn new(operation: &'a Operation, access: Access) -> Self {
+        Node {
+            operation,
+            key: 0,
+            is_read: access.is_read,
+            is_update: access.is_update,
+            is_certain: operation.outcome == Outcome::Ok && !access.is_optional,
+            is_final: false,
+            round: 0,
+            session: 0,
+            extends_session: false,
+            previous: INITIAL,
+            previous_read: INITIAL,
+            previous_update: INITIAL,
+            writer: 0,
+        }
+    }
+
+    pub(super) fn start(&self) -> u64 {
+        self.operation.invoked.position
+    }
+
+    pub(super) fn end(&self) -> u64 {
+        self.operation.end()
+    }
+}

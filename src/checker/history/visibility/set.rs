@@ -1,0 +1,386 @@
+//! Causal consistency of sets, whichever of a concurrent add and remove wins.
+//!
+//! An element is absent if an add-wins set would lack it, and present if a remove-wins set would have it. In between, a
+//! read may return either, but a session sees the answer change only with a further update.
+
+use std::cmp::Reverse;
+
+use foldhash::HashMap;
+use indexmap::IndexMap;
+use serde_json::Value;
+
+use super::anomaly::{Anomaly, Pattern};
+use super::clock::Clock;
+use super::execution::{Access, Execution, INITIAL, Id, Stamp};
+use super::graph::Edge;
+use super::search::{Choice, DataType, Halt, Search};
+use super::views::Views;
+use crate::history::operation::shown;
+use crate::history::values::{Function, elements, result, unknown_function};
+use crate::history::{Operation, Relation};
+
+/// The index of an element in [`Sets::elements`]. Equal values under different keys are different elements.
+type ElementId = usize;
+
+/// The adds or the removes of one element.
+#[derive(Default)]
+struct Updates {
+    /// In the order of invocation.
+    ids: Vec<Id>,
+    /// Sorted.
+    stamps: Vec<Stamp>,
+}
+
+#[derive(Default)]
+struct Element {
+    is_initial: bool,
+    has_uncertain_update: bool,
+    adds: Updates,
+    removes: Updates,
+}
+
+impl Element {
+    /// Returns the updates that leave the element present, or absent.
+    fn updates(&self, is_present: bool) -> &Updates {
+        if is_present {
+            &self.adds
+        } else {
+            &self.removes
+        }
+    }
+}
+
+enum Call {
+    Update(ElementId),
+    Contains(ElementId, bool),
+    /// A read of the whole set, sorted.
+    Read(Vec<ElementId>),
+}
+
+/// The reason why the view of a read does not explain its result for one element.
+enum Flaw {
+    /// No visible update has that result.
+    Unexplained,
+    /// The visible `update` contradicts the result, and follows `source`, which has it.
+    Overwritten { source: Id, update: Id },
+    /// The `earlier` read had the other result, and saw every visible update that has this one.
+    Reverted { earlier: Id },
+}
+
+pub(super) struct Sets<'a> {
+    elements: IndexMap<(usize, &'a Value), Element, foldhash::fast::RandomState>,
+    calls: Vec<Call>,
+    /// The initial elements of each key, sorted.
+    initial: Vec<Vec<ElementId>>,
+    /// The reads that extend each session, by session, key and the element of a membership test.
+    reads: HashMap<(usize, usize, Option<ElementId>), Vec<Id>>,
+}
+
+pub(super) fn access(operation: &Operation) -> Result<Access, String> {
+    let expected = |kind| {
+        format!(
+            "expected {kind} as the result, got {}",
+            shown(&operation.result)
+        )
+    };
+    let is_read = match (Function::of(operation), result(operation)) {
+        (Some(Function::Add | Function::Delete), _) => false,
+        (Some(Function::Contains), Some(found)) if !found.is_boolean() => {
+            return Err(expected("true or false"));
+        }
+        (Some(Function::Read), Some(found)) if elements(found).is_none() => {
+            return Err(expected("a list or a set"));
+        }
+        (Some(Function::Contains | Function::Read), _) => true,
+        _ => return Err(unknown_function(operation, "add, remove, contains or read")),
+    };
+    Ok(Access {
+        is_read,
+        is_update: !is_read,
+        // An update that returns false says that it changed nothing where it ran.
+        is_optional: !is_read && operation.result == false && operation.argument != false,
+    })
+}
+
+impl<'a> Sets<'a> {
+    pub(super) fn new(initial: &'a [Value], execution: &Execution<'a>) -> Self {
+        let mut sets = Sets {
+            elements: IndexMap::default(),
+            calls: vec![Call::Read(Vec::new())],
+            initial: Vec::new(),
+            reads: HashMap::default(),
+        };
+        for key in 0..execution.keys.len() {
+            let mut ids = sets.ids(key, initial);
+            ids.dedup();
+            ids.iter()
+                .for_each(|id| sets.elements[*id].is_initial = true);
+            sets.initial.push(ids);
+        }
+        for id in execution.ids() {
+            let call = sets.record(execution, id);
+            sets.calls.push(call);
+        }
+        for element in sets.elements.values_mut() {
+            element.adds.stamps.sort_unstable();
+            element.removes.stamps.sort_unstable();
+        }
+        sets
+    }
+
+    fn record(&mut self, execution: &Execution<'a>, id: Id) -> Call {
+        let node = &execution.nodes[id];
+        let operation = node.operation;
+        let function = Function::of(operation);
+        let element =
+            (function != Some(Function::Read)).then(|| self.id(node.key, &operation.argument));
+        if node.is_read && node.extends_session {
+            let reads = self.reads.entry((node.session, node.key, element));
+            reads.or_default().push(id);
+        }
+        match element {
+            None => Call::Read(self.ids(node.key, elements(&operation.result).unwrap_or_default())),
+            Some(element) if node.is_read => Call::Contains(element, operation.result == true),
+            Some(element) => {
+                let entry = &mut self.elements[element];
+                entry.has_uncertain_update |= !node.is_certain;
+                let updates = match function {
+                    Some(Function::Add) => &mut entry.adds,
+                    _ => &mut entry.removes,
+                };
+                updates.ids.push(id);
+                updates.stamps.push(execution.stamp(id));
+                Call::Update(element)
+            }
+        }
+    }
+
+    fn id(&mut self, key: usize, value: &'a Value) -> ElementId {
+        let entry = self.elements.entry((key, value));
+        let id = entry.index();
+        entry.or_default();
+        id
+    }
+
+    fn ids(&mut self, key: usize, values: &'a [Value]) -> Vec<ElementId> {
+        let mut ids = Vec::from_iter(values.iter().map(|value| self.id(key, value)));
+        ids.sort_unstable();
+        ids
+    }
+
+    /// Returns whether a read found an element. The read must cover it.
+    fn has(&self, read: Id, element: ElementId) -> bool {
+        match &self.calls[read] {
+            Call::Read(present) => present.binary_search(&element).is_ok(),
+            call => matches!(call, Call::Contains(_, true)),
+        }
+    }
+
+    fn about(&self, anomaly: Anomaly, read: Id, element: ElementId) -> Anomaly {
+        let ((_, value), _) = self.elements.get_index(element).expect("ids are indices");
+        anomaly.about(value, self.has(read, element))
+    }
+
+    /// Returns the latest earlier read of a session that tests one element or, for `None`, returns the whole set.
+    fn earlier(&self, execution: &Execution<'_>, read: Id, element: Option<ElementId>) -> Id {
+        let node = &execution.nodes[read];
+        let reads = self.reads.get(&(node.session, node.key, element));
+        let reads = reads.map_or(&[][..], Vec::as_slice);
+        let earlier = &reads[..reads.partition_point(|id| *id <= node.previous)];
+        earlier.last().copied().unwrap_or(INITIAL)
+    }
+
+    fn flaw(&self, search: &Search<'_, '_>, read: Id, id: ElementId) -> Option<Flaw> {
+        let views = &search.views;
+        let element = &self.elements[id];
+        let mut adds = latest(views, read, &element.adds);
+        adds.extend(element.is_initial.then_some(INITIAL));
+        let removes = latest(views, read, &element.removes);
+        let is_present = self.has(read, id);
+        if is_present {
+            let remover = |add: &Id| {
+                removes
+                    .iter()
+                    .copied()
+                    .find(|remove| views.sees(*remove, *add))
+            };
+            if adds.iter().all(|add| remover(add).is_some()) {
+                let removed = adds.first().and_then(|add| Some((*add, remover(add)?)));
+                return Some(removed.map_or(Flaw::Unexplained, |(source, update)| {
+                    Flaw::Overwritten { source, update }
+                }));
+            }
+        } else if let Some(&update) = adds
+            .iter()
+            .find(|add| removes.iter().all(|remove| views.sees(**add, *remove)))
+        {
+            let source = removes.first().copied().unwrap_or(INITIAL);
+            return Some(match update {
+                INITIAL => Flaw::Unexplained,
+                _ => Flaw::Overwritten { source, update },
+            });
+        }
+        let earlier = [None, Some(id)].map(|scope| self.earlier(search.execution, read, scope));
+        let earlier = earlier[0].max(earlier[1]);
+        let causes = if is_present { &adds } else { &removes };
+        let is_reverted = earlier != INITIAL
+            && self.has(earlier, id) != is_present
+            && causes.iter().all(|update| views.sees(earlier, *update));
+        is_reverted.then_some(Flaw::Reverted { earlier })
+    }
+
+    /// Adds a source that may mend a flaw. Returns `false` if the choice is skipped.
+    fn mend(
+        &self,
+        search: &mut Search<'_, '_>,
+        read: Id,
+        element: ElementId,
+        flaw: Flaw,
+    ) -> Result<bool, Halt> {
+        let candidates = &self.elements[element].updates(self.has(read, element)).ids;
+        let rank = |views: &Views<'_>, id| (!views.sees(read, id)).then_some(id);
+        let anomaly = match (search.choose(read, &[candidates], rank), flaw) {
+            (Choice::Source(source), _) => return search.observe(source, read).map(|()| true),
+            (Choice::Skipped, _) => return Ok(false),
+            (Choice::Impossible, Flaw::Unexplained) => {
+                Anomaly::unexplained(read, candidates.first().copied())
+            }
+            (Choice::Impossible, Flaw::Overwritten { source, update }) => {
+                Anomaly::overwritten(&search.views, source, update, read)
+            }
+            (Choice::Impossible, Flaw::Reverted { earlier }) => {
+                let chain = vec![Edge::new(earlier, read, Relation::Session)];
+                Anomaly::new(Pattern::NonMonotonicRead, read, chain)
+            }
+        };
+        Err(self.about(anomaly, read, element).into())
+    }
+
+    /// Returns the elements on which a read and an earlier read of its session may differ, and the clock of that read.
+    /// The other elements need a check only if an update of them becomes visible.
+    fn changes(
+        &self,
+        search: &Search<'_, '_>,
+        read: Id,
+        present: &[ElementId],
+    ) -> (Vec<ElementId>, Clock) {
+        let earlier = self.earlier(search.execution, read, None);
+        let before = match &self.calls[earlier] {
+            Call::Read(before) if earlier != INITIAL => before,
+            _ => &self.initial[search.execution.nodes[read].key],
+        };
+        (
+            symmetric_difference(before, present),
+            search.views[earlier].clock,
+        )
+    }
+}
+
+impl DataType for Sets<'_> {
+    fn has_exact_chains(&self) -> bool {
+        false
+    }
+
+    fn explain(&self, search: &mut Search<'_, '_>, read: Id) -> Result<(), Halt> {
+        let (mut unchecked, mut scanned) = match &self.calls[read] {
+            Call::Read(present) => {
+                if let Some(pair) = present.windows(2).find(|pair| pair[0] == pair[1]) {
+                    let anomaly = Anomaly::new(Pattern::DuplicateRead, read, Vec::new());
+                    return Err(self.about(anomaly, read, pair[0]).into());
+                }
+                let (changes, clock) = self.changes(search, read, present);
+                (changes, Some(clock))
+            }
+            Call::Contains(element, _) | Call::Update(element) => (vec![*element], None),
+        };
+        let execution = search.execution;
+        let updates = &execution.keys[execution.nodes[read].key].updates;
+        // Forced sources go first: they often make a choice unnecessary.
+        let mut deferred = Vec::new();
+        loop {
+            let clock = search.views[read].clock;
+            if let Some(old) = scanned.as_mut().filter(|old| **old != clock) {
+                for stamp in search
+                    .views
+                    .clocks
+                    .difference(clock, *old, updates)
+                    .concat()
+                {
+                    if let Call::Update(element) = self.calls[stamp.update] {
+                        unchecked.push(element);
+                    }
+                }
+                *old = clock;
+            }
+            let may_choose = unchecked.is_empty();
+            let Some(element) = unchecked.pop().or_else(|| deferred.pop()) else {
+                return Ok(());
+            };
+            let Some(flaw) = self.flaw(search, read, element) else {
+                continue;
+            };
+            if !may_choose
+                && self.elements[element]
+                    .updates(self.has(read, element))
+                    .ids
+                    .len()
+                    > 1
+            {
+                deferred.push(element);
+            } else if self.mend(search, read, element, flaw)? {
+                unchecked.push(element);
+            }
+        }
+    }
+
+    fn divergence(&self, execution: &Execution<'_>, round: &[Id]) -> Option<Anomaly> {
+        let present = |read: Id| match &self.calls[read] {
+            Call::Read(present) => Some((read, present)),
+            _ => None,
+        };
+        let whole = round.iter().find_map(|read| present(*read));
+        let mut tests = HashMap::default();
+        round.iter().find_map(|&read| {
+            let (other, mut suspects) = match (&self.calls[read], whole) {
+                (Call::Read(present), Some((other, expected))) => {
+                    (other, symmetric_difference(present, expected))
+                }
+                (Call::Contains(element, _), Some((other, _))) => (other, vec![*element]),
+                (Call::Contains(element, _), None) => {
+                    (*tests.entry(*element).or_insert(read), vec![*element])
+                }
+                _ => return None,
+            };
+            suspects.retain(|element| {
+                let is_settled =
+                    execution.are_finals_marked || !self.elements[*element].has_uncertain_update;
+                is_settled && self.has(read, *element) != self.has(other, *element)
+            });
+            let anomaly = Anomaly::new(Pattern::DivergentFinalReads { other }, read, Vec::new());
+            Some(self.about(anomaly, read, *suspects.first()?))
+        })
+    }
+}
+
+/// Returns each writer's latest update that a read sees, the most recent first.
+fn latest(views: &Views<'_>, read: Id, updates: &Updates) -> Vec<Id> {
+    let runs = views
+        .clocks
+        .difference(views[read].clock, Clock::default(), &updates.stamps);
+    let mut ids = Vec::from_iter(runs.iter().filter_map(|run| Some(run.last()?.update)));
+    ids.sort_unstable_by_key(|id| Reverse(*id));
+    ids
+}
+
+/// Returns the items that are in only one of two sorted lists.
+fn symmetric_difference(mut left: &[ElementId], mut right: &[ElementId]) -> Vec<ElementId> {
+    let mut difference = Vec::new();
+    while let (Some(one), Some(other)) = (left.first(), right.first()) {
+        if one != other {
+            difference.push(*one.min(other));
+        }
+        left = &left[usize::from(one <= other)..];
+        right = &right[usize::from(other <= one)..];
+    }
+    [&difference, left, right].concat()
+}

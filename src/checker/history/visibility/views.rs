@@ -1,0 +1,275 @@
+//! The least view of each operation: the updates that it must see, given the sources of the reads so far.
+
+use std::iter;
+
+use super::Level;
+use super::clock::{Clock, Clocks};
+use super::execution::{Execution, INITIAL, Id, Stamp};
+use super::graph::{Edge, Graph};
+use crate::history::{Eventual, Relation};
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Phase {
+    #[default]
+    Unvisited,
+    /// The operation waits for the previous one of its session.
+    Waiting,
+    /// The operation's sources are being chosen.
+    Started,
+    /// The view is complete. It was first needed by an operation that completed at this position.
+    Resolved(u64),
+}
+
+#[derive(Clone, Default)]
+pub(super) struct View {
+    pub(super) phase: Phase,
+    /// Under causal consistency, the visible updates. A resolved update includes itself.
+    pub(super) clock: Clock,
+    /// The updates that were chosen to explain the result of a read.
+    pub(super) sources: Vec<Id>,
+    /// The operation that needed this one before it completed, if any.
+    pub(super) needed_by: Option<Id>,
+}
+
+/// A state of [`Views`] that [`Views::restore`] returns to.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Checkpoint {
+    visited: usize,
+    clocks: usize,
+    edges: usize,
+}
+
+pub(super) struct Views<'a> {
+    execution: &'a Execution<'a>,
+    views: Vec<View>,
+    pub(super) clocks: Clocks,
+    pub(super) graph: Graph,
+    /// The visited operations, in order.
+    visited: Vec<Id>,
+    /// The resolved updates of each key with the position of their resolution, in order.
+    happened: Vec<Vec<(u64, Id)>>,
+}
+
+impl std::ops::Index<Id> for Views<'_> {
+    type Output = View;
+
+    fn index(&self, id: Id) -> &View {
+        &self.views[id]
+    }
+}
+
+impl<'a> Views<'a> {
+    pub(super) fn new(execution: &'a Execution<'a>) -> Self {
+        let mut views = vec![View::default(); execution.nodes.len()];
+        views[INITIAL].phase = Phase::Resolved(0);
+        Views {
+            execution,
+            views,
+            clocks: Clocks::new(execution.writers),
+            graph: Graph::new(execution.nodes.len()),
+            visited: Vec::new(),
+            happened: vec![Vec::new(); execution.keys.len()],
+        }
+    }
+
+    pub(super) fn checkpoint(&self) -> Checkpoint {
+        Checkpoint {
+            visited: self.visited.len(),
+            clocks: self.clocks.len(),
+            edges: self.graph.len(),
+        }
+    }
+
+    pub(super) fn restore(&mut self, checkpoint: Checkpoint) {
+        for id in self.visited.split_off(checkpoint.visited) {
+            let node = &self.execution.nodes[id];
+            if node.is_update && self.is_resolved(id) {
+                self.happened[node.key].pop();
+            }
+            self.views[id] = View::default();
+        }
+        self.clocks.truncate(checkpoint.clocks);
+        self.graph.truncate(checkpoint.edges);
+    }
+
+    pub(super) fn is_resolved(&self, id: Id) -> bool {
+        matches!(self.views[id].phase, Phase::Resolved(_))
+    }
+
+    /// Returns whether an update is in the causal past of an operation.
+    pub(super) fn sees(&self, id: Id, update: Id) -> bool {
+        let stamp = self.execution.stamp(update);
+        self.clocks.contains(self.views[id].clock, stamp)
+    }
+
+    pub(super) fn visit(&mut self, id: Id, needed_by: Option<Id>) {
+        self.visited.push(id);
+        self.views[id].phase = Phase::Waiting;
+        self.views[id].needed_by = needed_by;
+    }
+
+    /// Gives an operation the view that its session and the rule for final reads require.
+    pub(super) fn start(&mut self, id: Id) {
+        let node = &self.execution.nodes[id];
+        self.views[id].phase = Phase::Started;
+        match self.execution.level {
+            Level::Causal => self.link(node.previous, id, Relation::Session),
+            Level::Eventual(options) if options.read_your_writes && node.is_update => {
+                self.link(node.previous_update, id, Relation::Session);
+            }
+            Level::Eventual(_) => {}
+        }
+        if node.is_final && self.execution.level == Level::Causal {
+            self.see_all_updates(id);
+        }
+    }
+
+    /// Adds each writer's latest update that has happened to the view of a final read.
+    fn see_all_updates(&mut self, read: Id) {
+        let nodes = &self.execution.nodes;
+        let start = nodes[read].start();
+        let mut rest = &self.execution.keys[nodes[read].key].updates[..];
+        while let Some(last) = rest.last() {
+            let run;
+            (rest, run) = rest.split_at(rest.partition_point(|stamp| stamp.writer < last.writer));
+            let has_happened = |stamp: &Stamp| matches!(self.views[stamp.update].phase, Phase::Resolved(at) if at < start);
+            let latest = run[..run.partition_point(has_happened)].last();
+            if let Some(stamp) = latest.filter(|stamp| !self.sees(read, stamp.update)) {
+                self.link(stamp.update, read, Relation::Final);
+            }
+        }
+    }
+
+    /// Records that a read observes a resolved update.
+    pub(super) fn add_source(&mut self, source: Id, read: Id) {
+        self.views[read].sources.push(source);
+        self.link(source, read, Relation::ReadFrom);
+    }
+
+    fn link(&mut self, from: Id, to: Id, relation: Relation) {
+        if from != INITIAL {
+            self.graph.add(Edge::new(from, to, relation));
+            self.views[to].clock = self
+                .clocks
+                .join(self.views[to].clock, self.views[from].clock);
+        }
+    }
+
+    /// Completes the view of an operation, which was first needed at the position `now`.
+    pub(super) fn finish(&mut self, id: Id, now: u64) {
+        let node = &self.execution.nodes[id];
+        let view = &mut self.views[id];
+        view.phase = Phase::Resolved(now);
+        if node.is_update {
+            self.happened[node.key].push((now, id));
+            if self.execution.level == Level::Causal {
+                view.clock = self.clocks.insert(view.clock, self.execution.stamp(id));
+            }
+        }
+    }
+
+    /// Returns the updates of its key that a read sees besides its sources, of which `base` is the earliest. An update
+    /// may be omitted if it is already ordered before `base` or before a returned one.
+    pub(super) fn others(&self, read: Id, base: Id, is_source: impl Fn(Id) -> bool) -> Vec<Id> {
+        if let Level::Eventual(options) = self.execution.level {
+            let required = self.required(read, options, &is_source);
+            return required.map(|(update, _)| update).collect();
+        }
+        let updates = &self.execution.keys[self.execution.nodes[read].key].updates;
+        let runs =
+            (self.clocks).difference(self.views[read].clock, self.views[base].clock, updates);
+        let latest = |run: &[Stamp]| {
+            run.iter()
+                .map(|stamp| stamp.update)
+                .rfind(|id| !is_source(*id))
+        };
+        runs.into_iter().filter_map(latest).collect()
+    }
+
+    /// Returns the updates of [`Views::others`] under eventual consistency, each with the edge that requires it. That
+    /// edge starts at the update, or at an earlier read of it: the sources of a read stand for its whole view.
+    fn required(
+        &self,
+        read: Id,
+        options: Eventual,
+        is_source: &impl Fn(Id) -> bool,
+    ) -> impl Iterator<Item = (Id, Edge)> {
+        let nodes = &self.execution.nodes;
+        let node = &nodes[read];
+        let direct = move |update, relation| (update, Edge::new(update, read, relation));
+        let through = move |earlier: Id, relation| {
+            let sources = self.views[earlier].sources.iter();
+            sources.map(move |update| (*update, Edge::new(earlier, read, relation)))
+        };
+        let mut required = Vec::new();
+        if options.read_your_writes {
+            let mut own = iter::successors(Some(node.previous_update), |id| {
+                Some(nodes[*id].previous_update)
+            });
+            let latest = own.find(|id| *id == INITIAL || !is_source(*id));
+            required.extend(latest.map(|update| direct(update, Relation::Session)));
+        }
+        if options.monotonic_reads {
+            required.extend(through(node.previous_read, Relation::Session));
+        }
+        if node.is_final {
+            let finals = &self.execution.keys[node.key].final_reads;
+            let finals = &finals[..finals.partition_point(|id| nodes[*id].end() < node.start())];
+            let earlier = finals.last().copied().unwrap_or(INITIAL);
+            required.extend(through(earlier, Relation::Final));
+            let happened = &self.happened[node.key];
+            let before = |id: Id| happened.partition_point(|(at, _)| *at < nodes[id].start());
+            let since = &happened[before(earlier)..before(read)];
+            required.extend(
+                since
+                    .iter()
+                    .map(|(_, update)| direct(*update, Relation::Final)),
+            );
+        }
+        required.retain(|(update, _)| *update != INITIAL && !is_source(*update));
+        required.into_iter()
+    }
+
+    /// Returns the edges that make an update visible to an operation.
+    pub(super) fn why_visible(&self, update: Id, id: Id) -> Vec<Edge> {
+        if update == INITIAL {
+            return Vec::new();
+        }
+        let read_from = |read| Edge::new(update, read, Relation::ReadFrom);
+        if self.views[id].sources.contains(&update) {
+            return vec![read_from(id)];
+        }
+        let Level::Eventual(options) = self.execution.level else {
+            return self.graph.causal_path(update, id);
+        };
+        let is_other = |other| other != update;
+        let required = self.required(id, options, &is_other).next();
+        let (_, edge) = required.expect("`others` returned the update");
+        if edge.from == update {
+            vec![edge]
+        } else {
+            vec![read_from(edge.from), edge]
+        }
+    }
+
+    /// Returns the edges with the reasons that they depend on: the views of a read that orders two updates, and the read
+    /// which shows that an update with an unknown outcome has happened.
+    pub(super) fn justify(&self, edges: Vec<Edge>) -> Vec<Edge> {
+        let mut chain = Vec::new();
+        for edge in edges {
+            if edge.relation == Relation::Arbitration {
+                for update in [edge.from, edge.to] {
+                    chain.extend(self.justify(self.why_visible(update, edge.witness)));
+                }
+            }
+            let mut from = edge.from;
+            while edge.relation == Relation::Final && !self.execution.nodes[from].is_certain {
+                let read = self.views[from].needed_by.expect("only a read resolves it");
+                chain.push(Edge::new(from, read, Relation::ReadFrom));
+                from = read;
+            }
+            chain.push(Edge { from, ..edge });
+        }
+        chain
+    }
+}
