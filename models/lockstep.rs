@@ -118,6 +118,8 @@ pub(crate) trait Pair:
     const KINDS: &'static [&'static str];
     /// The maximum number of steps in the quick budget. The full budget has one more.
     const STEPS: u8;
+    /// The simplifications of the environment, which are printed with the verdict.
+    const RESTRICTIONS: &'static [&'static str] = &[];
 
     /// Changes `strategies` to introduce the variant's seeded bug.
     fn seed_defect(strategies: &mut Self::Strategies);
@@ -228,6 +230,10 @@ impl<P: Pair> Checkable for Lockstep<P> {
 
     fn kinds(&self) -> Vec<&'static str> {
         [&["start"], P::KINDS].concat()
+    }
+
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
+        P::RESTRICTIONS.iter().copied().map(str::to_owned).collect()
     }
 
     fn kind_of(&self, action: &Self::Action) -> &'static str {

@@ -320,6 +320,11 @@ impl Pair for Damage {
     const SETUPS: &[&str] = &["new", "replicated"];
     const KINDS: &[&str] = &["submit", "exchange", "tear", "damage"];
     const STEPS: u8 = 4;
+    const RESTRICTIONS: &[&str] = &[
+        "at most one damage per run",
+        "only the first node's journal is damaged",
+        "each exchange is one step",
+    ];
 
     fn seed_defect(defect: &mut Option<Defect>) {
         *defect = Some(Defect::DamageAsTornTail);

@@ -148,7 +148,7 @@ impl Host {
         config.page_bytes = ENTRY_BYTES * usize::from(model.page_len);
         config.range_len = 1;
         config.max_pending_bytes = ENTRY_BYTES;
-        config.max_depth = (model.nodes - 1).max(1);
+        config.max_depth = model.max_depth();
         config.defect = model.defect;
         if model.defect == Some(Defect::ResumeUnproved) {
             self.disk.ticket = Some(Ticket {

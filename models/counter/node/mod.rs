@@ -16,7 +16,7 @@ mod properties;
 mod transition;
 mod variants;
 
-use concord_systems::counter::transfer::Defect;
+use concord_systems::counter::transfer::{Config, Defect};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -26,7 +26,7 @@ use crate::predicates::{possible_kinds, requested};
 use crate::registry::Budget;
 
 use block_peer::Exchange;
-use host::NAMES;
+use host::{NAMES, generation};
 use properties::{FAIR, properties};
 use transition::{Action, Cluster, LinkStep, NodeStep};
 
@@ -200,6 +200,19 @@ impl Transfer {
         }
     }
 
+    /// Returns the number of hops within which a complete node has caught up: the length of the chain.
+    fn max_depth(&self) -> u8 {
+        (self.nodes - 1).max(1)
+    }
+
+    fn depth_restriction(&self) -> String {
+        let usual = Config::new("", generation(0)).max_depth;
+        format!(
+            "completeness depth {} (nodes use {usual})",
+            self.max_depth()
+        )
+    }
+
     fn neighbors(&self, node: u8) -> impl Iterator<Item = u8> {
         (0..self.nodes).filter(move |other| node.abs_diff(*other) == 1)
     }
@@ -365,7 +378,8 @@ impl Checkable for Transfer {
                 has_spared_nodes && self.faulty_nodes > 1,
             ),
         ]);
-        restrictions.into_iter().map(str::to_owned).collect()
+        let restrictions = restrictions.into_iter().map(str::to_owned);
+        restrictions.chain([self.depth_restriction()]).collect()
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {

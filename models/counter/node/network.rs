@@ -42,11 +42,13 @@ fn check(budget: Budget) -> Check<Cluster> {
         bounds.faults.partitions = 1;
     }
     let protocol = Connections(Transfer::new(2, &[]));
+    let depth = protocol.0.depth_restriction();
     let cluster = Cluster::new(protocol, bounds, |cluster| claims(properties(cluster)));
     Check::declared(cluster.with_timer_messages(1))
         .documented(properties)
         .restriction("a connection delivers nothing after its successor opens")
         .restriction("queued changes are sent at once")
+        .restriction(depth)
 }
 
 fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
