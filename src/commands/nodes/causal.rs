@@ -11,7 +11,6 @@ use concord_cli::{Console, exit};
 use serde_json::{Map, Value, json};
 
 use super::health::{Health, StoreOptions};
-use super::listen;
 use super::metrics::{Metric, Metrics};
 use super::serving::{self, Failure, Handler, response};
 use super::supervisor::Running;
@@ -130,12 +129,11 @@ pub(super) fn parse_peer(text: &str) -> Result<(String, Peer), String> {
 
 impl NodeArguments {
     fn run(self, console: &mut Console<'_>) -> Result<u8> {
-        let listener = listen(&self.listen)?;
-        let health = Health::new(&self.dir, console.owns_process);
+        let listen = self.listen.clone();
+        let store = self.dir.clone();
         let metrics = self.metrics.clone();
-        serving::serve(Arc::clone(&health), &metrics, console, move || {
-            self.start(listener.try_clone()?, &health)
-        })
+        let start = move |listener, health: &_| self.start(listener, health);
+        serving::serve(&listen, &store, &metrics, console, start)
     }
 
     fn start(

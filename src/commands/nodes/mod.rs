@@ -9,10 +9,8 @@ mod serving;
 mod supervisor;
 mod verify;
 
-use std::net::TcpListener;
 use std::path::PathBuf;
 
-use anyhow::Context;
 use clap::{Args, Subcommand};
 use concord_cli::Console;
 
@@ -38,12 +36,6 @@ impl Command {
             Command::Verify(verify) => verify.run(console),
         }
     }
-}
-
-/// Binds the socket on which peers connect.
-fn listen(address: &str) -> anyhow::Result<TcpListener> {
-    TcpListener::bind(address)
-        .with_context(|| format!("{address}: cannot listen; nothing was changed"))
 }
 
 /// Optional TLS certificates of a node.

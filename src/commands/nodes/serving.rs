@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, BufReader, Read};
+use std::net::TcpListener;
+use std::path::Path;
 use std::process;
 use std::sync::Arc;
 use std::thread;
@@ -89,11 +91,17 @@ impl From<Flaw> for Failure {
 /// damage. Shuts the node down gracefully, however serving ends: at the end of the input, on a signal, on a fatal
 /// failure, or when a standard stream fails.
 pub(super) fn serve<H: Handler>(
-    health: Arc<Health>,
+    listen: &str,
+    store: &Path,
     metrics: &Metrics,
     console: &mut Console<'_>,
-    start: impl Fn() -> Result<Running<H>> + Send + 'static,
+    start: impl Fn(TcpListener, &Arc<Health>) -> Result<Running<H>> + Send + 'static,
 ) -> Result<u8> {
+    let listener = TcpListener::bind(listen)
+        .with_context(|| format!("{listen}: cannot listen; nothing was changed"))?;
+    let health = Health::new(store, console.owns_process);
+    let reporting = Arc::clone(&health);
+    let start = move || start(listener.try_clone()?, &reporting);
     let (node, mut ready) = Supervisor::start(health, start)?;
     let gathering = Arc::clone(&node);
     let served = metrics.serve(&mut ready, move || gathering.metrics());

@@ -18,7 +18,7 @@ use super::causal::parse_peer;
 use super::health::{Health, StoreOptions, with_repair_hint};
 use super::metrics::Metrics;
 use super::supervisor::Running;
-use super::{Certificates, listen, serving};
+use super::{Certificates, serving};
 use crate::adapters::Durability;
 use crate::adapters::counter::{Config, Event, Limits, Node, NodeError, OpenError, Options};
 use crate::adapters::integrity::OnDamage;
@@ -132,12 +132,11 @@ fn parse_durability(text: &str) -> Result<Durability, String> {
 impl NodeArguments {
     fn run(self, console: &mut Console<'_>) -> Result<u8> {
         let answered = RequestMetrics::new();
-        let listener = listen(&self.listen)?;
-        let health = Health::new(&self.store, console.owns_process);
+        let listen = self.listen.clone();
+        let store = self.store.clone();
         let metrics = self.metrics.clone();
-        serving::serve(Arc::clone(&health), &metrics, console, move || {
-            self.start(listener.try_clone()?, &health, &answered)
-        })
+        let start = move |listener, health: &_| self.start(listener, health, &answered);
+        serving::serve(&listen, &store, &metrics, console, start)
     }
 
     fn start(

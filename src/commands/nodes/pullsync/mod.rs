@@ -19,7 +19,7 @@ use super::health::{Health, StoreOptions, with_repair_hint};
 use super::metrics::Metrics;
 use super::serving::Handler;
 use super::supervisor::Running;
-use super::{Certificates, listen, serving};
+use super::{Certificates, serving};
 use crate::adapters::integrity::OnDamage;
 use crate::adapters::pullsync::{Config, Event, Limits, Node, NodeError, Options, Unrestored};
 use crate::systems::pullsync::limits::BINS;
@@ -135,12 +135,11 @@ impl NodeArguments {
         if self.batches.is_empty() {
             self.batches.push(USUAL_BATCH);
         }
-        let listener = listen(&self.listen)?;
-        let health = Health::new(&self.store, console.owns_process);
+        let listen = self.listen.clone();
+        let store = self.store.clone();
         let metrics = self.metrics.clone();
-        serving::serve(Arc::clone(&health), &metrics, console, move || {
-            self.start(listener.try_clone()?, &health)
-        })
+        let start = move |listener, health: &_| self.start(listener, health);
+        serving::serve(&listen, &store, &metrics, console, start)
     }
 
     fn start(
