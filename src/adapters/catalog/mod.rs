@@ -4,5 +4,6 @@ mod record;
 mod store;
 mod watcher;
 
+pub(crate) use store::FORMAT;
 pub use store::{Checkpoint, MvccStore};
 pub use watcher::{Options, Watcher};

@@ -29,6 +29,9 @@ use crate::database::schema::Flaw;
 use crate::error::Error;
 use crate::integrity::Damage;
 
+/// The format of a multi-version store.
+pub(crate) const FORMAT: &str = "concord/1 versions";
+
 /// A key and a timestamp. redb compares tuples element by element, so the versions of a key are adjacent. In one
 /// concatenated byte string they would interleave with the versions of longer keys.
 type VersionKey = (&'static [u8], u64);
@@ -642,7 +645,7 @@ impl Kind for MvccFile {
     type Opened = ();
 
     fn format(&self) -> String {
-        String::from("concord/1 versions")
+        FORMAT.to_owned()
     }
 
     fn cache(&self) -> usize {

@@ -269,7 +269,8 @@ impl Directory for Folder {
             return copy_in_place(self);
         }
         for name in self.files()?.iter().filter(|name| layout::is_data(name)) {
-            let (from, to) = (self.path.join(name), evidence.join(name));
+            let from = self.path.join(name);
+            let to = evidence.join(name);
             match fs::copy(&from, &to) {
                 Ok(_) => File::options().append(true).open(&to)?.sync_all()?,
                 // A link keeps a file with unreadable sectors, and needs no space.

@@ -150,8 +150,10 @@ impl<D: Directory> Recovery<'_, D> {
 
     /// Continues from an intact checkpoint.
     fn resume(&mut self, header: Header, store: Store) -> Result<(), StoreError> {
-        let (generation, format) = (header.generation, header.journal);
-        (self.found.header, self.found.store) = (header, store);
+        let generation = header.generation;
+        let format = header.journal;
+        self.found.header = header;
+        self.found.store = store;
         self.found.records = 1;
         self.check_clock()?;
         self.replay(generation, Some(format))?;
@@ -268,8 +270,8 @@ impl<D: Directory> Recovery<'_, D> {
         self.found.records += contents.bodies.len() as u64;
         self.found.journal_bytes = contents.end as u64;
         for gap in contents.gaps {
-            let (before, all) = (gap.preceding, contents.bodies.len());
-            let after = all.saturating_sub(before);
+            let before = gap.preceding;
+            let after = contents.bodies.len().saturating_sub(before);
             let records = format!("the updates between {before} earlier and {after} later ones");
             let range = gap.bytes.start as u64..gap.bytes.end as u64;
             if gap.is_torn {

@@ -32,7 +32,7 @@ use rebuild::Fill;
 use schema::{Flaw, Schema};
 
 /// The size of redb's page cache: enough for a commit of a few thousand keys.
-const CACHE_BYTES: usize = 32 << 20;
+pub(crate) const CACHE_BYTES: usize = 32 << 20;
 
 /// An open database. Opening the same file a second time fails.
 ///

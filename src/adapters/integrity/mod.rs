@@ -75,7 +75,8 @@ impl fmt::Display for Event<'_> {
         match self {
             Self::Stopped(damage) | Self::Found(damage) => damage.fmt(f),
             Self::TornTail(tail) => {
-                let (file, detail) = (&tail.file, tail.detail());
+                let file = &tail.file;
+                let detail = tail.detail();
                 write!(f, "{file}: discarded an incomplete last write: {detail}")
             }
             Self::Rebuilt { evidence } => write!(

@@ -8,11 +8,13 @@ use thiserror::Error;
 use super::Damage;
 use crate::causal::StoreError;
 use crate::counter::Ids;
+use crate::database::CACHE_BYTES;
 use crate::database::file::{self, Kind};
 use crate::database::salvage::Salvage;
 use crate::database::schema::{Flaw, Schema, is_format};
 use crate::error::Error;
 use crate::merkle::MerkleTables;
+use crate::{catalog, pullsync, stats};
 
 /// The result of [`verify`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -87,9 +89,9 @@ fn kind_name(format: Option<&str>) -> &str {
     match format {
         None => "unknown",
         Some(format) if is_format(format, &MerkleTables::<Ids>::format()) => "counter",
-        Some(format) if format.starts_with("concord/1 chunks of ") => "pullsync",
-        Some(format) if format.starts_with("concord/1 tweet statistics") => "stats",
-        Some("concord/1 versions") => "catalog",
+        Some(format) if format.starts_with(pullsync::FORMAT_PREFIX) => "pullsync",
+        Some(format) if format.starts_with(stats::FORMAT_PREFIX) => "stats",
+        Some(catalog::FORMAT) => "catalog",
         Some(format) => format,
     }
 }
@@ -106,7 +108,7 @@ impl Kind for AnyKind {
     }
 
     fn cache(&self) -> usize {
-        32 << 20
+        CACHE_BYTES
     }
 
     fn make(&self, _: &redb::WriteTransaction) -> Result<(), redb::Error> {
@@ -116,7 +118,7 @@ impl Kind for AnyKind {
     fn read(&self, from: &ReadTransaction) -> Result<Vec<Damage>, Flaw> {
         match kind_name(Some(&self.0)) {
             "counter" => MerkleTables::<Ids>::load_working(from).map(|_| Vec::new()),
-            "pullsync" => crate::pullsync::invalid_records(from, &self.0),
+            "pullsync" => pullsync::invalid_records(from, &self.0),
             _ => Ok(Vec::new()),
         }
     }

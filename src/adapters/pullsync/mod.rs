@@ -12,5 +12,5 @@ pub use node::{
     Config, Event, Identity, Intervals, Limits, Node, NodeError, Options, Peer, Requests, Status,
     Tally,
 };
-pub(crate) use store::invalid_records;
 pub use store::{ChunkStore, Synced, Unrestored};
+pub(crate) use store::{FORMAT_PREFIX, invalid_records};

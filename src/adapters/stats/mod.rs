@@ -13,6 +13,9 @@ use crate::database::schema::{Flaw, Schema, Table, renew};
 use crate::merkle::codec::{Bytes, Codec, pair, unpair};
 use crate::merkle::{MerkleTables, flaw};
 
+/// The format of a statistics store, without the name of its space.
+pub(crate) const FORMAT_PREFIX: &str = "concord/1 tweet statistics";
+
 const LIKES: Table<()> = TableDefinition::new("likes");
 const RETWEETS: Table<()> = TableDefinition::new("retweets");
 /// The table of replies. Each value is the reply's parent, if any.
@@ -29,7 +32,7 @@ impl<S: Space<Id: Bytes> + Codec> Schema for StatsTables<S> {
     type Write = Write<S>;
 
     fn format() -> String {
-        format!("concord/1 tweet statistics, {}", S::NAME)
+        format!("{FORMAT_PREFIX}, {}", S::NAME)
     }
 
     fn clear(to: &WriteTransaction) -> Result<(), redb::Error> {

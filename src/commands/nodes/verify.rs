@@ -61,7 +61,8 @@ impl Verify {
             "damaged"
         };
         let Verification { kind, records, .. } = verification;
-        let (path, kind) = (self.path.display(), kind.escape_debug());
+        let path = self.path.display();
+        let kind = kind.escape_debug();
         text + &format!("{path}: {verdict} ({kind} store, intact records: {records})\n")
     }
 }

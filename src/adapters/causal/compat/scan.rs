@@ -186,7 +186,8 @@ impl<D: Directory> Scan<'_, D> {
             return Err(self.damaged(&name, gap.bytes.start as u64, "an invalid entry", expected));
         }
         for body in contents.bodies {
-            let (end, body) = (body.end as u64, &bytes[body]);
+            let end = body.end as u64;
+            let body = &bytes[body];
             let items = journal::decode(body, &self.settings.group);
             let items = items.map_err(|flaw| self.flawed(&name, end - body.len() as u64, flaw))?;
             let is_later = mark.is_some_and(|mark| journal.end >= mark.journal);

@@ -168,7 +168,8 @@ fn salvage_keeps_the_latest_value_of_every_key_outside_its_gaps() {
         let mut bytes = intact.clone();
         bytes[start + 2] ^= 1;
         std::fs::write(&path, bytes).unwrap();
-        let (from, copy) = (Salvage::open_shared(&path).unwrap(), database());
+        let from = Salvage::open_shared(&path).unwrap();
+        let copy = database();
         let mut gaps = Vec::new();
         change(&copy, |to| {
             TABLE.salvage(&from, to).map(|found| gaps = found)

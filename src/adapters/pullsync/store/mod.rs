@@ -39,7 +39,7 @@ pub use repair::Unrestored;
 pub(crate) use verify::invalid_records;
 
 /// The format of a chunk store, without its overlay.
-const FORMAT_PREFIX: &str = "concord/1 chunks of ";
+pub(crate) const FORMAT_PREFIX: &str = "concord/1 chunks of ";
 
 type Hash = [u8; HASH_SIZE];
 

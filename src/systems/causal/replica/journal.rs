@@ -283,7 +283,8 @@ pub fn clock_before_damage(settings: &Settings, checkpoint: &Store, salvaged: &S
         let ids = store.waiting().filter(|id| id.member == settings.me);
         ids.collect::<std::collections::BTreeSet<_>>()
     };
-    let (before, after) = (own(checkpoint), own(salvaged));
+    let before = own(checkpoint);
+    let after = own(salvaged);
     let mut clock = salvaged.clock().clone();
     for id in after.difference(&before) {
         clock.set(id.member, id.seq.max(clock.get(id.member)));
