@@ -10,6 +10,7 @@ mod causal;
 mod counter;
 mod explore;
 mod orders;
+mod process;
 mod pullsync;
 
 mod primitives {

@@ -13,6 +13,7 @@ use concord::models::broadcast::cases::{
 
 use crate::broadcast::{Choice, Receipt, Stop, Strategies};
 use crate::explore::explore;
+use crate::process::own_process;
 
 use super::checks::{assert_reference, assert_remedied};
 use super::run::{Look, Ran, run};
@@ -242,6 +243,7 @@ fn w1_next_takes_the_old_message_or_the_new_one() {
 
 #[test]
 fn w2_receive_can_drop_a_concurrently_received_message() {
+    own_process!();
     let sights: [Sight; 3] = [
         ("two dropped", |ran| dropped(ran) == 2),
         ("one dropped", |ran| dropped(ran) == 1),
@@ -252,6 +254,7 @@ fn w2_receive_can_drop_a_concurrently_received_message() {
 
 #[test]
 fn w2_queue_is_always_bounded() {
+    own_process!();
     let sights: [Sight; 1] = [("removed, not yet appended", |ran| {
         let mut looks = ran.looks.iter();
         looks.any(|look| look.locked && look.pending.is_empty())
@@ -283,6 +286,7 @@ fn w4_upstream_drops_despite_room_and_the_fix_appends() {
 
 #[test]
 fn w5_receive_precedes_close_or_is_rejected() {
+    own_process!();
     let sights: [Sight; 4] = [
         ("rejected, and closed", |ran| {
             received(ran, Receipt::Rejected) && closed(ran) == 1
@@ -302,6 +306,7 @@ fn w5_receive_precedes_close_or_is_rejected() {
 
 #[test]
 fn w5_close_waits_for_a_receive() {
+    own_process!();
     let sights: [Sight; 2] = [
         ("cancelled between R3 and R4, closed after R6", |ran| {
             let mut looks = ran.looks.iter();
@@ -318,12 +323,14 @@ fn w5_close_waits_for_a_receive() {
 
 #[test]
 fn w5_task_waits_for_a_receive_to_close() {
+    own_process!();
     let tasks = Exploration::of(W5, [193_000, 193_000]).of_tasks().long();
     tasks.holds_on_remedied(&[("closed after waiting", |ran| ran.waited && closed(ran) == 1)]);
 }
 
 #[test]
 fn w6_message_is_queued_or_rejected() {
+    own_process!();
     let sights: [Sight; 4] = [
         ("queued", |ran| received(ran, Receipt::Queued)),
         ("rejected", |ran| received(ran, Receipt::Rejected)),
@@ -378,6 +385,7 @@ fn w8_waiting_next_is_woken_by_its_caller() {
 
 #[test]
 fn w8_waiting_next_is_woken_while_another_closes() {
+    own_process!();
     let both: Sight = ("both close", |ran| closed(ran) == 2);
     let threads = Exploration::of(W8D, [11_700, 11_700]).watched();
     let tasks = Exploration::of(W8D, [8_700, 8_700]).watched().of_tasks();
@@ -398,6 +406,7 @@ fn each_message_reaches_one_of_two_waiting_consumers() {
 
 #[test]
 fn w9_blocked_publication_blocks_no_other_call() {
+    own_process!();
     let sights: [Sight; 3] = [
         ("closed meanwhile", |ran| ran.publishing && closed(ran) == 1),
         ("received meanwhile", |ran| {

@@ -3,6 +3,7 @@
 use loom::thread;
 
 use crate::explore::{both_ways, explore, fails, reach};
+use crate::process::own_process;
 use crate::sync::{Arc, Count};
 
 use super::shell::{Collect, Counting};
@@ -100,6 +101,7 @@ fn access_through_an_old_table_is_counted() {
 /// A refused split subtracts the load that it saw exactly once.
 #[test]
 fn rejected_split_subtracts_each_access_once() {
+    own_process!();
     reach("catalog: refused split", 5_000, Some(3), || {
         let engine = sound(2, 2);
         install(&engine, 1, None).expect("it is the first");

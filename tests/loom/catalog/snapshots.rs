@@ -3,6 +3,7 @@
 use loom::sync::atomic::{AtomicBool, Ordering};
 
 use crate::explore::{both_ways, explore, fails, reach};
+use crate::process::own_process;
 use crate::sync::Arc;
 
 use super::shell::SharedEngine;
@@ -47,6 +48,7 @@ fn all_at_once() -> bool {
 
 #[test]
 fn concurrent_lookups_accesses_and_snapshot_stay_consistent() {
+    own_process!();
     both_ways("catalog: all at once", 10_000, Some(3), all_at_once);
 }
 

@@ -1,6 +1,7 @@
 //! Tests which resources a caller holds while it hands over a local operation (D14, D15).
 
 use crate::explore::{explore, fails};
+use crate::process::own_process;
 
 use super::shell::{Handover, Strategies, answer};
 use super::small_node::{Core, Request, own};
@@ -37,6 +38,7 @@ fn concurrent_operations_and_delivery_terminate() {
 /// Reproduces defect D14 (`lock_cycle`).
 #[test]
 fn handover_under_the_state_lock_deadlocks() {
+    own_process!();
     let found = fails(|| operations_and_a_delivery(Handover::UnderLock));
     assert!(found.contains(DEADLOCK), "{found}");
 }

@@ -3,6 +3,7 @@
 use loom::thread;
 
 use crate::explore::{explore, fails};
+use crate::process::own_process;
 use crate::sync::{Arc, Mutex, lock};
 
 use super::shell::{Strategies, Waking};
@@ -37,6 +38,7 @@ fn two_wake_one(strategies: Strategies) {
 
 #[test]
 fn no_wake_up_is_lost() {
+    own_process!();
     explore("causal: two wake one", 32_900, None, || {
         two_wake_one(CORRECT)
     });

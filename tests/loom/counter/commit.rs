@@ -8,6 +8,7 @@ use loom::thread;
 use super::shell::{Counted, GroupCommit, Join, Live};
 use super::{Direction, key, total_in};
 use crate::explore::{explore, fails, reach};
+use crate::process::own_process;
 
 /// A disk whose state loom does not explore.
 #[derive(Default)]
@@ -83,6 +84,7 @@ fn callers(others: usize, join: Join, failing_write: u64) -> Met {
 
 #[test]
 fn returned_increments_are_durable() {
+    own_process!();
     let grouped = Arc::new(AtomicU64::new(0));
     let seen = Arc::clone(&grouped);
     explore("counter: two callers", 9000, None, move || {
@@ -102,6 +104,7 @@ fn joining_a_running_commit_acknowledges_too_early() {
 /// The exception is a caller whose commit failed but who wakes after another has made its increment durable.
 #[test]
 fn write_error_reaches_only_the_affected_caller() {
+    own_process!();
     reach("counter: a failing write of two", 9_000, None, || {
         let met = callers(1, Join::Next, 1);
         assert!(met.writes == 2 && met.failed <= 1);
@@ -111,6 +114,7 @@ fn write_error_reaches_only_the_affected_caller() {
 
 #[test]
 fn write_error_reaches_the_callers_in_its_commit() {
+    own_process!();
     let failed = Arc::new(AtomicU64::new(0));
     let seen = Arc::clone(&failed);
     explore(

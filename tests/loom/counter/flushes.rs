@@ -8,6 +8,7 @@ use loom::thread;
 use super::shell::{Counted, Handle, Live};
 use super::{Direction, key, total_in};
 use crate::explore::{explore, fails, reach};
+use crate::process::own_process;
 use crate::sync::{Mutex, lock};
 
 /// The shared state of two flushing threads and one counting thread.
@@ -77,6 +78,7 @@ fn two_flushes(flush: fn(&Case)) -> Vec<u64> {
 
 #[test]
 fn flushed_totals_are_monotonic_and_bounded_by_the_count() {
+    own_process!();
     let longest = Arc::new(AtomicU64::new(0));
     let seen = Arc::clone(&longest);
     explore("counter: two flushes", 4000, None, move || {
@@ -125,6 +127,7 @@ fn all_at_once() -> bool {
 
 #[test]
 fn concurrent_counts_reads_flushes_and_merges_stay_consistent() {
+    own_process!();
     reach("counter: all at once", 10_000, Some(3), all_at_once);
 }
 

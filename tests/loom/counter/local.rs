@@ -6,6 +6,7 @@ use super::reads::{add_then_read, two_readers, up_or_down};
 use super::shell::{Handle, Live, LocalHandle};
 use super::{Direction, key, total_in};
 use crate::explore::{both_ways, explore, fails, reach};
+use crate::process::own_process;
 use crate::sync::{Arc, SingleWriterU64, weakened};
 
 use Direction::Incr;
@@ -39,6 +40,7 @@ fn local_and_shared_handles_see_each_other() {
 
 #[test]
 fn readers_agree_on_the_order_of_local_increments() {
+    own_process!();
     let readers = two_readers::<LocalHandle>;
     reach("counter: alone, two readers", 600, Some(3), readers);
 }

@@ -8,6 +8,7 @@ use super::shell::{Collect, Handle, Live, Reader};
 use super::{Counts, DataKey, Direction, Totals};
 use crate::explore::{fails, reach};
 use crate::orders::{Call, explained};
+use crate::process::own_process;
 use crate::sync::weakened;
 
 use Direction::{Decr, Incr};
@@ -225,6 +226,7 @@ fn two_merges(tell: fn(&Live, &DataKey, u32)) -> bool {
 
 #[test]
 fn concurrent_merges_of_two_peers_add_up() {
+    own_process!();
     reach("counter: two merges", 25_000, None, || {
         two_merges(|live, key, peer| live.apply(key, Incr, peer, 1))
     });

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::explore::{both_ways, explore, fails};
+use crate::process::own_process;
 use crate::small_streams::{LIVE, SmallDriver, SmallShell, SmallSpace, actions, node, open, range};
 use crate::tasks::finish;
 
@@ -116,6 +117,7 @@ fn late_stream_enrollment_deadlocks() {
 /// As in the adapters, peer updates continue while the driver waits and two routines close the node.
 #[test]
 fn a_second_close_is_harmless_and_the_driver_ends() {
+    own_process!();
     both_ways("pullsync: two closes", 9_200, Some(2), || {
         let (shell, driver) = node(1, 0, CORE, SHELL);
         let shell = super::Arc::new(shell);
