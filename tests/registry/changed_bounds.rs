@@ -7,7 +7,7 @@ use concord::models::SYSTEMS;
 use concord::models::checker::{Counterexample, Limits, Outcome, Verdict};
 use concord::models::registry::{Budget, Subject};
 
-use super::{check, counterexamples, limits};
+use super::{check, counterexamples, limits, parallel};
 
 /// The search of a correct model with one bound changed by one.
 struct Change {
@@ -31,12 +31,14 @@ fn at_most(states: usize) -> Limits {
 fn sweep() -> &'static [Change] {
     static SWEEP: OnceLock<Vec<Change>> = OnceLock::new();
     SWEEP.get_or_init(|| {
-        let mut changes = Vec::new();
+        let mut places = Vec::new();
         for system in SYSTEMS {
-            for index in 0..(system.models)().len() {
-                changes.extend(changes_of(&|| (system.models)().swap_remove(index)));
-            }
+            places.extend((0..(system.models)().len()).map(|index| (system.models, index)));
         }
+        let changes = parallel::map(places, |(models, index)| {
+            changes_of(&|| models().swap_remove(index))
+        });
+        let changes = Vec::from_iter(changes.into_iter().flatten());
         println!("{} changes", changes.len());
         changes
     })

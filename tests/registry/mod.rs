@@ -6,6 +6,7 @@
 mod broadcast_cases;
 mod causal_bounds;
 mod changed_bounds;
+mod parallel;
 mod repeated_calls;
 mod reports;
 mod scale;
@@ -79,18 +80,15 @@ fn targets() -> Vec<(Box<dyn Subject>, Option<&'static str>)> {
 fn checked() -> &'static [Checked] {
     static CHECKED: OnceLock<Vec<Checked>> = OnceLock::new();
     CHECKED.get_or_init(|| {
-        targets()
-            .into_iter()
-            .map(|(subject, variant)| {
-                let (outcome, warnings) = check(&*subject, variant, &limits(2));
-                Checked {
-                    subject,
-                    variant,
-                    outcome,
-                    warnings,
-                }
-            })
-            .collect()
+        parallel::map(targets(), |(subject, variant)| {
+            let (outcome, warnings) = check(&*subject, variant, &limits(2));
+            Checked {
+                subject,
+                variant,
+                outcome,
+                warnings,
+            }
+        })
     })
 }
 
