@@ -19,6 +19,7 @@ mod text;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::line::{MAX_DEPTH, TextLine, TextLines, kind};
+    pub use crate::lines::MIN_HOLE;
     pub use crate::syntax::Syntax;
     pub use crate::text::decode;
 }

@@ -1,7 +1,7 @@
 //! Splits a log into lines that end in LF, CR or CRLF.
 
 use std::io::{self, BufRead, ErrorKind};
-use std::mem;
+use std::{iter, mem};
 
 use memchr::memchr2;
 
@@ -9,6 +9,10 @@ use super::text::Text;
 
 /// The maximum length of a line in UTF-8 bytes, excluding the line ending.
 pub const LONGEST_LINE: usize = 64 << 20;
+
+/// The minimum length of a run of zeros that is taken for a hole, which a crash left, even within a string. It is the size
+/// of a sector.
+pub const MIN_HOLE: usize = 512;
 
 pub(crate) struct Lines<'a> {
     text: Text<'a>,
@@ -48,7 +52,7 @@ impl<'a> Lines<'a> {
         self.text.refusal
     }
 
-    /// Returns the last line read, without its ending. Of a run of zeros within the line, at least one is kept.
+    /// Returns the last line read, without its ending. A run of zeros may be shortened to [`MIN_HOLE`].
     pub(crate) fn line(&self) -> &[u8] {
         &self.line
     }
@@ -56,15 +60,15 @@ impl<'a> Lines<'a> {
     /// Reads the next line. After the last line, it reads empty lines that end with [`End::File`].
     pub(crate) fn read(&mut self) -> io::Result<End> {
         self.line.clear();
-        // Whether zeros follow the bytes read so far. They are not stored, since a file may have gigabytes of them.
-        let mut has_zeros = false;
+        // The number of zeros after the bytes read so far. They are not stored, since a file may have gigabytes of them.
+        let mut zeros = 0;
         while self.line.len() <= LONGEST_LINE {
             let bytes = match self.text.reader.fill_buf() {
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 bytes => bytes?,
             };
             let Some(first) = bytes.first() else {
-                return Ok(if has_zeros { End::Zeros } else { End::File });
+                return Ok(if zeros > 0 { End::Zeros } else { End::File });
             };
             if mem::take(&mut self.after_return) && *first == b'\n' {
                 self.text.reader.consume(1);
@@ -75,15 +79,15 @@ impl<'a> Lines<'a> {
             let length = part.iter().rposition(|byte| *byte != 0);
             let length = length.map_or(0, |last| last + 1);
             if length > 0 {
-                self.line.extend(has_zeros.then_some(0));
+                self.line.extend(iter::repeat_n(0, zeros));
                 self.line.extend_from_slice(&part[..length]);
-                has_zeros = false;
+                zeros = 0;
             }
-            has_zeros |= length < part.len();
+            zeros = MIN_HOLE.min(zeros + part.len() - length);
             let read = part.len() + usize::from(end.is_some());
             if let Some(end) = end {
                 self.after_return = bytes[end] == b'\r';
-                self.line.extend(has_zeros.then_some(0));
+                self.line.extend(iter::repeat_n(0, zeros));
             }
             self.text.reader.consume(read);
             if end.is_some() && self.line.len() <= LONGEST_LINE {

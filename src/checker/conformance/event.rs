@@ -1,12 +1,15 @@
 //! Parses a log line into an event: its constraint on the model, and the data that orders it among other lines.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::model::Label;
-use super::pattern::text;
+use super::pattern::{entries, text};
+use super::records::parse_json;
+use super::{spelling, value};
 use crate::model::logged::{ANY_KIND, LogLine};
 use crate::readable::{compact, short};
 
@@ -50,6 +53,10 @@ pub(super) struct Event {
 impl Event {
     /// Removes the [`FIELDS`] from a log line and parses them as an event.
     pub(super) fn read(line: &mut Map<String, Value>) -> Result<Self, String> {
+        if !is_ordered(line) {
+            line.remove("clock");
+        }
+        check_readable(line)?;
         check_form(line)?;
         let mut take = |field| line.remove(field);
         let kinds = match take("kind") {
@@ -82,6 +89,44 @@ impl Event {
     }
 }
 
+/// Returns whether a line has a place in the order of the log: it constrains the model, or sends or receives a message.
+pub(super) fn is_ordered(line: &Map<String, Value>) -> bool {
+    let has_message = |name| line.get(name).is_some_and(|id| !id.is_null());
+    !line.contains_key("ignore") || has_message("sends") || has_message("receives")
+}
+
+/// Fails if one of the [`FIELDS`] of a line is duplicated or unreadable.
+pub(super) fn check_readable(line: &Map<String, Value>) -> Result<(), String> {
+    let mut fields = line
+        .iter()
+        .filter(|(name, _)| FIELDS.contains(&name.as_str()));
+    fields.try_for_each(|(name, field)| value::check(name, field))
+}
+
+/// Fails if a line lacks one of the optional [`FIELDS`], and has an unknown field with almost that name.
+pub(super) fn check_spelling(
+    line: &Map<String, Value>,
+    is_known: impl Fn(&str) -> bool,
+) -> Result<(), String> {
+    for written in line.keys().filter(|name| !FIELDS.contains(&name.as_str())) {
+        let is_meant = |name: &&str| {
+            let is_possible = match *name {
+                "args" | "before" | "after" => line.contains_key("kind"),
+                "clock" => is_ordered(line),
+                name => matches!(name, "sends" | "receives"),
+            };
+            spelling::is_misspelled(written, name)
+                && is_possible
+                && !line.contains_key(*name)
+                && !is_known(written)
+        };
+        if let Some(name) = FIELDS.into_iter().find(is_meant) {
+            return Err(spelling::error(written, name));
+        }
+    }
+    Ok(())
+}
+
 /// Validates the fields of a line, or of a rule that produces lines.
 pub(super) fn check_form(line: &Map<String, Value>) -> Result<(), String> {
     let has = |field: &&str| line.contains_key(*field);
@@ -109,22 +154,19 @@ pub(super) fn check_form(line: &Map<String, Value>) -> Result<(), String> {
 }
 
 fn clock(value: &Value) -> Result<VectorClock, String> {
-    let entry = |name: String, time: &Value| Some((name, text(time).parse().ok()?));
+    let entry =
+        |(name, time): (Cow<'_, str>, &Value)| Some((name.into_owned(), text(time).parse().ok()?));
     let read = match value {
-        Value::Object(entries) => entries
-            .iter()
-            .map(|(name, time)| entry(name.clone(), time))
-            .collect(),
-        Value::Array(entries) => entries
-            .iter()
-            .enumerate()
-            .map(|(at, time)| entry(at.to_string(), time))
-            .collect(),
+        Value::Null => None,
         // Spans and `tracing` have no nested values.
-        Value::String(text) => serde_json::from_str(text)
-            .ok()
-            .and_then(|value| clock(&value).ok()),
-        _ => None,
+        Value::String(text) => match parse_json(text.as_bytes()) {
+            Ok(value) => {
+                value::check("clock", &value)?;
+                clock(&value).ok()
+            }
+            Err(_) => None,
+        },
+        _ => entries(value).and_then(|entries| entries.into_iter().map(entry).collect()),
     };
     read.ok_or_else(|| {
         format!(

@@ -1,6 +1,7 @@
 //! Mappings: rules that translate the records of an existing log into steps of a model.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 use std::str::FromStr;
@@ -11,9 +12,10 @@ use serde_json::{Map, Value};
 use toml::Spanned;
 
 use super::LogError;
-use super::event::{Event, FIELDS, Hidden, check_form};
-use super::pattern::{child, matches, text};
+use super::event::{Event, FIELDS, Hidden, check_form, check_readable, check_spelling, is_ordered};
+use super::pattern::{child, is_record, matches, text};
 use super::records::Format;
+use super::{spelling, value};
 use crate::readable::cut;
 
 /// A mapping file, which translates log records to model steps: it has the log's format, the hidden steps, and a rule
@@ -41,6 +43,9 @@ pub(super) struct Rules {
     /// The location of each rule in the mapping file, for messages.
     #[serde(skip)]
     pub(super) places: Vec<String>,
+    /// The names of the records' fields that the mapping mentions, at any depth.
+    #[serde(skip)]
+    names: BTreeSet<String>,
 }
 
 /// A reference to a field of a record: `$name`.
@@ -102,6 +107,7 @@ impl Mapping {
                 .check(rule.as_ref())
                 .map_err(|why| at(rule.span().start, &why))?;
         }
+        rules.names = rules.mentioned_names();
         Ok(Mapping(rules))
     }
 }
@@ -125,28 +131,27 @@ fn reference(text: &str) -> Option<(&str, Option<&str>)> {
     )
 }
 
-/// Returns the field at `path`. A dot is either part of a name, or descends into an object or a list.
+/// Returns the field at `path`, or the unreadable field that would hold it. A dot is either part of a name, or descends
+/// into an object or a list.
 fn field<'a>(line: &'a Value, path: &str) -> Option<&'a Value> {
+    if value::is_placeholder(line) {
+        return Some(line);
+    }
     let mut dots = path.match_indices('.');
     child(line, path)
         .or_else(|| dots.find_map(|(at, _)| field(child(line, &path[..at])?, &path[at + 1..])))
 }
 
-/// Returns whether a record matches the condition `when`. TOML turns dotted names into objects, while a record may have
-/// them literally. A field may also match by its `raw` text.
-fn applies(when: &Value, path: &str, line: &Value, raw: Option<&Value>) -> bool {
-    let inner = |(name, when): (&String, &Value)| match path {
-        "" => applies(when, name, line, raw),
-        _ => applies(when, &format!("{path}.{name}"), line, raw),
-    };
-    match (when, field(line, path)) {
-        (Value::Object(fields), None) => fields.iter().all(inner),
-        (_, value) => {
-            matches(when, value.unwrap_or(&Value::Null))
-                || raw
-                    .and_then(|raw| raw.get(path))
-                    .is_some_and(|raw| matches(when, raw))
-        }
+/// Returns whether a condition consists of one for each field, rather than describing a set or a list as a whole.
+fn is_by_field(when: &Value) -> bool {
+    is_record(when) && when.get("len").is_none() && when.get("has").is_none()
+}
+
+/// Adds the keys of a condition to `paths`, at any depth.
+fn add_keys(when: &Value, paths: &mut Vec<String>) {
+    for (name, when) in when.as_object().into_iter().flatten() {
+        paths.push(name.clone());
+        add_keys(when, paths);
     }
 }
 
@@ -181,14 +186,148 @@ impl Rules {
         }
     }
 
-    /// Returns the index of the first rule that applies to a record.
-    pub(super) fn rule_for(&self, line: &Value) -> Option<usize> {
-        let raw = matches!(self.reader, Format::Tracing).then(|| &line["fields"]);
-        let mut rules = self.line.iter().map(Spanned::get_ref);
-        rules.position(|rule| {
-            rule.get("when")
-                .is_none_or(|when| applies(when, "", line, raw))
-        })
+    /// Returns the paths of the fields that a rule substitutes.
+    fn references(rule: &Map<String, Value>) -> Vec<String> {
+        let paths = RefCell::new(Vec::new());
+        let record = |text: &str| {
+            paths
+                .borrow_mut()
+                .extend(reference(text).map(|(path, _)| path.to_owned()));
+            Ok(text.into())
+        };
+        for (_, template) in templates(rule) {
+            // `check` reports an invalid template.
+            _ = filled(template, &record);
+        }
+        paths.into_inner()
+    }
+
+    fn mentioned_names(&self) -> BTreeSet<String> {
+        let fields = self.node.iter().chain(&self.clock).chain(&self.key);
+        let fields = fields.filter_map(|field| reference(field.as_ref()));
+        let mut paths = Vec::from_iter(fields.map(|(path, _)| path.to_owned()));
+        for rule in self.line.iter().map(Spanned::get_ref) {
+            paths.extend(Self::references(rule));
+            add_keys(rule.get("when").unwrap_or(&Value::Null), &mut paths);
+        }
+        let names = paths
+            .iter()
+            .flat_map(|path| path.split('.').chain([path.as_str()]));
+        names.map(str::to_owned).collect()
+    }
+
+    /// Resolves the duplicated keys of a record that leave no doubt: their values are equal, or the mapping shows that it
+    /// expects them by mentioning `#key` or `key#`. Those fields are the first and the last value.
+    pub(super) fn resolve_duplicates(&self, record: &mut Value) {
+        let fields = match record {
+            Value::Array(parts) => {
+                return parts
+                    .iter_mut()
+                    .for_each(|part| self.resolve_duplicates(part));
+            }
+            Value::Object(fields) => fields,
+            _ => return,
+        };
+        let mut expected = Vec::new();
+        for (key, field) in fields.iter_mut() {
+            self.resolve_duplicates(field);
+            let Some(values) = value::repeated(field) else {
+                continue;
+            };
+            if self.names.contains(&format!("#{key}")) || self.names.contains(&format!("{key}#")) {
+                expected.push(key.clone());
+            } else if values.iter().all(|value| *value == values[0]) {
+                *field = values[0].clone();
+            }
+        }
+        for key in expected {
+            value::keep_last(fields, &key);
+            fields.insert(format!("{key}#"), fields[&key].clone());
+        }
+    }
+
+    /// Returns the index of the first rule that applies to a record. Fails if that depends on a field that is unreadable,
+    /// duplicated or misspelled.
+    pub(super) fn rule_for(&self, line: &Value) -> Result<Option<usize>, String> {
+        for (index, rule) in self.line.iter().enumerate() {
+            let applies = match rule.get_ref().get("when") {
+                Some(when) => self.applies(when, "", line),
+                None => Ok(true),
+            };
+            if applies.map_err(|why| format!("{why} (for `when` at {})", self.places[index]))? {
+                return Ok(Some(index));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns whether the field at `path` matches the condition `when`. TOML turns dotted names into objects, while a
+    /// record may have them literally.
+    fn applies(&self, when: &Value, path: &str, line: &Value) -> Result<bool, String> {
+        let found = field(line, path);
+        if let Value::Object(conditions) = when
+            && found.is_none_or(|found| is_record(found) && is_by_field(when))
+        {
+            // One condition that fails decides, even if another is in doubt.
+            let mut result = Ok(true);
+            for (name, when) in conditions {
+                let applies = match path {
+                    "" => self.applies(when, name, line),
+                    _ => self.applies(when, &format!("{path}.{name}"), line),
+                };
+                if applies == Ok(false) {
+                    return applies;
+                }
+                result = result.and(applies);
+            }
+            return result;
+        }
+        let Some(found) = found else {
+            return if matches(when, &Value::Null) {
+                Ok(true)
+            } else {
+                self.check_missing(when, path, line).map(|()| false)
+            };
+        };
+        let could_match = |value: &Value| value.is_object() || matches(when, value);
+        if value::repeated(found).is_some_and(|values| !values.iter().any(could_match)) {
+            return Ok(false);
+        }
+        // A scalar differs from a collection, whatever that holds.
+        if value::is_placeholder(found) || when.is_object() || when.is_array() {
+            value::check(path, found)?;
+        }
+        // A field of `tracing` also matches by its original text.
+        let is_tracing = matches!(self.reader, Format::Tracing);
+        let original = is_tracing.then(|| line["fields"].get(path)).flatten();
+        Ok(matches(when, found) || original.is_some_and(|original| matches(when, original)))
+    }
+
+    /// Fails if a record lacks the field at `path`, but would match `when` by a field that has almost that name and that
+    /// the mapping does not mention.
+    fn check_missing(&self, when: &Value, path: &str, line: &Value) -> Result<(), String> {
+        let nested = path
+            .rsplit_once('.')
+            .and_then(|(parent, name)| Some((field(line, parent)?, name)));
+        let (parent, name) = nested.unwrap_or((line, path));
+        for (written, value) in parent.as_object().into_iter().flatten() {
+            if spelling::is_misspelled(written, name)
+                && !self.names.contains(written)
+                && matches(when, value)
+            {
+                return Err(spelling::error(written, name));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a rule substitutes a field that is unreadable or duplicated in this record.
+    pub(super) fn uses_unreadable(&self, rule: Option<usize>, line: &Value) -> bool {
+        let paths = rule
+            .into_iter()
+            .flat_map(|rule| Self::references(self.line[rule].get_ref()));
+        let mut fields = paths.filter_map(|path| field(line, &path));
+        fields.any(|field| value::check("", field).is_err())
     }
 
     /// Returns whether `rule` is the index of a rule that has a `when` condition.
@@ -201,32 +340,42 @@ impl Rules {
         Some(self.value(self.clock.as_ref()?.as_ref(), line))
     }
 
-    /// Adds the vector clock from [`Rules::clock_of`] to a translated line, unless the line has only `ignore`.
+    /// Adds the vector clock from [`Rules::clock_of`] to a translated line, unless the line needs no order.
     pub(super) fn add_clock(
         &self,
         said: &mut Map<String, Value>,
         clock: Option<Result<Value, String>>,
     ) -> Result<(), String> {
-        if let Some(clock) = clock.filter(|_| said.keys().any(|name| name != "ignore")) {
+        if let Some(clock) = clock.filter(|_| is_ordered(said)) {
             said.insert("clock".to_owned(), clock?);
         }
         Ok(())
     }
 
     /// Translates a record to an event with the given rule or, if the mapping has no rules, from the record's own
-    /// fields.
-    pub(super) fn event(&self, rule: Option<usize>, line: &mut Value) -> Result<Event, String> {
+    /// fields. The other fields of such a record are taken for misspellings only if the model's code does not read them.
+    pub(super) fn event(
+        &self,
+        rule: Option<usize>,
+        line: &mut Value,
+        has_own_fields: bool,
+    ) -> Result<Event, String> {
         let clock = self.clock_of(line);
         let mut said;
         let said = match line {
             Value::Object(own) if self.line.is_empty() => {
-                check_form(own).map_err(|why| match own.contains_key("trace") {
-                    true => {
+                if let Err(why) = check_form(own) {
+                    check_readable(own)?;
+                    return Err(if own.contains_key("trace") {
                         "this is a trace of one of the six systems: check it with `concord replay`"
                             .to_owned()
-                    }
-                    false => format!("{why}; other logs need a mapping with rules"),
-                })?;
+                    } else {
+                        format!("{why}; other logs need a mapping with rules")
+                    });
+                }
+                if !has_own_fields {
+                    check_spelling(own, |name| self.names.contains(name))?;
+                }
                 own
             }
             _ => {
@@ -264,6 +413,7 @@ impl Rules {
                 cut(line.to_string(), 200)
             )
         })?;
+        value::check(path, value)?;
         let Some(table) = table else {
             return Ok(value.clone());
         };

@@ -22,12 +22,14 @@ pub(crate) mod records;
 mod refusal;
 mod search;
 mod space;
+mod spelling;
 mod stepper;
 #[cfg(test)]
 mod tests;
 pub(crate) mod time;
 mod validated;
 pub(crate) mod value;
+mod variant;
 
 pub use crate::model::logged::LogLine;
 pub use cases::{Cases, Cover};

@@ -36,7 +36,8 @@ pub(super) struct Label {
 
 impl Label {
     pub(super) fn new(model: &Description<'_>, action: &Action) -> Self {
-        let (kind, args) = match model.vocabulary().zip(action.value()) {
+        let declared = model.vocabulary().zip(action.value());
+        let (kind, args) = match declared {
             Some((declared, value)) => declared.logged_action(value),
             None => split_variant(readable::data(&action.value().unwrap_or(&()))),
         };
@@ -44,7 +45,7 @@ impl Label {
         let debug = move || format!("{:?}", source.value().unwrap_or(&()));
         Label {
             kind,
-            args: View::new(args, &[], debug),
+            args: View::new(args, declared.map(|_| &[][..]), debug),
             text: model.describe(action),
             action: action.clone(),
         }
@@ -91,17 +92,23 @@ impl Description<'_> {
     /// Converts a model state to the JSON form that log lines are compared with.
     pub(super) fn view(&self, state: &State) -> View {
         let (value, counters) = match self.vocabulary().zip(state.value()) {
-            Some((declared, state)) => (declared.logged_state(state), declared.logged_counters()),
-            None => (readable::data(state), &[][..]),
+            Some((declared, state)) => (
+                declared.logged_state(state),
+                Some(declared.logged_counters()),
+            ),
+            None => (readable::data(state), None),
         };
         let state = state.clone();
         View::new(value, counters, move || format!("{state:?}"))
     }
 
-    /// Returns the JSON value of [`Description::view`].
+    /// Returns the JSON value of [`Description::view`], with its sets and maps tagged if they are known.
     #[cfg(feature = "registry")]
     pub(crate) fn logged_state(&self, state: &State) -> Value {
-        self.view(state).value
+        match self.vocabulary() {
+            Some(_) => self.view(state).value,
+            None => readable::typed(&format!("{state:?}")),
+        }
     }
 
     /// Returns the state after an action that the search has executed before.

@@ -12,7 +12,9 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
 use super::model::Label;
-use super::pattern::{Path, View, child, elements};
+use super::pattern::{OPTIONAL, Path, View, child, elements, entries, is_record};
+use super::value;
+use super::variant::{self, Constructor};
 use super::{LogError, Place, Specification};
 use crate::breadth_first::BreadthFirst;
 use crate::model::{Action, Description, State};
@@ -25,6 +27,11 @@ const MAX_PATHS: usize = 1 << 14;
 const MAX_STATES: usize = 20_000;
 const WALKS: usize = 100;
 const WALK_DEPTH: usize = 50;
+
+/// The name in a field path for any entry of a `#map`.
+const ENTRY: &str = "#entry";
+/// The name in a field path for the payload of a variant.
+const PAYLOAD: &str = "#payload";
 
 /// The subject of a pattern: a state or an action's arguments.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -68,7 +75,11 @@ impl Paths {
                 return;
             }
             let missing = self.missing.entry(hash).or_insert_with(|| {
-                let mut names = Vec::from_iter(path.names().map(str::to_owned));
+                // Only the fields of records can be misspelled.
+                let names = path
+                    .names()
+                    .skip_while(|name| [ENTRY, PAYLOAD].contains(name));
+                let mut names = Vec::from_iter(names.map(str::to_owned));
                 names.reverse();
                 Missing {
                     root,
@@ -190,11 +201,26 @@ fn for_each_leaf(
         let hash = FixedState::default().hash_one((hash, name));
         for_each_leaf(pattern, &path.join(name), hash, visit);
     };
+    if let Some((_, payload)) = variant::split(pattern) {
+        return descend(
+            PAYLOAD,
+            if variant::is_unit(payload) {
+                &Value::Null
+            } else {
+                payload
+            },
+        );
+    }
+    if let Some(pairs) = value::pairs(pattern) {
+        descend(ENTRY, &Value::Null);
+        return pairs.for_each(|(_, pattern)| descend(ENTRY, pattern));
+    }
     match (elements(pattern), pattern) {
         (Some(elements), _) if elements.iter().any(Value::is_object) => {
             elements.iter().for_each(|element| descend("has", element));
         }
-        (None, Value::Object(fields)) if !fields.is_empty() => {
+        _ if pattern.get(OPTIONAL).is_some() => {}
+        (None, Value::Object(fields)) if !fields.is_empty() && is_record(pattern) => {
             fields
                 .iter()
                 .for_each(|(name, pattern)| descend(name, pattern));
@@ -208,7 +234,17 @@ fn has(view: &View, value: &Value, names: &[String], path: &Path<'_>, knows_maps
     let Some((name, rest)) = names.split_first() else {
         return true;
     };
-    let has_rest = |value| has(view, value, rest, &path.join(name), knows_maps);
+    let has_rest = |value: &Value| has(view, value, rest, &path.join(name), knows_maps);
+    if name == ENTRY {
+        return entries(value).is_some_and(|entries| entries.into_values().any(has_rest));
+    }
+    if name == PAYLOAD {
+        let has_payload = |constructor: Constructor| {
+            constructor.fields.values().any(has_rest)
+                || constructor.payload().as_ref().is_some_and(has_rest)
+        };
+        return has_rest(value) || Constructor::of(value).is_some_and(has_payload);
+    }
     if child(value, name).is_some_and(has_rest) || name == "len" && rest.is_empty() {
         return true;
     }

@@ -2,25 +2,29 @@
 //!
 //! An object pattern constrains only the fields that it has. For a list, these fields are positions, or `has` for some
 //! element; `len` is the length of a list or an object. A list pattern gives all elements, in order unless it describes
-//! a set. Other values are compared by their text, since logs often have numbers as strings.
+//! a set. A `#map` gives all entries, and a variant describes a value of an enum. Other values are compared by their
+//! text, since logs often have numbers as strings.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
+use std::collections::BTreeMap;
 use std::iter::successors;
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
-use super::records::SET;
-use crate::readable::{self, short};
+use super::number::Decimal;
+use super::value::{self, BIGINT, NUMBER, SET, TUPLE, tag};
+use super::variant::{self, Constructor};
+use crate::readable::{self, NAME, short};
 
-/// The magnitude (2^53) above which a number with a fraction or an exponent is not exact.
-const EXACT: f64 = (1_u64 << 53) as f64;
+/// The tag of a pattern that holds unless the model has a different value.
+pub(super) const OPTIONAL: &str = "#optional";
 
 /// A state or an action's arguments as JSON, with the type information that pattern matching needs.
 pub(super) struct View {
     pub(super) value: Value,
-    /// The names of maps whose missing keys are 0.
-    counters: &'static [&'static str],
+    /// The names of maps whose missing keys are 0, if the model defines the value. It may then omit empty parts.
+    counters: Option<&'static [&'static str]>,
     /// Returns the `Debug` text, which distinguishes sets and maps from lists and structs as JSON cannot.
     debug: Box<dyn Fn() -> String>,
     groups: OnceCell<Vec<(Vec<String>, bool)>>,
@@ -45,7 +49,7 @@ impl<'a> Path<'a> {
 impl View {
     pub(super) fn new(
         value: Value,
-        counters: &'static [&'static str],
+        counters: Option<&'static [&'static str]>,
         debug: impl Fn() -> String + 'static,
     ) -> Self {
         View {
@@ -70,7 +74,7 @@ impl View {
     /// Returns whether the value at this path is a map whose missing keys count as 0.
     pub(super) fn is_counters(&self, path: &Path<'_>) -> bool {
         path.0
-            .is_some_and(|(name, _)| self.counters.contains(&name))
+            .is_some_and(|(name, _)| self.counters.unwrap_or_default().contains(&name))
     }
 
     /// Returns whether the value at this path is a set or a map. A model may rearrange its logged state, so the answer
@@ -106,7 +110,7 @@ impl Matcher<'_> {
                 return patterns.is_empty() && value.is_null();
             };
             let is_set = || {
-                let is_marked = pattern.is_object() || value.is_object();
+                let is_marked = [pattern, value].iter().any(|list| list.get(SET).is_some());
                 is_marked || self.0.is_some_and(|view| view.is_unordered(path))
             };
             let mut pairs = patterns.iter().zip(values).enumerate();
@@ -117,11 +121,21 @@ impl Matcher<'_> {
                 || patterns.len() > 1 && self.set_matches(patterns, values, path) && is_set();
         }
         match (pattern, value) {
-            (Value::Object(fields), _) => fields
-                .iter()
-                .all(|(name, pattern)| self.field_matches(name, pattern, value, path)),
+            (Value::Object(fields), _) if !is_scalar(pattern) => {
+                if let Some(pairs) = value::pairs(pattern) {
+                    return self.map_matches(pairs, value, path);
+                }
+                if let Some((OPTIONAL, pattern)) = tag(pattern) {
+                    return value.is_null() || self.matches(pattern, value, path);
+                }
+                (fields.iter())
+                    .all(|(name, pattern)| self.field_matches(name, pattern, value, path))
+                    || variant::split(pattern).is_some_and(|(name, payload)| {
+                        self.variant_matches(name, payload, value, path)
+                    })
+            }
             (Value::Bool(false), Value::Null) => true,
-            (_, Value::Array(_) | Value::Object(_)) => false,
+            _ if !is_scalar(value) => false,
             (Value::Number(wanted), Value::Number(found))
                 if !wanted.is_f64() && !found.is_f64() =>
             {
@@ -130,8 +144,60 @@ impl Matcher<'_> {
             (_, Value::Null) if text(pattern) == "0" => {
                 (self.0.zip(path.0)).is_some_and(|(view, (_, parent))| view.is_counters(parent))
             }
-            _ => text(pattern) == text(value),
+            _ => text(pattern) == text(value) || is_float_of(pattern, value),
         }
+    }
+
+    /// Returns whether a value has exactly the entries that the pairs of a `#map` describe.
+    fn map_matches<'p>(
+        self,
+        mut pairs: impl Iterator<Item = (&'p Value, &'p Value)>,
+        value: &Value,
+        path: &Path<'_>,
+    ) -> bool {
+        let Some(mut entries) = entries(value) else {
+            return false;
+        };
+        let mut keys = None;
+        let has_all = pairs.all(|(key, pattern)| {
+            let name = text(key);
+            let entry = entries.remove_entry(&*name).or_else(|| {
+                let parse = |name: &Cow<'_, str>| (name.to_string(), parse_key(name));
+                let keys = keys.get_or_insert_with(|| Vec::from_iter(entries.keys().map(parse)));
+                let mut equal = keys.iter().filter(|(_, other)| matches(key, other));
+                equal.find_map(|(name, _)| entries.remove_entry(name.as_str()))
+            });
+            match entry {
+                Some((name, value)) => self.matches(pattern, value, &path.join(&name)),
+                None => {
+                    let may_omit = self.0.is_some_and(|view| view.counters.is_some());
+                    may_omit && self.matches(pattern, &Value::Null, &path.join(&name))
+                }
+            }
+        });
+        let is_implied = |(name, value): (&Cow<'_, str>, &&Value)| {
+            self.0.is_some_and(|view| {
+                name == NAME && !view.is_unordered(path) || **value == 0 && view.is_counters(path)
+            })
+        };
+        has_all && entries.iter().all(is_implied)
+    }
+
+    fn variant_matches(self, name: &str, payload: &Value, value: &Value, path: &Path<'_>) -> bool {
+        // States have the content of an `Option` in its place.
+        if name == "Some" && !value.is_null() && self.matches(payload, value, path) {
+            return true;
+        }
+        let Some(constructor) = Constructor::of(value).filter(|found| found.name == name) else {
+            return false;
+        };
+        // An empty record would match every payload.
+        if constructor.fields.is_empty() || payload.as_object().is_some_and(Map::is_empty) {
+            return constructor.fields.is_empty() && variant::is_unit(payload);
+        }
+        let only_field = constructor.only_field();
+        only_field.is_some_and(|(name, field)| self.matches(payload, field, &path.join(name)))
+            || (constructor.payload()).is_some_and(|fields| self.matches(payload, &fields, path))
     }
 
     fn element_matches(
@@ -141,9 +207,10 @@ impl Matcher<'_> {
         index: usize,
         path: &Path<'_>,
     ) -> bool {
-        match is_scalar(pattern) {
-            true => matches(pattern, value),
-            false => self.matches(pattern, value, &path.join(&index.to_string())),
+        if is_scalar(pattern) {
+            matches(pattern, value)
+        } else {
+            self.matches(pattern, value, &path.join(&index.to_string()))
         }
     }
 
@@ -153,7 +220,9 @@ impl Matcher<'_> {
         if patterns.len() < values.len() {
             return false;
         }
-        if patterns.iter().chain(values).all(is_scalar) {
+        // A float has several texts.
+        let is_plain = |part: &Value| is_scalar(part) && !part.is_f64() && !part.is_object();
+        if patterns.iter().chain(values).all(is_plain) {
             let [patterns, values] = [patterns, values].map(|all| {
                 let mut texts = Vec::from_iter(all.iter().map(text));
                 texts.sort_unstable();
@@ -162,11 +231,10 @@ impl Matcher<'_> {
             });
             return patterns == values;
         }
-        let mut distinct = Vec::new();
-        for pattern in patterns {
-            if patterns.len() == values.len() || !distinct.contains(&pattern) {
-                distinct.push(pattern);
-            }
+        let mut distinct = Vec::from_iter(patterns);
+        if patterns.len() > values.len() {
+            distinct.sort_by_cached_key(|pattern| text(pattern));
+            distinct.dedup_by_key(|pattern| text(pattern));
         }
         let fits = |pattern: usize, value: usize| {
             self.element_matches(distinct[pattern], &values[value], value, path)
@@ -191,9 +259,25 @@ impl Matcher<'_> {
         path: &Path<'_>,
         all: &mut Vec<String>,
     ) {
+        if self.matches(pattern, value, path) {
+            return;
+        }
+        let known = all.len();
+        for (key, pattern) in value::pairs(pattern).into_iter().flatten() {
+            let name = text(key);
+            if let Some(entry) = child(value, &name) {
+                self.differences(
+                    &format!("{place}.{name}"),
+                    pattern,
+                    entry,
+                    &path.join(&name),
+                    all,
+                );
+            }
+        }
         match pattern {
-            _ if self.matches(pattern, value, path) => {}
-            Value::Object(fields) if elements(pattern).is_none() => {
+            _ if all.len() > known => {}
+            Value::Object(fields) if is_record(pattern) && variant::split(pattern).is_none() => {
                 for (name, pattern) in fields {
                     if self.field_matches(name, pattern, value, path) {
                         continue;
@@ -252,19 +336,81 @@ fn has_perfect_matching(size: usize, fits: impl Fn(usize, usize) -> bool) -> boo
 }
 
 fn is_scalar(value: &Value) -> bool {
-    !value.is_array() && !value.is_object()
+    match value {
+        Value::Array(_) => false,
+        Value::Object(_) => matches!(tag(value), Some((NUMBER | BIGINT, _))),
+        _ => true,
+    }
 }
 
-/// Returns the elements of a list or a set.
+/// Returns whether a value is an object with fields, rather than a set, a `#map` or another tagged value.
+pub(super) fn is_record(value: &Value) -> bool {
+    value.is_object() && tag(value).is_none_or(|(key, _)| key != OPTIONAL && !value::is_tag(key))
+}
+
+/// Returns whether the pattern is a number that a program prints for a float of the model.
+fn is_float_of(pattern: &Value, value: &Value) -> bool {
+    let float = match value {
+        _ if !pattern.is_number() && !pattern.is_object() => None,
+        Value::Number(number) if number.is_f64() => number.as_f64(),
+        // A state has `1e20` and `inf` as text.
+        Value::String(text) if !text.contains('.') => text
+            .parse()
+            .ok()
+            .filter(|float| format!("{float:?}") == *text),
+        _ => None,
+    };
+    let number = || text(pattern);
+    float.is_some_and(|float: f64| match Decimal::parse(&number()) {
+        None => !float.is_finite() && number().eq_ignore_ascii_case(&format!("{float:?}")),
+        // C prints 17 digits.
+        decimal => {
+            decimal == Decimal::of_float(float)
+                || decimal == Decimal::parse(&format!("{float:.16e}"))
+        }
+    })
+}
+
+/// Returns the elements of a list, a tuple or a set.
 pub(crate) fn elements(value: &Value) -> Option<&[Value]> {
-    match value {
-        Value::Array(elements) => Some(elements),
-        // Comparing the only key is cheaper than a lookup.
-        Value::Object(fields) if fields.len() == 1 => {
-            let (_, elements) = fields.iter().next().filter(|(key, _)| *key == SET)?;
-            Some(elements.as_array()?)
+    match (value, tag(value)) {
+        (Value::Array(elements), _) | (_, Some((SET | TUPLE, Value::Array(elements)))) => {
+            Some(elements)
         }
         _ => None,
+    }
+}
+
+/// Returns the parts of a map, a struct or a list by their keys, names or positions.
+pub(super) fn entries(value: &Value) -> Option<BTreeMap<Cow<'_, str>, &Value>> {
+    if let Some(pairs) = value::pairs(value) {
+        return Some(pairs.map(|(key, part)| (text(key), part)).collect());
+    }
+    match value {
+        Value::Null => Some(BTreeMap::new()),
+        Value::Array(parts) => {
+            let parts = parts.iter().enumerate();
+            Some(
+                parts
+                    .map(|(index, part)| (index.to_string().into(), part))
+                    .collect(),
+            )
+        }
+        Value::Object(fields) => Some(
+            fields
+                .iter()
+                .map(|(name, part)| (name.into(), part))
+                .collect(),
+        ),
+        _ => None,
+    }
+}
+
+/// Returns the key of a model's map from its name, which is its `Debug` text unless the key is a string.
+fn parse_key(name: &str) -> Value {
+    match readable::data(&format_args!("{name}")) {
+        Value::String(_) if !name.ends_with(')') => name.into(),
+        key => key,
     }
 }
 
@@ -274,27 +420,49 @@ fn part<'a>(value: &'a Value, name: &str) -> Cow<'a, Value> {
     }
     Cow::Owned(match (name, elements(value), value) {
         ("len", Some(elements), _) => elements.len().into(),
-        ("len", _, Value::Object(fields)) => fields.len().into(),
+        ("len", _, Value::Object(fields)) => value::pairs(value)
+            .map_or(fields.len(), Iterator::count)
+            .into(),
         ("len", _, Value::Null) => 0.into(),
         _ => Value::Null,
     })
 }
 
-/// Returns a field by its name, or an element by its position.
+/// Returns a field by its name, an element by its position, or an entry of a `#map` by the text of its key.
 pub(super) fn child<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
+    let entry = || {
+        let pairs = value::pairs(value)?.filter(|(key, _)| text(key) == name);
+        pairs
+            .max_by_key(|(key, _)| key.is_string())
+            .map(|(_, part)| part)
+    };
     value
         .get(name)
         .or_else(|| elements(value)?.get(name.parse::<usize>().ok()?))
+        .or_else(entry)
 }
 
-/// Returns the text by which scalars are compared. `1`, `1.0` and `"1"` give equal texts.
+/// Returns the text by which values are compared. `1`, `1.0` and `"1"` give equal texts, and so do equal sets.
 pub(super) fn text(value: &Value) -> Cow<'_, str> {
-    match (value, value.as_f64()) {
-        (Value::String(text), _) => text.into(),
-        (Value::Null, _) => "none".into(),
-        (_, Some(number)) if value.is_f64() && number.fract() == 0.0 && number.abs() < EXACT => {
-            (number as i64).to_string().into()
+    match value {
+        Value::String(text) => text.into(),
+        Value::Null => "none".into(),
+        Value::Number(number) if number.is_f64() => {
+            let whole = number.as_f64().filter(|float| float.fract() == 0.0);
+            let decimal = whole.and_then(Decimal::of_float);
+            decimal
+                .map_or_else(|| number.to_string(), |decimal| decimal.to_string())
+                .into()
         }
-        _ => value.to_string().into(),
+        Value::Number(_) | Value::Bool(_) => value.to_string().into(),
+        Value::Array(_) | Value::Object(_) => {
+            let value = value::canonical(value);
+            let text = match tag(&value) {
+                Some((NUMBER, Value::String(text))) => text.clone(),
+                _ if value.is_number() => text(&value).into_owned(),
+                _ => value.to_string(),
+            };
+            text.into()
+        }
     }
 }

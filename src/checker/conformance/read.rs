@@ -9,13 +9,14 @@ use std::sync::Arc;
 
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Number, Value, json};
 
 use super::event::{Constraint, Event, VectorClock};
 use super::log::{Log, LogError, Place, Source};
 use super::mapping::{Field, check_names};
-use super::pattern::text;
-use super::records::{self, Item, Record, Span};
+use super::pattern::{OPTIONAL, text};
+use super::records::{self, Item, PARAMETERS, Record, Span};
+use super::value;
 use crate::model::logged::ANY_KIND;
 use crate::readable::{cut, visible};
 
@@ -233,20 +234,39 @@ impl<'a> LogReader<'a> {
     }
 
     fn entry(&self, place: Place, record: Record) -> Result<Read<Entry>, LogError> {
-        let (rules, span, mut fields) = (&self.log.rules, record.span, Value::from(record.fields));
-        let named = |field: &Option<Field>| {
-            let value = rules.value(field.as_ref()?.as_ref(), &fields);
-            Some(value.map(|value| text(&value).into_owned()))
+        let rules = &self.log.rules;
+        let span = record.span;
+        let mut fields = Value::from(record.fields);
+        let is_translated = self.log.translate.is_some();
+        let original = (self.keeps_fields || is_translated).then(|| {
+            let mut original = fields.clone();
+            self.simplify(&mut original, &place);
+            original
+        });
+        rules.resolve_duplicates(&mut fields);
+        let value_of = |field: &Option<Field>| Some(rules.value(field.as_ref()?.as_ref(), &fields));
+        let node = value_of(&rules.node).map(|node| match node? {
+            Value::Null => Err("the field that `node` names is null".to_owned()),
+            node => Ok(text(&node).into_owned()),
+        });
+        let key = value_of(&rules.key).map(|key| Ok(text(&key?).into_owned()));
+        let rule = if is_translated {
+            None
+        } else {
+            rules
+                .rule_for(&fields)
+                .map_err(|why| LogError::new(&place, why))?
         };
-        let (node, key) = (named(&rules.node), named(&rules.key));
-        let original = self.keeps_fields.then(|| fields.clone());
-        let rule = rules
-            .rule_for(&fields)
-            .filter(|_| self.log.translate.is_none());
-        let mut event = match self.event(rule, (record.number, record.unit), &mut fields) {
+        let position = (record.number, record.unit);
+        let mut event = match self.event(rule, position, &mut fields, original.as_ref()) {
             Ok(event) => event,
             // A mapping may be written for spans alone.
-            Err(_) if span.is_some() && record.unit != "span" && !rules.is_specific(rule) => {
+            Err(_)
+                if span.is_some()
+                    && record.unit != "span"
+                    && !rules.is_specific(rule)
+                    && !rules.uses_unreadable(rule, &fields) =>
+            {
                 self.warn(
                     &place,
                     "ignored, because no rule of the mapping applies".to_owned(),
@@ -265,7 +285,7 @@ impl<'a> LogReader<'a> {
             name => Ok(name.unwrap_or_default()),
         };
         if let Some(constraint) = &mut event.constraint {
-            constraint.fields = original;
+            constraint.fields = original.filter(|_| self.keeps_fields);
             let mut patterns = [&constraint.args, &constraint.before, &constraint.after]
                 .into_iter()
                 .flatten();
@@ -300,14 +320,15 @@ impl<'a> LogReader<'a> {
         rule: Option<usize>,
         (number, unit): (u64, &str),
         fields: &mut Value,
+        original: Option<&Value>,
     ) -> Result<Event, String> {
         let rules = &self.log.rules;
-        let mut said = match (&self.log.translate, &mut *fields) {
-            (Some(translate), _) => translate(fields),
+        let mut said = match (self.log.translate.as_ref().zip(original), &mut *fields) {
+            (Some((translate, original)), _) => translate(original),
             (None, Value::Object(variables)) if unit == "state" && rules.places.is_empty() => {
-                itf_step(variables, number == 1)
+                itf_step(variables, number == 1)?
             }
-            _ => return rules.event(rule, fields),
+            _ => return rules.event(rule, fields, self.keeps_fields),
         };
         let Value::Object(said) = &mut said else {
             return Err(format!("it is translated to {said}, expected an object"));
@@ -315,6 +336,43 @@ impl<'a> LogReader<'a> {
         check_names(said.keys())?;
         rules.add_clock(said, rules.clock_of(fields))?;
         Event::read(said)
+    }
+
+    /// Rewrites a record as plain JSON for a program's own code, of which it is unknown which fields it needs. A `#map`
+    /// becomes an object, a long integer a string, and a long decimal a float. A duplicated key has its last value.
+    fn simplify(&self, part: &mut Value, place: &Place) {
+        let plain = match value::tag(part) {
+            Some((value::NUMBER, Value::String(number))) => {
+                let float = number.parse().ok().filter(|_| number.contains('.'));
+                Some(
+                    float
+                        .and_then(Number::from_f64)
+                        .map_or_else(|| number.as_str().into(), Value::from),
+                )
+            }
+            _ => value::pairs(part)
+                .map(|pairs| pairs.map(|(key, part)| (text(key), part.clone())).collect()),
+        };
+        if let Some(plain) = plain {
+            *part = plain;
+        }
+        match part {
+            Value::Array(parts) => parts.iter_mut().for_each(|part| self.simplify(part, place)),
+            Value::Object(fields) => {
+                let duplicated = fields
+                    .iter()
+                    .filter(|(_, field)| value::repeated(field).is_some());
+                for key in Vec::from_iter(duplicated.map(|(key, _)| key.clone())) {
+                    value::keep_last(fields, &key);
+                    let key = cut(key, 100);
+                    self.warn(place, format!("duplicate key `{key}`: it has the last value, and `#{key}` has the first"));
+                }
+                fields
+                    .values_mut()
+                    .for_each(|field| self.simplify(field, place));
+            }
+            _ => {}
+        }
     }
 
     /// Records a warning about unused data in a record.
@@ -357,12 +415,37 @@ impl<'a> LogReader<'a> {
 
 /// Converts a state of an ITF trace to a log line: the first is an initial state, and each later one the result of a
 /// step.
-fn itf_step(variables: &mut Map<String, Value>, is_first: bool) -> Value {
-    variables.retain(|name, _| name != "#meta" && !name.starts_with("mbt::"));
-    match is_first {
-        true => json!({ "state": variables }),
-        false => json!({ "kind": ANY_KIND, "after": variables }),
+fn itf_step(variables: &mut Map<String, Value>, is_first: bool) -> Result<Value, String> {
+    let meta = variables.remove("#meta").unwrap_or_default();
+    let parameters = variables.remove(PARAMETERS).unwrap_or_default();
+    variables.retain(|name, _| !name.starts_with("mbt::"));
+    for (name, variable) in variables.iter_mut() {
+        // A model need not have the constants in its state.
+        if parameters
+            .as_array()
+            .is_some_and(|names| names.iter().any(|other| other == name))
+        {
+            let is_readable = value::check(name, variable).is_ok();
+            *variable = value::tagged(
+                OPTIONAL,
+                if is_readable {
+                    variable.take()
+                } else {
+                    json!({})
+                },
+            );
+        }
+        value::check(name, variable)?;
     }
+    let wrapped = meta["wrapped"]
+        .as_str()
+        .and_then(|name| variables.get(name));
+    let state = wrapped.cloned().unwrap_or_else(|| variables.clone().into());
+    Ok(if is_first {
+        json!({ "state": state })
+    } else {
+        json!({ "kind": ANY_KIND, "after": state })
+    })
 }
 
 pub(super) const MIXED_CLOCKS: &str =

@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 
+use concord_trace::internal::MAX_DEPTH;
 use serde_json::map::Entry;
 use serde_json::{Map, Value};
 
@@ -22,7 +23,7 @@ pub(super) const INSTANT: &str = "#inst";
 /// A value that the writer of an ITF trace could not express.
 pub(super) const UNSERIALIZABLE: &str = "#unserializable";
 /// The values of a duplicated key, as a list. It is an error only for a verdict that needs the key.
-pub(super) const REPEATED: &str = "#repeated";
+const REPEATED: &str = "#repeated";
 /// A value that could not be read, with the reason. It is an error only for a verdict that needs the value.
 const UNREADABLE: &str = "#unreadable";
 
@@ -42,6 +43,12 @@ pub(super) fn tag(value: &Value) -> Option<(&str, &Value)> {
 /// Returns the placeholder of an unreadable value. `why` continues a sentence about its field, as in "has …".
 pub(super) fn unreadable(why: impl Into<String>) -> Value {
     tagged(UNREADABLE, why.into())
+}
+
+pub(super) fn too_deep() -> Value {
+    unreadable(format!(
+        "is nested too deeply: the maximum depth is {MAX_DEPTH}"
+    ))
 }
 
 /// Returns whether the value itself, rather than a part of it, is unreadable or duplicated.
@@ -74,6 +81,23 @@ pub(super) fn insert(fields: &mut Map<String, Value>, key: String, value: Value)
     }
 }
 
+/// Returns the values of a duplicated key, in the order of the file.
+pub(super) fn repeated(value: &Value) -> Option<&[Value]> {
+    match tag(value)? {
+        (REPEATED, Value::Array(values)) if !values.is_empty() => Some(values),
+        _ => None,
+    }
+}
+
+/// Gives a duplicated key its last value, and `#key` its first. Any other key is left as it is.
+pub(super) fn keep_last(fields: &mut Map<String, Value>, key: &str) {
+    if let Some([first, .., last]) = fields.get(key).and_then(repeated) {
+        let first = first.clone();
+        fields.insert(key.to_owned(), last.clone());
+        fields.entry(format!("#{key}")).or_insert(first);
+    }
+}
+
 /// Fails with a message that names the field if any part of its value is unreadable or duplicated.
 pub(super) fn check(name: &str, value: &Value) -> Result<(), String> {
     match flaw(value) {
@@ -86,7 +110,7 @@ pub(super) fn check(name: &str, value: &Value) -> Result<(), String> {
 }
 
 /// Returns the path of the first part of a value that is unreadable or duplicated, and the reason.
-pub(super) fn flaw(value: &Value) -> Option<(String, String)> {
+fn flaw(value: &Value) -> Option<(String, String)> {
     let within = |name: &dyn std::fmt::Display, part| {
         flaw(part).map(|(path, why)| (format!(".{name}{path}"), why))
     };
@@ -193,12 +217,12 @@ fn as_object(map: &Value) -> Option<Map<String, Value>> {
         }
     }
     fields.sort_keys();
-    Some(fields).filter(|fields| !is_ambiguous(fields))
+    Some(fields).filter(|fields| fields.len() != 1 || !fields.keys().all(|key| is_tag(key)))
 }
 
-/// Returns whether an object with these fields would be taken for a set, a number or another tagged value.
-pub(super) fn is_ambiguous(fields: &Map<String, Value>) -> bool {
-    let tags = [
+/// Returns whether an object with only this key stands for another type.
+pub(super) fn is_tag(key: &str) -> bool {
+    [
         SET,
         MAP,
         TUPLE,
@@ -208,8 +232,8 @@ pub(super) fn is_ambiguous(fields: &Map<String, Value>) -> bool {
         UNSERIALIZABLE,
         REPEATED,
         UNREADABLE,
-    ];
-    fields.len() == 1 && fields.keys().all(|key| tags.contains(&key.as_str()))
+    ]
+    .contains(&key)
 }
 
 /// A total order of canonical values.

@@ -31,7 +31,8 @@ impl Counterexample {
         let are_variables =
             |parts: &Map<_, _>| !parts.keys().any(|name: &String| name.starts_with('#'));
         let has_variables = |state: &Value| state.as_object().is_some_and(are_variables);
-        if !states.iter().all(has_variables) {
+        let is_wrapped = !states.iter().all(has_variables);
+        if is_wrapped {
             for state in &mut states {
                 *state = json!({ STATE: state.take() });
             }
@@ -40,6 +41,9 @@ impl Counterexample {
         let variables: BTreeSet<_> = parts.flat_map(Map::keys).collect();
         let encode = |(index, state): (usize, &Value)| -> Value {
             let mut meta = json!({ "index": index });
+            if is_wrapped {
+                meta["wrapped"] = STATE.into();
+            }
             if let Some(step) = index.checked_sub(1).and_then(|step| self.steps.get(step)) {
                 meta["action"] = step.action.clone();
                 meta["text"] = step.text.as_str().into();
@@ -56,6 +60,7 @@ impl Counterexample {
         let mut trace = json!({
             "#meta": {
                 "format": "ITF",
+                "format-description": "https://apalache-mc.org/docs/adr/015adr-trace.html",
                 "source": format!("{}@{}", self.model, self.variant),
                 "description": description,
             },
@@ -85,19 +90,35 @@ fn is_field_name(name: &str) -> bool {
 fn expression(value: &Value) -> Value {
     match value {
         // ITF has neither null nor fractions, and every state must define every variable.
-        Value::Null => json!({ "#tup": [] }),
-        Value::Number(number) if number.is_f64() => number.to_string().into(),
+        Value::Null => json!({ "tag": "None", "value": { "#tup": [] } }),
+        Value::Number(number) if number.is_f64() => {
+            json!({ "#unserializable": number.to_string() })
+        }
         Value::Number(number) => json!({ "#bigint": number.to_string() }),
         Value::Bool(_) | Value::String(_) => value.clone(),
         Value::Array(elements) => elements.iter().map(expression).collect(),
         Value::Object(fields) => {
-            let present = fields.iter().filter(|(_, field)| !field.is_null());
-            let pairs = present.map(|(name, field)| (name, expression(field)));
-            if fields.keys().all(|name| is_field_name(name)) {
+            let pairs = fields.iter().map(|(name, field)| (name, expression(field)));
+            // An empty record would match every state.
+            let is_record = !fields.is_empty() && fields.keys().all(|name| is_field_name(name));
+            if is_record || is_tagged(fields) {
                 object_of(pairs)
             } else {
                 json!({ "#map": pairs.collect::<Vec<_>>() })
             }
         }
     }
+}
+
+/// Returns whether an object already has the form of an ITF set, map or integer.
+fn is_tagged(fields: &Map<String, Value>) -> bool {
+    let is_pair = |pair: &Value| pair.as_array().is_some_and(|pair| pair.len() == 2);
+    fields.len() == 1
+        && fields
+            .iter()
+            .all(|(tag, content)| match (tag.as_str(), content) {
+                ("#set", Value::Array(_)) | ("#bigint", Value::String(_)) => true,
+                ("#map", Value::Array(pairs)) => pairs.iter().all(is_pair),
+                _ => false,
+            })
 }

@@ -79,6 +79,42 @@ pub(super) fn data(text: &str) -> Value {
     }
 }
 
+/// Parses `Debug` text as [`data`] does, but returns a set as `{"#set": elements}`, a map as `{"#map": pairs}`, and an
+/// integer beyond 64 bits as `{"#bigint": digits}`.
+#[cfg(feature = "registry")]
+pub(crate) fn typed(text: &str) -> Value {
+    use serde_json::json;
+    let text = text.trim();
+    let Some(group) = Group::read(text) else {
+        let is_integer = text.parse::<i128>().is_ok() || text.parse::<u128>().is_ok();
+        return match data(text) {
+            Value::String(_) if is_integer && !text.starts_with(['0', '+']) => {
+                json!({ "#bigint": text })
+            }
+            scalar => scalar,
+        };
+    };
+    let values = group.parts.iter().map(|part| typed(part.value));
+    let has_keys = group.parts.iter().any(|part| part.key.is_some());
+    match (group.head, &group.parts[..]) {
+        ("Some", [part]) => typed(part.value),
+        ("", _) if !has_keys && group.open == b'{' => json!({ "#set": Value::from_iter(values) }),
+        ("", _) if !has_keys => values.collect(),
+        ("", parts) if group.is_keyed() => {
+            let keys = parts.iter().filter_map(|part| part.key).map(typed);
+            json!({ "#map": Vec::from_iter(keys.zip(values)) })
+        }
+        (head, parts) => {
+            let names = parts
+                .iter()
+                .enumerate()
+                .map(|(index, part)| part.name(index));
+            let name = (!head.is_empty()).then(|| (NAME.to_owned(), Value::from(head)));
+            object_of(name.into_iter().chain(names.zip(values)))
+        }
+    }
+}
+
 /// Returns the path of each compound value in `Debug` text, as [`data`] names it, and whether that value is a set or a
 /// map.
 #[cfg(feature = "logs")]

@@ -22,6 +22,8 @@ pub(crate) use changes::first_changes;
 pub use changes::{changes, compact, lines, short};
 #[cfg(feature = "logs")]
 pub(crate) use debug::groups;
+#[cfg(feature = "registry")]
+pub(crate) use debug::typed;
 pub use patch::{apply, patch};
 pub(crate) use patch::{nulls, set_null};
 #[doc(hidden)]

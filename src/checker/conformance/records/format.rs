@@ -4,6 +4,7 @@ use std::io::BufRead;
 
 use concord_trace::internal::Syntax;
 
+use super::edn::Purpose;
 use super::input::Input;
 use super::json::{self, Dialect};
 use super::lines::ByLine;
@@ -77,23 +78,32 @@ impl Format {
                 })),
             }
         };
+        let purpose = match self {
+            Format::History => Purpose::History,
+            _ => Purpose::Validation,
+        };
         match (self, detected) {
-            (Format::History, _) => Format::Auto.reader(detected, text),
-            (Format::Otlp, _) | (Format::Auto, Otlp) => {
+            (Format::Otlp, _) | (Format::Auto | Format::History, Otlp) => {
                 Box::new(otlp::Exports::new(Input::new(text)))
             }
-            (Format::Itf, _) | (Format::Auto, Itf) => Box::new(itf::Trace::new(Input::new(text))),
-            (Format::Edn, _) | (Format::Auto, Other(Syntax::Edn)) => {
-                Box::new(EdnMaps::new(Input::new(text)))
+            (Format::Itf, _) | (Format::Auto | Format::History, Itf) => {
+                Box::new(itf::Trace::new(Input::new(text)))
             }
-            (Format::Jepsen, _) | (Format::Auto, Other(Syntax::Jepsen)) => {
-                Box::new(ByLine::new(text, jepsen::read_line))
+            (Format::Edn, _) | (Format::Auto | Format::History, Other(Syntax::Edn)) => {
+                Box::new(EdnMaps::new(Input::new(text), purpose))
+            }
+            (Format::Jepsen, _) | (Format::Auto | Format::History, Other(Syntax::Jepsen)) => {
+                Box::new(ByLine::new(text, move |line, position, output| {
+                    jepsen::read_line(purpose, line, position, output)
+                }))
             }
             (Format::Logfmt, _) | (Format::Slog, Other(Syntax::Logfmt)) => {
                 Box::new(ByLine::new(text, logfmt::read_line))
             }
             (Format::Regex(pattern), _) => Box::new(Matches::new(text, pattern.clone())),
-            (Format::Auto | Format::Json | Format::Slog, _) => json(Dialect::Plain, text),
+            (Format::Auto | Format::History | Format::Json | Format::Slog, _) => {
+                json(Dialect::Plain, text)
+            }
             (Format::Tracing, _) => json(Dialect::Tracing, text),
         }
     }

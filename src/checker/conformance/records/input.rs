@@ -2,6 +2,8 @@
 
 use std::io::{BufRead, ErrorKind, Read};
 
+use concord_trace::internal::MIN_HOLE;
+
 use super::{Position, Stop};
 
 /// Maximum size of one record in bytes. The line-based formats have their own maximum.
@@ -10,9 +12,24 @@ pub(super) const MAX_RECORD: usize = 16 << 20;
 /// Minimum number of bytes to read at a time.
 const BLOCK: usize = 64 << 10;
 
+pub(super) const ZEROS: &str = "zeros within the text, as a crash leaves them";
+
+/// Returns the offset of the first run of zeros that is too long to be part of a string.
+pub(super) fn find_hole(bytes: &[u8]) -> Option<usize> {
+    if !bytes.contains(&0) {
+        return None;
+    }
+    let mut zeros = 0;
+    let last = bytes.iter().position(|byte| {
+        zeros = if *byte == 0 { zeros + 1 } else { 0 };
+        zeros == MIN_HOLE
+    });
+    last.map(|last| last + 1 - MIN_HOLE)
+}
+
 /// The reason why a parser of byte slices fails.
 #[derive(Debug)]
-pub(super) enum ParseError {
+pub(crate) enum ParseError {
     /// The input ends before the value is complete.
     Cut,
     /// A syntax error, with its byte offset and its description.
@@ -94,30 +111,34 @@ impl<'a> Input<'a> {
         let read = source.read_to_end(&mut self.buffer);
         self.is_at_limit = matches!(&read, Err(error) if error.kind() == ErrorKind::OutOfMemory);
         read?;
-        if self.buffer[old..].contains(&0) {
-            let text = self.buffer.iter().take_while(|byte| **byte != 0).count();
-            if !self.has_only_zeros_from(text)? {
-                return Err(self.error(text, "zeros within the text, as a crash leaves them"));
-            }
-            self.buffer.truncate(text);
-            self.ends_in_zeros = true;
+        if self.buffer.len() > old && self.buffer.last() == Some(&0) {
+            self.read_zeros()?;
+        }
+        if let Some(hole) = find_hole(&self.buffer[old.saturating_sub(MIN_HOLE)..]) {
+            return Err(self.error(old.saturating_sub(MIN_HOLE) + hole, ZEROS));
         }
         Ok(self.buffer.len() > old)
     }
 
-    fn has_only_zeros_from(&mut self, offset: usize) -> Result<bool, Stop> {
-        let is_zero = |bytes: &[u8]| bytes.iter().all(|byte| *byte == 0);
-        let mut only_zeros = is_zero(&self.buffer[offset..]);
-        while only_zeros {
+    /// Reads the rest of the run of zeros at the end of the buffer, and removes the run if the input ends with it.
+    fn read_zeros(&mut self) -> Result<(), Stop> {
+        let mut zeros = 0_usize;
+        loop {
             let bytes = self.source.fill_buf()?;
-            let length = bytes.len();
-            if length == 0 {
-                break;
+            if bytes.is_empty() {
+                while self.buffer.pop_if(|last| *last == 0).is_some() {}
+                self.ends_in_zeros = true;
+                return Ok(());
             }
-            only_zeros = is_zero(bytes);
+            let length = bytes.iter().take_while(|byte| **byte == 0).count();
+            if length == 0 {
+                self.buffer
+                    .resize(self.buffer.len() + zeros.min(MIN_HOLE), 0);
+                return Ok(());
+            }
+            zeros = zeros.saturating_add(length);
             self.source.consume(length);
         }
-        Ok(only_zeros)
     }
 
     pub(super) fn consume(&mut self, length: usize) {
@@ -183,6 +204,11 @@ impl<'a> Input<'a> {
         let mut location = self.location;
         location.advance(self.window().get(..offset).unwrap_or(self.window()));
         let Location { line, column, .. } = location;
+        let why = if self.window().get(offset) == Some(&0) {
+            ZEROS
+        } else {
+            why
+        };
         Stop::at((line, "line"), format!("{why} (column {column})"))
     }
 }

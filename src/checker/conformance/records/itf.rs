@@ -1,13 +1,16 @@
 //! Reads traces in the Informal Trace Format (ITF) of Apalache and Quint (Apalache ADR-015).
 
-use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 
+use super::super::pattern::text;
 use super::input::Input;
-use super::json::{Cursor, ParsedJson};
-use super::{Output, Position, Reader, Stop, value};
+use super::json::Cursor;
+use super::{Output, Position, Reader, Stop, number, value};
 
 const META: &str = "#meta";
+
+/// The field of a state that lists the names of the trace's constants, if it has any.
+pub(crate) const PARAMETERS: &str = "#params";
 
 /// Returns whether a JSON object that starts with these keys is an ITF trace, rather than a record of JSON Lines.
 pub(super) fn is_trace(keys: &[String], is_complete: bool) -> bool {
@@ -31,6 +34,11 @@ pub(super) struct Trace<'a> {
     cursor: Cursor<'a>,
     stage: Stage,
     states: u64,
+    /// The names in `vars`, once they are read.
+    variables: Option<Vec<Value>>,
+    parameters: Vec<Value>,
+    /// Whether an earlier release of concord wrote the trace. Its `#map`s are objects that omit their absent fields.
+    has_partial_maps: bool,
 }
 
 impl<'a> Trace<'a> {
@@ -39,6 +47,9 @@ impl<'a> Trace<'a> {
             cursor: Cursor::new(input),
             stage: Stage::Start,
             states: 0,
+            variables: None,
+            parameters: Vec::new(),
+            has_partial_maps: false,
         }
     }
 
@@ -49,14 +60,77 @@ impl<'a> Trace<'a> {
             (None, Stage::BeforeStates) => return error("no `states`, expected an ITF trace"),
             (None, _) => return self.cursor.finish("the ITF trace").map(|()| false),
             (Some("states"), Stage::BeforeStates) => {
+                // JSON members have no order: sorted keys put `vars` after `states`.
+                if self.variables.is_none() {
+                    self.variables = match self.cursor.look_ahead("vars") {
+                        Err(Stop::Cut) => None,
+                        variables => variables?.map(names),
+                    };
+                }
                 self.cursor.enter(b'[', "a list of ITF states")?;
                 self.stage = Stage::InStates;
             }
-            (Some(key @ "states"), _) => return error(&value::duplicate(key)),
-            (Some(_), _) => self.cursor.value().map(|IgnoredAny| ())?,
+            (Some("states"), _) => return error("the field `states` is duplicated"),
+            (Some("vars"), _) => self.variables = Some(names(self.cursor.value()?)),
+            (Some("params"), _) => self.parameters = names(self.cursor.value()?),
+            (Some(META), _) => self.has_partial_maps = is_early_export(&self.cursor.value()?),
+            (Some(_), _) => self.cursor.skip()?,
         }
         Ok(true)
     }
+
+    fn state(&self, state: Value) -> Option<Map<String, Value>> {
+        let Value::Object(mut fields) = state else {
+            return None;
+        };
+        for (_, variable) in fields.iter_mut().filter(|(name, _)| *name != META) {
+            self.decode(variable);
+        }
+        for name in self.variables.iter().flatten().filter_map(Value::as_str) {
+            if !fields.contains_key(name) {
+                let missing = value::unreadable("is in `vars`, but not in this state");
+                fields.insert(name.to_owned(), missing);
+            }
+        }
+        if !self.parameters.is_empty() {
+            fields.insert(PARAMETERS.to_owned(), self.parameters.clone().into());
+        }
+        Some(fields)
+    }
+
+    /// Replaces tuples by lists, and numbers in strings by their values.
+    fn decode(&self, expression: &mut Value) {
+        match expression {
+            Value::Array(parts) => return parts.iter_mut().for_each(|part| self.decode(part)),
+            Value::Object(fields) => fields.values_mut().for_each(|part| self.decode(part)),
+            _ => return,
+        }
+        value::untag(expression);
+        let decoded = match value::tag(expression) {
+            // ITF has no fractions.
+            Some((value::UNSERIALIZABLE, Value::String(text))) => number::parse(text),
+            _ if self.has_partial_maps => value::pairs(expression)
+                .map(|pairs| pairs.map(|(key, part)| (text(key), part.clone())).collect()),
+            _ => None,
+        };
+        if let Some(decoded) = decoded {
+            *expression = decoded;
+        }
+    }
+}
+
+fn names(list: Value) -> Vec<Value> {
+    match list {
+        Value::Array(names) => names,
+        _ => Vec::new(),
+    }
+}
+
+fn is_early_export(meta: &Value) -> bool {
+    let is_variant = meta["source"]
+        .as_str()
+        .is_some_and(|source| source.contains('@'));
+    is_variant && meta["format"] == "ITF" && meta.get("format-description").is_none()
 }
 
 impl Reader for Trace<'_> {
@@ -68,9 +142,11 @@ impl Reader for Trace<'_> {
                 self.stage = Stage::BeforeStates;
             }
             Stage::InStates if self.cursor.has_next(b']')? => {
-                let fields = state(self.cursor.value()?);
+                let state = self.cursor.value()?;
                 let position = self.position();
-                output.record(position, fields.map_err(|why| Stop::at(position, why))?);
+                let why = "expected an object with the variables of an ITF state";
+                let fields = self.state(state).ok_or_else(|| Stop::at(position, why))?;
+                output.record(position, fields);
                 self.states += 1;
             }
             Stage::InStates => self.stage = Stage::AfterStates,
@@ -82,51 +158,4 @@ impl Reader for Trace<'_> {
     fn position(&self) -> Position {
         (self.states + 1, "state")
     }
-}
-
-fn state(state: ParsedJson) -> Result<Map<String, Value>, String> {
-    let Value::Object(mut variables) = state.unique()? else {
-        return Err("expected an object with the variables of an ITF state".to_owned());
-    };
-    for (_, variable) in variables.iter_mut().filter(|(name, _)| *name != META) {
-        decode(variable)?;
-    }
-    Ok(variables)
-}
-
-/// Replaces `#tup`, `#map` and `#bigint` by plain JSON. `#set` and `#unserializable` remain.
-fn decode(expression: &mut Value) -> Result<(), String> {
-    let fields = match expression {
-        Value::Array(elements) => return elements.iter_mut().try_for_each(decode),
-        Value::Object(fields) => fields,
-        _ => return Ok(()),
-    };
-    fields.values_mut().try_for_each(decode)?;
-    let is_single = fields.len() == 1;
-    let Some((tag, content)) = fields.iter_mut().next().filter(|_| is_single) else {
-        return Ok(());
-    };
-    *expression = match (tag.as_str(), content) {
-        ("#set", Value::Array(_)) => return Ok(()),
-        ("#tup", elements @ Value::Array(_)) => elements.take(),
-        ("#map", Value::Array(pairs)) => map(pairs)?.into(),
-        ("#bigint", digits) => {
-            let number = digits.as_str().and_then(value::integer);
-            number.ok_or("`#bigint` requires a string of decimal digits")?
-        }
-        ("#set" | "#tup" | "#map", _) => return Err(format!("`{tag}` requires a list")),
-        _ => return Ok(()),
-    };
-    Ok(())
-}
-
-fn map(pairs: &mut [Value]) -> Result<Map<String, Value>, String> {
-    let mut fields = Map::new();
-    for pair in pairs {
-        let Some([key, field]) = pair.as_array_mut().map(Vec::as_mut_slice) else {
-            return Err("`#map` requires pairs of a key and a value".to_owned());
-        };
-        value::insert_new(&mut fields, value::key(key.take())?, field.take())?;
-    }
-    Ok(fields)
 }

@@ -1,8 +1,11 @@
 //! Reads Jepsen's text log and `history.txt`. Each line has a process, type, function, value and an optional error.
 
+use std::borrow::Cow;
+
 use concord_trace::internal::TextLine;
 use serde_json::{Map, Value};
 
+use super::edn::Purpose;
 use super::input::ParseError;
 use super::{Output, Position, Stop, edn, lines};
 use crate::readable::cut;
@@ -11,16 +14,22 @@ use crate::readable::cut;
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 
 pub(super) fn read_line(
+    purpose: Purpose,
     line: &TextLine<'_>,
     position: Position,
     output: &mut Output,
 ) -> Result<(), Stop> {
     let text = lines::text(line, position)?;
-    let operation = operation(text);
+    let operation = operation(&text);
     let is_client =
         operation.is_some_and(|text| text.starts_with(|first: char| first.is_ascii_digit()));
-    match operation.map(fields) {
-        Some(Ok(fields)) => output.record(position, fields),
+    match operation.map(|operation| fields(operation, purpose)) {
+        Some(Ok(mut fields)) => {
+            if matches!(text, Cow::Owned(_)) {
+                lines::mark_replaced(&mut fields);
+            }
+            output.record(position, fields);
+        }
         _ if line.is_last => return Err(Stop::Cut),
         Some(Err(ParseError::Cut)) if is_client => {
             let why = "incomplete operation, expected a process, a type, a function and a value";
@@ -53,17 +62,17 @@ fn operation(line: &str) -> Option<&str> {
     candidates.find(is_operation)
 }
 
-fn fields(operation: &str) -> Result<Map<String, Value>, ParseError> {
+fn fields(operation: &str, purpose: Purpose) -> Result<Map<String, Value>, ParseError> {
     let terminated = format!("{operation}\n");
     let (mut rest, mut fields) = (terminated.as_bytes(), Map::new());
     for name in ["process", "type", "f", "value"] {
-        let (value, length) = edn::parse_value(rest)?;
+        let (value, length) = edn::parse_value(rest, purpose)?;
         fields.insert(name.to_owned(), value);
         rest = &rest[length..];
     }
     if !rest.trim_ascii().is_empty() {
         // Jepsen prints errors without quotes, so they need not be EDN.
-        let error = match edn::parse_value(rest) {
+        let error = match edn::parse_value(rest, purpose) {
             Ok((error, length)) if rest[length..].trim_ascii().is_empty() => error,
             _ => String::from_utf8_lossy(rest.trim_ascii()).into(),
         };

@@ -1,102 +1,14 @@
-//! Parses JSON logs. Detects duplicate keys, and has a cursor for documents that are too large to hold in memory.
+//! Reads JSON logs, and has a cursor for documents that are too large to hold in memory.
 
-use std::fmt;
+mod parser;
 
-use concord_trace::internal::{MAX_DEPTH, TextLine};
-use serde::de::{DeserializeOwned, DeserializeSeed, IgnoredAny, MapAccess, SeqAccess, Visitor};
-use serde::{Deserialize, Deserializer};
+use concord_trace::internal::TextLine;
 use serde_json::{Map, Value};
 
-use super::input::{Input, ParseError, Parsed};
-use super::{Output, Position, Stop, lines, tracing, value};
-
-/// A parsed JSON value, with the keys that occur more than once in one of its objects.
-pub(super) struct ParsedJson {
-    pub(super) value: Value,
-    pub(super) duplicates: Vec<String>,
-}
-
-impl ParsedJson {
-    /// Returns the value, or an error if it has a duplicate key.
-    pub(super) fn unique(self) -> Result<Value, String> {
-        match self.duplicates.first() {
-            Some(key) => Err(value::duplicate(key)),
-            None => Ok(self.value),
-        }
-    }
-}
-
-impl<'de> Deserialize<'de> for ParsedJson {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let mut duplicates = Vec::new();
-        let value = Builder(&mut duplicates).deserialize(deserializer)?;
-        duplicates.sort_unstable();
-        duplicates.dedup();
-        Ok(ParsedJson { value, duplicates })
-    }
-}
-
-/// Builds a value and collects duplicate keys, which `Value`'s own visitor overwrites.
-struct Builder<'a>(&'a mut Vec<String>);
-
-impl<'de> DeserializeSeed<'de> for Builder<'_> {
-    type Value = Value;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
-
-impl<'de> Visitor<'de> for Builder<'_> {
-    type Value = Value;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a JSON value")
-    }
-
-    fn visit_unit<E>(self) -> Result<Value, E> {
-        Ok(Value::Null)
-    }
-
-    fn visit_bool<E>(self, value: bool) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_i64<E>(self, value: i64) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_u64<E>(self, value: u64) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_f64<E>(self, value: f64) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_str<E>(self, value: &str) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut access: A) -> Result<Value, A::Error> {
-        let mut elements = Vec::new();
-        while let Some(element) = access.next_element_seed(Builder(self.0))? {
-            elements.push(element);
-        }
-        Ok(Value::Array(elements))
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<Value, A::Error> {
-        let mut fields = Map::new();
-        while let Some(key) = access.next_key()? {
-            let field = access.next_value_seed(Builder(self.0))?;
-            if let Some(key) = value::insert_shadowing(&mut fields, key, field) {
-                self.0.push(key);
-            }
-        }
-        Ok(Value::Object(fields))
-    }
-}
+use super::input::{Input, ParseError};
+use super::{Output, Position, Stop, lines, tracing};
+use parser::Parser;
+pub(crate) use parser::parse_all;
 
 /// The variety of a JSON log: plain, or written by `tracing-subscriber`.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -110,13 +22,9 @@ impl Dialect {
     pub(super) fn emit(
         self,
         mut fields: Map<String, Value>,
-        duplicates: &[String],
         position: Position,
         output: &mut Output,
     ) {
-        for key in duplicates {
-            output.dropped(position, value::repeated(key));
-        }
         if self == Dialect::Tracing {
             fields = tracing::flatten(fields);
         }
@@ -130,83 +38,32 @@ pub(super) fn read_line(
     position: Position,
     output: &mut Output,
 ) -> Result<(), Stop> {
-    let mut duplicates = Vec::new();
-    let parsed = serde_json::from_slice(line.text).map(|checked: ParsedJson| {
-        duplicates = checked.duplicates;
-        checked.value
-    });
-    let fields = line.object(parsed);
-    let fields = fields.map_err(|flaw| lines::stop(position, &flaw))?;
-    dialect.emit(fields, &duplicates, position, output);
+    let parsed = match parse_all(line.text) {
+        Ok(value) => Ok(value),
+        Err(ParseError::Cut) if line.is_last && line.text.trim_ascii().starts_with(b"{") => {
+            return Err(Stop::Cut);
+        }
+        // The advice for a malformed line is derived from the error of `serde_json`.
+        Err(_) => serde_json::from_slice(line.text),
+    };
+    let fields = line
+        .object(parsed)
+        .map_err(|flaw| lines::stop(position, &flaw))?;
+    dialect.emit(fields, position, output);
     Ok(())
-}
-
-/// Parses the value at the start of `bytes`.
-pub(super) fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Parsed<T> {
-    let mut values = serde_json::Deserializer::from_slice(bytes).into_iter();
-    let error = match values.next() {
-        Some(Ok(value)) => return Ok((value, values.byte_offset())),
-        Some(Err(error)) if !error.is_eof() => error,
-        _ => return Err(ParseError::Cut),
-    };
-    let lines = bytes.split_inclusive(|byte| *byte == b'\n');
-    let before: usize = (lines.take(error.line().saturating_sub(1)).map(<[u8]>::len)).sum();
-    let message = error.to_string();
-    let why = match message.split(" at line ").next().unwrap_or_default() {
-        "recursion limit exceeded" => {
-            format!("nested too deeply: the maximum depth is {MAX_DEPTH}")
-        }
-        message => format!("not JSON: {message}"),
-    };
-    let offset = (before + error.column()).saturating_sub(1);
-    Err(ParseError::Invalid(offset, why))
-}
-
-/// A scanner over the members of a JSON object in a byte slice.
-struct Members<'a> {
-    bytes: &'a [u8],
-    offset: usize,
-}
-
-impl Members<'_> {
-    fn value<T: DeserializeOwned>(&mut self) -> Result<T, ParseError> {
-        let (value, length) = parse(&self.bytes[self.offset..]).map_err(|error| match error {
-            ParseError::Invalid(offset, why) => ParseError::Invalid(self.offset + offset, why),
-            ParseError::Cut => ParseError::Cut,
-        })?;
-        self.offset += length;
-        Ok(value)
-    }
-
-    fn punctuation(&mut self) -> Result<u8, ParseError> {
-        let rest = self.bytes[self.offset..].trim_ascii_start();
-        let byte = *rest.first().ok_or(ParseError::Cut)?;
-        self.offset = self.bytes.len() - rest.len() + 1;
-        Ok(byte)
-    }
-
-    /// Returns the next key, or `None` unless `separator` precedes it and a colon follows it.
-    fn key(&mut self, separator: u8) -> Result<Option<String>, ParseError> {
-        if self.punctuation()? != separator {
-            return Ok(None);
-        }
-        let key = self.value()?;
-        Ok((self.punctuation()? == b':').then_some(key))
-    }
 }
 
 /// Returns the keys of the object with which `bytes` begin, and whether that object ends within them.
 pub(super) fn first_keys(bytes: &[u8]) -> (Vec<String>, bool) {
-    let (mut members, mut keys) = (Members { bytes, offset: 0 }, Vec::new());
-    let mut scan = || {
-        while let Some(key) = members.key(if keys.is_empty() { b'{' } else { b',' })? {
-            keys.push(key);
-            members.value::<IgnoredAny>()?;
+    let mut keys = Vec::new();
+    let scanned = Parser::run(bytes, |parser| {
+        while parser.eat(if keys.is_empty() { b'{' } else { b',' })? {
+            keys.push(parser.name()?);
+            parser.skip()?;
         }
-        Ok::<_, ParseError>(())
-    };
-    let is_complete = scan().is_ok();
-    (keys, is_complete)
+        Ok(())
+    });
+    (keys, scanned.is_ok())
 }
 
 /// Walks the outer objects and arrays of a document, and parses only the values that the caller requests.
@@ -268,31 +125,33 @@ impl<'a> Cursor<'a> {
         if !self.has_next(b'}')? {
             return Ok(None);
         }
-        let key = self.value()?;
-        self.expect(b':', "`:` after a JSON key")?;
+        let key = self.input.parse(|bytes| Parser::run(bytes, Parser::name))?;
         self.peek()?;
         Ok(Some(key))
     }
 
-    pub(super) fn value<T: DeserializeOwned>(&mut self) -> Result<T, Stop> {
-        self.input.parse(parse)
+    pub(super) fn value(&mut self) -> Result<Value, Stop> {
+        self.input.parse(parser::parse)
+    }
+
+    pub(super) fn skip(&mut self) -> Result<(), Stop> {
+        self.input.parse(|bytes| Parser::run(bytes, Parser::skip))
     }
 
     /// Returns the value of a later member of the current object, if it is within the maximum size of a record and the
     /// memory limit.
-    pub(super) fn look_ahead(&mut self, name: &str) -> Result<Option<ParsedJson>, Stop> {
+    pub(super) fn look_ahead(&mut self, name: &str) -> Result<Option<Value>, Stop> {
         let found = self.input.peek(|bytes| {
-            let mut members = Members { bytes, offset: 0 };
-            loop {
-                members.value::<IgnoredAny>()?;
-                match members.key(b',')? {
-                    Some(key) if key == name => {
-                        return Ok((Some(members.value()?), members.offset));
+            Parser::run(bytes, |parser| {
+                parser.skip()?;
+                while parser.eat(b',')? {
+                    if parser.name()? == name {
+                        return parser.value(0).map(Some);
                     }
-                    Some(_) => {}
-                    None => return Ok((None, members.offset)),
+                    parser.skip()?;
                 }
-            }
+                Ok(None)
+            })
         });
         match found {
             Err(_) if self.input.is_at_limit => Ok(None),

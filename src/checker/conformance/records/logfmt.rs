@@ -2,10 +2,13 @@
 //!
 //! The `logfmt` crate has not left version 0.0.2, and slog needs all of Go's escapes, also in keys.
 
+use std::borrow::Cow;
+use std::str::Chars;
+
 use concord_trace::internal::TextLine;
 use serde_json::{Map, Value};
 
-use super::{Output, Position, Stop, lines, value};
+use super::{Output, Position, Stop, lines, literal, value};
 use crate::readable::cut;
 
 pub(super) fn read_line(
@@ -13,7 +16,8 @@ pub(super) fn read_line(
     position: Position,
     output: &mut Output,
 ) -> Result<(), Stop> {
-    let text = lines::text(line, position)?.trim_ascii();
+    let decoded = lines::text(line, position)?;
+    let text = decoded.trim_ascii();
     if !text.contains('=') {
         if line.is_last {
             return Err(Stop::Cut);
@@ -22,19 +26,18 @@ pub(super) fn read_line(
         output.dropped(position, format!("no key=value pair: {text}"));
         return Ok(());
     }
-    let (mut rest, mut fields, mut duplicates) = (text, Map::new(), Vec::new());
+    let mut rest = text;
+    let mut fields = Map::new();
     while !rest.is_empty() {
         let (key, field) = pair(&mut rest).map_err(|why| match why {
             UNCLOSED if line.is_last => Stop::Cut,
             why => Stop::at(position, format!("not logfmt: {why}")),
         })?;
-        duplicates.extend(value::insert_shadowing(&mut fields, key, field));
+        value::insert(&mut fields, key, field);
         rest = rest.trim_ascii_start();
     }
-    duplicates.sort_unstable();
-    duplicates.dedup();
-    for key in duplicates {
-        output.dropped(position, value::repeated(&key));
+    if matches!(decoded, Cow::Owned(_)) {
+        lines::mark_replaced(&mut fields);
     }
     output.record(position, fields);
     Ok(())
@@ -45,7 +48,7 @@ const UNCLOSED: &str = "a quoted string does not end";
 /// Consumes one `key=value` pair. A key without a value gets the value `true`.
 fn pair(rest: &mut &str) -> Result<(String, Value), &'static str> {
     let key = match quoted(rest)? {
-        Some(key) => key,
+        Some(key) => key.as_str().unwrap_or_default().to_owned(),
         None => bare(rest, &[' ', '\t', '=']).to_owned(),
     };
     let Some(after) = rest.strip_prefix('=') else {
@@ -53,8 +56,8 @@ fn pair(rest: &mut &str) -> Result<(String, Value), &'static str> {
     };
     *rest = after;
     let field = match quoted(rest)? {
-        Some(text) => text.into(),
-        None => value::scalar(bare(rest, &[' ', '\t'])),
+        Some(text) => text,
+        None => literal::scalar(bare(rest, &[' ', '\t'])),
     };
     Ok((key, field))
 }
@@ -66,11 +69,12 @@ fn bare<'a>(rest: &mut &'a str, ends: &[char]) -> &'a str {
 }
 
 /// Consumes a quoted string if one follows.
-fn quoted(rest: &mut &str) -> Result<Option<String>, &'static str> {
+fn quoted(rest: &mut &str) -> Result<Option<Value>, &'static str> {
     let Some(mut chars) = rest.strip_prefix('"').map(str::chars) else {
         return Ok(None);
     };
     let mut text = String::new();
+    let mut is_valid = true;
     loop {
         let char = match chars.next().ok_or(UNCLOSED)? {
             '"' => break,
@@ -83,9 +87,11 @@ fn quoted(rest: &mut &str) -> Result<Option<String>, &'static str> {
                 't' => '\t',
                 'v' => '\u{b}',
                 // Go writes `\x` for control characters, and for bytes that are not UTF-8, which remain distinct here.
-                'x' => code_point(&mut chars, 2)?,
-                'u' => code_point(&mut chars, 4)?,
-                'U' => code_point(&mut chars, 8)?,
+                prefix @ ('x' | 'u' | 'U') => {
+                    let char = code_point(&mut chars, prefix);
+                    is_valid &= char.is_some();
+                    char.unwrap_or_default()
+                }
                 escaped @ ('"' | '\\' | '/' | '\'') => escaped,
                 // Some writers escape only quotes, as in "C:\Windows".
                 other => {
@@ -98,14 +104,22 @@ fn quoted(rest: &mut &str) -> Result<Option<String>, &'static str> {
         text.push(char);
     }
     *rest = chars.as_str();
-    Ok(Some(text))
+    Ok(Some(if is_valid {
+        text.into()
+    } else {
+        value::unreadable("has an invalid character escape")
+    }))
 }
 
-fn code_point(chars: &mut impl Iterator<Item = char>, digits: usize) -> Result<char, &'static str> {
-    const INVALID: &str = "invalid character escape";
-    let code = (0..digits).try_fold(0, |code, _| {
-        let digit = chars.next().ok_or(UNCLOSED)?.to_digit(16);
-        digit.map(|digit| code << 4 | digit).ok_or(INVALID)
-    });
-    char::from_u32(code?).ok_or(INVALID)
+/// Consumes the digits of the escape that begins with `prefix`, if they are valid.
+fn code_point(chars: &mut Chars<'_>, prefix: char) -> Option<char> {
+    let length = match prefix {
+        'x' => 2,
+        'u' => 4,
+        _ => 8,
+    };
+    let (digits, rest) = chars.as_str().split_at_checked(length)?;
+    let char = char::from_u32(u32::from_str_radix(digits, 16).ok()?)?;
+    *chars = rest.chars();
+    Some(char)
 }

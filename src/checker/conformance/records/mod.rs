@@ -1,6 +1,7 @@
 //! Reads logs of every supported format as streams of flat records.
 //!
-//! Memory is bounded by the size of one record. A stream ends after its first error or truncated record.
+//! Memory is bounded by the size of one record. A stream ends after its first error or truncated record. A field that is
+//! duplicated or unreadable is no error: it holds a [placeholder](value::check) until a verdict needs it.
 
 mod edn;
 mod format;
@@ -9,6 +10,7 @@ mod itf;
 mod jepsen;
 mod json;
 mod lines;
+mod literal;
 mod logfmt;
 mod meter;
 mod otlp;
@@ -17,7 +19,6 @@ mod sequence;
 #[cfg(test)]
 mod tests;
 mod tracing;
-mod value;
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -28,10 +29,12 @@ use std::rc::Rc;
 use concord_trace::internal::decode;
 use serde_json::{Map, Value};
 
+use super::{number, value};
 use format::Detected;
 pub(crate) use format::Format;
+pub(super) use itf::PARAMETERS;
+pub(super) use json::parse_all as parse_json;
 use meter::Meter;
-pub(super) use value::SET;
 
 /// The number of bytes at the start of a log from which its format is detected.
 const HEAD: u64 = 16 << 10;
@@ -65,7 +68,7 @@ pub(crate) struct Record {
 }
 
 impl Record {
-    /// Removes a field and returns its value in [canonical form](super::value::canonicalize).
+    /// Removes a field and returns its value in [canonical form](value::canonicalize).
     ///
     /// # Errors
     ///
@@ -74,8 +77,8 @@ impl Record {
         let Some(mut field) = self.fields.remove(name) else {
             return Ok(None);
         };
-        super::value::check(name, &field)?;
-        super::value::canonicalize(&mut field);
+        value::check(name, &field)?;
+        value::canonicalize(&mut field);
         Ok(Some(field))
     }
 }

@@ -1,13 +1,13 @@
 //! Reads text logs with a regular expression whose named groups become fields, as ShiViz does.
 
+use std::borrow::Cow;
 use std::io::BufRead;
 
 use concord_trace::internal::TextLines;
 use regex_lite::{Captures, Regex, RegexBuilder};
 use serde_json::{Map, Value};
 
-use super::json::ParsedJson;
-use super::{Output, Position, Reader, Stop, lines, value};
+use super::{Output, Position, Reader, Stop, json, lines, literal};
 use crate::readable::cut;
 
 /// Maximum size of one match in bytes.
@@ -32,15 +32,18 @@ impl Pattern {
     }
 
     /// Returns the named groups of a match as a record's fields. Numbers, booleans and JSON are parsed.
-    fn fields(&self, captures: &Captures<'_>) -> Result<Map<String, Value>, String> {
+    fn fields(&self, captures: &Captures<'_>) -> Map<String, Value> {
         let groups = self.0.capture_names().zip(captures.iter());
         let groups = groups.filter_map(|(name, group)| Some((name?, group?.as_str())));
-        let field = |text: &str| match text.starts_with(['{', '[']) {
-            true => serde_json::from_str(text).map_or_else(|_| Ok(text.into()), ParsedJson::unique),
-            false => Ok(value::scalar(text)),
+        let field = |text: &str| {
+            if text.starts_with(['{', '[']) {
+                json::parse_all(text.as_bytes()).unwrap_or_else(|_| text.into())
+            } else {
+                literal::scalar(text)
+            }
         };
         groups
-            .map(|(name, text)| Ok((name.to_owned(), field(text)?)))
+            .map(|(name, text)| (name.to_owned(), field(text)))
             .collect()
     }
 }
@@ -86,6 +89,8 @@ pub(super) struct Matches<'a> {
     start: usize,
     /// The line number at `start`.
     line: u64,
+    /// Whether invalid bytes of any line were replaced.
+    has_replaced: bool,
     /// The reader's final result, which is set once the window holds the last line.
     end: Option<Result<bool, Stop>>,
 }
@@ -98,6 +103,7 @@ impl<'a> Matches<'a> {
             window: String::new(),
             start: 0,
             line: 1,
+            has_replaced: false,
             end: None,
         }
     }
@@ -122,7 +128,9 @@ impl<'a> Matches<'a> {
         if line.text.len() > MAX_MATCH {
             return Err(too_long(position));
         }
-        self.window.push_str(lines::text(&line, position)?);
+        let text = lines::text(&line, position)?;
+        self.has_replaced |= matches!(text, Cow::Owned(_));
+        self.window.push_str(&text);
         self.window.extend((!line.is_last).then_some('\n'));
         Ok(true)
     }
@@ -189,12 +197,14 @@ impl Reader for Matches<'_> {
             let range = captures.get(0)?.range();
             (range.start < settled).then(|| (range, self.pattern.fields(&captures)))
         });
-        if let Some((range, fields)) = found {
+        if let Some((range, mut fields)) = found {
             self.skip(range.start, output);
             if range.len() > MAX_MATCH {
                 return Err(too_long(self.position()));
             }
-            let fields = fields.map_err(|why| Stop::at(self.position(), why))?;
+            if self.has_replaced {
+                lines::mark_replaced(&mut fields);
+            }
             output.record(self.position(), fields);
             self.consume(range.end);
             return Ok(true);

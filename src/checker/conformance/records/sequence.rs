@@ -3,8 +3,9 @@
 use concord_trace::internal::kind;
 use serde_json::{Map, Value};
 
+use super::edn::Purpose;
 use super::input::{Input, ParseError};
-use super::json::{Cursor, Dialect, ParsedJson};
+use super::json::{Cursor, Dialect};
 use super::{Output, Position, Reader, Stop, edn};
 
 /// Assigns positions to records: line numbers, or a running count if the first two records share a line.
@@ -80,11 +81,11 @@ impl Reader for JsonArray<'_> {
             return self.cursor.finish("the JSON array").map(|()| false);
         }
         let line = self.cursor.input.line();
-        let ParsedJson { value, duplicates } = self.cursor.value()?;
+        let value = self.cursor.value()?;
         let is_alone = is_first && ends_line(&mut self.cursor.input)?;
         let position = self.numbering.count(line, is_alone);
         let fields = object(value, position, "a JSON object")?;
-        self.dialect.emit(fields, &duplicates, position, output);
+        self.dialect.emit(fields, position, output);
         Ok(true)
     }
 
@@ -95,15 +96,17 @@ impl Reader for JsonArray<'_> {
 
 pub(super) struct EdnMaps<'a> {
     input: Input<'a>,
+    purpose: Purpose,
     /// The bracket that closes the outer vector or list, while it is open.
     close: Option<u8>,
     numbering: Numbering,
 }
 
 impl<'a> EdnMaps<'a> {
-    pub(super) fn new(input: Input<'a>) -> Self {
+    pub(super) fn new(input: Input<'a>, purpose: Purpose) -> Self {
         EdnMaps {
             input,
+            purpose,
             close: None,
             numbering: Numbering::default(),
         }
@@ -111,7 +114,10 @@ impl<'a> EdnMaps<'a> {
 
     fn read_map(&mut self, output: &mut Output) -> Result<(), Stop> {
         let line = self.input.line();
-        if let Some(value) = self.input.parse(edn::parse_form)? {
+        if let Some(value) = self
+            .input
+            .parse(|bytes| edn::parse_record(bytes, self.purpose))?
+        {
             let is_alone = self.numbering.count == 0 && ends_line(&mut self.input)?;
             let position = self.numbering.count(line, is_alone);
             output.record(position, object(value, position, "an EDN map")?);

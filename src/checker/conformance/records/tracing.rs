@@ -23,6 +23,20 @@ const ENVELOPE: [&str; 9] = [
 ///
 /// `fields`, `span` and `spans` keep the original text. A metadata field that the event shadows moves to `#name`.
 pub(super) fn flatten(mut line: Map<String, Value>) -> Map<String, Value> {
+    // The subscriber repeats a key when an event or a span has a field with the name of one of its own.
+    for name in ENVELOPE {
+        value::keep_last(&mut line, name);
+    }
+    for (name, field) in &mut line {
+        let spans = match (name.as_str(), field) {
+            ("spans", Value::Array(spans)) => &mut spans[..],
+            ("span", span) => std::slice::from_mut(span),
+            _ => continue,
+        };
+        for span in spans.iter_mut().filter_map(Value::as_object_mut) {
+            value::keep_last(span, "name");
+        }
+    }
     let spans = line.get("spans").and_then(Value::as_array);
     let spans = spans.into_iter().flatten().chain(line.get("span"));
     let span_fields = spans.filter_map(Value::as_object).flatten();
@@ -40,7 +54,9 @@ pub(super) fn flatten(mut line: Map<String, Value>) -> Map<String, Value> {
         }
     };
     for (name, field) in event {
-        value::insert_shadowing(&mut line, name, field);
+        if let Some(shadowed) = line.insert(name.clone(), field) {
+            line.entry(format!("#{name}")).or_insert(shadowed);
+        }
     }
     flat.append(&mut line);
     flat

@@ -2,7 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
 
+mod fields;
 mod orders;
+mod values;
 mod verdicts;
 
 use std::collections::BTreeSet;

@@ -332,16 +332,6 @@ fn unused_rules_and_unmatched_lines_are_reported() {
 }
 
 #[test]
-fn a_duplicate_key_has_its_last_value_and_is_reported() {
-    let found = judged(Log::default().text("a", r#"{"kind":"Tick","after":2,"after":1}"#));
-    found.assert_conforms();
-    assert!(
-        found.warnings[0].starts_with("a, line 1: duplicate key `after`"),
-        "{found}"
-    );
-}
-
-#[test]
 fn tracing_debug_field_matches_by_value_and_by_text() {
     for when in ["1", "'Some(1)'"] {
         let mapping = format!(

@@ -7,8 +7,8 @@ mod record;
 use serde_json::Value;
 
 use super::input::{Input, MAX_RECORD};
-use super::json::{Cursor, ParsedJson};
-use super::{Output, Position, Reader, Stop, value};
+use super::json::Cursor;
+use super::{Output, Position, Reader, Stop};
 use record::{Context, Counts};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -134,10 +134,6 @@ impl<'a> Exports<'a> {
         result.map_err(|why| self.error(why))
     }
 
-    fn unique(&self, checked: ParsedJson) -> Result<Value, Stop> {
-        checked.unique().map_err(|why| self.error(why))
-    }
-
     fn read_member(
         &mut self,
         frame: &mut Frame,
@@ -153,36 +149,36 @@ impl<'a> Exports<'a> {
             if let (Some(name), Header::Unseen) = (frame.level.header(), frame.header)
                 && let Some(header) = self.cursor.look_ahead(name)?
             {
-                self.set_header(frame.level, self.unique(header)?, output)?;
+                self.set_header(frame.level, header, output)?;
                 frame.header = Header::Ahead;
             }
             (frame.is_in_list, frame.has_list) = (true, true);
             return self.cursor.enter(b'[', "OTLP JSON, which has a list here");
         }
         let line = self.cursor.input.line();
-        let member: ParsedJson = self.cursor.value()?;
+        let member = self.cursor.value()?;
         if frame.level.header() != Some(key) {
             frame.has_other_key |= !is_list;
-            if member.value.as_array().is_some_and(|list| !list.is_empty()) {
+            if member.as_array().is_some_and(|list| !list.is_empty()) {
                 output.dropped(line, format!("the unknown OTLP list `{key}` is not read"));
             }
             return Ok(());
         }
         match std::mem::replace(&mut frame.header, Header::Read) {
-            Header::Read => Err(self.error(value::duplicate(key))),
+            Header::Read => Err(self.error(format!("the field `{key}` is duplicated"))),
             Header::Ahead => Ok(()),
             Header::Unseen if frame.has_list => Err(self.error(format!(
                 "`{key}` follows more of its records than fit into {} MiB or the memory limit: write it before them",
                 MAX_RECORD >> 20
             ))),
-            Header::Unseen => self.set_header(frame.level, self.unique(member)?, output),
+            Header::Unseen => self.set_header(frame.level, member, output),
         }
     }
 
     fn read_record(&mut self, output: &mut Output) -> Result<(), Stop> {
-        let record: ParsedJson = self.cursor.value()?;
+        let record = self.cursor.value()?;
         let position = self.position();
-        let result = record.unique().and_then(|record| match self.signal {
+        let result = match self.signal {
             Signal::Traces => self.context.span(record, &mut self.counts, output),
             Signal::Logs => self.context.log_record(record, &mut self.counts, output),
             Signal::Metrics => {
@@ -190,7 +186,7 @@ impl<'a> Exports<'a> {
                 self.counts.metrics += 1;
                 Ok(())
             }
-        });
+        };
         result.map_err(|why| Stop::at(position, why))
     }
 }

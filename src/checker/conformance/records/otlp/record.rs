@@ -5,7 +5,9 @@ use std::collections::VecDeque;
 use concord_trace::internal::kind;
 use serde_json::{Map, Value};
 
-use super::super::{Output, Position, Span, Stop, value};
+use super::super::{Output, Position, Span, Stop};
+use crate::conformance::pattern::text;
+use crate::conformance::{number, spelling, time, value};
 
 pub(super) const SPAN: &str = "span";
 pub(super) const LOG_RECORD: &str = "log record";
@@ -55,10 +57,15 @@ struct Events {
 
 impl Context {
     pub(super) fn set_resource(&mut self, resource: Value) -> Result<(), String> {
-        self.resource = attributes(resource.get("attributes"))?;
-        let names = INSTANCE.iter().filter_map(|name| self.resource.get(*name));
-        let names: Result<Vec<_>, _> = names.cloned().map(value::key).collect();
-        self.instance = names?.join("/");
+        self.resource = attributes(&resource, "attributes")?;
+        let mut names = Vec::new();
+        for name in INSTANCE {
+            if let Some(field) = self.resource.get(name) {
+                value::check(name, field)?;
+                names.push(text(field));
+            }
+        }
+        self.instance = names.join("/");
         Ok(())
     }
 
@@ -93,26 +100,29 @@ impl Context {
     ) -> Result<(), String> {
         counts.spans += 1;
         let position = (counts.spans, SPAN);
-        let links = list(span.get("links"))?;
+        let links = list(field(&span, "links")?)?;
         for holder in [&span].into_iter().chain(links) {
             report_losses(holder, position, output);
         }
-        let id = span_id(&span, "spanId");
-        let links = links.iter().filter_map(|link| span_id(link, "spanId"));
-        let causes = links.chain(span_id(&span, "parentSpanId"));
-        let causes = causes.filter(|cause| Some(cause) != id.as_ref()).collect();
+        let id = span_id(&span, "spanId")?;
+        let mut causes = Vec::new();
+        for link in links {
+            causes.extend(span_id(link, "spanId")?);
+        }
+        causes.extend(span_id(&span, "parentSpanId")?);
+        causes.retain(|cause| Some(cause) != id.as_ref());
         let start = time(&span, "startTimeUnixNano")?;
         let end = time(&span, "endTimeUnixNano")?.or(start);
         let (start, end) = (start.unwrap_or(0), end.unwrap_or(u64::MAX));
         // The wall clock may have been set back while the span was open.
         let interval = (start.min(end), start.max(end));
+        let events = list(field(&span, "events")?)?.to_vec();
         let own = decoded(span)?;
-        let events = list(own.get("events"))?;
         if !events.is_empty() {
             let names = ["traceId", "spanId", "name", "attributes"].into_iter();
             let span = names.filter_map(|name| Some((name.into(), own.get(name)?.clone())));
             self.events = Events {
-                pending: events.iter().cloned().collect(),
+                pending: events.into(),
                 span: span.collect(),
                 id: id.clone(),
                 interval,
@@ -154,12 +164,15 @@ impl Context {
         counts.log_records += 1;
         let position = (counts.log_records, LOG_RECORD);
         report_losses(&record, position, output);
-        let time = time(&record, "timeUnixNano")?.or(time(&record, "observedTimeUnixNano")?);
+        let time = match time(&record, "timeUnixNano")? {
+            None => time(&record, "observedTimeUnixNano")?,
+            time => time,
+        };
         let interval = time.map_or((0, u64::MAX), |time| (time, time));
-        let timing = self.timing(None, Vec::from_iter(span_id(&record, "spanId")), interval);
+        let timing = self.timing(None, Vec::from_iter(span_id(&record, "spanId")?), interval);
         let mut own = decoded(record)?;
         if let Some(body) = own.get_mut("body") {
-            *body = any_value(body)?;
+            *body = any_value(body);
         }
         output.timed_record(position, self.flatten(own), Some(timing));
         Ok(())
@@ -203,48 +216,62 @@ pub(super) fn report_losses(holder: &Value, position: Position, output: &mut Out
 
 /// Returns the fields of an OTLP message, with its list of attributes converted to an object.
 fn decoded(message: Value) -> Result<Fields, String> {
+    let attributes = attributes(&message, "attributes")?;
     let Value::Object(mut fields) = message else {
         return Err(format!("{}, expected an OTLP object", kind(&message)));
     };
-    let attributes = attributes(fields.get("attributes"))?;
     fields.insert("attributes".to_owned(), attributes.into());
     Ok(fields)
 }
 
-/// Returns the span id in `field`, combined with its trace id. Returns `None` for an empty or all-zero id.
-fn span_id(holder: &Value, field: &str) -> Option<String> {
-    // OTLP has case-insensitive hex. Generic protobuf encoders write Base64, whose zero is `A`.
-    let normalized = |field| {
-        let id = holder.get(field)?.as_str()?;
-        let (id, zeros) = match id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-            true => (id.to_ascii_lowercase(), "0"),
-            false => (id.to_owned(), "A="),
-        };
-        Some(id).filter(|id| id.chars().any(|digit| !zeros.contains(digit)))
+/// Returns a field that structures or orders the records, or `None` if it is missing or null.
+fn field<'a>(holder: &'a Value, name: &str) -> Result<Option<&'a Value>, String> {
+    let Some(field) = holder.get(name) else {
+        let mut others = holder.as_object().into_iter().flat_map(Map::keys);
+        let other = others.find(|other| spelling::is_misspelled(other, name));
+        return other.map_or(Ok(None), |other| Err(spelling::error(other, name)));
     };
-    let trace = normalized("traceId").unwrap_or_else(|| "no trace".to_owned());
-    Some(format!("span {} of {trace}", normalized(field)?))
+    if value::is_placeholder(field) {
+        value::check(name, field)?;
+    }
+    Ok(Some(field).filter(|field| !field.is_null()))
 }
 
-/// Parses an unsigned integer, which Protobuf's JSON allows as a number or a string.
-fn unsigned(number: &Value) -> Option<u64> {
-    let whole = |float: f64| {
-        (0.0..u64::MAX as f64)
-            .contains(&float)
-            .then_some(float as u64)
+/// Returns the span id in the field `name`, combined with its trace id. Returns `None` for an empty or all-zero id.
+fn span_id(holder: &Value, name: &str) -> Result<Option<String>, String> {
+    // OTLP has case-insensitive hex. Generic protobuf encoders write Base64, whose zero is `A`.
+    let normalized = |name| match field(holder, name)? {
+        None => Ok(None),
+        Some(Value::String(id)) if id.bytes().all(|byte| byte.is_ascii_hexdigit()) => Ok(id
+            .contains(|digit| digit != '0')
+            .then(|| id.to_ascii_lowercase())),
+        Some(Value::String(id)) => Ok(id
+            .contains(|digit| !"A=".contains(digit))
+            .then(|| id.clone())),
+        Some(other) => Err(format!("`{name}` is {}, expected a string", kind(other))),
     };
-    match number {
-        Value::String(digits) => digits.parse().ok(),
-        _ => number.as_u64().or_else(|| whole(number.as_f64()?)),
-    }
+    let Some(span) = normalized(name)? else {
+        return Ok(None);
+    };
+    let trace = normalized("traceId")?;
+    Ok(Some(format!(
+        "span {span} of {}",
+        trace.as_deref().unwrap_or("no trace")
+    )))
+}
+
+/// Parses an unsigned integer, which Protobuf's JSON allows as a number or a string, or a date as nanoseconds.
+fn unsigned(number: &Value) -> Option<u64> {
+    time::parse(number)?.whole.try_into().ok()
 }
 
 /// Returns a time in nanoseconds, or `None` if it is unknown: missing or zero.
-fn time(holder: &Value, field: &str) -> Result<Option<u64>, String> {
-    let Some(time) = holder.get(field).filter(|time| !time.is_null()) else {
+fn time(holder: &Value, name: &str) -> Result<Option<u64>, String> {
+    let Some(time) = field(holder, name)? else {
         return Ok(None);
     };
-    let time = unsigned(time).ok_or_else(|| format!("`{field}` is not a number of nanoseconds"))?;
+    let time = unsigned(time)
+        .ok_or_else(|| format!("`{name}` is not a number of nanoseconds or a date"))?;
     Ok(Some(time).filter(|time| *time > 0))
 }
 
@@ -256,34 +283,34 @@ fn list(list: Option<&Value>) -> Result<&[Value], String> {
     }
 }
 
-fn attributes(pairs: Option<&Value>) -> Result<Fields, String> {
+/// Converts the list of keys and values in the field `name` to an object.
+fn attributes(holder: &Value, name: &str) -> Result<Fields, String> {
     let mut fields = Map::new();
-    for pair in list(pairs)? {
+    for pair in list(field(holder, name)?)? {
         // Protobuf's JSON omits an empty key.
         let key = pair["key"].as_str().unwrap_or_default().to_owned();
-        value::insert_new(&mut fields, key, any_value(&pair["value"])?)?;
+        value::insert(&mut fields, key, any_value(&pair["value"]));
     }
     Ok(fields)
 }
 
 /// Converts an OTLP `AnyValue` to plain JSON, without its type tag.
-fn any_value(any: &Value) -> Result<Value, String> {
-    let Some(fields) = any.as_object() else {
-        return Ok(any.clone());
+fn any_value(any: &Value) -> Value {
+    let Some(fields) = any.as_object().filter(|_| value::tag(any).is_none()) else {
+        return any.clone();
     };
     let Some((name, content)) = fields.iter().find(|(_, content)| !content.is_null()) else {
-        return Ok(Value::Null);
+        return Value::Null;
     };
-    Ok(match name.as_str() {
-        "arrayValue" => {
-            let elements = list(content.get("values"))?.iter().map(any_value);
-            elements.collect::<Result<_, _>>()?
-        }
-        "kvlistValue" => attributes(content.get("values"))?.into(),
+    let converted = match name.as_str() {
+        _ if value::is_placeholder(content) => Ok(content.clone()),
+        "arrayValue" => (field(content, "values").and_then(list))
+            .map(|elements| elements.iter().map(any_value).collect()),
+        "kvlistValue" => attributes(content, "values").map(Value::from),
         "intValue" => {
-            let number = content.as_str().and_then(value::integer);
-            number.unwrap_or_else(|| content.clone())
+            Ok((content.as_str().and_then(number::integer)).unwrap_or_else(|| content.clone()))
         }
-        _ => content.clone(),
-    })
+        _ => Ok(content.clone()),
+    };
+    converted.unwrap_or_else(|why| value::unreadable(format!("is malformed: {why}")))
 }

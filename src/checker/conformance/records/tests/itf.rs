@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::outcome;
+use crate::conformance::value::canonical;
 use crate::counterexample::explanation::Saved;
 
 #[test]
@@ -14,19 +15,20 @@ fn itf_expressions_convert_to_json() {
         "m": { "#map": [[big("1"), { "#set": [big("2")] }], [{ "#tup": ["a", big("1")] }, { "f": { "#tup": [] } }]] },
         "u": { "#unserializable": "Int" },
     });
-    let trace = json!({ "vars": ["n", "m", "u"], "states": [state, {}], "loop": 0 });
+    let trace = json!({ "vars": [], "states": [state, {}], "loop": 0 });
     let log = outcome("auto", format!("{trace:#}"));
     let expected = json!({
         "#meta": { "index": 0 },
-        "n": [-7, "18446744073709551616", 3],
-        "m": { "1": { "#set": [2] }, "[\"a\",1]": { "f": [] } },
+        "n": [-7, { "#number": "18446744073709551616" }, 3],
+        "m": { "#map": [[1, { "#set": [2] }], [["a", 1], { "f": [] }]] },
         "u": { "#unserializable": "Int" },
     });
     assert_eq!(log.fields(), json!([expected, {}]));
     assert_eq!(log.places(), ["state 1", "state 2"]);
     for bad in [big("1.5"), json!({ "#map": [[1]] }), json!({ "#set": 1 })] {
         let trace = json!({ "states": [{}, { "v": bad }] });
-        outcome("itf", trace.to_string()).assert_error("state 2: `#");
+        let error = outcome("itf", trace.to_string()).records[1].take("v");
+        assert!(error.unwrap_err().starts_with("the field `v` has a `#"));
     }
 }
 
@@ -64,14 +66,15 @@ fn itf_counterexamples_round_trip() {
     );
     assert_eq!(
         trace["states"][1]["m"],
-        json!({ "#map": [["#set", ["0.5"]]] })
+        json!({ "#set": [{ "#unserializable": "0.5" }] })
     );
     assert_eq!(trace.get("loop"), None);
     let meta = |index| json!({ "index": index, "action": { "Tick": 1 }, "text": "tick" });
+    let none = json!({ "tag": "None", "value": [] });
     let expected = json!([
-        { "#meta": { "index": 0 }, "m": [], "n": u64::MAX },
-        { "#meta": meta(1), "m": { "#set": ["0.5"] }, "n": u64::MAX },
-        { "#meta": meta(2), "m": { "#set": ["0.5"] }, "n": [] },
+        { "#meta": { "index": 0 }, "m": none, "n": u64::MAX },
+        { "#meta": meta(1), "m": { "#set": [0.5] }, "n": u64::MAX },
+        { "#meta": meta(2), "m": { "#set": [0.5] }, "n": none },
     ]);
     assert_eq!(states, expected);
 }
@@ -85,7 +88,7 @@ fn only_objects_with_identifier_keys_become_itf_records() {
     assert!(
         ["a", "b", "c"]
             .iter()
-            .all(|name| states[2][name] == start[name])
+            .all(|name| canonical(&states[2][name]) == start[name])
     );
 }
 

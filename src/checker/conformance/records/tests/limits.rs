@@ -63,30 +63,39 @@ fn oversized_record_is_rejected_before_reading_further() {
 }
 
 #[test]
-fn deep_nesting_is_refused() {
-    let otlp = r#"{"resourceSpans":[{"scopeSpans":[{"spans":[{"a":"#;
-    for (name, start, opens) in [
-        ("auto", "{\"a\":", &["[", "{\"a\":"][..]),
-        ("auto", "[{\"a\":", &["[", "{\"a\":"]),
-        ("auto", "{:a ", &["[", "(", "{", "#{", "#t ", "#_", "#:n{"]),
-        ("jepsen", "1 :ok :read ", &["[", "#t "]),
-        ("itf", "{\"states\":[{\"a\":", &["{\"#set\":["]),
-        ("otlp", otlp, &["["]),
+fn deeply_nested_field_is_unreadable() {
+    let otlp = r#"{"resourceSpans":[{"scopeSpans":[{"spans":[{"value":@}]}]}]}"#;
+    let edn = [
+        ("[", "]"),
+        ("(", ")"),
+        ("{1 ", "}"),
+        ("{", " 1}"),
+        ("#{", "}"),
+        ("#:n{:a ", "}"),
+    ];
+    for (name, record, brackets) in [
+        ("auto", "{\"value\":@}", &[("[", "]"), ("{\"a\":", "}")][..]),
+        ("auto", "{:value @}", &edn),
+        ("jepsen", "1 :ok :read @", &[("[", "]")]),
+        (
+            "itf",
+            "{\"states\":[{\"value\":@}]}",
+            &[("{\"#set\":[", "]}")],
+        ),
+        ("otlp", otlp, &[("[", "]")]),
     ] {
-        for open in opens {
-            let close = if start == otlp {
-                "]".repeat(50_000) + "}]}]}]}"
-            } else {
-                String::new()
-            };
-            let log = format!("{start}{}{close}\n", open.repeat(50_000));
-            outcome(name, log).assert_error("nested too deeply");
+        for (open, close) in brackets {
+            let value = format!("{}0{}", open.repeat(20_000), close.repeat(20_000));
+            let mut read = outcome(name, record.replace('@', &value) + "\n");
+            let error = read.records[0].take("value").unwrap_err();
+            assert!(error.contains("nested too deeply"), "{open}: {error}");
         }
     }
+    for tag in ["#t ", "#_", "^"] {
+        outcome("auto", format!("{{:a {}", tag.repeat(50_000))).assert_error("nested too deeply");
+    }
     let deepest = format!("{{:a {}{}}}", "[".repeat(126), "]".repeat(126));
-    assert_eq!(outcome("auto", deepest).records.len(), 1);
-    let keys = format!("{}:a 1{}}}", "{".repeat(100), "} 1".repeat(99));
-    outcome("edn", format!("{{:a 1}}\n{keys}")).assert_error("a key exceeds the maximum size");
+    assert!(outcome("auto", deepest).records[0].take("a").is_ok());
 }
 
 #[test]

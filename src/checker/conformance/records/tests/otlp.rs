@@ -163,5 +163,6 @@ fn discarded_otlp_data_is_reported() {
     ];
     assert_eq!(log.dropped, expected);
     let twice = json!([{ "attributes": [{ "key": "k" }, { "key": "k" }] }]);
-    spans(twice).assert_error("span 1: duplicate key `k`");
+    let error = spans(twice).records[0].take("k").unwrap_err();
+    assert_eq!(error, "the field `k` is duplicated");
 }

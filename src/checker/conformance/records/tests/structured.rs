@@ -49,8 +49,6 @@ fn syntax_errors_name_their_line() {
         ),
         ("{:a 1}\n{:a}", "line 2: not EDN: a key has no value"),
         ("{:a 1}\n:a\n", "line 2: a string, expected an EDN map"),
-        ("{:a \"\\q\"}", "line 1: not EDN: unknown escape"),
-        ("{:a \"\\ud800 \"}", "invalid Unicode escape"),
         ("{:a 1}\n\0\0{:a 2}", "line 2: zeros"),
     ] {
         outcome("auto", log).assert_error(error);
@@ -61,10 +59,10 @@ fn syntax_errors_name_their_line() {
 fn edn_values_become_json() {
     for (edn, expected) in [
         ("[nil true :ns/ok sym]", json!([null, true, "ns/ok", "sym"])),
-        ("(-1 +2 3N 1.5 2.5M 1e3)", json!([-1, 2, 3, 1.5, 2.5, 1e3])),
+        ("(-1 +2 3N 1.5 2.5M 1e3)", json!([-1, 2, 3, 1.5, 2.5, 1000])),
         (
             "[18446744073709551615 18446744073709551616N 1/2 ##Inf]",
-            json!([u64::MAX, "18446744073709551616", "1/2", "Inf"]),
+            json!([u64::MAX, { "#number": "18446744073709551616" }, 0.5, { "#number": "Inf" }]),
         ),
         (
             r#""a\"\\\n\b\f\u00e9\ud83d\ude00;]""#,
@@ -72,11 +70,25 @@ fn edn_values_become_json() {
         ),
         (r"[\a \newline \] \u0041]", json!(["a", "\n", "]", "A"])),
         ("#{1 #{}}", json!({ "#set": [1, { "#set": [] }] })),
-        ("{1 2, [3 :a] 4}", json!({ "1": 2, "[3,\"a\"]": 4 })),
-        ("#:n{:a 1 :m/b 2}", json!({ "n/a": 1, "m/b": 2 })),
+        ("{1 2, :a 4}", json!({ "1": 2, "a": 4 })),
+        ("{[3 :a] 4}", json!({ "#map": [[[3, "a"], 4]] })),
+        (r#"{:a 1, "a" 2}"#, json!({ ":a": 1, "\"a\"": 2 })),
+        (
+            r#"[#"\d\"" #'a/b ^{:m 1} [\o101] "a":b]"#,
+            json!([r#"\d\""#, "a/b", ["A"], "a", "b"]),
+        ),
+        ("[\"a\0b\" \\\0]", json!(["a\0b", "\0"])),
+        (
+            "#error {\n :via [{:at [a$b <init> nil -1]}]}",
+            json!({ "via": [{ "at": ["a$b", "<init>", null, -1] }] }),
+        ),
+        (
+            "#:n{:a 1 :m/b 2 :_/c 3 d 4}",
+            json!({ "n/a": 1, "m/b": 2, "c": 3, "n/d": 4 }),
+        ),
         ("[1 #_ #_ 2 3 ; c\n 4 #_5]", json!([1, 4])),
         ("#inst \"2020\"", json!("2020")),
-        ("#object[a.B 0x1f \"b\"]", json!(["a.B", "0x1f", "b"])),
+        ("#object[a.B 0x1f \"b\"]", json!(["a.B", 31, "b"])),
     ] {
         let fields = outcome("auto", format!("{{:v {edn}}}")).fields();
         assert_eq!(fields, json!([{ "v": expected }]), "{edn}");
@@ -84,34 +96,45 @@ fn edn_values_become_json() {
 }
 
 #[test]
-fn duplicate_keys_are_errors() {
-    for (name, log) in [
-        ("auto", "{:k 1 \"k\" 2}"),
-        ("itf", r#"{"states":[{"k":1,"k":2}]}"#),
-        ("itf", r##"{"states":[{"a":{"#map":[["k",1],["k",2]]}}]}"##),
-        ("(?<a>.+)", r#"{"k":1,"k":2}"#),
+fn duplicate_key_is_an_error_once_its_field_is_taken() {
+    for (name, log, error) in [
+        ("auto", "{:k 1 \"k\" 2 :n 3}", "`k` is duplicated"),
+        ("auto", r#"{"k":1,"k":1,"n":3}"#, "`k` is duplicated"),
+        (
+            "auto",
+            r#"[{"k":[{"a":1,"a":2}],"n":3}]"#,
+            "`k.0.a` is duplicated",
+        ),
+        (
+            "itf",
+            r##"{"states":[{"k":{"#map":[["a",1],["a",2]]},"n":3}]}"##,
+            "`k` has the key \"a\" twice",
+        ),
     ] {
-        outcome(name, log).assert_error("1: duplicate key `k`");
+        let mut read = outcome(name, log);
+        assert_eq!(read.dropped, [""; 0]);
+        assert_eq!(read.records[0].take("n"), Ok(Some(json!(3))));
+        assert_eq!(read.records[0].take("k"), Err(format!("the field {error}")));
     }
 }
 
 #[test]
-fn duplicate_keys_of_json_records_are_reported() {
-    for log in [r#"{"a":[{"k":1,"k":2}]}"#, r#"[{"k":1,"k":1}]"#] {
-        assert!(outcome("auto", log).dropped[0].contains("1: duplicate key `k`"));
+fn hole_within_a_string_is_an_error() {
+    for (start, end) in [
+        ("{:a \"", "\"}"),
+        ("{\"a\":\"", "\"}"),
+        ("1 :ok :read 1 a", "b"),
+    ] {
+        // The zeros end with a block of the input.
+        for length in [512, (64 << 10) - start.len(), 200_000] {
+            let log = format!("{start}{}{end}\n", "\0".repeat(length));
+            outcome("auto", log).assert_error("line 1: zeros");
+        }
     }
 }
 
 #[test]
-fn slog_keeps_the_last_value_of_a_repeated_key_and_reports_it() {
-    let log = outcome(
-        "slog",
-        r#"{"msg":"a","g":{"n":1},"!BADKEY":1,"msg":"b","!BADKEY":2}"#,
-    );
-    let expected = json!({ "msg": "b", "#msg": "a", "g": { "n": 1 }, "!BADKEY": 2, "#!BADKEY": 1 });
-    assert_eq!(log.fields(), json!([expected]));
-    assert_eq!(log.dropped.len(), 2);
-    assert!(log.dropped[1].starts_with("line 1: duplicate key `msg`"));
+fn slog_text_is_read_as_logfmt() {
     let text = outcome("slog", "level=INFO g.n=1\n").fields();
     assert_eq!(text, json!([{ "level": "INFO", "g.n": 1 }]));
 }

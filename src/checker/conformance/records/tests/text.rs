@@ -32,7 +32,7 @@ fn jepsen_operations_are_read_after_every_prefix() {
 
 #[test]
 fn jepsen_reports_other_lines_and_refuses_damaged_operations() {
-    let log = "INFO jepsen.core - Running\n1 :ok :read 1\n :type :ok\n:nemesis :info :stop #<Thread>\n1 :ok :cas [1";
+    let log = "INFO jepsen.core - Running\n1 :ok :read 1\n :type :ok\n:nemesis :info :stop #<Thread\n1 :ok :cas [1";
     let read = outcome("auto", log);
     assert_eq!(read.places(), ["line 2"]);
     assert_eq!(read.dropped.len(), 3);
@@ -41,17 +41,23 @@ fn jepsen_reports_other_lines_and_refuses_damaged_operations() {
 }
 
 #[test]
+fn jepsen_error_may_hold_any_bytes() {
+    let mut read = outcome("auto", b"1 :info :write 10.0.0.1 bad \0\xff frame\n");
+    assert_eq!(read.records[0].take("value"), Ok(Some(json!("10.0.0.1"))));
+    assert!(read.records[0].take("error").is_err());
+}
+
+#[test]
 fn logfmt_decodes_quotes_and_unquoted_numbers() {
     let line =
         r#"n=1 v=1.0 id=007 ok=true q="1" "a b"="x=\"y\"\n\x1b\u00e9" url=/?a=b none= flag n=2"#;
     let log = outcome("logfmt", format!("{line}\npanic: oh\na=\"b"));
     let expected = json!({
-        "n": 2, "#n": 1, "v": "1.0", "id": "007", "ok": true, "q": "1", "a b": "x=\"y\"\n\u{1b}é",
+        "n": { "#repeated": [1, 2] }, "v": "1.0", "id": "007", "ok": true, "q": "1", "a b": "x=\"y\"\n\u{1b}é",
         "url": "/?a=b", "none": "", "flag": true,
     });
     assert_eq!(json!(log.records[0].fields), expected);
-    assert!(log.dropped[0].starts_with("line 1: duplicate key `n`"));
-    assert_eq!(log.dropped[1], "line 2: no key=value pair: panic: oh");
+    assert_eq!(log.dropped, ["line 2: no key=value pair: panic: oh"]);
     assert_eq!(log.torn.unwrap(), "line 3");
     outcome("logfmt", "a=\"b\n").assert_error("line 1: not logfmt");
 }
