@@ -19,6 +19,8 @@
 
 mod convergence;
 mod eventual;
+mod gaps;
+mod inference;
 mod linearizability;
 mod meter;
 mod models;
@@ -32,6 +34,8 @@ mod visibility;
 pub use convergence::Convergence;
 pub use eventual::Eventual;
 pub use operation::{Event, Operation, Outcome};
+#[doc(hidden)]
+pub use read::parse_value;
 pub use report::{Counts, Link, Relation, Report, Violation};
 pub use sequential::{Effect, Sequential};
 pub use visibility::Causal;
@@ -58,6 +62,9 @@ pub struct History {
     torn: Vec<String>,
     /// The value of every object before its first update. Null stands for the model's default.
     initial: Value,
+    gaps: Vec<gaps::Gap>,
+    /// The sentences for each report about how the files were interpreted.
+    notes: Vec<String>,
 }
 
 impl History {
@@ -108,14 +115,21 @@ impl History {
         &self.operations
     }
 
+    /// Returns the history's name in error messages.
+    fn name(&self) -> String {
+        match &self.files[..] {
+            [] => "history".to_owned(),
+            files => files.join(", "),
+        }
+    }
+
     /// Fails if the history is empty, or if an operation's positions contradict its outcome.
     fn validate(&self) -> Result<(), LogError> {
         if self.operations.is_empty() {
-            let place = match &self.files[..] {
-                [] => "history".to_owned(),
-                files => files.join(", "),
-            };
-            return Err(LogError::new(place, "the history has no client operations"));
+            return Err(LogError::new(
+                self.name(),
+                "the history has no client operations",
+            ));
         }
         for operation in &self.operations {
             match &operation.completed {

@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use super::values::Function::{self, Contains, Read};
+use super::values::{Function, is_query};
 use super::{Conformance, Convergence, History, Operation, Outcome, Stop};
 use crate::conformance::reached;
 use crate::readable::{counted, visible};
@@ -140,7 +140,13 @@ impl Report {
             convergence: None,
             limit: result.as_ref().err().copied(),
             violation: result.ok().flatten(),
-            notes: Vec::from_iter(vacuity.map(str::to_owned)),
+            notes: Vec::from_iter(
+                history
+                    .notes
+                    .iter()
+                    .cloned()
+                    .chain(vacuity.map(str::to_owned)),
+            ),
         }
     }
 
@@ -159,8 +165,7 @@ impl Report {
 fn vacuity(history: &History, constraining: usize) -> Option<&'static str> {
     let is_ok = |operation: &Operation| operation.outcome == Outcome::Ok;
     let mut final_reads = history.operations.iter().filter(|operation| {
-        let is_read = || matches!(Function::of(operation), None | Some(Read | Contains));
-        operation.is_final && is_read()
+        operation.is_final && (is_query(operation) || Function::of(operation).is_none())
     });
     if !history.operations.iter().any(is_ok) {
         Some("no operation succeeded, so nothing was checked")

@@ -21,22 +21,52 @@ pub(super) enum Function {
 
 impl Function {
     pub(super) fn of(operation: &Operation) -> Option<Self> {
-        let name = &operation.function;
-        Self::named(name).or_else(|| Self::named(&name.to_ascii_lowercase().replace('_', "-")))
+        Self::named(&operation.function)
     }
 
-    fn named(name: &str) -> Option<Self> {
+    pub(super) fn named(name: &str) -> Option<Self> {
+        Self::spelled(name).or_else(|| Self::spelled(&normalized(name)))
+    }
+
+    fn spelled(name: &str) -> Option<Self> {
         Some(match name {
             "read" | "get" | "r" | "final-read" => Function::Read,
             "write" | "put" | "set" | "w" => Function::Write,
             "cas" | "compare-and-set" | "compare-and-swap" => Function::Cas,
             "append" => Function::Append,
             "delete" | "del" | "remove" => Function::Delete,
-            "add" | "insert" | "increment" | "incr" | "inc" => Function::Add,
+            "add" | "insert" | "broadcast" | "increment" | "incr" | "inc" => Function::Add,
             "subtract" | "decrement" | "decr" | "dec" => Function::Subtract,
             "contains" | "contains?" => Function::Contains,
             _ => return None,
         })
+    }
+}
+
+fn normalized(name: &str) -> String {
+    name.to_ascii_lowercase().replace('_', "-")
+}
+
+/// Returns whether an operation's function marks it as a final read.
+pub(super) fn is_final_read(operation: &Operation) -> bool {
+    const NAME: &str = "final-read";
+    operation.function.len() == NAME.len() && normalized(&operation.function) == NAME
+}
+
+/// Returns whether an operation only observes its object: it is a read or a membership test.
+pub(super) fn is_query(operation: &Operation) -> bool {
+    matches!(
+        Function::of(operation),
+        Some(Function::Read | Function::Contains)
+    )
+}
+
+/// Returns whether an operation may affect a verdict: it succeeded, or it is an update that may have.
+pub(super) fn is_relevant(operation: &Operation) -> bool {
+    match operation.outcome {
+        Outcome::Ok => true,
+        Outcome::Info => !is_query(operation),
+        Outcome::Fail => false,
     }
 }
 

@@ -1,5 +1,6 @@
 //! Tests of recorded histories: reading them, and checking them for linearizability.
 
+mod fields;
 mod oracle;
 mod reading;
 mod verdicts;

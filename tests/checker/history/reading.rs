@@ -45,6 +45,7 @@ fn independent_tuples_are_keys_and_other_pairs_are_values() {
     assert_eq!(verdict(&log("nil", "[1 5]")), Conformance::Conforms);
     assert_eq!(verdict(&log("nil", "[2 nil]")), Conformance::Refused);
     assert!(parse(&log("[1 nil]", "[2 5]")).is_err());
+    assert!(parse(&log("[1 nil]", "[1 5]").replace("write [1 5]", "write 5")).is_err());
 }
 
 #[test]
@@ -82,10 +83,12 @@ fn logs_of_clients_are_merged_by_time() {
         });
         History::from_sources(sources, &Limits::default())
     };
-    check(&merged([read, write]).unwrap(), Model::Register).assert_conforms();
+    let history = merged([read, write]).unwrap();
+    check(&history, Model::Register).assert_conforms();
+    assert_eq!(history.operations()[1].process, "0 of h");
     assert_eq!(verdict(&[read, write].concat()), Conformance::Conforms);
     let error = merged([read, &write.replace(":time 2", "")]).unwrap_err();
-    assert!(error.why.contains("numeric \"time\""), "{error}");
+    assert!(error.why.contains("no field \"time\""), "{error}");
 }
 
 #[test]
@@ -96,7 +99,7 @@ fn a_torn_file_is_incomplete() {
 
 #[test]
 fn errors_name_file_line_and_cause() {
-    let invoke = "{:process 0 :type :invoke :f :read}\n";
+    let invoke = "{:process 0 :type :invoke :f :add :key 0}\n";
     for (second, why) in [
         (
             invoke,
@@ -108,12 +111,12 @@ fn errors_name_file_line_and_cause() {
             "differs from the invocation",
         ),
         (
-            "{:process 0 :type :ok :f :read :key 1}",
+            "{:process 0 :type :ok :f :add :key 1}",
             "differs from the invocation",
         ),
-        ("{:process 0 :type :done :f :read}", "unknown type \"done\""),
-        ("{:process 1 :type :invoke}", "expected a function"),
-        ("{:type :invoke :f :read}", "expected a \"process\""),
+        ("{:process 0 :type :done :f :read}", "\"type\" is \"done\""),
+        ("{:process 1 :type :invoke}", "no field \"f\""),
+        ("{:type :invoke :f :read}", "no field \"process\""),
         ("{:process 1 :f :read}", "expected a \"type\""),
         (
             "{:f :read :call :noon}",

@@ -132,11 +132,12 @@ impl History {
         limits: &Limits,
     ) -> Result<Report, LogError> {
         self.validate()?;
-        match model {
+        let report = match model {
             Model::Counter => check::<counter::Counter>(self, model, options, limits),
             Model::Set => check::<set::Set<'_>>(self, model, options, limits),
             Model::Register | Model::Kv => visibility::check_eventual(self, model, options, limits),
-        }
+        };
+        self.without_gaps(report?, options.read_your_writes || options.monotonic_reads)
     }
 }
 

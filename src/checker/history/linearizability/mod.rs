@@ -44,7 +44,7 @@ impl History {
         let result = find_violation(plans, &mut meter);
         let mut report = Report::new(self, spec.name(), "linearizable", constraining, result);
         (report.counts.partitions, report.counts.states) = (views.len(), meter.states);
-        Ok(report)
+        self.without_gaps(report, false)
     }
 
     /// Splits the history by key, and drops the failed operations.

@@ -1,53 +1,67 @@
 //! Derives the real-time order of a history's events from their timestamps.
 
-use std::iter;
+use super::record::Taken;
+use crate::conformance::time::Time;
+use crate::history::values::is_relevant;
+use crate::history::{History, LogError, Operation, Outcome};
 
-use serde_json::Number;
+/// The times of an operation's invocation and completion.
+pub(super) type Times = [Taken<Time>; 2];
 
-use crate::history::{Event, History, LogError, Operation};
+fn known(time: &Taken<Time>) -> Option<Time> {
+    *time.as_ref().ok()?
+}
 
-/// Returns a sort key that orders integer and fractional timestamps exactly.
-fn instant(time: &Number) -> (i128, u64) {
-    match (time.as_i128(), time.as_f64()) {
-        (None, Some(real)) => (real.floor() as i128, (real - real.floor()).to_bits()),
-        (integer, _) => (integer.unwrap_or_default(), 0),
+/// Returns whether the times contradict the order of the file, as when the logs of several clients were concatenated.
+pub(super) fn has_times_out_of_order(history: &History, times: &[Times]) -> bool {
+    let mut events = Vec::new();
+    for (operation, [start, end]) in history.operations.iter().zip(times) {
+        events.extend(known(start).map(|time| (time.scale, operation.invoked.position, time)));
+        events.extend(known(end).map(|time| (time.scale, operation.end(), time)));
     }
-}
-
-fn events(operation: &Operation) -> impl Iterator<Item = &Event> {
-    iter::once(&operation.invoked).chain(&operation.completed)
-}
-
-/// Returns whether all events have times and these contradict the order of the file, as when the logs of several clients
-/// were concatenated.
-pub(super) fn has_times_out_of_order(history: &History) -> bool {
-    let events = history.operations.iter().flat_map(events);
-    let times = events.map(|event| Some((event.position, instant(event.time.as_ref()?))));
-    times.collect::<Option<Vec<_>>>().is_some_and(|mut times| {
-        times.sort_unstable();
-        !times.is_sorted_by_key(|&(_, time)| time)
-    })
+    events.sort_unstable();
+    !events.is_sorted_by_key(|&(_, _, time)| time)
 }
 
 /// Sets each event's position to the rank of its timestamp, so that events with equal timestamps are concurrent.
-pub(super) fn by_time(history: &mut History) -> Result<(), LogError> {
-    let mut times = Vec::new();
-    for operation in &history.operations {
-        for event in events(operation) {
-            let why = "merging files or intervals needs a numeric \"time\" on each invocation and completion";
-            times.push(instant(
-                event.time.as_ref().ok_or_else(|| operation.error(why))?,
-            ));
+pub(super) fn by_time(history: &mut History, times: &[Times]) -> Result<(), LogError> {
+    let mut ranked = Vec::from_iter(times.iter().flatten().filter_map(known));
+    let scale = ranked.first().map(|time| time.scale);
+    ranked.sort_unstable();
+    ranked.dedup();
+    for (operation, times) in history.operations.iter_mut().zip(times) {
+        check_needed(operation, times)?;
+        if times
+            .iter()
+            .filter_map(known)
+            .any(|time| Some(time.scale) != scale)
+        {
+            let why = "the time is not comparable with the first one: \
+                       use only numbers, only dates with a time zone, or only dates without";
+            return Err(operation.error(why));
+        }
+        let [start, end] = times.each_ref().map(known);
+        let rank = |time| ranked.partition_point(|&other| Some(other) < time) as u64;
+        operation.invoked.position = rank(start.or(end));
+        if let Some(completed) = &mut operation.completed {
+            completed.position = rank(end.or(start));
         }
     }
-    times.sort_unstable();
-    times.dedup();
-    for operation in &mut history.operations {
-        for event in iter::once(&mut operation.invoked).chain(&mut operation.completed) {
-            let time = event.time.as_ref().map(instant);
-            event.position = times.partition_point(|&other| Some(other) < time) as u64;
+    history.end = ranked.len() as u64;
+    Ok(())
+}
+
+/// Fails if an operation lacks a time that may affect the verdict.
+fn check_needed(operation: &Operation, [start, end]: &Times) -> Result<(), LogError> {
+    for (time, is_needed, event) in [
+        (start, is_relevant(operation), "invocation"),
+        (end, operation.outcome == Outcome::Ok, "completion"),
+    ] {
+        if is_needed && time.clone()?.is_none() {
+            return Err(operation.error(format_args!(
+                "the {event} has no field \"time\", and the order of the records is not that of the events"
+            )));
         }
     }
-    history.end = times.len() as u64;
     Ok(())
 }

@@ -1,141 +1,183 @@
-//! Converts one record of a history file to an invocation, a completion or a whole operation.
+//! Takes typed fields from one record of a history file.
 
+use std::fmt::Display;
+use std::mem::discriminant;
 use std::sync::Arc;
 
-use serde_json::{Map, Number, Value};
+use serde_json::{Map, Value};
 
+use super::field::{FINAL, FUNCTION, Field, PROCESS, TYPE};
+use crate::conformance::records;
+use crate::conformance::time::{self, Time};
 use crate::history::operation::shown;
 use crate::history::values::Function;
-use crate::history::{Event, Operation, Outcome};
+use crate::history::{Event, LogError, Outcome};
 
-/// The accepted names of a record's process field. The constants below list those of the other fields.
-const PROCESS: &[&str] = &["process", "client", "client_id", "thread"];
-const FUNCTION: &[&str] = &["f", "function", "op", "operation"];
-const TYPE: &[&str] = &["type", "outcome", "status"];
-const ARGUMENT: &[&str] = &["argument", "input"];
-const RESULT: &[&str] = &["result", "output"];
-const START: &[&str] = &["call", "start", "call_time", "start_time"];
-const END: &[&str] = &["return", "end", "return_time", "end_time"];
-const FINAL: &[&str] = &["final?", "final"];
+/// A field's value: `None` if the record lacks the field, or an error if it is duplicated or not understood.
+pub(super) type Taken<T> = Result<Option<T>, LogError>;
 
-pub(super) struct Record(pub(super) Map<String, Value>);
+/// The value of a record's `type`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Invocation,
+    Completion(Outcome),
+}
 
-/// A parsed record of a history file.
-pub(super) enum Entry {
-    Invocation(Operation),
-    /// A completion event. Its time and line are in the operation's `invoked`, and the function is empty if not
-    /// recorded.
-    Completion(Operation),
-    Interval(Operation),
-    /// A record that is not a client operation, such as an event of Jepsen's nemesis.
-    Ignored,
+impl Kind {
+    fn parse(value: &Value) -> Option<Self> {
+        Some(match value.as_str()? {
+            "invoke" => Kind::Invocation,
+            "ok" => Kind::Completion(Outcome::Ok),
+            "fail" => Kind::Completion(Outcome::Fail),
+            "info" | "unknown" => Kind::Completion(Outcome::Info),
+            _ => return None,
+        })
+    }
+}
+
+/// A record, without the fields that were taken from it.
+pub(super) struct Record {
+    pub(super) record: records::Record,
+    pub(super) file: Arc<str>,
+}
+
+/// Returns whether two values differ although they have one type. Under two names of a field, a value of another type
+/// is unrelated, such as an HTTP `status` beside a `type`.
+pub(super) fn differs_within_type(first: &Value, other: &Value) -> bool {
+    first != other && discriminant(first) == discriminant(other)
 }
 
 impl Record {
-    pub(super) fn entry(mut self, file: &Arc<str>, line: u64) -> Result<Entry, String> {
-        let process = self.take(PROCESS).map(|process| match process {
-            Value::String(name) => name,
-            other => other.to_string(),
-        });
-        if process.as_deref() == Some("nemesis") {
-            return Ok(Entry::Ignored);
-        }
-        let kind = self.text(TYPE)?;
-        let outcome = match kind.as_deref() {
-            None | Some("invoke") => None,
-            Some("ok") => Some(Outcome::Ok),
-            Some("fail") => Some(Outcome::Fail),
-            Some("info" | "unknown") => Some(Outcome::Info),
-            Some(other) => {
-                return Err(format!(
-                    "unknown type {}, expected invoke, ok, fail or info",
-                    shown(&other.into())
-                ));
-            }
-        };
-        let event = |time| Event {
+    pub(super) fn error(&self, why: impl Display) -> LogError {
+        let records::Record { unit, number, .. } = &self.record;
+        LogError::new(format_args!("{}, {unit} {number}", self.file), why)
+    }
+
+    /// Returns the event that this record describes, without its position.
+    pub(super) fn event(&self, time: &Taken<Time>) -> Event {
+        let time = time.as_ref().ok().and_then(|time| time.as_ref());
+        Event {
             position: 0,
-            time,
-            line: Some(line),
-        };
-        let start = self.time(START)?;
-        if kind.is_none() && start.is_none() {
-            return Err("expected a \"type\" (invoke, ok, fail or info), or the times \"call\" and \"return\"".to_owned());
+            time: time.and_then(|time| time.to_number()),
+            line: Some(self.record.number),
         }
-        let function = match self.text(FUNCTION)? {
-            Some(function) => function,
-            None if start.is_none() && outcome.is_some() => String::new(),
-            None => return Err("expected a function in \"f\"".to_owned()),
-        };
-        let mut operation = Operation::new("", "", ());
-        operation.is_final =
-            function == "final-read" || self.take(FINAL) == Some(Value::Bool(true));
-        (operation.function, operation.key) = (function, self.take(&["key"]));
-        operation.file = Some(Arc::clone(file));
-        let (argument, result) = (self.take(ARGUMENT), self.take(RESULT));
-        let value = self.take(&["value"]);
+    }
 
-        if start.is_some() {
-            let end = self.time(END)?;
-            operation.process = process.unwrap_or_else(|| "?".to_owned());
-            operation.outcome = outcome.unwrap_or(if end.is_some() {
-                Outcome::Ok
-            } else {
-                Outcome::Info
-            });
-            (operation.invoked, operation.completed) = (event(start), end.map(Some).map(event));
-            let (argument, result) = match Function::of(&operation) {
-                Some(Function::Read) => (argument, result.or(value)),
-                _ => (argument.or(value), result),
-            };
-            (operation.argument, operation.result) = (argument.into(), result.into());
-            return Ok(Entry::Interval(operation));
+    pub(super) fn has(&self, field: &Field) -> bool {
+        let mut values = field.names.iter().map(|name| self.record.fields.get(*name));
+        values.any(|value| value.is_some_and(|value| !value.is_null()))
+    }
+
+    /// Returns the fields that were not taken and are not null.
+    pub(super) fn spare_fields(&self) -> impl Iterator<Item = (&String, &Value)> + Clone {
+        (self.record.fields.iter()).filter(|(_, value)| !value.is_null())
+    }
+
+    /// Moves a field to a new record at the same place.
+    pub(super) fn split_off(&mut self, field: &Field) -> Record {
+        let names = field.names.iter();
+        let moved = names.filter_map(|name| self.record.fields.remove_entry(*name));
+        let fields = Map::from_iter(moved);
+        Record {
+            record: records::Record {
+                fields,
+                span: None,
+                ..self.record
+            },
+            file: Arc::clone(&self.file),
         }
-        operation.process = process.ok_or("expected a \"process\"")?;
-        // The order of the file suffices for events, so a time in another notation is no error.
-        operation.invoked = event(self.time(&["time"]).unwrap_or_default());
-        Ok(match outcome {
-            None => {
-                operation.argument = argument.or(value).into();
-                Entry::Invocation(operation)
+    }
+
+    /// Takes a field under all its names, and returns the first value that is not null, or else null. Fails if a later
+    /// value `conflicts` with it.
+    pub(super) fn value(
+        &mut self,
+        field: &Field,
+        conflicts: impl Fn(&Value, &Value) -> bool,
+    ) -> Taken<Value> {
+        Ok(self.named(field, conflicts)?.map(|(_, value)| value))
+    }
+
+    fn named(
+        &mut self,
+        field: &Field,
+        conflicts: impl Fn(&Value, &Value) -> bool,
+    ) -> Taken<(&'static str, Value)> {
+        let mut found: Option<(&str, Value)> = None;
+        for &name in field.names {
+            let value = self.record.take(name);
+            match (found.as_ref().filter(|(_, first)| !first.is_null()), value) {
+                (None, Err(why)) => return Err(self.error(why)),
+                (None, Ok(Some(value))) => found = Some((name, value)),
+                (Some((first_name, first)), Ok(Some(value)))
+                    if !value.is_null() && conflicts(first, &value) =>
+                {
+                    return Err(self.error(format_args!(
+                        "\"{first_name}\" is {} but \"{name}\" is {}, and both name one field",
+                        shown(first),
+                        shown(&value)
+                    )));
+                }
+                _ => {}
             }
-            Some(outcome) => {
-                (operation.outcome, operation.result) = (outcome, result.or(value).into());
-                Entry::Completion(operation)
-            }
-        })
-    }
-
-    /// Removes and returns the value of the first of these fields that is not null.
-    fn take(&mut self, names: &[&str]) -> Option<Value> {
-        self.named(names).map(|(_, value)| value)
-    }
-
-    fn named<'a>(&mut self, names: &[&'a str]) -> Option<(&'a str, Value)> {
-        let mut values = names
-            .iter()
-            .filter_map(|&name| Some((name, self.0.get_mut(name)?.take())));
-        values.find(|(_, value)| !value.is_null())
-    }
-
-    fn text(&mut self, names: &[&str]) -> Result<Option<String>, String> {
-        match self.named(names) {
-            None => Ok(None),
-            Some((_, Value::String(text))) => Ok(Some(text)),
-            Some((name, other)) => Err(format!("\"{name}\" is {}, expected a name", shown(&other))),
         }
+        Ok(found)
     }
 
-    fn time(&mut self, names: &[&str]) -> Result<Option<Number>, String> {
-        let Some((name, value)) = self.named(names) else {
+    /// Takes a field and parses it. Null counts as absent.
+    fn parsed<T>(
+        &mut self,
+        field: &Field,
+        conflicts: impl Fn(&Value, &Value) -> bool,
+        parse: impl Fn(&Value) -> Option<T>,
+        expected: &str,
+    ) -> Taken<T> {
+        let named = self.named(field, conflicts)?;
+        let Some((name, value)) = named.filter(|(_, value)| !value.is_null()) else {
             return Ok(None);
         };
-        // Writers quote nanoseconds, because JavaScript would round them.
-        let number = value
-            .as_number()
-            .cloned()
-            .or_else(|| value.as_str()?.parse().ok());
-        let invalid = || format!("\"{name}\" is {}, expected a number", shown(&value));
-        number.map(Some).ok_or_else(invalid)
+        let invalid = || {
+            self.error(format_args!(
+                "\"{name}\" is {}, expected {expected}",
+                shown(&value)
+            ))
+        };
+        parse(&value).map(Some).ok_or_else(invalid)
+    }
+
+    /// Takes the process. The names of this field may differ in value, since a process runs on a thread of a client.
+    pub(super) fn process(&mut self) -> Taken<Value> {
+        let process = self.value(&PROCESS, |_, _| false)?;
+        Ok(process.filter(|process| !process.is_null()))
+    }
+
+    pub(super) fn kind(&mut self) -> Taken<Kind> {
+        let conflicts = |first: &Value, other: &Value| match [first, other].map(Kind::parse) {
+            [Some(Kind::Completion(first)), Some(Kind::Completion(other))] => first != other,
+            _ => false,
+        };
+        self.parsed(&TYPE, conflicts, Kind::parse, "invoke, ok, fail or info")
+    }
+
+    pub(super) fn function(&mut self) -> Taken<String> {
+        let built_in = |value: &Value| value.as_str().and_then(Function::named);
+        let conflicts = |first: &Value, other: &Value| {
+            built_in(other).is_some_and(|other| built_in(first) != Some(other))
+        };
+        let name = |value: &Value| value.as_str().map(str::to_owned);
+        self.parsed(&FUNCTION, conflicts, name, "a name")
+    }
+
+    pub(super) fn time(&mut self, field: &Field) -> Taken<Time> {
+        let conflicts = |first: &Value, other: &Value| match [first, other].map(time::parse) {
+            [Some(first), Some(other)] => first.scale == other.scale && first != other,
+            _ => false,
+        };
+        let expected = "a number, or a date with a time of day";
+        self.parsed(field, conflicts, time::parse, expected)
+    }
+
+    pub(super) fn final_mark(&mut self) -> Taken<bool> {
+        self.parsed(&FINAL, Value::ne, Value::as_bool, "true or false")
     }
 }

@@ -1,0 +1,81 @@
+//! The missing fields of a history that only some verdicts need.
+
+use super::values::is_query;
+use super::{History, LogError, Model, Operation, Report, Violation};
+
+/// The part of a check that needs a field.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Need {
+    /// Session guarantees and causality, which need each operation's process.
+    Sessions,
+    /// The inference of final reads, which needs each read's process.
+    InferredFinalReads,
+    /// Any check of convergence.
+    FinalMarks,
+    /// The model of a set, whose updates need an argument.
+    Elements,
+    /// A violation that depends on the operation with this index.
+    Violation(usize),
+}
+
+/// A field that is missing or not understood.
+#[derive(Clone, Debug)]
+pub(super) struct Gap {
+    need: Need,
+    error: LogError,
+}
+
+impl History {
+    pub(super) fn add_gap(&mut self, need: Need, error: LogError) {
+        self.gaps.push(Gap { need, error });
+    }
+
+    /// Returns the report of a check, or an error if the check needed a missing field.
+    pub(super) fn without_gaps(
+        &self,
+        report: Report,
+        has_sessions: bool,
+    ) -> Result<Report, LogError> {
+        for gap in &self.gaps {
+            let (is_needed, why) = match gap.need {
+                Need::Sessions => (
+                    has_sessions,
+                    "the order of each process's operations is checked",
+                ),
+                Need::InferredFinalReads => (
+                    report
+                        .convergence
+                        .is_some_and(|convergence| convergence.inferred),
+                    "no read is marked as final, so the last read of each process is",
+                ),
+                Need::FinalMarks => (
+                    report.convergence.is_some(),
+                    "convergence is checked on final reads",
+                ),
+                Need::Elements => (
+                    report.model == Model::Set.name(),
+                    "an update of a set needs an element",
+                ),
+                Need::Violation(index) => (
+                    (report.violation.as_ref())
+                        .is_some_and(|violation| depends_on(violation, &self.operations[index])),
+                    "the history would be refused, but that depends on this field",
+                ),
+            };
+            if is_needed {
+                let why = format_args!("{} ({why})", gap.error.why);
+                return Err(LogError::new(&gap.error.place, why));
+            }
+        }
+        Ok(report)
+    }
+}
+
+/// Returns whether another value in `operation` might remove the violation. An update might explain any read of its key.
+fn depends_on(violation: &Violation, operation: &Operation) -> bool {
+    let is_update = !is_query(operation);
+    violation.operations.iter().any(|part| {
+        part.key == operation.key
+            && (is_update || (part.invoked == operation.invoked && part.file == operation.file))
+    })
+}

@@ -1,0 +1,54 @@
+//! Recognizes the keys of Jepsen's independent tests, whose values are pairs `[key, value]`.
+
+use serde_json::Value;
+
+use crate::history::values::{Function, is_relevant};
+use crate::history::{LogError, Operation, Outcome};
+
+/// Moves the keys out of the arguments and results, if the history is of an independent test.
+pub(super) fn split(operations: &mut [Operation]) -> Result<(), LogError> {
+    // Pairs alone may be values. A read has no argument of its own, so its pair must hold a key.
+    let is_keyed_read = |operation: &Operation| {
+        is_read(operation) && has_key_in_argument(operation) && operation.argument[1].is_null()
+    };
+    if !operations.iter().any(is_keyed_read) {
+        return Ok(());
+    }
+    for operation in operations {
+        if has_key_in_argument(operation) {
+            split_key(operation)?;
+        } else if is_relevant(operation) {
+            let why = "expected the \"value\" [key, value], since other operations have this form";
+            return Err(operation.error(why));
+        }
+    }
+    Ok(())
+}
+
+fn is_read(operation: &Operation) -> bool {
+    Function::of(operation) == Some(Function::Read)
+}
+
+fn has_key_in_argument(operation: &Operation) -> bool {
+    let Some([_, argument]) = operation.argument.as_array().map(Vec::as_slice) else {
+        return false;
+    };
+    operation.key.is_none()
+        && (argument.is_array() || Function::of(operation) != Some(Function::Cas))
+}
+
+fn split_key(operation: &mut Operation) -> Result<(), LogError> {
+    let key = operation.argument[0].take();
+    operation.argument = operation.argument[1].take();
+    let needs_result = operation.outcome == Outcome::Ok && is_read(operation);
+    match operation.result.as_array_mut().map(Vec::as_mut_slice) {
+        Some([echo, result]) if *echo == key => operation.result = Value::take(result),
+        _ if needs_result => {
+            let why = "expected the result [key, value] with the key of the invocation";
+            return Err(operation.error(why));
+        }
+        _ => {}
+    }
+    operation.key = Some(key);
+    Ok(())
+}
