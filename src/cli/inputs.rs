@@ -53,20 +53,37 @@ impl Inputs {
         console: &mut Console<'_>,
     ) -> Result<Vec<Input>> {
         let mut inputs = Vec::new();
-        for file in files::expand(arguments, "logs", is_visible_file)? {
-            let name = file.to_string_lossy().into_owned();
-            ensure!(self.given.insert(canonical(&file)), "{name} is given twice");
-            let path = if name == "-" {
-                self.copy(&name, console.input)?
-            } else if file.is_file() {
-                file
-            } else {
-                let mut pipe = File::open(&file).with_context(|| format!("cannot read {name}"))?;
-                self.copy(&name, &mut pipe)?
-            };
-            inputs.push(Input { name, path });
+        for argument in arguments {
+            for file in expand(argument)? {
+                self.reserve(&file)?;
+                inputs.push(self.open(&file, console)?);
+            }
         }
         Ok(inputs)
+    }
+
+    /// Fails if an earlier argument or another flag names this file.
+    pub(crate) fn reserve(&mut self, file: &Path) -> Result<()> {
+        ensure!(
+            self.given.insert(canonical(file)),
+            "{} is given twice",
+            file.display()
+        );
+        Ok(())
+    }
+
+    /// Returns a file as an input, or its copy if it is a pipe.
+    pub(crate) fn open(&mut self, file: &Path, console: &mut Console<'_>) -> Result<Input> {
+        let name = file.to_string_lossy().into_owned();
+        let path = if name == "-" {
+            self.copy(&name, console.input)?
+        } else if file.is_file() {
+            file.to_owned()
+        } else {
+            let mut pipe = File::open(file).with_context(|| format!("cannot read {name}"))?;
+            self.copy(&name, &mut pipe)?
+        };
+        Ok(Input { name, path })
     }
 
     fn copy(&mut self, name: &str, pipe: &mut dyn Read) -> Result<PathBuf> {
@@ -84,11 +101,16 @@ impl Inputs {
     }
 }
 
+/// Returns the files of a folder, or else the argument itself.
+pub(crate) fn expand(argument: &Path) -> Result<Vec<PathBuf>> {
+    files::expand(&[argument.to_owned()], "logs", is_visible_file)
+}
+
 fn canonical(file: &Path) -> PathBuf {
     fs::canonicalize(file).unwrap_or_else(|_| file.to_owned())
 }
 
-fn is_visible_file(path: &Path) -> bool {
+pub(crate) fn is_visible_file(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default();
     !name.as_encoded_bytes().starts_with(b".") && path.is_file()
 }

@@ -1,6 +1,7 @@
 //! `history`, and the flags that it shares with `validate`.
 
 use std::fs;
+use std::path::PathBuf;
 
 use concord::cli;
 use serde_json::json;
@@ -63,6 +64,13 @@ fn flags_select_the_consistency_guarantees() {
             0,
             "convergence was not checked",
         ),
+        (
+            &lost,
+            "--only-marked-final --strict",
+            3,
+            "--strict requires",
+        ),
+        (&stale, "--strict", 0, "conforms"),
         (&lost, "--timeout 0.000000001", 3, "timeout"),
     ] {
         let (folder, arguments) = (folder(history), format!("{EVENTUAL} ~/h {flags}"));
@@ -112,6 +120,9 @@ fn usage_errors_and_unusable_files_are_reported() {
             "need --consistency eventual",
         ),
         ("--model queue ~/h", "register, kv, set, counter"),
+        ("--model set --initial [1 ~/h", "expected one value"),
+        ("--model counter --initial [1] ~/h", "initial value"),
+        ("~/h", "choose one with --model"),
         ("--model set ~/missing", "cannot read"),
         ("--model set ~/h --junit ~/h", "given twice"),
         (
@@ -145,6 +156,154 @@ fn each_file_is_a_junit_case() {
         assert_eq!((report.tests, report.failures, report.errors), (3, 1, 1));
         assert!(xml.contains("refused") && !xml.contains('\u{1b}'), "{xml}");
     }
+}
+
+#[test]
+fn junit_report_has_no_character_that_xml_forbids() {
+    let folder = folder(&call(0, "read", "\"\u{fffe}\u{ffff}\\u0000]]>\"", "ok"));
+    assert_eq!(
+        folder
+            .toys("history --model register ~/h --junit ~/.xml")
+            .code,
+        1
+    );
+    let xml = fs::read_to_string(folder.expand("~/.xml")).unwrap();
+    assert!(
+        !xml.contains(['\u{fffe}', '\u{ffff}', '\0']) && xml.contains("\\u{ffff}"),
+        "{xml}"
+    );
+}
+
+#[test]
+fn unusable_file_gets_a_verdict_in_every_report() {
+    let (good, bad) = (reads(&[(0, "1")]), reads(&[(0, "2")]));
+    let folder = Folder::with(&[
+        ("empty", b""),
+        ("good", good.as_bytes()),
+        ("bad", bad.as_bytes()),
+    ]);
+    let arguments = "history ~/empty ~/good ~/missing ~/bad";
+    let ran = folder.toys(&format!("{arguments} --html ~/page --junit ~/xml"));
+    assert_eq!(ran.code, 2, "{ran:?}");
+    assert!(ran.errors.contains("no client operations"), "{ran:?}");
+    let [page, xml] =
+        ["~/page", "~/xml"].map(|file| fs::read_to_string(folder.expand(file)).unwrap());
+    for text in [&ran.output, &page, &xml] {
+        for part in [
+            "unusable",
+            "conforms",
+            "refused",
+            "missing",
+            "1 constrained the verdict",
+        ] {
+            assert!(text.contains(part), "{part}: {text}");
+        }
+    }
+    let document = folder
+        .toys(&format!("{arguments} --format json"))
+        .document();
+    assert_valid(&document);
+    let verdicts = Vec::from_iter((0..4).map(|run| &document["runs"][run]["verdict"]));
+    assert_eq!(verdicts, ["unusable", "conforms", "unusable", "refused"]);
+    assert_eq!(document["model"], "counter");
+}
+
+#[test]
+fn initial_value_is_suggested_and_honored() {
+    let cas = call(0, "cas", "[0 1]", "ok");
+    for (history, initial) in [
+        (call(0, "read", "0", "ok") + &cas, "0"),
+        (cas + &call(0, "read", "1", "ok"), "0"),
+        (call(0, "read", "-5", "ok") + &reads(&[(0, "-4")]), "-5"),
+        (
+            call(0, "read", "[7]", "ok") + &reads(&[(0, "[1 7]")]),
+            "#{7}",
+        ),
+    ] {
+        let folder = folder(&history);
+        let ran = folder.toys("history ~/h");
+        assert!(
+            ran.code == 1 && ran.output.contains("pass --initial"),
+            "{ran:?}"
+        );
+        let ran = folder.toys(&format!("history ~/h --initial {initial}"));
+        assert!(
+            ran.code == 0 && ran.output.contains("is inferred"),
+            "{ran:?}"
+        );
+    }
+    let lost = folder(&reads(&[(0, "1"), (0, "0")])).toys("history ~/h");
+    assert!(
+        lost.code == 1 && !lost.output.contains("--initial"),
+        "{lost:?}"
+    );
+}
+
+#[test]
+fn merge_joins_the_files_of_clients() {
+    let write =
+        br#"{"f":"write","value":1,"call":"2024-05-01T10:00:00Z","return":"2024-05-01T10:00:01Z"}"#;
+    let read = br#"{"f":"read","value":1,"call":"2024-05-01T12:00:02+02:00","return":"2024-05-01T10:00:03Z"}"#;
+    let folder = Folder::with(&[("a", read), ("b", write), ("idle", b"")]);
+    let apart = folder.toys("history --model register ~/a ~/b");
+    assert!(
+        apart.code == 1 && apart.output.contains("pass --merge"),
+        "{apart:?}"
+    );
+    let merged = folder.toys("history --merge ~");
+    assert!(
+        merged.code == 0 && merged.output.contains("2 operations"),
+        "{merged:?}"
+    );
+    assert_eq!(folder.toys("history --merge ~ ~/missing").code, 2);
+}
+
+#[test]
+fn jepsen_store_stands_for_the_histories_of_its_runs() {
+    let broadcast = call(0, "broadcast", "1", "ok") + &call(1, "read", "[1]", "ok");
+    let counter = reads(&[(1, "1")]);
+    let log = "INFO jepsen.util - 0 :invoke :add 1\nINFO jepsen.util - 0 :ok :add 1\n\
+               INFO jepsen.util - 0 :invoke :read nil\nINFO jepsen.util - 0 :ok :read 1\n";
+    let folder = Folder::with(&[]);
+    for (file, text) in [
+        ("broadcast/1/history.edn", &*broadcast),
+        ("broadcast/1/history.txt", "other"),
+        ("broadcast/1/results.edn", "{:valid? true}"),
+        ("broadcast/1/node-logs/n0.log", "other"),
+        ("pn-counter/1/history.edn", &counter),
+        ("pn-counter/1/jepsen.log", "other"),
+        ("pn-counter/1/independent/0/history.edn", "other"),
+        ("pn-counter/2/jepsen.log", log),
+        ("current", "pn-counter/2"),
+    ] {
+        let file = PathBuf::from(folder.expand("~/store")).join(file);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, text).unwrap();
+    }
+    let mut cases = vec![("", 3), ("broadcast/1", 1), ("pn-counter", 2)];
+    #[cfg(unix)]
+    {
+        std::os::unix::fs::symlink("pn-counter/1", folder.expand("~/store/latest")).unwrap();
+        cases.push(("latest", 1));
+    }
+    for (path, runs) in cases {
+        let ran = folder.toys(&format!(
+            "history --consistency eventual ~/store/{path} --format json"
+        ));
+        assert_eq!(ran.code, 0, "{ran:?}");
+        assert_valid(&ran.document());
+        assert_eq!(
+            ran.document()["runs"].as_array().unwrap().len(),
+            runs,
+            "{path}"
+        );
+    }
+    assert!(
+        folder
+            .toys("history --merge ~/store")
+            .errors
+            .contains("one run")
+    );
 }
 
 #[test]

@@ -34,7 +34,7 @@ pub(super) fn write(file: &Path, check: &Check, done: &[Finished], seconds: f64)
         suite.add_test_cases(runs.iter().map(|done| case(check, done)));
         report.add_test_suite(suite);
     }
-    files::write(file, &report.to_string()?)
+    save(file, &report)
 }
 
 /// Writes the report of `command` on files that were checked against one model.
@@ -49,11 +49,14 @@ pub(crate) fn write_files(
     suite.set_time(time);
     for case in cases {
         let verdict = case.text.lines().next().unwrap_or_default();
-        let status = match case.code {
+        let mut status = match case.code {
             exit::HOLDS => TestCaseStatus::success(),
             exit::VIOLATED => failed(NonSuccessKind::Failure, verdict, &case.text),
             _ => failed(NonSuccessKind::Error, verdict, &case.text),
         };
+        if case.code == exit::USAGE {
+            status.set_type("unusable");
+        }
         let mut test = TestCase::new(&case.name, status);
         test.set_classname(model).set_time(case.time);
         // The report of a pass says what was left unchecked.
@@ -64,7 +67,16 @@ pub(crate) fn write_files(
     }
     let mut report = quick_junit::Report::new(command);
     report.set_time(time).add_test_suite(suite);
-    files::write(file, &report.to_string()?)
+    save(file, &report)
+}
+
+/// Writes a report. XML forbids two noncharacters even as references, and `quick_junit` lets them through.
+fn save(file: &Path, report: &quick_junit::Report) -> Result<()> {
+    let xml = report.to_string()?;
+    let xml = xml
+        .replace('\u{fffe}', "\\u{fffe}")
+        .replace('\u{ffff}', "\\u{ffff}");
+    files::write(file, &xml)
 }
 
 fn case(check: &Check, done: &Finished) -> TestCase {

@@ -1,17 +1,21 @@
 //! `concord history`: checks recorded client operations against a built-in data type.
 
-use std::fs::File;
-use std::io::{BufRead, BufReader};
+mod sources;
+
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, anyhow, ensure};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
-use concord_checker::history::{Causal, Eventual, History, Limits, LogError, Model, Report};
-use serde_json::json;
+use concord_checker::history::{
+    Causal, Conformance, Counts, Eventual, History, Limits, LogError, Model, Report, parse_value,
+};
+use concord_checker::readable::visible;
+use serde_json::{Value, json};
 
+use self::sources::Source;
 use crate::check::junit;
 use crate::inputs::{InputArgs, Inputs};
 use crate::options::{Format, default_memory, parse_seconds, parse_size};
@@ -23,9 +27,13 @@ const EXAMPLES: &str = "\
 Examples:
   concord history --model register history.edn --html timeline.html
   concord history --model set --consistency eventual --read-your-writes runs/
+  concord history --consistency eventual --strict store/latest
 
-Exit codes: 0 if every history conforms, 1 if one is refused, 2 if a file cannot be used, 3 if a
-file is truncated or a limit is reached.";
+Exit codes (the first that applies): 2 if a file cannot be used, 1 if a history is refused, 3 if a
+file is truncated, a limit is reached or nothing was checked, and 0 if every history conforms.";
+
+/// The number of search states that trying an initial value may take beyond those of the check itself.
+const HINT_STATES: usize = 100_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 enum Consistency {
@@ -42,13 +50,21 @@ enum Consistency {
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct HistoryCommand {
-    /// One file per history. A directory means its files, and `-` means standard input.
+    /// One file per history. A directory means its files, or the runs of a Jepsen store, and `-` means standard input.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
 
-    /// The data type that the operations act on.
+    /// The data type that the operations act on. By default, it is inferred from their functions.
     #[arg(long, value_parser = model_parser())]
-    model: Model,
+    model: Option<Model>,
+
+    /// The value of every object before its first update, in JSON or EDN.
+    #[arg(long, value_name = "VALUE", value_parser = parse_initial, allow_negative_numbers = true)]
+    initial: Option<Value>,
+
+    /// Treat the files as the clients of one history, and order their events by time.
+    #[arg(long)]
+    merge: bool,
 
     /// The consistency model to check.
     #[arg(long, value_enum, default_value_t)]
@@ -65,6 +81,10 @@ pub struct HistoryCommand {
     /// With `eventual` or `causal`: treat only marked reads as final, for a run that ends before the replicas converge.
     #[arg(long)]
     only_marked_final: bool,
+
+    /// With `eventual` or `causal`: a history is inconclusive unless every key has a final read after its last update.
+    #[arg(long)]
+    strict: bool,
 
     /// Maximum time to check one history after it is read, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
@@ -97,11 +117,25 @@ fn model_parser() -> impl TypedValueParser<Value = Model> {
     })
 }
 
+fn parse_initial(text: &str) -> Result<Value, &'static str> {
+    parse_value(text).ok_or("expected one value in JSON or EDN, such as 0, '\"text\"' or '[1, 2]'")
+}
+
+/// The results so far, in each form that was requested.
+#[derive(Default)]
+struct Results {
+    runs: Vec<Value>,
+    cases: Vec<junit::FileCase>,
+    views: Vec<HistoryView>,
+    /// The distinct models of the checked histories.
+    models: Vec<String>,
+}
+
 impl HistoryCommand {
     pub(crate) fn run(&self, program: &str, console: &mut Console<'_>) -> Result<u8> {
-        self.validate()?;
+        self.validate(self.model)?;
         let mut inputs = Inputs::new(&self.inputs, &[&self.html, &self.junit]);
-        let files = inputs.resolve(&self.files, console)?;
+        let sources = sources::resolve(&self.files, self.merge, &mut inputs, console)?;
         self.junit.as_deref().map(files::create).transpose()?;
         console.catch_signals()?;
         let reading = Limits {
@@ -113,61 +147,91 @@ impl HistoryCommand {
             timeout: self.timeout,
             ..reading.clone()
         };
-        let (mut runs, mut cases, mut views) = (Vec::new(), Vec::new(), Vec::new());
-        for input in files {
+        let mut results = Results::default();
+        results
+            .models
+            .extend(self.model.map(|model| model.to_string()));
+        let has_several = sources.len() > 1;
+        for Source { names, inputs } in sources {
             let start = Instant::now();
-            let file = File::open(&input.path);
-            let file = file.with_context(|| format!("cannot read {}", input.name))?;
-            let source: Box<dyn BufRead> = Box::new(BufReader::new(file));
-            let history = History::from_sources([(input.name.clone(), source)], &reading);
+            let history = inputs.and_then(|inputs| sources::read(&inputs, &reading));
             if console.interrupt.load(Ordering::Relaxed) {
                 break;
             }
-            let history = history?;
-            let report = self.check(&history, self.model, &limits)?;
-            cases.push(junit::FileCase {
-                name: input.name,
-                code: exit_code(report.verdict),
-                text: report.to_string(),
+            let checked = history.and_then(|mut history| {
+                let report = self.report(&mut history, has_several, &limits)?;
+                Ok((history, report))
+            });
+            let (code, text) = match checked {
+                Ok((history, report)) => {
+                    self.add_checked(&history, &report, &mut results, console)?
+                }
+                Err(error) => {
+                    self.add_unusable(&names, &format!("{error:#}"), &mut results, console)?
+                }
+            };
+            results.cases.push(junit::FileCase {
+                name: names.join(", "),
+                code,
+                text,
                 time: start.elapsed(),
             });
-            if self.html.is_some() {
-                views.push(HistoryView::new(&history, &report));
-            }
-            match self.format {
-                Format::Human => console.print(&report)?,
-                Format::Json => runs.push(report),
-            }
         }
-        let model = self.model.name();
-        if self.format == Format::Json {
-            let document = json!({"schema": "concord.history/1", "model": model, "runs": runs});
-            console.print_document(&document)?;
-        }
-        if let Some(file) = &self.html {
-            files::write(file, &page::histories(program, model, &views))?;
-        }
-        if let Some(file) = &self.junit {
-            junit::write_files(file, &format!("{program} history"), model, &cases)?;
-        }
-        Ok(match console.interrupt.load(Ordering::Relaxed) {
-            true => exit::INTERRUPTED,
-            false => overall_code(&cases),
+        self.write(program, &results, console)?;
+        Ok(if console.interrupt.load(Ordering::Relaxed) {
+            exit::INTERRUPTED
+        } else if results.cases.iter().any(|case| case.code == exit::USAGE) {
+            exit::USAGE
+        } else {
+            overall_code(&results.cases)
         })
     }
 
-    /// Fails if the flags contradict each other.
-    fn validate(&self) -> Result<()> {
+    /// Fails if the flags contradict each other, or the model once it is known.
+    fn validate(&self, model: Option<Model>) -> Result<()> {
         let has_options = self.read_your_writes || self.monotonic_reads || self.only_marked_final;
         ensure!(
             self.consistency != Consistency::Linearizable || !has_options,
             "--read-your-writes, --monotonic-reads and --only-marked-final need --consistency eventual or causal"
         );
         ensure!(
-            self.consistency != Consistency::Causal || self.model != Model::Counter,
+            self.consistency != Consistency::Causal || model != Some(Model::Counter),
             "--consistency causal needs --model register, kv or set; check a counter with --consistency eventual"
         );
         Ok(())
+    }
+
+    /// Checks one history, and adds the notes that concern the flags.
+    fn report(&self, history: &mut History, has_siblings: bool, limits: &Limits) -> Result<Report> {
+        let inferred = || {
+            history
+                .infer_model()
+                .map_err(|error| anyhow!("{error}; choose one with --model"))
+        };
+        let model = self.model.map_or_else(inferred, Ok)?;
+        self.validate(Some(model))?;
+        history.set_initial(self.initial.clone());
+        let mut report = self.check(history, model, limits)?;
+        if self.model.is_none() {
+            report.notes.insert(
+                0,
+                format!("the model {model} is inferred from the functions"),
+            );
+        }
+        let is_unchecked = report
+            .convergence
+            .is_some_and(|convergence| convergence.unchecked_keys > 0);
+        if self.strict && is_unchecked && report.verdict == Conformance::Conforms {
+            report.verdict = Conformance::Inconclusive;
+            report.notes.push(
+                "--strict requires a final read after the last update of every key".to_owned(),
+            );
+        }
+        if report.verdict == Conformance::Refused {
+            let hint = self.hint(history, model, &report, has_siblings, limits);
+            report.notes.extend(hint);
+        }
+        Ok(report)
     }
 
     fn check(&self, history: &History, model: Model, limits: &Limits) -> Result<Report, LogError> {
@@ -185,5 +249,131 @@ impl HistoryCommand {
                 history.check_causal(model, options, limits)
             }
         }
+    }
+
+    /// Returns a flag that the user may have forgotten, if a refused history suggests one.
+    fn hint(
+        &self,
+        history: &mut History,
+        model: Model,
+        report: &Report,
+        has_siblings: bool,
+        limits: &Limits,
+    ) -> Option<String> {
+        let operations = history.operations();
+        if has_siblings
+            && operations
+                .iter()
+                .all(|operation| operation.process == operations[0].process)
+        {
+            return Some(
+                "the file has one process; if the files are the clients of one run, pass --merge"
+                    .to_owned(),
+            );
+        }
+        if self.consistency == Consistency::Linearizable
+            && operations.iter().any(|operation| operation.is_final)
+        {
+            return Some("the history has final reads; if other reads may be stale, pass --consistency eventual".to_owned());
+        }
+        let violation = report
+            .violation
+            .as_ref()
+            .filter(|_| self.initial.is_none())?;
+        let culprit = &violation.operations[violation.culprit];
+        // A compare-and-set observes the first part of its argument.
+        let observed = culprit.argument.get(0).unwrap_or(&culprit.result);
+        // A value that an update of the violation wrote is stale, not initial.
+        let is_written = violation
+            .operations
+            .iter()
+            .any(|operation| operation.argument == *observed);
+        if observed.is_null() || is_written {
+            return None;
+        }
+        history.set_initial(observed.clone());
+        let limits = Limits {
+            max_states: Some(HINT_STATES + 2 * report.counts.states),
+            ..limits.clone()
+        };
+        let is_explained =
+            self.check(history, model, &limits).ok()?.verdict == Conformance::Conforms;
+        is_explained.then(|| {
+            format!(
+                "the history conforms if the initial value is {observed}; if it is, pass --initial"
+            )
+        })
+    }
+
+    /// Adds the report on a history, and returns its exit code and its text.
+    fn add_checked(
+        &self,
+        history: &History,
+        report: &Report,
+        results: &mut Results,
+        console: &mut Console<'_>,
+    ) -> Result<(u8, String)> {
+        if !results.models.contains(&report.model) {
+            results.models.push(report.model.clone());
+        }
+        if self.html.is_some() {
+            results.views.push(HistoryView::new(history, report));
+        }
+        match self.format {
+            Format::Human => console.print(report)?,
+            Format::Json => results.runs.push(json!(report)),
+        }
+        Ok((exit_code(report.verdict), report.to_string()))
+    }
+
+    /// Adds a history that could not be checked, and returns its exit code and its text.
+    fn add_unusable(
+        &self,
+        files: &[String],
+        why: &str,
+        results: &mut Results,
+        console: &mut Console<'_>,
+    ) -> Result<(u8, String)> {
+        let name = visible(&files.join(", "));
+        let why = visible(why);
+        match self.format {
+            Format::Human => console.print(format_args!("{name}: unusable\n"))?,
+            Format::Json => results.runs.push(json!({
+                "files": files,
+                "model": self.model.map_or("", Model::name),
+                "consistency": "",
+                "verdict": "unusable",
+                "counts": Counts::default(),
+                "torn": [],
+                "violation": null,
+                "convergence": null,
+                "limit": null,
+                "notes": [why],
+            })),
+        }
+        console.error(&why);
+        results.views.push(HistoryView::unusable(&name, &why));
+        Ok((exit::USAGE, format!("{name}: unusable\n  {why}\n")))
+    }
+
+    /// Writes the JSON document, the page and the JUnit report, if they were requested.
+    fn write(&self, program: &str, results: &Results, console: &mut Console<'_>) -> Result<()> {
+        let model = match &results.models[..] {
+            [model] => Some(model.as_str()),
+            _ => None,
+        };
+        if self.format == Format::Json {
+            let document =
+                json!({"schema": "concord.history/1", "model": model, "runs": results.runs});
+            console.print_document(&document)?;
+        }
+        let title = model.unwrap_or("histories");
+        if let Some(file) = &self.html {
+            files::write(file, &page::histories(program, title, &results.views))?;
+        }
+        if let Some(file) = &self.junit {
+            junit::write_files(file, &format!("{program} history"), title, &results.cases)?;
+        }
+        Ok(())
     }
 }

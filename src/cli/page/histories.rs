@@ -12,7 +12,8 @@ const STYLE: &str = include_str!("timeline.css");
 /// The rendered part of one history. Its size is bounded, so the history itself need not be kept.
 pub(crate) struct HistoryView {
     name: String,
-    verdict: Conformance,
+    /// The verdict, or `None` if the history could not be checked.
+    verdict: Option<Conformance>,
     content: Markup,
 }
 
@@ -21,28 +22,38 @@ impl HistoryView {
         let name = visible(&report.files.join(", "));
         let content = html! {
             h2 { (name) }
-            p { (verdict(report.verdict)) " " (report.model) ", " (report.consistency) span .quiet { " · " (report.counts) } }
+            p { (verdict(Some(report.verdict))) " " (report.model) ", " (report.consistency) span .quiet { " · " (report.counts) } }
             @if let Some(violation) = &report.violation { p .message { (visible(&violation.message)) } }
             @if let Some(convergence) = &report.convergence { p .quiet { (convergence) } }
+            @for note in &report.notes { p .quiet { (visible(note)) } }
             (timeline(history.operations(), report.violation.as_ref()))
             h3 { "Report" }
             pre { (report) }
         };
         Self {
             name,
-            verdict: report.verdict,
+            verdict: Some(report.verdict),
             content,
+        }
+    }
+
+    pub(crate) fn unusable(name: &str, why: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            verdict: None,
+            content: html! { h2 { (name) } p { (verdict(None)) } p .message { (why) } },
         }
     }
 }
 
-fn verdict(verdict: Conformance) -> Markup {
+fn verdict(verdict: Option<Conformance>) -> Markup {
     html! {
         @match verdict {
-            Conformance::Conforms => span .good { "✓ conforms" },
-            Conformance::Refused => span .bad { "✗ refused" },
-            Conformance::Incomplete => span .open { "? incomplete" },
-            _ => span .open { "? inconclusive" },
+            Some(Conformance::Conforms) => span .good { "✓ conforms" },
+            Some(Conformance::Refused) => span .bad { "✗ refused" },
+            Some(Conformance::Incomplete) => span .open { "? incomplete" },
+            Some(_) => span .open { "? inconclusive" },
+            None => span .bad { "✗ unusable" },
         }
     }
 }
@@ -50,7 +61,7 @@ fn verdict(verdict: Conformance) -> Markup {
 /// Returns the HTML page for the checked histories, with the rejected ones first.
 pub(crate) fn histories(program: &str, model: &str, views: &[HistoryView]) -> String {
     let mut views = Vec::from_iter(views.iter().enumerate());
-    views.sort_by_key(|(_, view)| view.verdict != Conformance::Refused);
+    views.sort_by_key(|(_, view)| view.verdict != Some(Conformance::Refused));
     let content = html! {
         style { (PreEscaped(STYLE)) }
         nav aria-label="Histories" {
