@@ -228,8 +228,10 @@ impl HistoryCommand {
             );
         }
         if report.verdict == Conformance::Refused {
-            let hint = self.hint(history, model, &report, has_siblings, limits);
-            report.notes.extend(hint);
+            let initial_hint = self.initial_hint(history, model, &report, limits);
+            report.notes.extend(initial_hint);
+            let flag_hint = self.flag_hint(history, has_siblings);
+            report.notes.extend(flag_hint.map(str::to_owned));
         }
         Ok(report)
     }
@@ -251,31 +253,32 @@ impl HistoryCommand {
         }
     }
 
-    /// Returns a flag that the user may have forgotten, if a refused history suggests one.
-    fn hint(
+    /// Returns a hint if the shape of a refused history suggests a forgotten flag.
+    fn flag_hint(&self, history: &History, has_siblings: bool) -> Option<&'static str> {
+        let operations = history.operations();
+        let is_of_one_client = operations.iter().all(|operation| {
+            operation.process == operations[0].process && operation.invoked.time.is_some()
+        });
+        let has_final_reads = operations.iter().any(|operation| operation.is_final);
+        if has_siblings && is_of_one_client {
+            Some("the file has one process; if the files are the clients of one run, pass --merge")
+        } else if has_final_reads && self.consistency == Consistency::Linearizable {
+            Some(
+                "the history has final reads; if other reads may be stale, pass --consistency eventual",
+            )
+        } else {
+            None
+        }
+    }
+
+    /// Returns a hint if a refused history conforms when it starts with the value that its culprit observed.
+    fn initial_hint(
         &self,
         history: &mut History,
         model: Model,
         report: &Report,
-        has_siblings: bool,
         limits: &Limits,
     ) -> Option<String> {
-        let operations = history.operations();
-        if has_siblings
-            && operations
-                .iter()
-                .all(|operation| operation.process == operations[0].process)
-        {
-            return Some(
-                "the file has one process; if the files are the clients of one run, pass --merge"
-                    .to_owned(),
-            );
-        }
-        if self.consistency == Consistency::Linearizable
-            && operations.iter().any(|operation| operation.is_final)
-        {
-            return Some("the history has final reads; if other reads may be stale, pass --consistency eventual".to_owned());
-        }
         let violation = report
             .violation
             .as_ref()

@@ -272,22 +272,26 @@ fn violation_does_not_rest_on_a_missing_field() {
 fn process_and_final_mark_are_needed_only_by_some_levels() {
     let add = ":process 0 :f :add :value 1 :call 0 :return 1";
     for (fields, name, needed_by) in [
-        ("", "\"process\"", &["eventual", "sessions"][..]),
-        (":final true", "\"process\"", &["sessions"]),
-        (":final true :proces 1", "\"proces\"", &["sessions"]),
+        ("", "\"process\"", &["eventual", "sessions", "causal"][..]),
+        (":final true", "\"process\"", &["sessions", "causal"]),
+        (
+            ":final true :proces 1",
+            "\"proces\"",
+            &["sessions", "causal"],
+        ),
         (
             ":process 1 :final \"true\"",
             "\"final\"",
-            &["eventual", "marked", "sessions"],
+            &["eventual", "marked", "sessions", "causal"],
         ),
         (
             ":process 1 :is_final true",
             "\"is_final\"",
-            &["eventual", "marked", "sessions"],
+            &["eventual", "marked", "sessions", "causal"],
         ),
     ] {
         let records = format!("{add}; :f :read :value [1] :call 2 :return 3 {fields}");
-        for level in ["linearizable", "eventual", "marked", "sessions"] {
+        for level in ["linearizable", "eventual", "marked", "sessions", "causal"] {
             if needed_by.contains(&level) {
                 assert_error(Model::Set, level, &records, 2, name);
             } else {

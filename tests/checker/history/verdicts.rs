@@ -73,3 +73,43 @@ fn checked_results_of_updates_constrain_the_verdict() {
         assert_eq!(report.counts.constraining, constraining, "{report}");
     }
 }
+
+#[test]
+fn causal_check_of_only_writes_is_inconclusive() {
+    let history = sequence([("write", json!(1), Value::Null)]);
+    let limits = Limits::default();
+    for report in [
+        history.check_causal(Model::Register, Causal::new(), &limits),
+        history.check_eventual(Model::Register, Eventual::new(), &limits),
+    ] {
+        assert_eq!(report.unwrap().verdict, Conformance::Inconclusive);
+    }
+}
+
+#[test]
+fn report_states_the_causes_of_each_operation() {
+    let write = |value: u32| Operation::new("a", "write", value).ok(());
+    let read = |value: u32| Operation::new("b", "read", ()).ok(value);
+    let operations = [write(1), write(2), read(2), read(1)].into_iter().zip(0..);
+    let history: History = operations
+        .map(|(operation, index)| operation.during(2 * index, 2 * index + 1))
+        .collect();
+    let options = Causal::new().only_marked_final(true);
+    let report = history.check_causal(Model::Register, options, &Limits::default());
+    let text = report.unwrap().violation.unwrap().to_string();
+    let (message, operations) = text.split_once('\n').unwrap();
+    assert!(message.starts_with("  WriteCORead: "), "{text}");
+    assert_eq!(
+        operations,
+        "    #1 0..1         process a: write(1)
+    #2 2..3         process a: write(2)
+                      follows #1 in the same process
+    #3 4..5         process b: read() -> 2
+                      reads from #2
+  > #4 6..7         process b: read() -> 1
+                      follows #3 in the same process
+                      reads from #1
+",
+        "{text}"
+    );
+}

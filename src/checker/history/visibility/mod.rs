@@ -70,7 +70,7 @@ impl History {
         }
         self.validate()?;
         let finals = FinalReads::new(self, options.only_marked_final);
-        check(self, model, Level::Causal, &finals, limits)
+        self.without_gaps(check(self, model, Level::Causal, &finals, limits)?, true)
     }
 }
 
