@@ -230,8 +230,8 @@ impl HistoryCommand {
         if report.verdict == Conformance::Refused {
             let initial_hint = self.initial_hint(history, model, &report, limits);
             report.notes.extend(initial_hint);
-            let flag_hint = self.flag_hint(history, has_siblings);
-            report.notes.extend(flag_hint.map(str::to_owned));
+            let shape_hint = self.shape_hint(history, model, has_siblings);
+            report.notes.extend(shape_hint.map(str::to_owned));
         }
         Ok(report)
     }
@@ -253,8 +253,13 @@ impl HistoryCommand {
         }
     }
 
-    /// Returns a hint if the shape of a refused history suggests a forgotten flag.
-    fn flag_hint(&self, history: &History, has_siblings: bool) -> Option<&'static str> {
+    /// Returns a hint if the shape of a refused history suggests a forgotten flag or field.
+    fn shape_hint(
+        &self,
+        history: &History,
+        model: Model,
+        has_siblings: bool,
+    ) -> Option<&'static str> {
         let operations = history.operations();
         let is_of_one_client = operations.iter().all(|operation| {
             operation.process == operations[0].process && operation.invoked.time.is_some()
@@ -266,6 +271,8 @@ impl HistoryCommand {
             Some(
                 "the history has final reads; if other reads may be stale, pass --consistency eventual",
             )
+        } else if model == Model::Kv && operations.iter().all(|operation| operation.key.is_none()) {
+            Some("no operation has a field \"key\", so all act on one object")
         } else {
             None
         }

@@ -263,6 +263,7 @@ fn violation_does_not_rest_on_a_missing_field() {
             format!(":f :add :call 4 :return 5; :f :add :value 1 :call 0 :return 1; {later}"),
             "\"input\"",
         ),
+        (Model::Kv, ":f :get :input :x :output 1 :call 2 :return 3; :f :put :input [:x 1] :call 0 :return 1".to_owned(), "\"key\""),
     ] {
         assert_error(model, "linearizable", &records, 1, name);
     }

@@ -109,12 +109,9 @@ impl Usage {
     /// history shows. Then no record spells that value out, and both reads and updates omit it.
     fn check_identifier(&self, field: &Field, history: &History) -> Result<(), LogError> {
         self.check_presence(field, history)?;
-        let kinds = self
-            .omissions
-            .iter()
-            .map(|&index| is_query(&history.operations[index]));
-        let has_both_kinds =
-            kinds.clone().any(|is_query| is_query) && !kinds.into_iter().all(|is_query| is_query);
+        let omissions = self.omissions.iter();
+        let queries = omissions.filter(|&&index| is_query(&history.operations[index]));
+        let has_both_kinds = (1..self.omissions.len()).contains(&queries.count());
         if has_both_kinds && !self.has_zero && !self.has_null {
             return Ok(());
         }
@@ -134,6 +131,10 @@ impl Usage {
 
 fn is_zero(value: &Value) -> bool {
     *value == 0 || *value == "" || *value == false
+}
+
+fn is_set(value: &Value) -> bool {
+    !value.is_null() && !is_zero(value)
 }
 
 fn missing(operation: &Operation, field: &Field) -> LogError {
@@ -187,9 +188,9 @@ impl Omissions {
         spare: &SpareFields<'_>,
     ) {
         if is_query(operation) {
-            let is_set = |_: &str, value: &Value| !is_zero(value);
+            let is_mark = |_: &str, value: &Value| is_set(value);
             self.final_marks
-                .add(index, presence(has_final_mark), spare, is_set);
+                .add(index, presence(has_final_mark), spare, is_mark);
         }
         if !is_relevant(operation) {
             return;
@@ -269,6 +270,7 @@ impl Omissions {
             self.keys.note("key", "counts as one more key", history);
         } else {
             self.keys.check_spelling(&KEY, history)?;
+            review_arguments_of_reads(history);
         }
         if let Err(error) = self.processes.check_identifier(&PROCESS, history) {
             let mut anonymous = self.processes.omissions.iter();
@@ -295,8 +297,8 @@ impl Omissions {
         }
         for &index in &self.ends.omissions {
             let operation = &history.operations[index];
-            // An operation that has a result did return.
-            if !operation.result.is_null() && !is_zero(&operation.result) {
+            // A read that has a result did return.
+            if is_query(operation) && is_set(&operation.result) {
                 return Err(missing(operation, &END));
             }
         }
@@ -356,6 +358,19 @@ impl Omissions {
             }
         }
     }
+}
+
+/// A read needs no argument, so one that does not repeat the result may be its key.
+fn review_arguments_of_reads(history: &mut History) {
+    let has_stray_argument = |&index: &usize| {
+        let operation = &history.operations[index];
+        operation.key.is_none()
+            && is_set(&operation.argument)
+            && operation.argument != operation.result
+            && Function::of(operation) == Some(Function::Read)
+    };
+    let reads = Vec::from_iter((0..history.operations.len()).filter(has_stray_argument));
+    doubt(&reads, &KEY, history);
 }
 
 /// Records that these operations lack a field, so that no violation may rest on them.
