@@ -12,7 +12,7 @@ use clap::{Args, ValueEnum};
 use concord_checker::history::{
     Causal, Conformance, Counts, Eventual, History, Limits, LogError, Model, Report, parse_value,
 };
-use concord_checker::readable::visible;
+use concord_checker::readable::{cut, visible};
 use serde_json::{Value, json};
 
 use self::sources::Source;
@@ -34,6 +34,8 @@ file is truncated, a limit is reached or nothing was checked, and 0 if every his
 
 /// The number of search states that trying an initial value may take beyond those of the check itself.
 const HINT_STATES: usize = 100_000;
+/// The maximum number of characters of a suggested initial value.
+const MAX_HINTED: usize = 120;
 
 #[derive(Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 enum Consistency {
@@ -308,6 +310,7 @@ impl HistoryCommand {
         };
         let is_explained =
             self.check(history, model, &limits).ok()?.verdict == Conformance::Conforms;
+        let observed = cut(observed.to_string(), MAX_HINTED);
         is_explained.then(|| {
             format!(
                 "the history conforms if the initial value is {observed}; if it is, pass --initial"
