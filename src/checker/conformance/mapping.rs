@@ -140,6 +140,8 @@ fn field<'a>(line: &'a Value, path: &str) -> Option<&'a Value> {
     let mut dots = path.match_indices('.');
     child(line, path)
         .or_else(|| dots.find_map(|(at, _)| field(child(line, &path[..at])?, &path[at + 1..])))
+        // `resolve_duplicates` has left the last value under the key itself.
+        .or_else(|| child(line, path.strip_suffix('#')?))
 }
 
 /// Returns whether a condition consists of one for each field, rather than describing a set or a list as a whole.
@@ -242,7 +244,6 @@ impl Rules {
         }
         for key in expected {
             value::keep_last(fields, &key);
-            fields.insert(format!("{key}#"), fields[&key].clone());
         }
     }
 

@@ -5,7 +5,7 @@
 
 use std::fmt::{self, Display};
 
-use serde_json::{Number, Value};
+use serde_json::Value;
 
 use super::value::{NUMBER, tagged};
 
@@ -87,7 +87,10 @@ impl Display for Decimal {
 }
 
 fn small_integer(text: &str) -> Option<Value> {
-    Number::from_i128(text.parse().ok()?).map(Value::Number)
+    let signed = text.parse::<i64>().map(Value::from);
+    signed
+        .or_else(|_| text.parse::<u64>().map(Value::from))
+        .ok()
 }
 
 /// Parses an integer, a decimal, a ratio, `NaN`, `Inf` or `-Inf`.

@@ -243,7 +243,9 @@ fn has(view: &View, value: &Value, names: &[String], path: &Path<'_>, knows_maps
             constructor.fields.values().any(has_rest)
                 || constructor.payload().as_ref().is_some_and(has_rest)
         };
-        return has_rest(value) || Constructor::of(value).is_some_and(has_payload);
+        return has_rest(value)
+            || value.get("value").is_some_and(has_rest)
+            || Constructor::of(value).is_some_and(has_payload);
     }
     if child(value, name).is_some_and(has_rest) || name == "len" && rest.is_empty() {
         return true;

@@ -305,6 +305,7 @@ impl<'a> Parser<'a> {
         let mut keyword_end = None;
         while let Some(mut key) = self.element(b'}', depth)? {
             if let Some(end) = keyword_end
+                && is_record
                 && self.continues_keyword(&entries, end, &key)
                 && let Some((_, field)) = entries.last_mut()
             {
@@ -356,9 +357,13 @@ impl<'a> Parser<'a> {
     ) -> bool {
         let follows_comma =
             |(key, _): &(Element<'_>, Value)| self.bytes[..key.start].ends_with(b", ");
-        &self.bytes[end..word.start] == b" "
-            && word.text[0].is_ascii_alphanumeric()
-            && entries.last().is_some_and(follows_comma)
+        let ends_entry = matches!(self.peek(), Ok(b',' | b'}'));
+        let is_rest = match &self.bytes[end..word.start] {
+            b"" | b" " => word.text[0] != b':' || ends_entry,
+            b"," | b", " => word.text[0].is_ascii_alphabetic() && word.value.is_string(),
+            _ => false,
+        };
+        is_rest && entries.last().is_some_and(follows_comma)
     }
 
     /// Returns whether the sorted entries of a map become an object rather than a `#map`.

@@ -53,6 +53,9 @@ pub(super) fn until_quote(bytes: &[u8]) -> Result<&[u8], ParseError> {
 /// Decodes the bytes between the quotes of a JSON or EDN string. Returns a placeholder as the error.
 pub(super) fn string(bytes: &[u8]) -> Result<String, Value> {
     let mut rest = str::from_utf8(bytes).map_err(|_| not_utf8())?;
+    if !bytes.contains(&b'\\') {
+        return Ok(rest.to_owned());
+    }
     let mut text = String::with_capacity(rest.len());
     while let Some((plain, escape)) = rest.split_once('\\') {
         text.push_str(plain);

@@ -92,6 +92,7 @@ fn unreadable_edn_field_is_an_error_only_if_needed() {
             b"##Other",
             b":timed out",
             b":no route to host",
+            b":refused (port 1), try :later",
             b"#<Atom@1f: #<Fn a->b>>",
             b"#=(java.util.Date. 0)",
             b"(1 2 ...)",
@@ -145,13 +146,11 @@ fn duplicated_field_is_an_error_only_if_its_value_is_in_doubt() {
         ),
         conforms
     );
-    for reference in ["'$#to'", "'$to#'"] {
-        let log = if reference == "'$#to'" {
-            "msg=set to=2 to=7\n"
-        } else {
-            "msg=set to=7 to=2\n"
-        };
-        assert_eq!(verdict(&logfmt.replace("'$to'", reference), log), conforms);
+    for (reference, log) in [
+        ("$#to", "msg=set to=2 to=7\n"),
+        ("$to#", "msg=set to=7 to=2\nmsg=set to=0\n"),
+    ] {
+        assert_eq!(verdict(&logfmt.replace("$to", reference), log), conforms);
     }
 }
 
