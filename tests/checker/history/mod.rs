@@ -59,14 +59,15 @@ fn shown(report: &Report) -> Vec<String> {
     operations.iter().map(Operation::to_string).collect()
 }
 
-/// Returns a hard counter history: the read is odd and all amounts are even, which the search finds only by trying
-/// every subset.
+/// Returns a hard counter history: the read is 2 modulo 4, while one amount is 1 and the others are multiples of 4. A
+/// search finds that only by trying every subset.
 fn subset_sum() -> History {
-    let adds = (0..40).map(|bit| Operation::new(bit, "add", 2_u64 << bit).key("hard"));
+    let amounts = (0..40).map(|index| (4_u64 << 40) + (4 << index)).chain([1]);
+    let adds = amounts.map(|amount| Operation::new(amount, "add", amount).key("hard"));
     let read = Operation::new("reader", "read", ())
         .key("hard")
         .during(1, 2)
-        .ok((1_u64 << 40) + 1);
+        .ok((82_u64 << 40) + 2);
     adds.chain([read]).collect()
 }
 
@@ -203,6 +204,43 @@ fn lost_element_is_reported_without_unrelated_operations() {
     );
     let report = check(&sequence(adds.chain([read])), Model::Set);
     assert_eq!(shown(&report), ["add(321)", "read() -> []"]);
+}
+
+#[test]
+fn duplicate_element_in_a_read_is_refused() {
+    let add = || ("add", json!(1), json!(null));
+    let report = check(
+        &sequence([add(), add(), ("read", json!(null), json!([1, 1]))]),
+        Model::Set,
+    );
+    assert_eq!(shown(&report), ["read() -> [1,1]"]);
+}
+
+#[test]
+fn impossible_counts_are_refused_without_a_long_search() {
+    // The pending updates have 2^40 subsets. Their sums are multiples of 10, between -2^24 and 2^24.
+    let amounts = (0..20).flat_map(|bit| [10_i64 << bit, -10 << bit]);
+    let pending = amounts.map(|amount| Operation::new(amount, "add", amount));
+    let completed = Operation::new("writer", "add", 1_i64 << 50)
+        .during(1, 2)
+        .ok(());
+    for (value, why) in [
+        (1_i64 << 51, "add at most"),
+        (-1 << 30, "cannot go below"),
+        ((1 << 50) + 1, "no subset"),
+        (10, "the counter was between"),
+        ((1 << 50) + 4, "no subset"),
+    ] {
+        let read = Operation::new("reader", "read", ()).during(3, 4).ok(value);
+        let history = pending.clone().chain([completed.clone(), read]).collect();
+        let limits = Limits {
+            max_states: Some(1_000),
+            ..Limits::default()
+        };
+        let report = History::check(&history, Model::Counter, &limits).unwrap();
+        assert!(report.to_string().contains(why), "{report}");
+        assert_eq!(report.verdict, Conformance::Refused);
+    }
 }
 
 #[test]

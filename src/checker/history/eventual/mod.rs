@@ -1,25 +1,29 @@
 //! Eventual consistency of counters and sets.
 //!
-//! A read sees any subset of the updates that were invoked before it completed and did not fail. A final read sees every
-//! successful update, and agrees with the other final reads. No order is searched: each key is checked in one pass, which
-//! reaches an update at its invocation and a read at its completion.
+//! `docs/use/consistency.md` has the definition: each read must have a *view*, a set of updates that explains its result.
+//! A single pass over each key checks the rules that need no choice of views. It reaches an update at its invocation and
+//! a read at its completion. A search then decides the rest, within a budget.
 
+mod budget;
 mod counter;
 mod set;
-mod sums;
 #[cfg(test)]
 mod tests;
 
 use std::collections::HashMap;
 
+use self::budget::Budget;
 use super::convergence::FinalReads;
 use super::visibility;
 use super::{History, Limits, LogError, Model, Operation, Outcome, Report, Stop, Violation};
-use crate::readable::sorted_by_key;
-use crate::search::limits::Clock;
+use crate::readable::{counted, sorted_by_key};
 
 /// The number of operations between two checks of the limits.
 const LIMITS_INTERVAL: usize = 1024;
+/// The [reserve](Budget::reserve) of a check of eventual consistency.
+const RESERVE: usize = 1 << 23;
+/// The reserve of the check that precedes the search for a linearization.
+const SMALL_RESERVE: usize = 1 << 16;
 
 /// The options of [`History::check_eventual`]. All are off by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -71,11 +75,13 @@ struct Step<'a, A> {
     action: A,
     is_read: bool,
     is_final: bool,
+    /// Whether this read sees the updates that succeeded before it began, and the views of the reads that did.
+    is_fresh: bool,
     /// Whether this read is explicitly marked final, which asserts that updates with unknown outcomes were decided
     /// before it.
     is_settled: bool,
-    /// The index of the process, if the operation succeeded and follows the previous operation of that session. Session
-    /// guarantees define no order for other operations.
+    /// The index of the process, if a session guarantee is checked and the operation succeeded after the previous
+    /// operation of that session. Session guarantees define no order for other operations.
     session: Option<usize>,
 }
 
@@ -97,9 +103,12 @@ impl Anomaly {
     }
 }
 
-/// A single-pass eventual consistency checker for the operations on one key.
-trait Pass<'a>: Default {
+/// An eventual consistency checker for the operations on one key.
+trait Pass<'a>: Clone {
     type Action;
+
+    /// Returns the checker for an object with the history's initial value.
+    fn new(history: &'a History) -> Result<Self, LogError>;
 
     /// Converts an operation to this data type's action. The result of a read is parsed only if the read succeeded.
     fn parse(operation: &'a Operation) -> Result<Self::Action, String>;
@@ -112,19 +121,29 @@ trait Pass<'a>: Default {
         steps: &[Step<'a, Self::Action>],
         options: Eventual,
     ) -> Result<(), Anomaly>;
+
+    /// Searches for the views of the reads, after all `steps` have passed. Returns the index of a read that has none.
+    fn search(
+        &self,
+        steps: &[Step<'a, Self::Action>],
+        options: Eventual,
+        budget: &mut Budget<'_>,
+    ) -> Result<Option<(usize, Anomaly)>, Stop>;
 }
 
 impl History {
-    /// Checks that a counter or a set is eventually consistent, in time O(n log n) for a history of size n.
+    /// Checks that an object is eventually consistent: each read returns the effect of some of the updates, and a final
+    /// read includes every update that succeeded or that an earlier read saw.
     ///
     /// Reads that are [marked](Operation::mark_final) are final, unless they overlap an update of their key. If none is
     /// marked, the last read of each process and key is final if it began after all updates had ended. Such reads may
     /// disagree about an update with an unknown outcome, which can take effect between them.
-    /// [`Report::convergence`] tells whether there were any final reads.
+    /// [`Report::convergence`] tells whether there were any final reads, and [`Report::notes`] whether a search was cut
+    /// short.
     ///
     /// # Errors
     ///
-    /// If the model is not a counter or a set, the history is empty, or an operation does not belong to the model.
+    /// If the history is empty, or if an operation or the initial value does not fit the model.
     pub fn check_eventual(
         &self,
         model: Model,
@@ -132,12 +151,28 @@ impl History {
         limits: &Limits,
     ) -> Result<Report, LogError> {
         self.validate()?;
+        let budget = Budget::new(limits, RESERVE);
         let report = match model {
-            Model::Counter => check::<counter::Counter>(self, model, options, limits),
-            Model::Set => check::<set::Set<'_>>(self, model, options, limits),
+            Model::Counter => check::<counter::Counter>(self, model, options, budget),
+            Model::Set => check::<set::Set<'_>>(self, model, options, budget),
             Model::Register | Model::Kv => visibility::check_eventual(self, model, options, limits),
         };
         self.without_gaps(report?, options.read_your_writes || options.monotonic_reads)
+    }
+
+    /// Returns a violation of the rules that linearizability implies and that take little time: both session guarantees
+    /// hold, and every read is fresh. Final reads need not agree, since an unknown update may take effect between them.
+    /// Errors and limits are left to the search for a linearization.
+    pub(super) fn refute_linearizability(
+        &self,
+        model: Model,
+        limits: &Limits,
+    ) -> Option<Violation> {
+        match model {
+            Model::Counter => refute::<counter::Counter>(self, true, limits),
+            Model::Set => refute::<set::Set<'_>>(self, false, limits),
+            Model::Register | Model::Kv => None,
+        }
     }
 }
 
@@ -145,88 +180,138 @@ fn check<'a, P: Pass<'a>>(
     history: &'a History,
     model: Model,
     options: Eventual,
-    limits: &Limits,
+    mut budget: Budget<'_>,
 ) -> Result<Report, LogError> {
-    let clock = Clock::start(limits);
-    let operations = history.operations();
     let finals = FinalReads::new(history, options.only_marked_final);
-    let step = |&index: &usize| {
-        let operation = &operations[index];
-        let action = P::parse(operation).map_err(|why| operation.error(why))?;
-        let is_read = P::is_read(&action);
-        Ok(Step {
-            operation,
-            action,
-            is_read,
-            is_final: finals.is_final[index],
-            is_settled: is_read && operation.is_final,
-            session: None,
-        })
-    };
-    let keys = finals.keys.iter().map(|key| key.iter().map(step).collect());
-    let keys: Vec<Vec<_>> = keys.collect::<Result<_, LogError>>()?;
-    let reads = keys.iter().flatten().filter(|step| step.is_read);
-    let constraining = reads
-        .filter(|step| step.operation.outcome == Outcome::Ok)
-        .count();
+    let pass = P::new(history)?;
     let mut result = Ok(None);
-    for mut steps in keys {
+    let mut unfinished = 0;
+    let mut constraining = 0;
+    for indices in &finals.keys {
+        let steps = steps::<P>(history, indices, &finals.is_final, options)?;
+        constraining += steps.iter().filter(|step| step.is_read).count();
         if let Ok(None) = result {
-            prepare(&mut steps);
-            result = first_violation::<P>(&steps, options, &clock);
+            result = first_violation(pass.clone(), &steps, options, true, &mut budget);
+            unfinished += usize::from(std::mem::take(&mut budget.is_exceeded));
         }
     }
+    let is_partial = unfinished > 0 && matches!(result, Ok(None));
     let mut report = Report::new(history, model.name(), &options.name(), constraining, result);
     report.counts.partitions = finals.keys.len();
+    report.counts.states = budget.dead_ends;
     report.convergence = Some(finals.convergence);
+    if is_partial {
+        report.notes.push(format!(
+            "the exact search was cut short for {}: the other rules hold, but a violation may remain",
+            counted(unfinished, "key")
+        ));
+    }
     Ok(report)
 }
 
-/// Drops the operations that constrain nothing, and assigns sessions.
-fn prepare<A>(steps: &mut Vec<Step<'_, A>>) {
-    steps.retain(|step| match step.operation.outcome {
-        Outcome::Ok => true,
-        Outcome::Info => !step.is_read,
-        Outcome::Fail => false,
-    });
-    let mut sessions =
-        HashMap::<&str, (usize, Option<u64>), foldhash::fast::RandomState>::default();
-    for step in steps {
-        let operation = step.operation;
-        let start = Some(operation.invoked.position);
-        let next = sessions.len();
-        let (index, deadline) = sessions.entry(&operation.process).or_insert((next, None));
-        if operation.outcome == Outcome::Ok && *deadline < start {
-            *deadline = operation.deadline();
-            step.session = Some(*index);
+/// Implements [`History::refute_linearizability`], with or without the search for views.
+fn refute<'a, P: Pass<'a>>(
+    history: &'a History,
+    searches: bool,
+    limits: &Limits,
+) -> Option<Violation> {
+    history.validate().ok()?;
+    let options = Eventual::new().read_your_writes(true).monotonic_reads(true);
+    let mut budget = Budget::new(limits, SMALL_RESERVE);
+    let pass = P::new(history).ok()?;
+    let is_final = vec![false; history.operations().len()];
+    FinalReads::new(history, true)
+        .keys
+        .iter()
+        .find_map(|indices| {
+            let mut steps = steps::<P>(history, indices, &is_final, options).ok()?;
+            steps
+                .iter_mut()
+                .for_each(|step| step.is_fresh = step.is_read);
+            first_violation(pass.clone(), &steps, options, searches, &mut budget).ok()?
+        })
+}
+
+/// Converts the operations on one key, and drops those that constrain nothing.
+fn steps<'a, P: Pass<'a>>(
+    history: &'a History,
+    indices: &[usize],
+    is_final: &[bool],
+    options: Eventual,
+) -> Result<Vec<Step<'a, P::Action>>, LogError> {
+    let mut steps = Vec::with_capacity(indices.len());
+    let mut successful = Vec::new();
+    for &index in indices {
+        let operation = &history.operations()[index];
+        if operation.outcome == Outcome::Fail {
+            continue;
+        }
+        let action = P::parse(operation).map_err(|why| operation.error(why))?;
+        let is_read = P::is_read(&action);
+        if operation.outcome == Outcome::Ok {
+            successful.push((operation.invoked.position, index, steps.len()));
+        } else if is_read {
+            continue;
+        }
+        steps.push(Step {
+            operation,
+            action,
+            is_read,
+            is_final: is_final[index],
+            is_fresh: is_final[index],
+            is_settled: is_read && operation.is_final,
+            session: None,
+        });
+    }
+    if options.read_your_writes || options.monotonic_reads {
+        successful.sort_unstable();
+        let mut sessions =
+            HashMap::<&str, (usize, Option<u64>), foldhash::fast::RandomState>::default();
+        for (start, _, at) in successful {
+            let operation = steps[at].operation;
+            let next = sessions.len();
+            let (session, deadline) = sessions.entry(&operation.process).or_insert((next, None));
+            if *deadline < Some(start) {
+                *deadline = operation.deadline();
+                steps[at].session = Some(*session);
+            }
         }
     }
+    Ok(steps)
 }
 
 fn first_violation<'a, P: Pass<'a>>(
+    mut pass: P,
     steps: &[Step<'a, P::Action>],
     options: Eventual,
-    clock: &Clock<'_>,
+    searches: bool,
+    budget: &mut Budget<'_>,
 ) -> Result<Option<Violation>, Stop> {
-    let mut pass = P::default();
     for index in 0..steps.len() {
         if index % LIMITS_INTERVAL == 0 {
-            clock.stop_growing().map_or(Ok(()), Err)?;
+            budget.check_limits()?;
         }
-        let Err(anomaly) = pass.advance(&steps[..=index], options) else {
-            continue;
-        };
-        let order = |index: &usize| (steps[*index].operation.invoked.position, *index);
-        let indices = sorted_by_key(anomaly.causes.into_iter().chain([index]), order);
-        return Ok(Some(Violation {
-            message: anomaly.message,
-            key: steps[index].operation.key.clone(),
-            culprit: indices.partition_point(|other| order(other) < order(&index)),
-            operations: Vec::from_iter(indices.iter().map(|at| steps[*at].operation.clone())),
-            minimal: anomaly.minimal,
-            pattern: None,
-            chain: Vec::new(),
-        }));
+        if let Err(anomaly) = pass.advance(&steps[..=index], options) {
+            return Ok(Some(violation(steps, index, anomaly)));
+        }
     }
-    Ok(None)
+    if !searches {
+        return Ok(None);
+    }
+    let found = pass.search(steps, options, budget)?;
+    Ok(found.map(|(culprit, anomaly)| violation(steps, culprit, anomaly)))
+}
+
+fn violation<A>(steps: &[Step<'_, A>], culprit: usize, anomaly: Anomaly) -> Violation {
+    let order = |index: &usize| (steps[*index].operation.invoked.position, *index);
+    let indices = sorted_by_key(anomaly.causes.into_iter().chain([culprit]), order);
+    Violation {
+        message: anomaly.message,
+        key: steps[culprit].operation.key.clone(),
+        culprit: indices.partition_point(|other| order(other) < order(&culprit)),
+        operations: Vec::from_iter(indices.iter().map(|at| steps[*at].operation.clone())),
+        minimal: anomaly.minimal,
+        pattern: None,
+        chain: Vec::new(),
+    }
 }

@@ -1,10 +1,14 @@
 //! Tests of the eventual consistency checks: scenarios, simulated replicas with and without bugs, and an oracle.
 
+mod long;
 mod oracle;
+mod random;
 mod simulation;
 
 use serde_json::{Value, json};
 
+use super::budget::Budget;
+use super::counter::Counter;
 use super::{Eventual, History, Limits, Model, Operation, Outcome, Report, Stop};
 
 /// Parses sequential operations such as `0 add 1; 1 read 2 final; 2 add 1 info; 0 contains [1,true]`.
@@ -37,6 +41,10 @@ fn history(text: &str) -> History {
 fn check(history: &History, model: Model, options: Eventual) -> Report {
     let report = history.check_eventual(model, options, &Limits::default());
     report.expect("the operations belong to the model")
+}
+
+fn is_cut_short(report: &Report) -> bool {
+    report.notes.iter().any(|note| note.contains("cut short"))
 }
 
 /// A test case: option flags, a history, and for a violation a part of its message and the size of its sub-history.
@@ -88,6 +96,16 @@ fn counter_histories_get_the_expected_verdicts() {
         ("fm", "0 add 1; 1 read 1; 1 read 0 early", None),
         ("fm", "0 add 1; 0 add -1; 1 read 1; 1 read 0; 1 read 1", Some(("of monotonic reads", 3))),
         ("fwm", "0 add 1; 1 read 1; 1 add 1; 1 read 1", Some(("reading 1 and adding 1", 3))),
+        ("", "0 add 1 info; 1 read 1; 2 read 0 final", Some(("observed update is lost", 2))),
+        ("", "0 add 1 info; 1 read 1; 2 read 0", Some(("observed update is lost", 2))),
+        ("", "0 add 1 info; 1 read 1; 2 read 0 final early", None),
+        ("", "0 add 1 info; 0 add -1 info; 1 read 1; 2 read 0 final", None),
+        ("", "0 add 2 info; 0 add 3 info; 1 read 2; 2 read 3 final", Some(("observed update is lost", 2))),
+        ("", "0 add 2 info; 0 add 3 info; 0 add 4 info; 1 read 2; 1 read 3; 2 read 7 final", Some(("is lost", 2))),
+        ("", "0 add 1 info; 1 read 1 final; 0 add 5; 1 read 5 final", Some(("is lost", 3))),
+        ("fm", "0 add 2; 0 add 3; 1 read 2; 1 read 3", Some(("of monotonic reads", 2))),
+        ("fw", "0 add 2; 1 add 3; 0 read 3", Some(("of read-your-writes", 2))),
+        ("m", "0 add 1; 0 add -1; 1 read 0 final; 1 read 1", Some(("of monotonic reads", 3))),
         ("", "0 add 18446744073709551615; 0 add 1; 0 add -2; 0 read 18446744073709551614", None),
     ]);
 }
@@ -110,6 +128,12 @@ fn set_histories_get_the_expected_verdicts() {
         ("", "0 add 1 info; 0 read []; 1 contains [1,true]; 2 read [1]", None),
         ("", "0 add 1; 0 remove 1 info; 1 read [1]; 2 read []", None),
         ("", "0 add 2 info; 0 add 1; 1 remove 1; 0 read [1]; 1 read [2]", Some(("0 read 1, and", 2))),
+        ("", "0 add 1 info; 1 read [1]; 2 read [] final", Some(("lacks 1, which was read and never removed", 2))),
+        ("", "0 add 1 info; 1 contains [1,true]; 2 read []", Some(("lacks 1, which was read", 2))),
+        ("", "0 add 1 info; 1 read [1]; 2 read [] final early", None),
+        ("", "0 add 1 info; 0 remove 1 info; 1 read [1]; 2 read [] final", None),
+        ("m", "0 add 1; 0 remove 1 info; 1 read [1]; 1 read []; 2 read [1] final", Some(("whether adds or removes win", 3))),
+        ("", "0 add 1; 0 remove 1 info; 1 read [1]; 2 read []; 3 read [1]", Some(("whether adds or removes win", 3))),
         // An add wins over a remove that has not seen it, and a two-phase set never adds an element again.
         ("wm", "0 add 1; 1 remove 1; 1 read [1]", None),
         ("wm", "0 add 1; 0 remove 1; 0 add 1; 0 read []", None),
@@ -121,6 +145,26 @@ fn set_histories_get_the_expected_verdicts() {
         ("fm", "0 add 1; 1 read [1]; 1 read []", Some(("disappear", 2))),
         ("fm", "0 add 1; 0 remove 1; 1 read [1]; 1 read []; 1 read [1]", Some(("reappear", 3))),
     ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn objects_start_at_the_initial_value() {
+    for (model, initial, text, expected) in [
+        (Model::Counter, json!(10), "0 read 10; 0 add 1; 0 read 11", "conforms"),
+        (Model::Counter, json!(10), "0 add 1; 0 read 1", "1 (-9 from the initial value)"),
+        (Model::Set, json!([1, 2]), "0 read [2,1]; 0 remove 1; 1 read [1,2]; 1 read [2]", "conforms"),
+        (Model::Set, json!([1]), "0 read []; 0 add 2", "in the initial set"),
+        (Model::Set, json!([1]), "0 remove 1; 1 read [1]", "has 1"),
+        (Model::Counter, json!("1"), "0 read 1", "initial value: expected an integer"),
+        (Model::Set, json!(1), "0 read [1]", "initial value: expected a list"),
+    ] {
+        let mut history = history(text);
+        history.set_initial(initial);
+        let report = history.check_eventual(model, Eventual::new(), &Limits::default());
+        let said = report.map_or_else(|error| error.to_string(), |report| report.to_string());
+        assert!(said.contains(expected), "{text}: {said}");
+    }
 }
 
 #[test]
@@ -139,7 +183,6 @@ fn unsupported_operations_and_models_are_errors() {
         (Model::Counter, "0 read 1.5", "expected an integer"),
         (Model::Set, "0 read 1", "expected a list"),
         (Model::Set, "0 contains [1,1]", "expected true or false"),
-        (Model::Register, "0 write 1", "only for counters and sets"),
     ] {
         let error = history(text).check_eventual(model, Eventual::new(), &Limits::default());
         let error = error.expect_err(text).to_string();
@@ -158,17 +201,58 @@ fn a_limit_makes_the_check_inconclusive() {
 }
 
 #[test]
-fn too_many_gaps_fall_back_to_bounds() {
+fn gaps_between_many_sums_are_found() {
     let adds = (0..40).map(|power| format!("0 add {}; ", 3_u64.pow(power)));
     let adds = String::from_iter(adds);
-    let too_much = json!(3_u64.pow(40) / 2 + 1);
-    let (possible, impossible) = (
-        format!("{adds}0 read 10"),
-        format!("{adds}0 read {too_much}"),
+    let too_much = 3_u64.pow(40) / 2 + 1;
+    for (value, expected) in [
+        (10, None),
+        (11, Some(("no subset", 1))),
+        (too_much, Some(("at most", 1))),
+    ] {
+        assert_cases(
+            Model::Counter,
+            &[("f", &format!("{adds}0 read {value}"), expected)],
+        );
+    }
+}
+
+/// Returns a history whose last read is 2 modulo 4, while one amount is 1 and the others are multiples of 4.
+fn subset_sum() -> String {
+    let adds = (1..40).map(|index| format!("0 add {} info; ", 4_000 + 4 * index));
+    format!("{}0 add 1 info; 1 read 81602", String::from_iter(adds))
+}
+
+#[test]
+fn exceeded_budget_is_noted() {
+    let limits = Limits::default();
+    let check = |text: &str| {
+        let budget = Budget::new(&limits, 0);
+        let report =
+            super::check::<Counter>(&history(text), Model::Counter, Eventual::new(), budget);
+        report.expect("a counter").to_string()
+    };
+    let report = check(&subset_sum());
+    assert!(
+        report.starts_with("conforms") && report.contains("cut short for 1 key"),
+        "{report}"
     );
-    let cases = [
-        ("f", &*possible, None),
-        ("f", &*impossible, Some(("at most", 1))),
-    ];
-    assert_cases(Model::Counter, &cases);
+    for violation in ["2 read 0", "0 add 1 info b; 1 read 1 b; 2 read 0 b"] {
+        let report = check(&format!("{}; {violation}", subset_sum()));
+        assert!(
+            report.contains("is lost") && !report.contains("cut short"),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn max_states_bounds_the_dead_ends() {
+    let limits = Limits {
+        max_states: Some(0),
+        ..Limits::default()
+    };
+    let history = history("0 add 1 info; 1 read 1; 2 read 0");
+    let report = history.check_eventual(Model::Counter, Eventual::new(), &limits);
+    assert_eq!(report.expect("a counter").limit, Some(Stop::States));
 }

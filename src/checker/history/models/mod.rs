@@ -11,6 +11,9 @@ use super::operation::shown;
 use super::values::elements;
 use super::{History, Limits, LogError, Model, Report};
 
+/// The search states that may be spent on explaining a known violation: a constant, plus a number per operation.
+const EXPLANATION: (usize, usize) = (1 << 14, 16);
+
 impl History {
     /// Checks linearizability against a built-in model.
     ///
@@ -18,6 +21,35 @@ impl History {
     ///
     /// If the history is empty or malformed, or if an operation or the initial value does not fit the model.
     pub fn check(&self, model: Model, limits: &Limits) -> Result<Report, LogError> {
+        let Some(violation) = self.refute_linearizability(model, limits) else {
+            return self.linearize(model, limits);
+        };
+        // If the search ends soon, its violation is the earliest one, and often shorter.
+        let states = EXPLANATION.0 + EXPLANATION.1 * self.operations.len();
+        let brief = Limits {
+            max_states: Some(limits.state_limit().min(states)),
+            ..limits.clone()
+        };
+        let searched = self.linearize(model, &brief)?;
+        if let Some(found) = &searched.violation
+            && (found.minimal || found.operations.len() < violation.operations.len())
+        {
+            return Ok(searched);
+        }
+        let counts = searched.counts;
+        let result = Ok(Some(violation));
+        let report = Report::new(
+            self,
+            model.name(),
+            &searched.consistency,
+            counts.constraining,
+            result,
+        );
+        self.without_gaps(Report { counts, ..report }, false)
+    }
+
+    /// Searches for a linearization.
+    pub(super) fn linearize(&self, model: Model, limits: &Limits) -> Result<Report, LogError> {
         match model {
             Model::Register => self.check_with(&register::Register(&self.initial), limits),
             Model::Kv => self.check_with(&kv::Kv::new(self), limits),

@@ -1,178 +1,236 @@
-//! A brute-force oracle, which tries every set of visible updates for every read.
+//! The definition in `docs/use/consistency.md`, as a brute-force oracle that tries every view for every read.
 
-use rand::{RngExt as _, SeedableRng as _};
-use rand_chacha::ChaCha8Rng;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::{Eventual, History, Model, Operation, Outcome, check};
+use super::{Eventual, Model, Operation, Outcome};
 
-struct Oracle<'a> {
-    model: Model,
-    options: Eventual,
-    updates: Vec<&'a Operation>,
-    reads: Vec<&'a Operation>,
+/// A history of one key, and the options of its check.
+#[derive(Clone, Debug)]
+pub(super) struct Case {
+    pub(super) model: Model,
+    pub(super) options: Eventual,
+    pub(super) initial: Value,
+    pub(super) operations: Vec<Operation>,
 }
 
-impl<'a> Oracle<'a> {
-    fn allows(model: Model, options: Eventual, operations: &'a [Operation]) -> bool {
-        let effective = operations.iter().filter(|it| it.outcome != Outcome::Fail);
-        let (mut reads, updates): (Vec<_>, _) = effective.partition(|it| it.function == "read");
-        reads.retain(|read| read.outcome == Outcome::Ok);
-        let oracle = Oracle {
-            model,
-            options,
-            updates,
-            reads,
-        };
-        oracle.extend(&mut Vec::new())
-    }
+pub(super) fn is_update(operation: &Operation) -> bool {
+    matches!(&*operation.function, "add" | "remove")
+}
 
-    /// Returns whether each remaining read has a legal set of visible updates, given the earlier reads' sets in
-    /// `views`.
-    fn extend(&self, views: &mut Vec<u32>) -> bool {
-        let Some(read) = self.reads.get(views.len()) else {
-            return true;
+impl Case {
+    /// Returns whether the history conforms if only the successful operations in `kept` count as successful.
+    pub(super) fn allows(&self, kept: &[Operation]) -> bool {
+        let elements = match self.model {
+            Model::Counter => vec![None],
+            _ => Vec::from_iter((0..3).map(|element| Some(Value::from(element)))),
         };
-        (0..1 << self.updates.len()).any(|view| {
-            if !self.is_legal(read, view, views) {
-                return false;
+        elements.into_iter().all(|element| {
+            let mut object = Object {
+                case: self,
+                element,
+                updates: Vec::new(),
+                reads: Vec::new(),
+            };
+            for operation in &self.operations {
+                let entry = Entry {
+                    operation,
+                    is_successful: operation.outcome == Outcome::Ok && kept.contains(operation),
+                    is_final: self.is_final(operation),
+                    is_in_session: self.is_in_session(operation),
+                };
+                if object.element.is_some()
+                    && operation.function != "read"
+                    && object.element.as_ref() != Some(&operation.argument)
+                {
+                    continue;
+                }
+                if is_update(operation) && operation.outcome != Outcome::Fail {
+                    object.updates.push(entry);
+                } else if entry.is_successful {
+                    object.reads.push(entry);
+                }
             }
-            views.push(view);
-            let is_explained = self.extend(views);
-            views.pop();
-            is_explained
+            object.reads.sort_by_key(|read| read.operation.end());
+            object.has_views(&mut Vec::new())
         })
     }
 
-    fn is_legal(&self, read: &Operation, view: u32, views: &[u32]) -> bool {
-        let is_own = |other: &Operation| other.process == read.process && other.precedes(read);
-        let mut visible = Vec::new();
-        for (bit, update) in self.updates.iter().enumerate() {
-            let is_required = read.is_final && update.outcome == Outcome::Ok
-                || self.options.read_your_writes && is_own(update);
-            match view >> bit & 1 {
-                1 if read.precedes(update) => return false,
-                1 => visible.push(update.argument.as_i64().expect("an integer")),
-                _ if is_required => return false,
-                _ => {}
-            }
+    /// Returns the updates that were invoked before a read completed, and did not fail.
+    fn updates_before(&self, read: &Operation) -> impl Iterator<Item = &Operation> {
+        self.operations.iter().filter(|update| {
+            is_update(update)
+                && update.outcome != Outcome::Fail
+                && update.invoked.position <= read.end()
+        })
+    }
+
+    fn is_final(&self, read: &Operation) -> bool {
+        let has_ended = |update: &Operation| update.end() < read.invoked.position;
+        if is_update(read) {
+            return false;
         }
-        let is_consistent = self.reads.iter().zip(views).all(|(earlier, seen)| {
-            let regresses = self.options.monotonic_reads && is_own(earlier) && seen & !view != 0;
-            let disagrees = read.is_final && earlier.is_final && earlier.result != read.result;
-            !regresses && !disagrees
+        if self.options.only_marked_final || self.operations.iter().any(|other| other.is_final) {
+            return read.is_final && self.updates_before(read).all(has_ended);
+        }
+        self.operations.iter().all(|other| {
+            if is_update(other) {
+                return has_ended(other) || other.outcome == Outcome::Fail && !read.precedes(other);
+            }
+            let covers = other.function == "read" || other.argument == read.argument;
+            !(other.process == read.process && covers && other.end() > read.end())
+        })
+    }
+
+    fn is_in_session(&self, operation: &Operation) -> bool {
+        let mut earlier = self.operations.iter().filter(|other| {
+            other.process == operation.process
+                && other.invoked.position < operation.invoked.position
         });
-        visible.sort_unstable();
-        let result = match self.model {
-            Model::Counter => json!(visible.iter().sum::<i64>()),
-            _ => {
-                visible.dedup();
-                json!(visible)
+        operation.outcome == Outcome::Ok
+            && earlier.all(|other| other.precedes(operation) || !self.is_in_session(other))
+    }
+}
+
+struct Entry<'a> {
+    operation: &'a Operation,
+    is_successful: bool,
+    is_final: bool,
+    is_in_session: bool,
+}
+
+impl Entry<'_> {
+    fn is_earlier_in_session(&self, later: &Entry<'_>) -> bool {
+        self.is_successful
+            && self.is_in_session
+            && later.is_in_session
+            && self.operation.process == later.operation.process
+            && self.operation.precedes(later.operation)
+    }
+}
+
+/// A counter, or one element of a set. A view has a bit for each of its `updates`.
+struct Object<'a> {
+    case: &'a Case,
+    element: Option<Value>,
+    updates: Vec<Entry<'a>>,
+    reads: Vec<Entry<'a>>,
+}
+
+impl Object<'_> {
+    /// Returns whether the remaining reads have views, given the `views` of the first reads.
+    fn has_views(&self, views: &mut Vec<u32>) -> bool {
+        let Some(read) = self.reads.get(views.len()) else {
+            return true;
+        };
+        let possible = self.select(|update| !read.operation.precedes(update.operation));
+        let Some(required) = self.required(read, views) else {
+            return false;
+        };
+        (0..1 << self.updates.len()).any(|view| {
+            if view & !possible != 0 || required & !view != 0 || !self.explains(read, view, views) {
+                return false;
             }
-        };
-        is_consistent && result == read.result
+            views.push(view);
+            let has_views = self.has_views(views);
+            views.pop();
+            has_views
+        })
     }
-}
 
-/// Generates a random history: overlapping operations of two processes, then up to two final reads.
-fn generate(rng: &mut ChaCha8Rng, model: Model, amounts: &[i64]) -> Vec<Operation> {
-    let (mut operations, mut clocks, mut added) = (Vec::new(), [0, 0], Vec::new());
-    let count = rng.random_range(2..8);
-    for index in 0..count + rng.random_range(0..3) {
-        if index == count {
-            clocks = [100; 2];
+    fn select(&self, predicate: impl Fn(&Entry<'_>) -> bool) -> u32 {
+        let bits = self.updates.iter().enumerate();
+        bits.map(|(bit, update)| u32::from(predicate(update)) << bit)
+            .sum()
+    }
+
+    /// Returns the updates that a read must see, or `None` if it disagrees with a marked final read of its round.
+    fn required(&self, read: &Entry<'_>, views: &[u32]) -> Option<u32> {
+        let options = self.case.options;
+        let mut required = self.select(|update| {
+            read.is_final && update.is_successful && update.operation.precedes(read.operation)
+                || options.read_your_writes && update.is_earlier_in_session(read)
+        });
+        let round = |read: &Entry<'_>| {
+            let is_marked = read.is_final && read.operation.is_final;
+            is_marked.then(|| self.case.updates_before(read.operation).count())
+        };
+        for (other, view) in self.reads.iter().zip(views) {
+            if read.is_final && other.operation.precedes(read.operation)
+                || options.monotonic_reads && other.is_earlier_in_session(read)
+            {
+                required |= view;
+            }
+            if round(read).is_some()
+                && round(read) == round(other)
+                && self.result(read) != self.result(other)
+            {
+                return None;
+            }
         }
-        let process = rng.random_range(0..2);
-        let start = clocks[process] + rng.random_range(1..3);
-        clocks[process] = start + rng.random_range(0..4);
-        let amount = amounts[rng.random_range(0..amounts.len())];
-        let mut operation = if index < count && rng.random() {
-            added.push(amount);
-            let mut add = Operation::new(process, "add", amount);
-            add.outcome = *[Outcome::Info, Outcome::Fail]
-                .get(rng.random_range(0..7))
-                .unwrap_or(&Outcome::Ok);
-            add
-        } else {
-            let mut seen = added.clone();
-            seen.retain(|_| rng.random_ratio(3, 4));
-            let sum: i64 = seen.iter().sum();
-            seen.sort_unstable();
-            seen.dedup();
-            let result = match model {
-                Model::Counter => Value::from(sum + i64::from(rng.random_ratio(1, 10))),
-                _ => seen.into(),
-            };
-            Operation::new(process, "read", ()).ok(result)
-        };
-        operation.is_final = index >= count;
-        operations.push(operation.during(start, clocks[process]));
+        Some(required)
     }
-    operations
-}
 
-/// Returns the history with the outcome of every successful operation outside `kept` made unknown.
-fn relax(operations: &[Operation], kept: &[Operation]) -> Vec<Operation> {
-    let mut operations = operations.to_vec();
-    for operation in &mut operations {
-        if operation.outcome == Outcome::Ok && !kept.contains(operation) {
-            operation.outcome = Outcome::Info;
+    /// Returns the value of the counter, or how often the read has the element.
+    fn result(&self, read: &Entry<'_>) -> i64 {
+        match &read.operation.result {
+            Value::Bool(is_present) => i64::from(*is_present),
+            set @ Value::Array(_) => self.occurrences(set),
+            value => value.as_i64().expect("an integer"),
         }
     }
-    operations
-}
 
-/// Compares the check with the oracle on random histories. With `is_exact`, it must find every violation that the
-/// oracle does.
-fn compare(model: Model, amounts: &[i64], is_exact: bool) {
-    let mut refused = 0;
-    for seed in 0..3_000 {
-        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-        let options = Eventual::new().only_marked_final(true);
-        let options = options
-            .read_your_writes(rng.random())
-            .monotonic_reads(rng.random());
-        let operations = generate(rng, model, amounts);
-        let allows = |operations: &[Operation]| Oracle::allows(model, options, operations);
-        let report = check(&History::from_iter(operations.clone()), model, options);
-        // The sum that a final read returns is not combined with the unknown updates that its process has seen before.
-        let is_exact = is_exact
-            && !(model == Model::Counter
-                && options.monotonic_reads
-                && report.counts.unknown > 0
-                && operations.iter().any(|it| it.is_final));
-        let context = || format!("seed {seed}: {report}{operations:?}");
-        let Some(violation) = &report.violation else {
-            assert!(!is_exact || allows(&operations), "{}", context());
-            continue;
-        };
-        refused += 1;
-        assert!(
-            !allows(&relax(&operations, &violation.operations)),
-            "{}",
-            context()
-        );
-        for at in (0..violation.operations.len()).filter(|_| is_exact && violation.minimal) {
-            let mut smaller = violation.operations.clone();
-            smaller.remove(at);
-            assert!(allows(&relax(&operations, &smaller)), "{}", context());
-        }
+    fn occurrences(&self, set: &Value) -> i64 {
+        let elements = set.as_array().into_iter().flatten();
+        let matches = elements.map(|element| i64::from(self.element.as_ref() == Some(element)));
+        matches.sum()
     }
-    assert!((500..2_500).contains(&refused), "{refused} refused");
-}
 
-#[test]
-fn unit_counters_agree_with_the_oracle() {
-    compare(Model::Counter, &[1], true);
-    compare(Model::Counter, &[1, -1], true);
-}
+    fn explains(&self, read: &Entry<'_>, view: u32, views: &[u32]) -> bool {
+        let result = self.result(read);
+        let bits = self.updates.iter().enumerate();
+        let seen = bits.filter(|(bit, _)| view >> bit & 1 == 1);
+        let seen = seen.map(|(_, update)| update);
+        if self.element.is_none() {
+            let amounts = seen.filter_map(|update| update.operation.argument.as_i64());
+            return result == self.case.initial.as_i64().unwrap_or(0) + amounts.sum::<i64>();
+        }
+        let adds = self.select(|update| update.operation.function == "add");
+        let is_initial = self.occurrences(&self.case.initial) > 0;
+        let mut live = view & adds;
+        let mut is_initial_live = is_initial;
+        for remove in seen.filter(|update| update.operation.function == "remove") {
+            if remove.is_successful && remove.operation.result != false {
+                live &= !self.seen_by_remove(remove, views);
+                is_initial_live = false;
+            }
+        }
+        let is_possible = match result {
+            0 => view & !adds != 0 || view == 0 && !is_initial,
+            1 => live != 0 || is_initial_live,
+            _ => false,
+        };
+        let implies =
+            |with: u32, other: u32| with & !other & adds == 0 && other & !with & !adds == 0;
+        let mut others = self.reads.iter().zip(views);
+        is_possible
+            && others.all(|(other, other_view)| match (result, self.result(other)) {
+                (1, 0) => !implies(view, *other_view),
+                (0, 1) => !implies(*other_view, view),
+                _ => true,
+            })
+    }
 
-#[test]
-fn counter_check_has_no_false_positives_for_any_amounts() {
-    compare(Model::Counter, &[1, 2, 5, -1, -3, 0], false);
-}
-
-#[test]
-fn growing_sets_agree_with_the_oracle() {
-    compare(Model::Set, &[1, 2, 3], true);
+    fn seen_by_remove(&self, remove: &Entry<'_>, views: &[u32]) -> u32 {
+        let options = self.case.options;
+        if !options.read_your_writes {
+            return 0;
+        }
+        let mut seen = self.select(|update| update.is_earlier_in_session(remove));
+        for (read, view) in self.reads.iter().zip(views) {
+            if options.monotonic_reads && read.is_earlier_in_session(remove) {
+                seen |= view;
+            }
+        }
+        seen
+    }
 }

@@ -152,7 +152,7 @@ fn histories_of_correct_replicas_conform() {
                 .monotonic_reads(seed % 3 != 0);
             let report = check(&simulate(kind, None, seed), model(kind), options);
             assert!(
-                report.violation.is_none(),
+                report.violation.is_none() && report.notes.is_empty(),
                 "{kind:?}, seed {seed}: {report}"
             );
             assert_eq!(report.convergence.map(|it| it.final_reads), Some(3));

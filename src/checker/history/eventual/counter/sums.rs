@@ -3,19 +3,30 @@
 /// The maximum number of separate ranges of sums. Subset sum is NP-hard, so more ranges are merged into one.
 const MAX_RANGES: usize = 64;
 
-/// A superset of the subset sums, as sorted, inclusive ranges with gaps between them. Its bounds are exact.
-pub(super) struct Sums(Vec<(i128, i128)>);
+/// A superset of the subset sums. Its bounds are exact.
+#[derive(Clone)]
+pub(super) struct Sums {
+    /// Sorted, inclusive ranges with gaps between them.
+    ranges: Vec<(i128, i128)>,
+    /// The greatest common divisor of the amounts.
+    divisor: i128,
+}
 
 impl Default for Sums {
     fn default() -> Self {
-        Sums(vec![(0, 0)])
+        Sums {
+            ranges: vec![(0, 0)],
+            divisor: 0,
+        }
     }
 }
 
 impl Sums {
     /// Adds an amount that a subset may or may not include.
     pub(super) fn include(&mut self, amount: i128) {
-        let (count, ranges) = (self.0.len(), &mut self.0);
+        self.divisor = gcd(self.divisor, amount.abs());
+        let ranges = &mut self.ranges;
+        let count = ranges.len();
         ranges.extend_from_within(..);
         for range in &mut ranges[count..] {
             *range = (range.0 + amount, range.1 + amount);
@@ -29,17 +40,21 @@ impl Sums {
             touches
         });
         if ranges.len() > MAX_RANGES {
-            self.0 = vec![self.bounds()];
+            self.ranges = vec![self.bounds()];
         }
     }
 
     pub(super) fn bounds(&self) -> (i128, i128) {
-        (self.0[0].0, self.0[self.0.len() - 1].1)
+        (self.ranges[0].0, self.ranges[self.ranges.len() - 1].1)
     }
 
     pub(super) fn contains(&self, sum: i128) -> bool {
-        self.0
-            .iter()
-            .any(|(low, high)| (*low..=*high).contains(&sum))
+        let mut ranges = self.ranges.iter();
+        sum % self.divisor.max(1) == 0 && ranges.any(|(low, high)| (*low..=*high).contains(&sum))
     }
+}
+
+/// Returns the greatest common divisor of two non-negative numbers.
+pub(super) fn gcd(a: i128, b: i128) -> i128 {
+    if b == 0 { a } else { gcd(b, a % b) }
 }

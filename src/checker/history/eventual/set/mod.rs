@@ -2,15 +2,22 @@
 //!
 //! Only an add makes an element appear, and only a remove makes it disappear. A remove that has seen every add wins.
 
-use std::collections::BTreeMap;
+mod search;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use indexmap::IndexMap;
 use serde_json::Value;
 
-use super::{Anomaly, Eventual, Operation, Outcome, Pass};
+use self::search::Problem;
+use super::budget::Budget;
+use super::{Anomaly, Eventual, History, LogError, Operation, Outcome, Pass, Stop};
 use crate::history::operation::shown;
 use crate::history::values::{Function, elements, unknown_function};
+
+/// The number of pairs of an element and a read that the searches may consider, for each element in a result.
+const PAIRS_PER_ELEMENT: usize = 16;
 
 #[derive(Clone, Copy)]
 pub(super) enum Action<'a> {
@@ -22,11 +29,23 @@ pub(super) enum Action<'a> {
 
 type Step<'a> = super::Step<'a, Action<'a>>;
 
+impl Step<'_> {
+    /// Returns whether this is a remove that cancels the adds it saw. One that returns false found nothing to remove.
+    fn cancels(&self) -> bool {
+        matches!(self.action, Action::Remove(_)) && self.operation.result != false
+    }
+}
+
 /// The index of an element in [`Set::elements`].
 type Id = usize;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Element {
+    is_initial: bool,
+    /// The indices of the element's updates and membership tests.
+    steps: Vec<usize>,
+    /// The index of the first operation to complete that added or found the element.
+    witness: Option<usize>,
     /// The indices of the operations that add the element.
     adds: Vec<usize>,
     removes: usize,
@@ -44,6 +63,7 @@ struct Removal {
 }
 
 /// The result of a read of the whole set, or of a membership test.
+#[derive(Clone)]
 struct Observation {
     step: usize,
     /// The range of elements whose presence the read reports.
@@ -65,7 +85,7 @@ impl Observation {
 }
 
 /// One session's adds, removal and observations of one element.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Trail {
     own_adds: usize,
     removal: Option<Removal>,
@@ -73,7 +93,7 @@ struct Trail {
     changes: Vec<usize>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Session {
     trails: BTreeMap<Id, Trail>,
     /// The elements that the session added itself, with the index of the add. Those that may have been removed are
@@ -84,7 +104,7 @@ struct Session {
 }
 
 /// The elements that the final reads since the last update found present or absent.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct FinalReads {
     present: BTreeMap<Id, usize>,
     absent: BTreeMap<Id, usize>,
@@ -92,17 +112,31 @@ struct FinalReads {
     whole: Option<Observation>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Set<'a> {
     elements: IndexMap<&'a Value, Element, foldhash::fast::RandomState>,
-    /// The elements that a final read must contain, with the index of a successful add: no remove of them was invoked.
+    /// The initial elements of which no remove was invoked. Every read must contain them.
+    initial: BTreeSet<Id>,
+    /// The elements of which no remove was invoked, each with its witness. A fresh read after that must contain them.
     required: BTreeMap<Id, usize>,
+    /// The reads of the whole set.
+    reads: Vec<Observation>,
     final_reads: FinalReads,
     sessions: BTreeMap<usize, Session>,
 }
 
 impl<'a> Pass<'a> for Set<'a> {
     type Action = Action<'a>;
+
+    fn new(history: &'a History) -> Result<Self, LogError> {
+        let mut set = Set::default();
+        for value in history.initial_elements()? {
+            let id = set.id(value);
+            set.elements[id].is_initial = true;
+            set.initial.insert(id);
+        }
+        Ok(set)
+    }
 
     fn parse(operation: &'a Operation) -> Result<Action<'a>, String> {
         let (argument, result) = (&operation.argument, &operation.result);
@@ -134,15 +168,17 @@ impl<'a> Pass<'a> for Set<'a> {
             Action::Add(value) | Action::Remove(value) => {
                 self.final_reads = FinalReads::default();
                 let id = self.id(value);
+                self.elements[id].steps.push(index);
                 self.elements[id].has_unknown_update |= step.operation.outcome != Outcome::Ok;
                 match step.action {
-                    Action::Add(_) => self.add(id, index, step, options),
+                    Action::Add(_) => self.add(id, steps, options),
                     _ => self.remove(id, index, step, options),
                 }
                 return Ok(());
             }
             Action::Contains(value, found) => {
                 let id = self.id(value);
+                self.elements[id].steps.push(index);
                 (id..=id, Vec::from_iter(found.then_some(id)))
             }
             Action::Read(values) => (0..=Id::MAX, values.iter().map(|it| self.id(it)).collect()),
@@ -163,11 +199,73 @@ impl<'a> Pass<'a> for Set<'a> {
                 self.check_monotonic(session, &read, process)?;
             }
         }
+        if step.is_fresh {
+            self.check_complete(&read, steps)?;
+        }
         if step.is_final {
-            self.check_complete(&read, process)?;
-            self.check_agreement(read, steps)?;
+            self.check_agreement(read.clone(), steps)?;
+        }
+        for id in &read.present {
+            self.witness(*id, steps);
+        }
+        if let Action::Read(_) = step.action {
+            self.reads.push(read);
         }
         Ok(())
+    }
+
+    /// Searches each element that has a remove. The pass is exact for the others.
+    fn search(
+        &self,
+        steps: &[Step<'a>],
+        options: Eventual,
+        budget: &mut Budget<'_>,
+    ) -> Result<Option<(usize, Anomaly)>, Stop> {
+        let size: usize = self.reads.iter().map(|read| read.present.len()).sum();
+        let mut pairs = budget.reserve + PAIRS_PER_ELEMENT * (size + steps.len());
+        for (id, element) in self.elements.values().enumerate() {
+            if element.removes == 0 || element.adds.is_empty() && !element.is_initial {
+                continue;
+            }
+            let first = if element.is_initial {
+                0
+            } else {
+                element.steps[0]
+            };
+            let reads = &self.reads[self.reads.partition_point(|read| read.step < first)..];
+            let Some(left) = pairs.checked_sub(reads.len()) else {
+                budget.is_exceeded = true;
+                continue;
+            };
+            pairs = left;
+            let items = self.project(id, reads, steps, options);
+            let problem = Problem {
+                items: Vec::from_iter(items.iter().map(|(at, found)| (&steps[*at], *found))),
+                is_initial: element.is_initial,
+                options,
+            };
+            let projected = Vec::from_iter(problem.items.iter().map(|(step, _)| *step));
+            let search = |kept: &[bool], budget: &mut Budget<'_>| problem.search(kept, budget);
+            if let Some(found) = budget.refute(&projected, &search)? {
+                let (culprit, is_present) = items[found.culprit];
+                let verb = if is_present == Some(true) {
+                    "has"
+                } else {
+                    "lacks"
+                };
+                let anomaly = Anomaly {
+                    message: format!(
+                        "{} {verb} {}, which contradicts the other operations whether adds or removes win",
+                        subject(&steps[culprit]),
+                        self.name(id)
+                    ),
+                    causes: found.causes.iter().map(|at| items[*at].0).collect(),
+                    minimal: found.minimal,
+                };
+                return Ok(Some((culprit, anomaly)));
+            }
+        }
+        Ok(None)
     }
 }
 
@@ -184,11 +282,63 @@ impl<'a> Set<'a> {
         shown(value)
     }
 
-    fn add(&mut self, id: Id, index: usize, step: &Step<'_>, options: Eventual) {
+    /// Returns the indices of an element's operations in order, each with whether it found the element if it is a read.
+    /// Leaves out the reads that can have the view of an earlier one.
+    fn project(
+        &self,
+        id: Id,
+        reads: &[Observation],
+        steps: &[Step<'_>],
+        options: Eventual,
+    ) -> Vec<(usize, Option<bool>)> {
+        let own = self.elements[id]
+            .steps
+            .iter()
+            .map(|at| match steps[*at].action {
+                Action::Contains(_, found) => (*at, Some(found)),
+                _ => (*at, None),
+            });
+        let whole = reads.iter().map(|read| (read.step, Some(!read.lacks(id))));
+        let mut items = Vec::from_iter(own.chain(whole));
+        items.sort();
+        // Whether each session can repeat a view without the element, and one with it.
+        let mut repeatable = BTreeMap::<Option<usize>, [bool; 2]>::new();
+        items.retain(|&(at, found)| {
+            let step = &steps[at];
+            let results = repeatable.entry(step.session).or_default();
+            let is_needed = step.is_fresh || found.is_none_or(|found| !results[usize::from(found)]);
+            let binds_session = match found {
+                Some(_) => options.monotonic_reads,
+                None => options.read_your_writes,
+            };
+            if binds_session && step.session.is_some() {
+                *results = [false; 2];
+            }
+            if let Some(found) = found {
+                results[usize::from(found)] = true;
+            }
+            is_needed
+        });
+        items
+    }
+
+    /// Records that the last step added or found an element.
+    fn witness(&mut self, id: Id, steps: &[Step<'_>]) {
+        let index = steps.len() - 1;
         let element = &mut self.elements[id];
-        element.adds.push(index);
-        if step.operation.outcome == Outcome::Ok && element.removes == 0 {
+        let is_later = |other: usize| steps[other].operation.end() > steps[index].operation.end();
+        if element.removes == 0 && element.witness.is_none_or(is_later) {
+            element.witness = Some(index);
             self.required.insert(id, index);
+        }
+    }
+
+    fn add(&mut self, id: Id, steps: &[Step<'_>], options: Eventual) {
+        let index = steps.len() - 1;
+        let step = &steps[index];
+        self.elements[id].adds.push(index);
+        if step.operation.outcome == Outcome::Ok {
+            self.witness(id, steps);
         }
         if let Some(session) = step.session.filter(|_| options.read_your_writes) {
             let session = self.sessions.entry(session).or_default();
@@ -201,8 +351,8 @@ impl<'a> Set<'a> {
         let element = &mut self.elements[id];
         element.removes += 1;
         self.required.remove(&id);
-        // A remove that returns false says that it found nothing to remove.
-        let is_effective = options.read_your_writes && step.operation.result != false;
+        self.initial.remove(&id);
+        let is_effective = options.read_your_writes && step.cancels();
         let session = step.session.filter(|_| is_effective);
         let session = session.and_then(|session| self.sessions.get_mut(&session));
         let Some(trail) = session.and_then(|session| session.trails.get_mut(&id)) else {
@@ -211,7 +361,7 @@ impl<'a> Set<'a> {
         let adds = element.adds.len();
         let read = match trail.changes.first() {
             _ if trail.own_adds == adds => None,
-            Some(read) if adds == 1 => Some(*read),
+            Some(read) if adds == 1 && !element.is_initial => Some(*read),
             _ => return,
         };
         trail.removal = Some(Removal {
@@ -232,8 +382,17 @@ impl<'a> Set<'a> {
     }
 
     fn check_possible(&self, read: &Observation, process: &str) -> Result<(), Anomaly> {
+        let mut initial = self.initial.range(read.scope.clone());
+        if let Some(id) = initial.find(|id| read.lacks(**id)) {
+            let message = format!(
+                "process {process} did not read {}, which is in the initial set and was never removed",
+                self.name(*id)
+            );
+            return Err(Anomaly::new(message, []));
+        }
         for (at, id) in read.present.iter().enumerate() {
-            let cause = if self.elements[*id].adds.is_empty() {
+            let element = &self.elements[*id];
+            let cause = if element.adds.is_empty() && !element.is_initial {
                 ", but no add of it had been invoked, or every such add failed"
             } else if read.present.get(at + 1) == Some(id) {
                 " more than once in one result"
@@ -294,7 +453,8 @@ impl<'a> Set<'a> {
                 Some(_) => (element.removes, "disappear", "remove"),
                 None => {
                     session.present.insert(id, read.step);
-                    (element.adds.len(), "reappear", "add")
+                    let adds = element.adds.len() + usize::from(element.is_initial);
+                    (adds, "reappear", "add")
                 }
             };
             if changes.len() / 2 >= updates {
@@ -310,23 +470,37 @@ impl<'a> Set<'a> {
         Ok(())
     }
 
-    /// Checks that a final read includes every successful update.
-    fn check_complete(&self, read: &Observation, process: &str) -> Result<(), Anomaly> {
-        let mut lost = read.missing(&self.required);
-        if let Some((id, add)) = lost.next() {
+    /// Checks that a fresh read includes the updates that had succeeded or were observed before it began.
+    fn check_complete(&self, read: &Observation, steps: &[Step<'_>]) -> Result<(), Anomaly> {
+        let step = &steps[read.step];
+        let is_earlier = |at: usize| steps[at].operation.precedes(step.operation);
+        let mut lost = read
+            .missing(&self.required)
+            .filter(|(_, at)| is_earlier(*at));
+        if let Some((id, witness)) = lost.next() {
+            let verb = if steps[witness].is_read {
+                "read"
+            } else {
+                "added"
+            };
             let mut message = format!(
-                "the final read of process {process} lacks {}, which was added and never removed",
+                "{} lacks {}, which was {verb} and never removed",
+                subject(step),
                 self.name(id)
             );
             if let more @ 1.. = lost.count() {
                 message += &format!(", and {more} more");
             }
-            return Err(Anomaly::new(message, [add]));
+            return Err(Anomaly::new(message, [witness]));
         }
         for id in &read.present {
-            if let Some(causes) = self.proof(*id, self.elements[*id].removal) {
+            let removal = self.elements[*id].removal;
+            if let Some(causes) =
+                self.proof(*id, removal.filter(|removal| is_earlier(removal.step)))
+            {
                 let message = format!(
-                    "the final read of process {process} has {}, which a process removed after it had seen every add",
+                    "{} has {}, which a process removed after it had seen every add",
+                    subject(step),
                     self.name(*id)
                 );
                 return Err(Anomaly::new(message, causes));
@@ -369,4 +543,10 @@ impl<'a> Set<'a> {
         }
         Ok(())
     }
+}
+
+/// Names a read in a message.
+fn subject(read: &Step<'_>) -> String {
+    let kind = if read.is_final { "the final" } else { "a" };
+    format!("{kind} read of process {}", read.operation.process)
 }

@@ -1,10 +1,16 @@
 //! Checks eventual consistency of a counter: a read must return the sum of the updates that it sees.
 
+mod equation;
+mod search;
+mod sums;
+
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::sums::Sums;
-use super::{Anomaly, Eventual, Operation, Outcome, Pass};
+use self::search::Problem;
+use self::sums::Sums;
+use super::budget::Budget;
+use super::{Anomaly, Eventual, History, LogError, Operation, Outcome, Pass, Stop};
 use crate::history::values::CounterCall as Action;
 use crate::readable::sorted_by_key;
 
@@ -21,28 +27,29 @@ struct SeenBounds {
 }
 
 impl SeenBounds {
-    fn after(self, action: Action) -> Self {
+    fn after(self, action: Action, initial: i128) -> Self {
         let up = match action {
             Action::Add(amount) => self.up + amount.max(0),
-            Action::Read(value) => self.up.max(self.down + value),
+            Action::Read(value) => self.up.max(self.down + value - initial),
         };
         let down = match action {
             Action::Add(amount) => self.down - amount.min(0),
-            Action::Read(value) => up - value,
+            Action::Read(value) => up - (value - initial),
         };
         SeenBounds { up, down }
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Session {
     seen: SeenBounds,
     /// The indices of the session's operations that contribute to `seen`.
     steps: Vec<usize>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Counter {
+    initial: i128,
     /// The possible sums of subsets of the updates so far.
     possible: Sums,
     /// The possible sums of subsets of the updates whose outcome is unknown.
@@ -55,6 +62,13 @@ pub(super) struct Counter {
 
 impl<'a> Pass<'a> for Counter {
     type Action = Action;
+
+    fn new(history: &'a History) -> Result<Self, LogError> {
+        Ok(Counter {
+            initial: history.initial_count()?,
+            ..Counter::default()
+        })
+    }
 
     fn parse(operation: &'a Operation) -> Result<Action, String> {
         Ok(Action::parse(operation)?.unwrap_or(Action::Read(0)))
@@ -87,31 +101,116 @@ impl<'a> Pass<'a> for Counter {
         }
         self.check_session(steps, options)
     }
+
+    fn search(
+        &self,
+        steps: &[Step<'a>],
+        options: Eventual,
+        budget: &mut Budget<'_>,
+    ) -> Result<Option<(usize, Anomaly)>, Stop> {
+        let is_large =
+            |step: &Step<'_>| matches!(step.action, Action::Add(amount) if amount.abs() > 1);
+        // The relaxation takes linear time, so a hard read does not hide a later one that is out of bounds.
+        let relaxation = steps.iter().any(is_large).then_some(true);
+        let all = Vec::from_iter(steps);
+        for splits_updates in relaxation.into_iter().chain([false]) {
+            let problem = Problem {
+                steps,
+                initial: self.initial,
+                options,
+                splits_updates,
+            };
+            if let Some(found) =
+                budget.refute(&all, &|kept, budget| problem.search(kept, budget))?
+            {
+                let anomaly = Anomaly {
+                    message: self.search_message(&steps[..=found.culprit], &found.causes),
+                    causes: found.causes,
+                    minimal: found.minimal,
+                };
+                return Ok(Some((found.culprit, anomaly)));
+            }
+        }
+        Ok(None)
+    }
 }
 
 impl Counter {
+    /// Returns a value for a message that compares it with sums of updates.
+    fn describe(&self, value: i128) -> String {
+        match self.initial {
+            0 => value.to_string(),
+            initial => format!("{value} ({:+} from the initial value)", value - initial),
+        }
+    }
+
+    /// Explains why the search found no view for the last step.
+    fn search_message(&self, steps: &[Step<'_>], causes: &[usize]) -> String {
+        let read = &steps[steps.len() - 1];
+        let (Action::Read(value) | Action::Add(value)) = read.action;
+        let process = &read.operation.process;
+        let mut low = self.initial;
+        let mut high = self.initial;
+        for step in steps {
+            if let Action::Add(amount) = step.action {
+                let is_seen = read.is_fresh && step.operation.precedes(read.operation);
+                low += if is_seen { amount } else { amount.min(0) };
+                high += if is_seen { amount } else { amount.max(0) };
+            }
+        }
+        let has_read = causes.iter().any(|at| steps[*at].is_read);
+        let cause = if !(low..=high).contains(&value) {
+            format!("the counter was between {low} and {high} during that read")
+        } else if causes.is_empty() {
+            "no subset of the updates invoked by then has that sum".to_owned()
+        } else if read.is_fresh && has_read {
+            "no such sum includes the updates that earlier reads saw: an observed update is lost"
+                .to_owned()
+        } else if read.is_fresh {
+            "no such sum includes the updates that had succeeded by then".to_owned()
+        } else if causes.iter().all(|at| steps[*at].session == read.session) {
+            return session_message(steps, causes, value);
+        } else {
+            "no such sum includes the updates that its final read saw: a violation of monotonic reads".to_owned()
+        };
+        let value = self.describe(value);
+        if read.is_final {
+            format!("the final read of process {process} returned {value}, but {cause}")
+        } else {
+            format!("process {process} read {value}, but {cause}")
+        }
+    }
+
     fn check_possible(&self, read: &Step<'_>, value: i128) -> Result<(), Anomaly> {
-        if self.possible.contains(value) {
+        let sum = value - self.initial;
+        if self.possible.contains(sum) {
             return Ok(());
         }
         let cause = match self.possible.bounds() {
-            (_, high) if value > high => format!("the updates invoked by then add at most {high}"),
-            (low, _) if value < low => format!("the updates invoked by then cannot go below {low}"),
+            (_, high) if sum > high => format!("the updates invoked by then add at most {high}"),
+            (low, _) if sum < low => format!("the updates invoked by then cannot go below {low}"),
             _ => "no subset of the updates invoked by then has that sum".to_owned(),
         };
         let process = &read.operation.process;
-        let message = format!("process {process} read {value}, but {cause}");
+        let message = format!(
+            "process {process} read {}, but {cause}",
+            self.describe(value)
+        );
         Err(Anomaly::new(message, []))
     }
 
     /// Checks that a final read includes every successful update.
     fn check_complete(&self, steps: &[Step<'_>], value: i128) -> Result<(), Anomaly> {
-        if self.unknown.contains(value - self.acknowledged) {
+        if self
+            .unknown
+            .contains(value - self.initial - self.acknowledged)
+        {
             return Ok(());
         }
         let process = &steps[steps.len() - 1].operation.process;
         let mut message = format!(
-            "the final read of process {process} returned {value}, but the successful updates sum to {}",
+            "the final read of process {process} returned {}, but the successful updates sum to {}",
+            self.describe(value),
             self.acknowledged
         );
         if self.unknown.bounds() != (0, 0) {
@@ -156,7 +255,8 @@ impl Counter {
         });
         let mut updates = Vec::from_iter(updates);
         let (low, high) = self.possible.bounds();
-        for (sign, mut slack) in [(1, value - low), (-1, high - value)] {
+        let sum = value - self.initial;
+        for (sign, mut slack) in [(1, sum - low), (-1, high - sum)] {
             updates = sorted_by_key(updates, |(_, amount)| Reverse(sign * amount));
             let last = updates.iter().position(|(_, amount)| {
                 slack -= sign * amount;
@@ -174,14 +274,13 @@ impl Counter {
     fn check_session(&mut self, steps: &[Step<'_>], options: Eventual) -> Result<(), Anomaly> {
         let index = steps.len() - 1;
         let step = &steps[index];
-        let is_checked = options.read_your_writes || options.monotonic_reads;
-        let Some(id) = step.session.filter(|_| is_checked) else {
+        let Some(id) = step.session else {
             return Ok(());
         };
         let (low, high) = self.possible.bounds();
         let is_impossible = |seen: SeenBounds| seen.up > high || seen.down > -low;
         let session = self.sessions.entry(id).or_default();
-        let seen = session.seen.after(step.action);
+        let seen = session.seen.after(step.action, self.initial);
         let is_kept = match step.action {
             Action::Add(_) => options.read_your_writes,
             Action::Read(_) if !is_impossible(seen) => options.monotonic_reads,
@@ -191,7 +290,8 @@ impl Counter {
                 let (causes, minimal) = own.map(|own| (own, true)).unwrap_or_else(|| {
                     minimize(&earlier, |causes| {
                         let actions = causes.iter().chain([&index]).map(|at| steps[*at].action);
-                        is_impossible(actions.fold(SeenBounds::default(), SeenBounds::after))
+                        let after = |seen: SeenBounds, action| seen.after(action, self.initial);
+                        is_impossible(actions.fold(SeenBounds::default(), after))
                     })
                 });
                 let message = session_message(steps, &causes, value);
