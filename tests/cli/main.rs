@@ -29,6 +29,7 @@ mod simulate;
 mod soundness;
 mod support;
 mod symmetry;
+mod timeline;
 mod together;
 mod toy;
 mod validate;

@@ -23,7 +23,12 @@ impl HistoryView {
         let content = html! {
             h2 { (name) }
             p { (verdict(Some(report.verdict))) " " (report.model) ", " (report.consistency) span .quiet { " · " (report.counts) } }
-            @if let Some(violation) = &report.violation { p .message { (visible(&violation.message)) } }
+            @if let Some(violation) = &report.violation {
+                p .message {
+                    @if let Some(pattern) = violation.pattern { b .pattern { (pattern) } " " }
+                    (visible(&violation.message))
+                }
+            }
             @if let Some(convergence) = &report.convergence { p .quiet { (convergence) } }
             @for note in &report.notes { p .quiet { (visible(note)) } }
             (timeline(history.operations(), report.violation.as_ref()))

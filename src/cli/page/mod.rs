@@ -3,6 +3,7 @@
 //! All content is rendered here, so a page can be read, printed and searched without scripts. `page.js` shows one view
 //! at a time and steps through paths. `maud` escapes all text that comes from models.
 
+mod chain;
 mod histories;
 mod logs;
 mod models;

@@ -88,7 +88,9 @@
       if (html instanceof Error) showError(byHand, `Cannot load the walk: ${html.message}`);
     }
     show();
-    shown()?.querySelector(".lanes .culprit")?.scrollIntoView({ block: "nearest", inline: "center" });
+    // A chain of causes reads from its start.
+    const culprit = shown()?.querySelector(".lanes:not(:has(.arrows)) .culprit");
+    culprit?.scrollIntoView({ block: "nearest", inline: "center" });
     if (!wasWalking || shown() !== byHand) scrollTo(0, 0);
   }
 

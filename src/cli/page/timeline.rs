@@ -4,15 +4,20 @@
 //! characters of a monospaced font.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::iter::repeat_n;
 
 use concord_checker::history::{Operation, Outcome, Violation};
 use concord_checker::readable::{cut, visible};
 use maud::{Markup, html};
+use serde_json::Value;
 
+use super::chain::{Chain, Place, words};
 use crate::text::{counted, grouped};
 
 /// The maximum number of drawn operations from the violation's sub-history.
 const MAX_HIGHLIGHTED: usize = 60;
+/// That maximum if arrows join the operations, which takes more room.
+const MAX_LINKED: usize = 24;
 /// The maximum number of other operations that are drawn.
 const MAX_CONTEXT: usize = 24;
 /// The width, in characters, up to which other operations are added around a violation, so that it is visible without
@@ -35,6 +40,8 @@ enum Role {
 
 struct Bar<'a> {
     operation: &'a Operation,
+    /// The index of the operation in the violation, unless it is context.
+    index: Option<usize>,
     role: Role,
     label: String,
     /// Whether the operation that was invoked just before this one is omitted from the timeline.
@@ -50,6 +57,11 @@ impl Bar<'_> {
     fn end(&self) -> Option<u64> {
         let completed = self.operation.completed.as_ref()?;
         (self.operation.outcome != Outcome::Info).then_some(completed.position)
+    }
+
+    /// Returns the minimum width.
+    fn width(&self) -> usize {
+        self.label.chars().count() + PADDING
     }
 
     fn classes(&self) -> String {
@@ -85,29 +97,72 @@ impl Bar<'_> {
     }
 }
 
-/// Returns the operations to draw, in the order of invocation: the sub-history, and the operations on its key that are
-/// nearest to it. Without a violation, these are the last operations.
-fn select<'a>(operations: &'a [Operation], violation: Option<&'a Violation>) -> Vec<Bar<'a>> {
+/// Returns the keys of a violation's operations. A chain of causes can cross keys.
+fn keys(violation: Option<&Violation>) -> Vec<&Value> {
+    let operations = violation.iter().flat_map(|violation| &violation.operations);
+    let mut seen = HashSet::new();
+    let keys = operations.filter_map(|operation| operation.key.as_ref());
+    keys.filter(|key| seen.insert(*key)).collect()
+}
+
+/// Returns the sub-history with the other operations on its keys, in the order of invocation. Each operation of the
+/// sub-history comes with its index there.
+fn candidates<'a>(
+    operations: &'a [Operation],
+    violation: Option<&'a Violation>,
+) -> Vec<(&'a Operation, Option<usize>)> {
+    // A sub-history may show only a part of a result.
     let identity = |it: &'a Operation| {
         let start = (it.invoked.position, it.invoked.line);
-        (start, &it.process, &it.function, &it.argument)
+        (start, &it.process, &it.function, &it.key, &it.argument)
     };
-    let causes = violation.iter().flat_map(|it| &it.operations);
-    let mut causes: HashSet<_> = causes.map(identity).collect();
-    let culprit = violation.and_then(|it| it.operations.get(it.culprit));
-    let key = violation.and_then(|it| it.key.as_ref());
-    let on_key = |it: &&Operation| key.is_none() || it.key.as_ref() == key;
-    let mut all = Vec::from_iter(operations.iter().filter(on_key));
-    all.sort_by_key(|it| it.invoked.position);
-    let culprit = all
-        .iter()
-        .position(|it| Some(identity(it)) == culprit.map(identity));
+    let causes = violation.map_or(&[][..], |violation| &violation.operations);
+    let identities: HashSet<_> = causes.iter().map(identity).collect();
+    let keys: HashSet<_> = causes.iter().map(|cause| &cause.key).collect();
+    let context = operations.iter().filter(|operation| {
+        (keys.is_empty() || keys.contains(&operation.key))
+            && !identities.contains(&identity(operation))
+    });
+    let mut all = Vec::from_iter(causes.iter().zip((0..).map(Some)));
+    all.extend(context.map(|operation| (operation, None)));
+    all.sort_by_key(|(operation, _)| operation.invoked.position);
+    all
+}
+
+/// Returns the distance of each operation of a violation from the nearer end of its chain. The ends contradict each other,
+/// so a long chain loses its middle.
+fn chain_depths(violation: &Violation) -> Vec<usize> {
+    let mut depths = vec![usize::MAX; violation.operations.len()];
+    for (index, link) in violation.chain.iter().enumerate() {
+        let depth = index.min(violation.chain.len() - 1 - index);
+        for end in [link.from, link.to] {
+            depths[end] = depths[end].min(depth);
+        }
+    }
+    depths[violation.culprit] = 0;
+    depths
+}
+
+/// Returns the operations to draw, in the order of invocation: the sub-history, and the operations on its keys that are
+/// nearest to it. Without a violation, these are the last operations.
+fn select<'a>(operations: &'a [Operation], violation: Option<&'a Violation>) -> Vec<Bar<'a>> {
+    let all = candidates(operations, violation);
+    let with_keys = keys(violation).len() != 1;
+    let culprit = violation.and_then(|violation| {
+        (all.iter()).position(|(_, index)| *index == Some(violation.culprit))
+    });
     let focus = culprit.unwrap_or(all.len());
 
-    let mut highlighted =
-        Vec::from_iter((0..all.len()).filter(|at| causes.remove(&identity(all[*at]))));
-    highlighted.sort_by_key(|at| at.abs_diff(focus));
-    let omitted = highlighted.split_off(highlighted.len().min(MAX_HIGHLIGHTED));
+    let depths = violation.map(chain_depths).unwrap_or_default();
+    let mut highlighted = Vec::from_iter((0..all.len()).filter(|at| all[*at].1.is_some()));
+    highlighted.sort_by_key(|at| (all[*at].1.map(|index| depths[index]), at.abs_diff(focus)));
+    let has_chain = violation.is_some_and(|violation| !violation.chain.is_empty());
+    let max = if has_chain {
+        MAX_LINKED
+    } else {
+        MAX_HIGHLIGHTED
+    };
+    let omitted = highlighted.split_off(highlighted.len().min(max));
     let (highlighted, omitted) = (
         BTreeSet::from_iter(highlighted),
         BTreeSet::from_iter(omitted),
@@ -130,10 +185,12 @@ fn select<'a>(operations: &'a [Operation], violation: Option<&'a Violation>) -> 
                 true => (Role::Cause, MAX_LABEL),
                 false => (Role::Context, MAX_CONTEXT_LABEL),
             };
+            let (operation, index) = all[*at];
             Bar {
-                operation: all[*at],
+                operation,
+                index,
                 role,
-                label: cut(label(all[*at], key.is_none()), max_label),
+                label: cut(label(operation, with_keys), max_label),
                 follows_gap: *at > 0 && !drawn.contains(&(at - 1)),
             }
         }))
@@ -143,7 +200,7 @@ fn select<'a>(operations: &'a [Operation], violation: Option<&'a Violation>) -> 
     bars(&context[..counts.partition_point(fits)])
 }
 
-fn label(operation: &Operation, with_key: bool) -> String {
+pub(super) fn label(operation: &Operation, with_key: bool) -> String {
     let mut operation = operation.clone();
     operation.key.take_if(|_| !with_key);
     let text = operation.to_string();
@@ -177,7 +234,7 @@ impl Axis {
             }
             for bar in bars {
                 let start = coordinates.get(&(bar.start(), false)).unwrap_or(&x);
-                let label_end = start + bar.label.chars().count() + PADDING;
+                let label_end = start + bar.width();
                 if is_end {
                     x = x.max(label_end);
                 }
@@ -198,8 +255,11 @@ impl Axis {
     }
 }
 
+/// A process with its rows of bars.
+type Lane<'a> = (&'a str, Vec<Vec<&'a Bar<'a>>>);
+
 /// Returns the rows of each process. Operations of one process that overlap are in different rows.
-fn lanes<'a>(bars: &'a [Bar<'a>], axis: &Axis) -> Vec<(&'a str, Vec<Vec<&'a Bar<'a>>>)> {
+fn lanes<'a>(bars: &'a [Bar<'a>], axis: &Axis) -> Vec<Lane<'a>> {
     let mut lanes = BTreeMap::<_, Vec<Vec<&Bar<'_>>>>::new();
     for bar in bars {
         let process = &*bar.operation.process;
@@ -218,12 +278,39 @@ fn lanes<'a>(bars: &'a [Bar<'a>], axis: &Axis) -> Vec<(&'a str, Vec<Vec<&'a Bar<
     lanes.map(|((_, process), rows)| (process, rows)).collect()
 }
 
+/// Routes the arrows of a violation's chain between the bars in their lanes.
+fn chain(violation: Option<&Violation>, lanes: &[Lane<'_>], axis: &Axis) -> Chain {
+    let rows = lanes.iter().flat_map(|(_, rows)| rows).enumerate();
+    let places = rows.flat_map(|(row, bars)| {
+        bars.iter().map(move |bar| {
+            let (start, end) = axis.span(bar);
+            // A bar without an end fades out, so its arrows stay near the label.
+            let end = bar.end().map_or(start + bar.width(), |_| end);
+            Place {
+                operation: bar.index,
+                row,
+                columns: start..end,
+            }
+        })
+    });
+    let lanes_of_rows = lanes.iter().enumerate();
+    let lanes_of_rows = lanes_of_rows.flat_map(|(lane, (_, rows))| repeat_n(lane, rows.len()));
+    Chain::new(
+        violation,
+        &Vec::from_iter(places),
+        lanes_of_rows,
+        axis.width,
+    )
+}
+
 fn caption(bars: &[Bar<'_>], total: usize, violation: Option<&Violation>) -> String {
     let total = counted(total, "operation");
     let mut text = format!("{} of {total}", bars.len());
     if let Some(violation) = violation {
-        if let Some(key) = &violation.key {
-            text += &format!(", on key {}", visible(&cut(key.to_string(), MAX_LABEL)));
+        match keys(Some(violation))[..] {
+            [] => {}
+            [key] => text += &format!(", on key {}", visible(&cut(key.to_string(), MAX_LABEL))),
+            ref keys => text += &format!(", on {}", counted(keys.len(), "key")),
         }
         let drawn = bars.iter().filter(|bar| bar.role != Role::Context).count();
         if drawn < violation.operations.len() {
@@ -239,6 +326,9 @@ pub(super) fn timeline(operations: &[Operation], violation: Option<&Violation>) 
     let axis = Axis::new(&bars);
     let gaps = bars.iter().filter(|bar| bar.follows_gap);
     let gaps = BTreeSet::from_iter(gaps.map(|bar| axis.span(bar).0 - PADDING));
+    let lanes = lanes(&bars, &axis);
+    let chain = chain(violation, &lanes, &axis);
+    let mut row_styles = (0..).map(|row| chain.row_style(row));
     html! {
         figure .timeline {
             ul .legend {
@@ -250,16 +340,18 @@ pub(super) fn timeline(operations: &[Operation], violation: Option<&Violation>) 
                 li { span .bar.failed {} "failed" }
                 li { span .bar.unknown {} "unknown outcome" }
                 li { span .gap {} "operations omitted" }
+                (chain.legend())
             }
             div .lanes tabindex="0" role="group" aria-label="Timeline" {
                 div .canvas {
-                    @for (process, rows) in lanes(&bars, &axis) {
+                    @for (lane, (process, rows)) in lanes.iter().enumerate() {
                         div .lane {
-                            div .process { "process " (visible(&cut(process.to_owned(), MAX_NAME))) }
+                            div .process { "process " (visible(&cut((*process).to_owned(), MAX_NAME))) }
                             div .tracks {
                                 @for x in &gaps { span .gap style={ "left:" (x) "ch" } {} }
-                                @for row in rows {
-                                    div .track style={ "min-width:" (axis.width) "ch" } {
+                                @if lane == 0 { (chain.drawing()) }
+                                @for (row, style) in rows.iter().zip(&mut row_styles) {
+                                    div .track style={ "min-width:" (axis.width) "ch;" (style) } {
                                         @for bar in row {
                                             @let (start, end) = axis.span(bar);
                                             span class=(bar.classes()) title=(bar.tooltip()) style={
@@ -275,5 +367,6 @@ pub(super) fn timeline(operations: &[Operation], violation: Option<&Violation>) 
             }
             figcaption { (caption(&bars, operations.len(), violation)) }
         }
+        @if let Some(violation) = violation { (words(violation)) }
     }
 }
