@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::json::{Json, stable_hash};
-use crate::linearizability::Operations;
+use crate::operations::Operations;
 use crate::protocol::{Event, Failure, Input};
 use crate::table::{NodeState, Step, Table, inputs};
 
@@ -34,6 +34,8 @@ pub(crate) struct Nodes {
     pub(crate) any_call: Call,
     /// Whether a property reads [`Ghost::operations`]. Recording them enlarges the state space.
     pub(crate) records_operations: bool,
+    /// Whether a property also reads the session of each operation.
+    pub(crate) records_sessions: bool,
     /// Whether a property reads [`Ghost::has_unknown_outcome`].
     pub(crate) records_unknown_outcomes: bool,
 }
@@ -359,23 +361,27 @@ impl Protocol for Nodes {
         if !self.records_operations {
             return;
         }
+        let operations = &mut ghost.operations;
+        let session = self.records_sessions.then_some(seen.node as u8);
         match seen.cause {
             Cause::Event(cluster::Event::Call {
                 token,
                 call: Call::Body(body),
             }) => {
-                ghost.operations.invoke(*token, with_fresh(body, *token));
+                operations.invoke(*token, with_fresh(body, *token), session);
             }
             Cause::Event(cluster::Event::Tick(Tick::Operation { id, body })) => {
-                ghost.operations.invoke(*id, body.clone());
+                operations.invoke(*id, body.clone(), session);
             }
+            Cause::DataLoss => operations.end_session(seen.node as u8),
             _ => {}
         }
         for effect in seen.effects {
             if let Effect::Reply { token, reply } = effect {
-                ghost.operations.complete(*token, reply);
+                operations.complete(*token, reply);
             }
         }
+        operations.abandon(seen.abandoned);
     }
 
     fn write_name(&self, _: &Disk) -> &'static str {

@@ -5,10 +5,11 @@
 
 mod audit;
 mod cluster;
+mod consistency;
 mod crdt;
 mod group;
 mod json;
-mod linearizability;
+mod operations;
 mod ordered;
 mod process;
 mod properties;

@@ -10,6 +10,7 @@ use concord_checker::cluster::{
 
 use crate::Scenario;
 use crate::cluster::{Call, Nodes, Phase};
+use crate::consistency::{Consistency, Level, successful};
 use crate::json::Json;
 use crate::protocol::{Answer, Failure};
 use crate::scenario::MAX_CALLS;
@@ -88,18 +89,9 @@ pub(crate) fn check(
                 why => format!("{why} ({})", readings(state)),
             });
     }
-    if let Some(model) = scenario.linearizable() {
-        let violation = move |state: &State| {
-            let violation = state.ghost().operations.violation(model);
-            violation.unwrap_or_else(|why| table.abort(why))
-        };
-        check = check
-            .always("linearizable", move |_, state| violation(state).is_none())
-            .stated("The calls and their replies are linearizable.")
-            .premise("`linearizable` is vacuous: no read returns", |_, state| {
-                state.ghost().operations.has_read()
-            })
-            .explains(move |_, state| violation(state).unwrap_or_default());
+    for consistency in scenario.consistencies() {
+        let has_final_view = scenario.converges && features.has_view;
+        check = with_consistency(check, table, consistency, has_final_view);
     }
     // A node that has failed takes no more steps. That is reported once, not as a failure of liveness too.
     if scenario.converges && features.has_view {
@@ -139,6 +131,53 @@ pub(crate) fn check(
         .explains(unanswered)
 }
 
+/// Adds the properties of a consistency level. No read of a client is known to be final, so the view on which the nodes
+/// settle takes the place of the final reads.
+fn with_consistency(
+    mut check: Check<Model>,
+    table: &'static Table,
+    consistency: Consistency,
+    has_final_view: bool,
+) -> Check<Model> {
+    let level = consistency.level;
+    let violation = move |state: &State| {
+        let violation = consistency.violation(&state.ghost().operations);
+        violation.unwrap_or_else(|why| table.abort(why))
+    };
+    check = check
+        .always(level.name(), move |_, state| violation(state).is_none())
+        .stated(level.statement())
+        .explains(move |_, state| violation(state).unwrap_or_default());
+    for (warning, premise) in level.premises() {
+        check = check.premise(warning, move |_, state| {
+            premise(&successful(&state.ghost().operations))
+        });
+    }
+    let Some(name) = level.final_property() else {
+        return check;
+    };
+    if !has_final_view {
+        let warning = format!("`{name}` is not checked: it needs a `view`, and `converges = true`");
+        return check.premise(warning, |_, _| false);
+    }
+    let violation = move |state: &State, view: &Json| {
+        let violation = consistency.final_violation(&state.ghost().operations, view);
+        violation.unwrap_or_else(|why| table.abort(why))
+    };
+    check
+        .eventually_always(name, move |_, state| {
+            has_failed(state)
+                || agreed_view(state).is_some_and(|view| violation(state, view).is_none())
+        })
+        .stated("Eventually all nodes have one view forever, which is a valid final read.")
+        .explains(move |_, state| {
+            match agreed_view(state).and_then(|view| violation(state, view)) {
+                Some(why) => format!("{why} ({})", readings(state)),
+                None => readings(state),
+            }
+        })
+}
+
 fn model(
     table: &'static Table,
     scenario: &Scenario,
@@ -161,7 +200,9 @@ fn model(
         has_fast_timers: scenario.fast_timers,
         max_calls: (listed.is_none() && !is_simplified).then_some(total),
         any_call: any_call.clone(),
-        records_operations: scenario.linearizable().is_some(),
+        records_operations: scenario.consistencies().next().is_some(),
+        records_sessions: (scenario.consistencies())
+            .any(|consistency| consistency.level != Level::Linearizable),
         records_unknown_outcomes: scenario.expect.is_some(),
     };
     let clients = match listed {

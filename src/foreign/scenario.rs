@@ -5,11 +5,12 @@ use std::io::BufRead;
 use std::time::Duration;
 
 use concord_checker::cluster::Faults;
-use concord_checker::history;
+use concord_checker::history::Model;
 use concord_checker::readable::visible_lines;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use crate::consistency::{Consistency, Level};
 use crate::json::Json;
 use crate::{Error, specifications};
 
@@ -39,6 +40,10 @@ pub struct Scenario {
     pub(crate) expect: Option<Json>,
     pub(crate) converges: bool,
     linearizable: Option<String>,
+    causal: Option<String>,
+    eventual: Option<String>,
+    read_your_writes: bool,
+    monotonic_reads: bool,
     pub(crate) crdt: Option<CrdtOptions>,
     pub(crate) audit: bool,
     timeout: f64,
@@ -91,6 +96,10 @@ impl Default for Scenario {
             expect: None,
             converges: true,
             linearizable: None,
+            causal: None,
+            eventual: None,
+            read_your_writes: false,
+            monotonic_reads: false,
             crdt: None,
             audit: true,
             timeout: 10.0,
@@ -157,11 +166,7 @@ impl Scenario {
             longest <= MAX_CALLS,
             format!("a node takes at most {MAX_CALLS} calls, got {longest}"),
         )?;
-        let why = "`linearizable` must be register, kv, set or counter".to_owned();
-        ensure(
-            self.linearizable.is_some() == self.linearizable().is_some(),
-            why,
-        )?;
+        self.validate_levels()?;
         let why = "`slow_timers` and `fast_timers` exclude each other".to_owned();
         ensure(!(self.slow_timers && self.fast_timers), why)?;
         let why = "`timer_messages` excludes `slow_timers` and `fast_timers`".to_owned();
@@ -173,10 +178,11 @@ impl Scenario {
         ensure(self.timer_messages != Some(0), why)?;
         let why = "`timeout` must be a positive number of seconds".to_owned();
         ensure(!self.timeout().is_zero(), why)?;
-        let why = "`expect` and `linearizable` need `calls`; without them only `crdt` is checked";
-        let is_unused =
-            !self.has_cluster() && (self.expect.is_some() || self.linearizable.is_some());
-        ensure(!is_unused, why.to_owned())?;
+        let mut keys = self.levels().map(|(level, _)| level.name());
+        if let Some(key) = keys.next().or(self.expect.as_ref().map(|_| "expect")) {
+            let why = format!("`{key}` needs `calls`; without them only `crdt` is checked");
+            ensure(self.has_cluster(), why)?;
+        }
         let faults = self.faults() != Faults::default();
         let why =
             "faults outside the table `crdt` need `calls`; without them only `crdt` is checked";
@@ -188,6 +194,34 @@ impl Scenario {
                 specifications::NAMES.iter().any(|known| *name == *known),
                 why,
             )?;
+        }
+        Ok(())
+    }
+
+    fn validate_levels(&self) -> Result<(), String> {
+        for (level, name) in self.levels() {
+            let key = level.name();
+            let model = model_named(name);
+            if level == Level::Causal && model.is_none_or(|model| model == Model::Counter) {
+                return Err(
+                    "`causal` must be register, kv or set; for a counter, set `eventual`"
+                        .to_owned(),
+                );
+            }
+            if model.is_none() {
+                return Err(format!("`{key}` must be register, kv, set or counter"));
+            }
+        }
+        if self.eventual.is_none() && (self.read_your_writes || self.monotonic_reads) {
+            let why = "`read_your_writes` and `monotonic_reads` need `eventual`; the other levels include both";
+            return Err(why.to_owned());
+        }
+        let mut levels = self.levels();
+        if let Some((first, name)) = levels.next()
+            && let Some((other, _)) = levels.find(|(_, other)| *other != name)
+        {
+            let keys = format!("`{}` and `{}`", first.name(), other.name());
+            return Err(format!("{keys} must name one data type"));
         }
         Ok(())
     }
@@ -229,14 +263,35 @@ impl Scenario {
         self.order == Order::Fifo
     }
 
-    pub(crate) fn linearizable(&self) -> Option<history::Model> {
-        let mut models = history::Model::ALL.iter().copied();
-        models.find(|model| self.linearizable.as_deref() == Some(model.name()))
+    /// Returns the requested levels, each with the name of its data type.
+    fn levels(&self) -> impl Iterator<Item = (Level, &str)> {
+        let eventual = Level::Eventual {
+            read_your_writes: self.read_your_writes,
+            monotonic_reads: self.monotonic_reads,
+        };
+        let levels = [
+            (Level::Linearizable, &self.linearizable),
+            (Level::Causal, &self.causal),
+            (eventual, &self.eventual),
+        ];
+        (levels.into_iter()).filter_map(|(level, name)| Some((level, name.as_deref()?)))
+    }
+
+    pub(crate) fn consistencies(&self) -> impl Iterator<Item = Consistency> {
+        self.levels()
+            .filter_map(|(level, name)| model_named(name).map(|model| Consistency { level, model }))
     }
 
     pub(crate) fn timeout(&self) -> Duration {
         Duration::try_from_secs_f64(self.timeout).unwrap_or_default()
     }
+}
+
+fn model_named(name: &str) -> Option<Model> {
+    Model::ALL
+        .iter()
+        .copied()
+        .find(|model| model.name() == name)
 }
 
 impl CrdtOptions {

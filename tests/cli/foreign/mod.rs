@@ -1,11 +1,13 @@
 //! `--node` and `init`. The node is this test binary, started again.
 #![cfg(unix)]
 
+mod consistency;
 #[path = "../../../examples/counter.rs"]
 #[expect(dead_code, reason = "the example's `main`")]
 mod counter;
 mod crdt;
 mod node;
+mod store;
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -382,6 +384,11 @@ fn scenario_encodings_are_accepted_and_errors_explained() {
         ("calls = 1000", "at most 255 calls"),
         ("timeout = -1", "positive number"),
         ("linearizable = 'queue'", "must be register, kv, set or counter"),
+        ("eventual = 'queue'", "`eventual` must be register, kv, set or counter"),
+        ("causal = 'counter'", "`causal` must be register, kv or set"),
+        ("causal = 'kv'\neventual = 'set'", "`causal` and `eventual` must name one data type"),
+        ("causal = 'kv'\nmonotonic_reads = true", "need `eventual`"),
+        ("causal = 'set'\n[crdt]", "`causal` needs `calls`"),
         ("crdt.specification = ['counter', 3]", "unknown specification 3"),
         ("crashes = 1\n[crdt]", "need `calls`"),
     ] {

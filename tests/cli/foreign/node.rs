@@ -20,6 +20,7 @@ pub(super) fn serve(variant: &str) -> ! {
                 json!({ "holds": !views.contains(&json!(3)), "why": "3 is too much" })
             }
             Some(("register", variant)) => register(&request, variant),
+            Some(("store", variant)) => super::store::answer(&request, variant),
             Some(("ids", variant)) => super::crdt::answer(&request, variant),
             Some(("operations", _)) => operations(&request),
             _ => counter(&request, variant),
@@ -73,7 +74,7 @@ pub(super) fn serve(variant: &str) -> ! {
     process::exit(0)
 }
 
-fn inputs(request: &Value) -> &[Value] {
+pub(super) fn inputs(request: &Value) -> &[Value] {
     request["inputs"].as_array().map_or(&[], Vec::as_slice)
 }
 

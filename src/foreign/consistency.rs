@@ -1,0 +1,192 @@
+//! The consistency levels that a scenario can require of the calls and replies.
+
+use std::fmt::{self, Display};
+
+use concord_checker::history::{Causal, Eventual, History, Limits, Model, Operation, Outcome};
+use serde_json::{Value, json};
+
+use crate::json::Json;
+use crate::operations::{Operations, is_read};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Level {
+    Linearizable,
+    Causal,
+    Eventual {
+        read_your_writes: bool,
+        monotonic_reads: bool,
+    },
+}
+
+/// A consistency level of a data type.
+#[derive(Clone, Copy)]
+pub(crate) struct Consistency {
+    pub(crate) level: Level,
+    pub(crate) model: Model,
+}
+
+/// A condition on the successful operations. A level is vacuous if no execution meets it.
+type Premise = fn(&[Operation]) -> bool;
+
+impl Level {
+    /// Returns the key in the scenario, which also names the safety property.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Level::Linearizable => "linearizable",
+            Level::Causal => "causal",
+            Level::Eventual { .. } => "eventual",
+        }
+    }
+
+    pub(crate) fn statement(self) -> &'static str {
+        match self {
+            Level::Linearizable => "The calls and their replies are linearizable.",
+            Level::Causal => "The calls and their replies are causally consistent.",
+            Level::Eventual { .. } => {
+                "Reads see only updates that were called, and keep the scenario's session guarantees."
+            }
+        }
+    }
+
+    /// Returns the name of the liveness property, if the level promises convergence.
+    pub(crate) fn final_property(self) -> Option<&'static str> {
+        match self {
+            Level::Linearizable => None,
+            Level::Causal => Some("causal_final_view"),
+            Level::Eventual { .. } => Some("eventual_final_view"),
+        }
+    }
+
+    /// Returns the premises of the safety property, each with its warning.
+    pub(crate) fn premises(self) -> Vec<(&'static str, Premise)> {
+        let mut premises = Vec::<(_, Premise)>::new();
+        match self {
+            Level::Linearizable => {
+                premises.push(("`linearizable` is vacuous: no read returns", |calls| {
+                    (calls.iter()).any(|call| is_read(call) || call.function == "cas")
+                }));
+            }
+            Level::Causal => {
+                premises.push(("`causal` is vacuous: no read sees an update", sees_update));
+                premises.push((
+                    "`causal` is vacuous: no two calls to one node succeed",
+                    |calls| has_sequence(calls, |_, _| true),
+                ));
+            }
+            Level::Eventual {
+                read_your_writes,
+                monotonic_reads,
+            } => {
+                premises.push(("`eventual` is vacuous: no read sees an update", sees_update));
+                if read_your_writes {
+                    premises.push((
+                        "`read_your_writes` is vacuous: no read follows an update of its key at one node",
+                        |calls| has_sequence(calls, |first, read| !is_read(first) && reads_key(read, first)),
+                    ));
+                }
+                if monotonic_reads {
+                    premises.push((
+                        "`monotonic_reads` is vacuous: no node reads a key twice",
+                        |calls| {
+                            has_sequence(calls, |first, read| {
+                                is_read(first) && reads_key(read, first)
+                            })
+                        },
+                    ));
+                }
+            }
+        }
+        premises
+    }
+}
+
+impl Consistency {
+    /// Returns why the operations so far violate the level, if they do. Fails if one does not fit the data type.
+    pub(crate) fn violation(self, operations: &Operations) -> Result<Option<String>, String> {
+        let violation = operations.history().and_then(|history| self.check(history));
+        violation.map_err(|why| format!("a call does not fit `{self}`: {why}"))
+    }
+
+    /// Like [`Consistency::violation`], for an execution that ends with `view` at every node.
+    pub(crate) fn final_violation(
+        self,
+        operations: &Operations,
+        view: &Json,
+    ) -> Result<Option<String>, String> {
+        let history = operations.final_history(view);
+        history
+            .and_then(|history| self.check(history))
+            .or_else(|why| {
+                self.violation(operations)?;
+                Err(format!("the view {view} does not fit `{self}`: {why}"))
+            })
+    }
+
+    fn check(self, operations: Vec<Operation>) -> Result<Option<String>, String> {
+        if operations.is_empty() {
+            return Ok(None);
+        }
+        let history = History::from_iter(operations);
+        let limits = Limits::default();
+        // The last read of a node is not final: messages may still be in flight.
+        let report = match self.level {
+            Level::Linearizable => history.check(self.model, &limits),
+            Level::Causal => {
+                let options = Causal::new().only_marked_final(true);
+                history.check_causal(self.model, options, &limits)
+            }
+            Level::Eventual {
+                read_your_writes,
+                monotonic_reads,
+            } => {
+                let options = Eventual::new()
+                    .only_marked_final(true)
+                    .read_your_writes(read_your_writes)
+                    .monotonic_reads(monotonic_reads);
+                history.check_eventual(self.model, options, &limits)
+            }
+        };
+        let report = report.map_err(|error| error.why)?;
+        if report.limit.is_some() {
+            return Err(report.to_string().trim_end().to_owned());
+        }
+        Ok(report.violation.map(|violation| match violation.pattern {
+            Some(pattern) => format!("{pattern}: {}", violation.message),
+            None => violation.message,
+        }))
+    }
+}
+
+/// Writes the line of the scenario.
+impl Display for Consistency {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} = \"{}\"", self.level.name(), self.model)
+    }
+}
+
+pub(crate) fn successful(operations: &Operations) -> Vec<Operation> {
+    let mut history = operations.history().unwrap_or_default();
+    history.retain(|operation| operation.outcome == Outcome::Ok);
+    history
+}
+
+/// Returns whether a read returns a result that no initial state has, or the value of an update.
+fn sees_update(calls: &[Operation]) -> bool {
+    let initial = [Value::Null, json!(0), json!(false), json!(""), json!([])];
+    calls.iter().filter(|call| is_read(call)).any(|read| {
+        let is_written = |call: &Operation| !is_read(call) && call.argument == read.result;
+        !initial.contains(&read.result) || !read.result.is_null() && calls.iter().any(is_written)
+    })
+}
+
+/// Returns whether one session has two calls, in order, for which `relation` holds.
+fn has_sequence(calls: &[Operation], relation: fn(&Operation, &Operation) -> bool) -> bool {
+    calls.iter().enumerate().any(|(index, second)| {
+        let mut earlier = calls[..index].iter();
+        earlier.any(|first| first.process == second.process && relation(first, second))
+    })
+}
+
+fn reads_key(read: &Operation, other: &Operation) -> bool {
+    is_read(read) && read.key == other.key
+}
