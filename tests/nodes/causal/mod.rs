@@ -4,6 +4,7 @@ mod client;
 mod damage;
 mod evidence;
 mod group;
+mod histories;
 mod link;
 mod together;
 

@@ -8,5 +8,7 @@ crate::choices::choices! {
         NoRelay,
         /// Recovery takes the first invalid entry of a journal for its torn tail, and drops all later ones.
         DamageAsTornTail,
+        /// A received message waits only for the earlier messages of its sender, so an effect can overtake its cause.
+        FifoDelivery,
     }
 }

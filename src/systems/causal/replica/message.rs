@@ -76,6 +76,13 @@ impl Message {
         })
     }
 
+    /// Drops the undelivered dependencies on other members, for [`Defect::FifoDelivery`](super::Defect::FifoDelivery).
+    pub(super) fn ignore_missing_causes(&mut self, history: &History) {
+        if let Some(past) = &mut self.past {
+            past.retain(|cause| cause.member == self.id.member || history.contains(*cause));
+        }
+    }
+
     /// Returns the message's dependencies if it can be delivered after `history`, and otherwise `None`.
     pub(super) fn satisfied_past(&self, history: &History) -> Option<Cow<'_, [MessageId]>> {
         let past = match &self.past {

@@ -200,7 +200,7 @@ impl Replica {
     /// If the update is malformed or from another group. Nothing changes.
     pub fn apply(&mut self, mut update: Update) -> Result<Option<Commit>, UpdateError> {
         let (progress, UpdateResult { delivered, late }) =
-            self.store.update(&self.settings, &update)?;
+            self.store.update(&self.settings, &update, self.defect)?;
         if progress == Progress::Heads {
             (update.0.messages, update.0.snapshot) = Default::default();
         }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use serde::Serialize;
 
+use super::Defect;
 use super::history::{History, MessageId, Origin};
 use super::message::Message;
 use super::snapshot::Snapshot;
@@ -86,7 +87,7 @@ impl Store {
         settings: &Settings,
         update: &Update,
     ) -> Result<(Progress, Vec<Delivery>), UpdateError> {
-        let (progress, settled) = self.update(settings, update)?;
+        let (progress, settled) = self.update(settings, update, None)?;
         Ok((progress, settled.delivered))
     }
 
@@ -95,6 +96,7 @@ impl Store {
         &mut self,
         settings: &Settings,
         Update(update): &Update,
+        defect: Option<Defect>,
     ) -> Result<(Progress, UpdateResult), UpdateError> {
         let sender = update.sender.as_ref();
         let sender = sender.map(|it| Peer::decode(settings, it)).transpose()?;
@@ -118,7 +120,10 @@ impl Store {
             self.log_bytes = self.log.values().flatten().map(Bytes::len).sum();
             progress = Progress::Data;
         }
-        for message in messages {
+        for mut message in messages {
+            if defect == Some(Defect::FifoDelivery) {
+                message.ignore_missing_causes(&self.snapshot.history);
+            }
             if self.enqueue(message) {
                 progress = Progress::Data;
             }

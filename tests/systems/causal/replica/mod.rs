@@ -3,6 +3,7 @@
 
 mod damage;
 mod files;
+mod histories;
 mod mixed;
 
 use std::collections::{BTreeMap, BTreeSet};
