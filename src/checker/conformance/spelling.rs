@@ -15,11 +15,11 @@ pub(super) fn is_misspelled(written: &str, name: &str) -> bool {
     let [written, name] = [written, name].map(|text| text.to_lowercase().replace(['_', '-'], ""));
     let mut one = written.as_bytes();
     let mut other = name.as_bytes();
-    while one.first().is_some() && one.first() == other.first() {
+    while !one.is_empty() && one.first() == other.first() {
         one = &one[1..];
         other = &other[1..];
     }
-    while one.last().is_some() && one.last() == other.last() {
+    while !one.is_empty() && one.last() == other.last() {
         one = &one[..one.len() - 1];
         other = &other[..other.len() - 1];
     }
