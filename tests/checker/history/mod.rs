@@ -4,6 +4,7 @@ mod fields;
 mod oracle;
 mod reading;
 mod verdicts;
+mod visibility;
 mod workload;
 
 use std::sync::Arc;

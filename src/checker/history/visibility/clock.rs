@@ -89,43 +89,55 @@ impl Clocks {
         u32::try_from(self.blocks.len() - 1).expect("the blocks would take 256 GiB")
     }
 
-    /// Returns those of the sorted `updates` that are in `new` and not in `old`, as a nonempty run for each writer.
+    /// Returns those of the sorted `updates` that are in `new` and not in `old`, as a nonempty run for each of the last
+    /// `max_runs` writers that have any.
     pub(super) fn difference<'a>(
         &self,
-        new: Clock,
-        old: Clock,
+        [new, old]: [Clock; 2],
         updates: &'a [Stamp],
+        max_runs: usize,
     ) -> Vec<&'a [Stamp]> {
         let mut runs = Vec::new();
-        self.collect_runs([new.0, old.0], self.height, updates, &mut runs);
+        self.collect_runs([new.0, old.0], self.height, updates, max_runs, &mut runs);
         runs
     }
 
+    /// Collects the runs below two blocks of one level. The writers of all `updates` belong to these blocks.
     fn collect_runs<'a>(
         &self,
         blocks: [u32; 2],
         level: u32,
         mut updates: &'a [Stamp],
+        max_runs: usize,
         runs: &mut Vec<&'a [Stamp]>,
     ) {
         let [new, old] = blocks.map(|index| &self.blocks[index as usize]);
-        for index in (0..WIDTH).filter(|index| new[*index] != old[*index] && new[*index] != 0) {
-            // The length of the prefix of `updates` that ends with this slot's update `last`.
-            let through = |updates: &[Stamp], last: u32| {
+        for index in (0..WIDTH).rev() {
+            if updates.is_empty() || runs.len() == max_runs {
+                return;
+            }
+            if new[index] == old[index] || new[index] == 0 || level == 0 && new[index] < old[index]
+            {
+                continue;
+            }
+            let [after, through] = if level == 0 {
+                [old[index], new[index]]
+            } else {
+                [0, u32::MAX]
+            };
+            let count = |updates: &[Stamp], last: u32| {
                 updates.partition_point(|stamp| {
                     (slot(*stamp, level), stamp.update) <= (index, last as Id)
                 })
             };
-            let Some(lower) = level.checked_sub(1) else {
-                updates = &updates[through(updates, old[index])..];
-                let run = &updates[..through(updates, new[index])];
-                runs.extend((!run.is_empty()).then_some(run));
-                continue;
-            };
-            updates = &updates[through(updates, 0)..];
-            let below = &updates[..through(updates, u32::MAX)];
-            if !below.is_empty() {
-                self.collect_runs([new[index], old[index]], lower, below, runs);
+            updates = &updates[..count(updates, through)];
+            let run;
+            (updates, run) = updates.split_at(count(updates, after));
+            match level.checked_sub(1) {
+                Some(lower) => {
+                    self.collect_runs([new[index], old[index]], lower, run, max_runs, runs)
+                }
+                None => runs.extend((!run.is_empty()).then_some(run)),
             }
         }
     }

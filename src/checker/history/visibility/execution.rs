@@ -22,6 +22,14 @@ pub(super) struct Stamp {
     pub(super) update: Id,
 }
 
+/// Splits sorted stamps into the run of each writer, starting with the last writer.
+pub(super) fn by_writer(mut stamps: &[Stamp]) -> impl Iterator<Item = &[Stamp]> {
+    std::iter::from_fn(move || {
+        let writer = stamps.last()?.writer;
+        stamps.split_off(stamps.partition_point(|stamp| stamp.writer < writer)..)
+    })
+}
+
 /// How an operation uses its object. A compare-and-set both reads and updates.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Access {
@@ -73,6 +81,8 @@ pub(super) struct Execution<'a> {
     pub(super) keys: Vec<Key>,
     pub(super) writers: usize,
     pub(super) are_finals_marked: bool,
+    /// The number of successful operations that overlap the previous one of their session.
+    pub(super) overlapping: usize,
 }
 
 impl<'a> Execution<'a> {
@@ -109,6 +119,7 @@ impl<'a> Execution<'a> {
             nodes,
             keys: Vec::from_iter(keys.iter().map(|_| Key::default())),
             writers: 0,
+            overlapping: 0,
             are_finals_marked: !finals.convergence.inferred,
         };
         execution.link_sessions();
@@ -149,6 +160,7 @@ impl<'a> Execution<'a> {
             let node = &mut self.nodes[id];
             node.session = number;
             node.extends_session = follows && node.is_certain;
+            self.overlapping += usize::from(!follows && node.is_certain);
             node.previous = previous;
             node.previous_read = previous_read;
             node.previous_update = previous_update;

@@ -21,6 +21,7 @@ use self::set::Sets;
 use super::convergence::FinalReads;
 use super::meter::Meter;
 use super::{Eventual, History, Limits, LogError, Model, Operation, Report};
+use crate::readable::counted;
 
 /// The options of [`History::check_causal`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -46,6 +47,15 @@ impl Causal {
 enum Level {
     Causal,
     Eventual(Eventual),
+}
+
+impl Level {
+    fn has_sessions(self) -> bool {
+        match self {
+            Level::Causal => true,
+            Level::Eventual(options) => options.read_your_writes || options.monotonic_reads,
+        }
+    }
 }
 
 impl History {
@@ -118,6 +128,13 @@ fn check(
     report.counts.partitions = finals.keys.len();
     report.counts.states = meter.states;
     report.convergence = Some(finals.convergence);
+    if level.has_sessions() && execution.overlapping > 0 {
+        let operations = counted(execution.overlapping, "operation");
+        let note = format!(
+            "sessions omit {operations} that began before the previous one of the process had completed"
+        );
+        report.notes.push(note);
+    }
     if is_inferred {
         let note = "the violation relies on an inferred final read; if the run does not wait for convergence, pass --only-marked-final";
         report.notes.push(note.to_owned());

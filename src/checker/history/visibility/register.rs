@@ -3,6 +3,7 @@
 
 use std::borrow::Cow;
 use std::cell::RefCell;
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use foldhash::{HashMap, HashSet};
@@ -150,7 +151,7 @@ impl<'a> Registers<'a> {
         for position in 0.. {
             if position == search.views[read].sources.len() {
                 let lists = self.producers(execution.nodes[read].key, text);
-                match search.choose(read, &lists, |views, id| Some(rank(views, read, id))) {
+                match search.choose(read, &lists, |views, id| rank(views, read, id)) {
                     Choice::Source(source) => search.observe(source, read)?,
                     Choice::Skipped => return Ok(false),
                     Choice::Impossible => {
@@ -168,8 +169,8 @@ impl<'a> Registers<'a> {
     }
 
     fn check_order(&self, search: &mut Search<'_, '_>, read: Id) -> Result<(), Halt> {
-        let views = &search.views;
-        let sources = &views[read].sources;
+        let views = &mut search.views;
+        let sources = views[read].sources.clone();
         let base = *sources.last().expect("the last source is a write");
         let distinct = HashSet::from_iter(sources.iter().copied());
         if distinct.len() < sources.len() {
@@ -185,18 +186,19 @@ impl<'a> Registers<'a> {
         let appends = sources.windows(2).map(|pair| (pair[1], pair[0]));
         let appends = appends.filter(|(earlier, later)| !views.sees(*later, *earlier));
         let pairs = Vec::from_iter(others.into_iter().map(|other| (other, base)).chain(appends));
+        // The clock of a compare-and-set includes its own update, which follows its source.
+        if sources[0] != INITIAL && !search.execution.nodes[read].is_update {
+            views.set_precedent(sources[0], read);
+        }
         search.arbitrate(pairs.into_iter(), read)
     }
 }
 
 /// Ranks the sources of a read: a visible one that is not overwritten, then recent ones.
-fn rank(views: &Views<'_>, read: Id, source: Id) -> (u8, Id) {
-    if !views.sees(read, source) {
-        return (1, !source);
-    }
-    let others = views.others(read, source, |id| id == source);
-    let is_overwritten = others.iter().any(|update| views.sees(*update, source));
-    (if is_overwritten { 2 } else { 0 }, !source)
+fn rank(views: &Views<'_>, read: Id, source: Id) -> impl Ord + use<> {
+    let is_visible = views.sees(read, source);
+    let is_overwritten = is_visible && views.is_overwritten(source, read);
+    (is_overwritten, !is_visible, Reverse(source))
 }
 
 impl DataType for Registers<'_> {

@@ -212,15 +212,14 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    /// Chooses a source among those updates in the sorted `lists` that were invoked in time and have a `rank`. Recent
-    /// updates are tried in the order of their ranks, and then all others.
+    /// Chooses a source among those updates in the sorted `lists` that were invoked in time. Recent ones are tried in the
+    /// order of their `rank`, and then all others.
     pub(super) fn choose<R: Ord>(
         &mut self,
         read: Id,
         lists: &[&[Id]],
-        rank: impl Fn(&Views<'_>, Id) -> Option<R>,
+        rank: impl Fn(&Views<'_>, Id) -> R,
     ) -> Choice {
-        let rank = |id: &Id| rank(&self.views, *id).filter(|_| *id != read);
         let invoked = lists
             .iter()
             .map(|list| self.execution.invoked_by(list, self.now));
@@ -228,14 +227,11 @@ impl Search<'_, '_> {
             Vec::from_iter(invoked.map(|list| list.split_at(list.len().saturating_sub(RANKED))));
         let mut recent = Vec::from_iter(invoked.iter().flat_map(|(_, recent)| *recent));
         if self.is_exhaustive {
-            recent.sort_by_cached_key(|id| rank(id));
+            recent.sort_by_cached_key(|id| rank(&self.views, **id));
         }
         let older = invoked.iter().flat_map(|(older, _)| older.iter().rev());
-        let mut candidates = recent
-            .into_iter()
-            .chain(older)
-            .filter(|id| rank(id).is_some())
-            .copied();
+        let all = recent.into_iter().chain(older).copied();
+        let mut candidates = all.filter(|id| *id != read);
         let Some(first) = candidates.next() else {
             return Choice::Impossible;
         };

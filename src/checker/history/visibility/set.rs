@@ -11,13 +11,16 @@ use serde_json::Value;
 
 use super::anomaly::{Anomaly, Pattern};
 use super::clock::Clock;
-use super::execution::{Access, Execution, INITIAL, Id, Stamp};
+use super::execution::{Access, Execution, INITIAL, Id, Stamp, by_writer};
 use super::graph::Edge;
 use super::search::{Choice, DataType, Halt, Search};
 use super::views::Views;
 use crate::history::operation::shown;
 use crate::history::values::{Function, elements, result, unknown_function};
 use crate::history::{Operation, Relation};
+
+/// The maximum number of updates of one element that are faster to test one by one than by writer.
+const FEW: usize = 16;
 
 /// The index of an element in [`Sets::elements`]. Equal values under different keys are different elements.
 type ElementId = usize;
@@ -57,6 +60,15 @@ enum Call {
     Read(Vec<ElementId>),
 }
 
+impl Call {
+    fn element(&self) -> Option<ElementId> {
+        match self {
+            Call::Update(element) | Call::Contains(element, _) => Some(*element),
+            Call::Read(_) => None,
+        }
+    }
+}
+
 /// The reason why the view of a read does not explain its result for one element.
 enum Flaw {
     /// No visible update has that result.
@@ -74,6 +86,8 @@ pub(super) struct Sets<'a> {
     initial: Vec<Vec<ElementId>>,
     /// The reads that extend each session, by session, key and the element of a membership test.
     reads: HashMap<(usize, usize, Option<ElementId>), Vec<Id>>,
+    /// The membership tests among `reads`, by session and key.
+    tests: HashMap<(usize, usize), Vec<(Id, ElementId)>>,
 }
 
 pub(super) fn access(operation: &Operation) -> Result<Access, String> {
@@ -97,8 +111,10 @@ pub(super) fn access(operation: &Operation) -> Result<Access, String> {
     Ok(Access {
         is_read,
         is_update: !is_read,
-        // An update that returns false says that it changed nothing where it ran.
-        is_optional: !is_read && operation.result == false && operation.argument != false,
+        // A remove that returns false found nothing to remove, unless it only repeats its argument.
+        is_optional: Function::of(operation) == Some(Function::Delete)
+            && operation.result == false
+            && operation.argument != false,
     })
 }
 
@@ -109,6 +125,7 @@ impl<'a> Sets<'a> {
             calls: vec![Call::Read(Vec::new())],
             initial: Vec::new(),
             reads: HashMap::default(),
+            tests: HashMap::default(),
         };
         for key in 0..execution.keys.len() {
             let mut ids = sets.ids(key, initial);
@@ -137,6 +154,8 @@ impl<'a> Sets<'a> {
         if node.is_read && node.extends_session {
             let reads = self.reads.entry((node.session, node.key, element));
             reads.or_default().push(id);
+            let tests = self.tests.entry((node.session, node.key)).or_default();
+            tests.extend(element.map(|element| (id, element)));
         }
         match element {
             None => Call::Read(self.ids(node.key, elements(&operation.result).unwrap_or_default())),
@@ -237,9 +256,17 @@ impl<'a> Sets<'a> {
         element: ElementId,
         flaw: Flaw,
     ) -> Result<bool, Halt> {
-        let candidates = &self.elements[element].updates(self.has(read, element)).ids;
-        let rank = |views: &Views<'_>, id| (!views.sees(read, id)).then_some(id);
-        let anomaly = match (search.choose(read, &[candidates], rank), flaw) {
+        let updates = self.elements[element].updates(self.has(read, element));
+        // A writer's later updates bring its first unseen one into the view, so only that one needs to be tried.
+        let first_unseen = |run: &[Stamp]| {
+            let seen = run.partition_point(|stamp| search.views.sees(read, stamp.update));
+            run.get(seen).map(|stamp| stamp.update)
+        };
+        let mut candidates = Vec::from_iter(by_writer(&updates.stamps).filter_map(first_unseen));
+        candidates.sort_unstable();
+        // The earliest update tends to bring the least into the view.
+        let choice = search.choose(read, &[&candidates], |_, id| id);
+        let anomaly = match (choice, flaw) {
             (Choice::Source(source), _) => return search.observe(source, read).map(|()| true),
             (Choice::Skipped, _) => return Ok(false),
             (Choice::Impossible, Flaw::Unexplained) => {
@@ -256,62 +283,85 @@ impl<'a> Sets<'a> {
         Err(self.about(anomaly, read, element).into())
     }
 
-    /// Returns the elements on which a read and an earlier read of its session may differ, and the clock of that read.
-    /// The other elements need a check only if an update of them becomes visible.
-    fn changes(
+    /// Returns the elements of a read of the whole set. [`INITIAL`] stands for a read of the initial set.
+    fn present(&self, read: Id, key: usize) -> &[ElementId] {
+        match &self.calls[read] {
+            Call::Read(present) if read != INITIAL => present,
+            _ => &self.initial[key],
+        }
+    }
+
+    /// Returns the elements for which a read of the whole set differs from the latest earlier reads of its session.
+    fn changes(&self, execution: &Execution<'_>, read: Id) -> Vec<ElementId> {
+        let node = &execution.nodes[read];
+        let earlier = self.earlier(execution, read, None);
+        let mut changes = symmetric_difference(
+            self.present(earlier, node.key),
+            self.present(read, node.key),
+        );
+        let tests = self
+            .tests
+            .get(&(node.session, node.key))
+            .map_or(&[][..], Vec::as_slice);
+        let through = |last: Id| tests.partition_point(|(test, _)| *test <= last);
+        let recent = &tests[through(earlier)..through(node.previous)];
+        changes.extend(recent.iter().map(|(_, element)| element));
+        changes
+    }
+
+    /// Returns the elements in whose result or visible updates a read differs from a resolved read of the whole set,
+    /// unless there are more than `max`. All other elements are explained, as they were for that read.
+    fn differences(
         &self,
         search: &Search<'_, '_>,
         read: Id,
-        present: &[ElementId],
-    ) -> (Vec<ElementId>, Clock) {
-        let earlier = self.earlier(search.execution, read, None);
-        let before = match &self.calls[earlier] {
-            Call::Read(before) if earlier != INITIAL => before,
-            _ => &self.initial[search.execution.nodes[read].key],
-        };
-        (
-            symmetric_difference(before, present),
-            search.views[earlier].clock,
-        )
-    }
-}
-
-impl DataType for Sets<'_> {
-    fn has_exact_chains(&self) -> bool {
-        false
+        other: Id,
+        max: usize,
+    ) -> Option<Vec<ElementId>> {
+        let key = search.execution.nodes[read].key;
+        let [own, others] = [read, other].map(|id| search.views[id].clock);
+        let mut elements = self.updated(search, key, [own, others], max)?;
+        elements.extend(self.updated(search, key, [others, own], max)?);
+        elements.extend(symmetric_difference(
+            self.present(other, key),
+            self.present(read, key),
+        ));
+        Some(elements)
     }
 
-    fn explain(&self, search: &mut Search<'_, '_>, read: Id) -> Result<(), Halt> {
-        let (mut unchecked, mut scanned) = match &self.calls[read] {
-            Call::Read(present) => {
-                if let Some(pair) = present.windows(2).find(|pair| pair[0] == pair[1]) {
-                    let anomaly = Anomaly::new(Pattern::DuplicateRead, read, Vec::new());
-                    return Err(self.about(anomaly, read, pair[0]).into());
-                }
-                let (changes, clock) = self.changes(search, read, present);
-                (changes, Some(clock))
-            }
-            Call::Contains(element, _) | Call::Update(element) => (vec![*element], None),
-        };
-        let execution = search.execution;
-        let updates = &execution.keys[execution.nodes[read].key].updates;
+    /// Returns the element of each update that is only in the first clock, unless there are `max` or more.
+    fn updated(
+        &self,
+        search: &Search<'_, '_>,
+        key: usize,
+        clocks: [Clock; 2],
+        max: usize,
+    ) -> Option<Vec<ElementId>> {
+        let runs = search
+            .views
+            .clocks
+            .difference(clocks, &search.execution.keys[key].updates, max);
+        let is_few = runs.iter().map(|run| run.len()).sum::<usize>() < max;
+        let stamps = runs.into_iter().flatten();
+        is_few.then(|| {
+            stamps
+                .filter_map(|stamp| self.calls[stamp.update].element())
+                .collect()
+        })
+    }
+
+    /// Adds sources until these elements are explained. With `is_whole`, so are those of the updates that become visible.
+    fn explain_elements(
+        &self,
+        search: &mut Search<'_, '_>,
+        read: Id,
+        mut unchecked: Vec<ElementId>,
+        is_whole: bool,
+    ) -> Result<(), Halt> {
+        let key = search.execution.nodes[read].key;
         // Forced sources go first: they often make a choice unnecessary.
         let mut deferred = Vec::new();
         loop {
-            let clock = search.views[read].clock;
-            if let Some(old) = scanned.as_mut().filter(|old| **old != clock) {
-                for stamp in search
-                    .views
-                    .clocks
-                    .difference(clock, *old, updates)
-                    .concat()
-                {
-                    if let Call::Update(element) = self.calls[stamp.update] {
-                        unchecked.push(element);
-                    }
-                }
-                *old = clock;
-            }
             let may_choose = unchecked.is_empty();
             let Some(element) = unchecked.pop().or_else(|| deferred.pop()) else {
                 return Ok(());
@@ -319,6 +369,7 @@ impl DataType for Sets<'_> {
             let Some(flaw) = self.flaw(search, read, element) else {
                 continue;
             };
+            let old = search.views[read].clock;
             if !may_choose
                 && self.elements[element]
                     .updates(self.has(read, element))
@@ -329,8 +380,51 @@ impl DataType for Sets<'_> {
                 deferred.push(element);
             } else if self.mend(search, read, element, flaw)? {
                 unchecked.push(element);
+                let clocks = [search.views[read].clock, old];
+                let updated = is_whole.then(|| self.updated(search, key, clocks, usize::MAX));
+                unchecked.extend(updated.flatten().unwrap_or_default());
             }
         }
+    }
+}
+
+impl DataType for Sets<'_> {
+    fn has_exact_chains(&self) -> bool {
+        false
+    }
+
+    fn explain(&self, search: &mut Search<'_, '_>, read: Id) -> Result<(), Halt> {
+        if let Some(element) = self.calls[read].element() {
+            return self.explain_elements(search, read, vec![element], false);
+        }
+        let execution = search.execution;
+        let key = execution.nodes[read].key;
+        if let Some(pair) = self
+            .present(read, key)
+            .windows(2)
+            .find(|pair| pair[0] == pair[1])
+        {
+            let anomaly = Anomaly::new(Pattern::DuplicateRead, read, Vec::new());
+            return Err(self.about(anomaly, read, pair[0]).into());
+        }
+        // The changes determine most of the view, and thereby which earlier read is the most similar.
+        let mut unchecked = self.changes(execution, read);
+        self.explain_elements(search, read, unchecked.clone(), false)?;
+        let precedent = search.views.precedent(key);
+        let others = [precedent, self.earlier(execution, read, None)];
+        let mut attempts =
+            (7..usize::BITS).flat_map(|power| others.map(|other| (other, 1 << power)));
+        let (other, differences) = attempts
+            .find_map(|(other, max)| Some((other, self.differences(search, read, other, max)?)))
+            .expect("no key has that many updates");
+        unchecked.extend(differences);
+        unchecked.sort_unstable();
+        unchecked.dedup();
+        self.explain_elements(search, read, unchecked, true)?;
+        if other == precedent {
+            search.views.set_precedent(key, read);
+        }
+        Ok(())
     }
 
     fn divergence(&self, execution: &Execution<'_>, round: &[Id]) -> Option<Anomaly> {
@@ -362,12 +456,15 @@ impl DataType for Sets<'_> {
     }
 }
 
-/// Returns each writer's latest update that a read sees, the most recent first.
+/// Returns the updates that a read sees, the most recent first. Of many, it returns only each writer's latest.
 fn latest(views: &Views<'_>, read: Id, updates: &Updates) -> Vec<Id> {
-    let runs = views
-        .clocks
-        .difference(views[read].clock, Clock::default(), &updates.stamps);
-    let mut ids = Vec::from_iter(runs.iter().filter_map(|run| Some(run.last()?.update)));
+    if updates.ids.len() <= FEW {
+        let ids = updates.ids.iter().rev().copied();
+        return ids.filter(|id| views.sees(read, *id)).collect();
+    }
+    let clocks = [views[read].clock, Clock::default()];
+    let runs = views.clocks.difference(clocks, &updates.stamps, usize::MAX);
+    let mut ids = Vec::from_iter(runs.iter().map(|run| run[run.len() - 1].update));
     ids.sort_unstable_by_key(|id| Reverse(*id));
     ids
 }

@@ -4,9 +4,12 @@ use std::iter;
 
 use super::Level;
 use super::clock::{Clock, Clocks};
-use super::execution::{Execution, INITIAL, Id, Stamp};
+use super::execution::{Execution, INITIAL, Id, Stamp, by_writer};
 use super::graph::{Edge, Graph};
 use crate::history::{Eventual, Relation};
+
+/// The number of writers whose updates a read orders at once, before it omits those that they are known to follow.
+const BATCH: usize = 32;
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Phase {
@@ -37,6 +40,7 @@ pub(super) struct Checkpoint {
     visited: usize,
     clocks: usize,
     edges: usize,
+    precedents: usize,
 }
 
 pub(super) struct Views<'a> {
@@ -48,6 +52,10 @@ pub(super) struct Views<'a> {
     visited: Vec<Id>,
     /// The resolved updates of each key with the position of their resolution, in order.
     happened: Vec<Vec<(u64, Id)>>,
+    /// A resolved read for each update of a register, or for each key of sets, whose work later reads need not repeat.
+    precedents: Vec<Id>,
+    /// The replaced entries of `precedents`, in order.
+    replaced: Vec<(usize, Id)>,
 }
 
 impl std::ops::Index<Id> for Views<'_> {
@@ -69,6 +77,8 @@ impl<'a> Views<'a> {
             graph: Graph::new(execution.nodes.len()),
             visited: Vec::new(),
             happened: vec![Vec::new(); execution.keys.len()],
+            precedents: vec![INITIAL; execution.nodes.len()],
+            replaced: Vec::new(),
         }
     }
 
@@ -77,6 +87,7 @@ impl<'a> Views<'a> {
             visited: self.visited.len(),
             clocks: self.clocks.len(),
             edges: self.graph.len(),
+            precedents: self.replaced.len(),
         }
     }
 
@@ -88,8 +99,20 @@ impl<'a> Views<'a> {
             }
             self.views[id] = View::default();
         }
+        for (subject, read) in self.replaced.drain(checkpoint.precedents..).rev() {
+            self.precedents[subject] = read;
+        }
         self.clocks.truncate(checkpoint.clocks);
         self.graph.truncate(checkpoint.edges);
+    }
+
+    pub(super) fn precedent(&self, subject: usize) -> Id {
+        self.precedents[subject]
+    }
+
+    pub(super) fn set_precedent(&mut self, subject: usize, read: Id) {
+        let replaced = std::mem::replace(&mut self.precedents[subject], read);
+        self.replaced.push((subject, replaced));
     }
 
     pub(super) fn is_resolved(&self, id: Id) -> bool {
@@ -128,11 +151,11 @@ impl<'a> Views<'a> {
     fn see_all_updates(&mut self, read: Id) {
         let nodes = &self.execution.nodes;
         let start = nodes[read].start();
-        let mut rest = &self.execution.keys[nodes[read].key].updates[..];
-        while let Some(last) = rest.last() {
-            let run;
-            (rest, run) = rest.split_at(rest.partition_point(|stamp| stamp.writer < last.writer));
-            let has_happened = |stamp: &Stamp| matches!(self.views[stamp.update].phase, Phase::Resolved(at) if at < start);
+        for run in by_writer(&self.execution.keys[nodes[read].key].updates) {
+            let has_happened = |stamp: &Stamp| match self.views[stamp.update].phase {
+                Phase::Resolved(position) => position < start,
+                _ => false,
+            };
             let latest = run[..run.partition_point(has_happened)].last();
             if let Some(stamp) = latest.filter(|stamp| !self.sees(read, stamp.update)) {
                 self.link(stamp.update, read, Relation::Final);
@@ -170,20 +193,56 @@ impl<'a> Views<'a> {
 
     /// Returns the updates of its key that a read sees besides its sources, of which `base` is the earliest. An update
     /// may be omitted if it is already ordered before `base` or before a returned one.
-    pub(super) fn others(&self, read: Id, base: Id, is_source: impl Fn(Id) -> bool) -> Vec<Id> {
+    pub(super) fn others(&mut self, read: Id, base: Id, is_source: impl Fn(Id) -> bool) -> Vec<Id> {
         if let Level::Eventual(options) = self.execution.level {
             let required = self.required(read, options, &is_source);
-            return required.map(|(update, _)| update).collect();
+            return required.into_iter().map(|(update, _)| update).collect();
         }
+        let len = self.clocks.len();
+        let mut ordered = self.ordered_before(base);
+        let mut others = Vec::new();
+        loop {
+            let runs = self.latest_runs(read, ordered);
+            let latest = |run: &&[Stamp]| {
+                run.iter()
+                    .map(|stamp| stamp.update)
+                    .rfind(|id| !is_source(*id))
+            };
+            let known = others.len();
+            others.extend(runs.iter().filter_map(latest));
+            if runs.len() < BATCH {
+                self.clocks.truncate(len);
+                return others;
+            }
+            for run in runs {
+                ordered = self.clocks.insert(ordered, run[run.len() - 1]);
+            }
+            for other in &others[known..] {
+                ordered = self.clocks.join(ordered, self.ordered_before(*other));
+            }
+        }
+    }
+
+    /// Returns a clock whose updates of the same key are known to be ordered before an update, or equal to it.
+    fn ordered_before(&self, update: Id) -> Clock {
+        match self.precedents[update] {
+            INITIAL => self.views[update].clock,
+            read => self.views[read].clock,
+        }
+    }
+
+    /// Returns the updates of its key that a read sees beyond a clock, for a batch of the most recent writers.
+    fn latest_runs(&self, read: Id, old: Clock) -> Vec<&'a [Stamp]> {
         let updates = &self.execution.keys[self.execution.nodes[read].key].updates;
-        let runs =
-            (self.clocks).difference(self.views[read].clock, self.views[base].clock, updates);
-        let latest = |run: &[Stamp]| {
-            run.iter()
-                .map(|stamp| stamp.update)
-                .rfind(|id| !is_source(*id))
-        };
-        runs.into_iter().filter_map(latest).collect()
+        self.clocks
+            .difference([self.views[read].clock, old], updates, BATCH)
+    }
+
+    /// Returns whether a read is quickly seen to have a causally later update of its key in view, besides `source`.
+    pub(super) fn is_overwritten(&self, source: Id, read: Id) -> bool {
+        let runs = self.latest_runs(read, self.views[source].clock);
+        runs.iter()
+            .any(|run| self.sees(run[run.len() - 1].update, source))
     }
 
     /// Returns the updates of [`Views::others`] under eventual consistency, each with the edge that requires it. That
@@ -193,7 +252,7 @@ impl<'a> Views<'a> {
         read: Id,
         options: Eventual,
         is_source: &impl Fn(Id) -> bool,
-    ) -> impl Iterator<Item = (Id, Edge)> {
+    ) -> Vec<(Id, Edge)> {
         let nodes = &self.execution.nodes;
         let node = &nodes[read];
         let direct = move |update, relation| (update, Edge::new(update, read, relation));
@@ -227,7 +286,7 @@ impl<'a> Views<'a> {
             );
         }
         required.retain(|(update, _)| *update != INITIAL && !is_source(*update));
-        required.into_iter()
+        required
     }
 
     /// Returns the edges that make an update visible to an operation.
@@ -243,7 +302,7 @@ impl<'a> Views<'a> {
             return self.graph.causal_path(update, id);
         };
         let is_other = |other| other != update;
-        let required = self.required(id, options, &is_other).next();
+        let required = self.required(id, options, &is_other).pop();
         let (_, edge) = required.expect("`others` returned the update");
         if edge.from == update {
             vec![edge]
