@@ -1,5 +1,7 @@
 //! Recognizes misspelled names of fields, which would otherwise count as absent.
 
+use strsim::osa_distance;
+
 /// The words that are one edit away from the name of a field that concord reads, and have a meaning of their own.
 const WORDS: [&str; 9] = [
     "alter", "argc", "argv", "click", "lines", "received", "receiver", "seeds", "event",
@@ -13,25 +15,12 @@ pub(super) fn is_misspelled(written: &str, name: &str) -> bool {
         return false;
     }
     let [written, name] = [written, name].map(|text| text.to_lowercase().replace(['_', '-'], ""));
-    let mut one = written.as_bytes();
-    let mut other = name.as_bytes();
-    while !one.is_empty() && one.first() == other.first() {
-        one = &one[1..];
-        other = &other[1..];
-    }
-    while !one.is_empty() && one.last() == other.last() {
-        one = &one[..one.len() - 1];
-        other = &other[..other.len() - 1];
-    }
-    let is_edit = match (one, other) {
-        ([], []) => return true,
-        ([a, b], [c, d]) => a == d && b == c,
-        _ => one.len() <= 1 && other.len() <= 1,
-    };
+    let numbering = |text: &str| text.replace(|char: char| char.is_ascii_alphabetic(), "");
     // Short names are all alike, and a digit numbers a field.
-    is_edit
-        && written.len().max(name.len()) > 3
-        && one.iter().chain(other).all(u8::is_ascii_alphabetic)
+    written == name
+        || written.len().max(name.len()) > 3
+            && osa_distance(&written, &name) == 1
+            && numbering(&written) == numbering(&name)
 }
 
 pub(super) fn error(written: &str, name: &str) -> String {

@@ -14,6 +14,8 @@ pub(super) enum Need {
     FinalMarks,
     /// The model of a set, whose updates need an argument.
     Elements,
+    /// Any violation of a counter, whose `add` may complete with its amount or with the new count.
+    Amounts,
     /// A violation that depends on the operation with this index.
     Violation(usize),
 }
@@ -55,6 +57,10 @@ impl History {
                 Need::Elements => (
                     report.model == Model::Set.name(),
                     "an update of a set needs an element",
+                ),
+                Need::Amounts => (
+                    report.model == Model::Counter.name() && report.violation.is_some(),
+                    "the history would be refused if the value of the completion were the amount, but it may be the new count",
                 ),
                 Need::Violation(index) => (
                     (report.violation.as_ref())

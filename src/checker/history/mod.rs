@@ -1,8 +1,8 @@
 //! Checks recorded histories of concurrent operations for consistency.
 //!
 //! A [`History`] is built in code or read from files. [`History::check`] checks linearizability against a built-in
-//! [`Model`], and [`History::check_with`] against any [`Sequential`] specification. [`History::check_eventual`] checks
-//! eventual consistency.
+//! [`Model`], and [`History::check_with`] against any [`Sequential`] specification. [`History::check_causal`] and
+//! [`History::check_eventual`] check the weaker levels that replicated data types promise.
 //!
 //! ```
 //! use concord_checker::history::{Conformance, History, Limits, Model, Operation};

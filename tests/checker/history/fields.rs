@@ -365,6 +365,30 @@ fn completion_supplies_the_missing_values_of_an_update() {
 }
 
 #[test]
+fn count_that_an_add_returns_is_not_refused_as_its_amount() {
+    let counts = [
+        call("add", "nil", "ok", "1"),
+        call("add", "nil", "ok", "2"),
+        call("read", "nil", "ok", "2"),
+    ];
+    assert_error(
+        Model::Counter,
+        "linearizable",
+        &counts.join(";"),
+        1,
+        "the new count",
+    );
+}
+
+#[test]
+fn misspelled_type_in_a_text_log_is_named() {
+    let log =
+        "0\t:invoke\t:read\tnil\n0\t:okay\t:read\t7\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\tnil\n";
+    let error = History::parse("h", log.as_bytes()).unwrap_err();
+    assert!(error.why.contains("\"type\" is \"okay\""), "{error}");
+}
+
+#[test]
 fn reads_that_never_return_are_unknown() {
     let pending = ":process 0 :type :invoke :f :read";
     let records = [

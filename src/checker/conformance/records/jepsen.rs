@@ -50,8 +50,13 @@ fn operation(line: &str) -> Option<&str> {
     let is_operation = |text: &&str| {
         let mut words = text.split_ascii_whitespace();
         let is_process = |word: &str| word.parse::<i64>().is_ok() || word.contains("nemesis");
+        let is_keyword = |word: &str| word.starts_with(':');
+        // A misspelled type must reach the check, which names it.
         words.next().is_some_and(is_process)
-            && matches!(words.next(), Some(":invoke" | ":ok" | ":fail" | ":info"))
+            && words.next().is_some_and(|kind| {
+                matches!(kind, ":invoke" | ":ok" | ":fail" | ":info")
+                    || is_keyword(kind) && words.next().is_some_and(is_keyword)
+            })
     };
     let logged = LOGGERS.iter().filter_map(|logger| {
         let (_, message) = line.split_once(logger)?;

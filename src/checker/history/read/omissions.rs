@@ -171,6 +171,8 @@ pub(super) struct Omissions {
     /// The operations that count as successful for lack of a type, although they have an error.
     with_error: Vec<usize>,
     late_arguments: usize,
+    /// The first `add` whose argument is taken from its completion.
+    late_add: Option<usize>,
 }
 
 /// Returns a placeholder for the value of a field that is present.
@@ -200,6 +202,9 @@ impl Omissions {
         let argument = payload.argument.as_ref();
         self.keys.add(index, payload.key.as_ref(), spare, any);
         self.late_arguments += usize::from(payload.is_late);
+        if payload.is_late && function == Some(Function::Add) {
+            self.late_add.get_or_insert(index);
+        }
         match function {
             Some(Function::Add | Function::Subtract) => {
                 self.amounts.add(index, argument, spare, any)
@@ -343,6 +348,11 @@ impl Omissions {
     fn review_late_arguments(&self, history: &mut History) {
         if self.late_arguments == 0 {
             return;
+        }
+        if let Some(index) = self.late_add {
+            let error =
+                history.operations[index].error("the invocation of \"add\" has no \"value\"");
+            history.add_gap(Need::Amounts, error);
         }
         let updates = counted(self.late_arguments, "update");
         history.notes.push(format!(
