@@ -20,8 +20,11 @@ use self::search::DataType;
 use self::set::Sets;
 use super::convergence::FinalReads;
 use super::meter::Meter;
-use super::{Eventual, History, Limits, LogError, Model, Operation, Report};
+use super::{Eventual, History, Limits, LogError, Model, Operation, Report, Violation};
 use crate::readable::counted;
+
+/// The start of the note that counts the operations outside their session.
+const OVERLAPS: &str = "sessions omit";
 
 /// The options of [`History::check_causal`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -80,8 +83,39 @@ impl History {
         }
         self.validate()?;
         let finals = FinalReads::new(self, options.only_marked_final);
-        self.without_gaps(check(self, model, Level::Causal, &finals, limits)?, true)
+        let (mut report, has_overlaps) = check(self, model, Level::Causal, &finals, limits)?;
+        // The causal views imply the rules of eventual consistency, but for the convergence of a set's reads in different
+        // sessions, and for operations that only the session of their key orders.
+        if (model == Model::Set || has_overlaps)
+            && report.violation.is_none()
+            && report.limit.is_none()
+        {
+            let sessions = Eventual::new().read_your_writes(true).monotonic_reads(true);
+            let weaker = self.check_eventual(
+                model,
+                sessions.only_marked_final(options.only_marked_final),
+                limits,
+            )?;
+            adopt(&mut report, weaker);
+        }
+        self.without_gaps(report, true)
     }
+}
+
+/// Adds the result of a weaker check to a report without a violation.
+fn adopt(report: &mut Report, weaker: Report) {
+    let violation = weaker.violation.map(|violation| Violation {
+        pattern: Some("NotEventuallyConsistent"),
+        ..violation
+    });
+    if violation.is_some() || weaker.limit.is_some() {
+        report.verdict = weaker.verdict;
+        report.violation = violation;
+        report.limit = weaker.limit;
+    }
+    let is_new = |note: &String| !report.notes.contains(note) && !note.starts_with(OVERLAPS);
+    let notes = Vec::from_iter(weaker.notes.into_iter().filter(is_new));
+    report.notes.extend(notes);
 }
 
 /// Checks eventual consistency of a register or a key-value store.
@@ -92,16 +126,18 @@ pub(super) fn check_eventual(
     limits: &Limits,
 ) -> Result<Report, LogError> {
     let finals = FinalReads::new(history, options.only_marked_final);
-    check(history, model, Level::Eventual(options), &finals, limits)
+    let (report, _) = check(history, model, Level::Eventual(options), &finals, limits)?;
+    Ok(report)
 }
 
+/// Returns the report, and whether a session omits an operation that overlaps the previous one.
 fn check(
     history: &History,
     model: Model,
     level: Level,
     finals: &FinalReads,
     limits: &Limits,
-) -> Result<Report, LogError> {
+) -> Result<(Report, bool), LogError> {
     let mut meter = Meter::new(limits);
     let initial = Operation::new("", "", ());
     let execution = Execution::new(history, &initial, finals, level, |operation| match model {
@@ -131,13 +167,21 @@ fn check(
     if level.has_sessions() && execution.overlapping > 0 {
         let operations = counted(execution.overlapping, "operation");
         let note = format!(
-            "sessions omit {operations} that began before the previous one of the process had completed"
+            "{OVERLAPS} {operations} that began before the previous one of the process had completed"
         );
         report.notes.push(note);
+    }
+    if let Level::Eventual(options) = level
+        && options.monotonic_reads
+        && !options.read_your_writes
+        && report.violation.is_none()
+    {
+        let note = "the writes of one process may take effect in any order; --read-your-writes also requires their order";
+        report.notes.push(note.to_owned());
     }
     if is_inferred {
         let note = "the violation relies on an inferred final read; if the run does not wait for convergence, pass --only-marked-final";
         report.notes.push(note.to_owned());
     }
-    Ok(report)
+    Ok((report, execution.overlapping > 0))
 }

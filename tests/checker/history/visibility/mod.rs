@@ -107,6 +107,7 @@ fn violations_name_their_pattern_and_chain() {
         (Model::Set, "a add s 1; b read s [1]; b add s 2; c read s [2]", "WriteCOInitRead", "0 readfrom 1, 1 session 2, 2 readfrom 3"),
         (Model::Set, "a add s 1; a remove s 1; a add t 2; b read t [2]; b read s [1]", "WriteCORead", "0 session 1, 1 session 2, 2 readfrom 3, 3 session 4, 0 readfrom 4"),
         (Model::Set, "a add s 1; b remove s 1; c read s [1]; c read s []; c read s [1]", "NonMonotonicRead", "0 session 1"),
+        (Model::Set, "a add s 1; b remove s 1; b read s [1]; c read s [] final", "NotEventuallyConsistent", ""),
         (Model::Set, "a add s 1; a read s [1,1]", "DuplicateRead", ""),
     ];
     for (model, text, pattern, links) in cases {
@@ -168,6 +169,16 @@ fn violation_that_needs_an_inferred_final_read_says_so() {
     let options = Causal::new().only_marked_final(true);
     let report = stale.check_causal(Model::Register, options, &Limits::default());
     report.unwrap().assert_conforms();
+}
+
+#[test]
+fn monotonic_reads_alone_leave_the_order_of_writes_open() {
+    let history = history("a write x 1; a write x 2; b read x 2; b read x 1");
+    let report = check(&history, Model::Register, Level::eventual(false, true));
+    report.assert_conforms();
+    assert!(report.notes[0].contains("in any order"), "{report}");
+    let report = check(&history, Model::Register, Level::eventual(true, true));
+    assert_eq!(report.verdict, Conformance::Refused);
 }
 
 #[test]

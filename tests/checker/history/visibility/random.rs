@@ -210,11 +210,14 @@ fn compare(model: Model, level: Level) -> BTreeMap<&'static str, u64> {
             String::from_iter(lines)
         );
         assert_eq!(report.limit, None, "{context}");
-        assert_eq!(
-            report.violation.is_none(),
-            oracle::allows(model, level, initial, operations),
-            "{context}"
-        );
+        let mut is_allowed = oracle::allows(model, level, initial, operations);
+        // Causal consistency includes the rules of eventual consistency, which have their own oracles.
+        if level == Level::Causal {
+            is_allowed &= check(&history, model, Level::EVENTUAL[3])
+                .violation
+                .is_none();
+        }
+        assert_eq!(report.violation.is_none(), is_allowed, "{context}");
         if let Some(violation) = &report.violation {
             *patterns
                 .entry(violation.pattern.unwrap_or("refused"))
@@ -269,13 +272,8 @@ fn causal_consistency_implies_the_session_guarantees() {
             history.set_initial(generator.initial);
             let weaker = check(&history, model, Level::EVENTUAL[3]);
             let causal = check(&history, model, Level::Causal);
-            // If a process overlaps itself, its session across keys may omit an operation that its session on a key has.
-            let has_overlap = causal
-                .notes
-                .iter()
-                .any(|note| note.starts_with("sessions omit"));
             assert!(
-                has_overlap || weaker.violation.is_none() || causal.violation.is_some(),
+                weaker.violation.is_none() || causal.violation.is_some(),
                 "seed {seed}: {weaker}{causal}"
             );
         }
