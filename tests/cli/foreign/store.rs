@@ -93,10 +93,10 @@ fn applied(known: &[Update], deviation: &str) -> Vec<Update> {
 }
 
 fn view(updates: &[Update], model: &str) -> Value {
-    let calls = updates.iter().map(|update| &update.call);
+    let mut calls = updates.iter().map(|update| &update.call);
     match model {
         "counter" => calls.filter_map(Value::as_i64).sum::<i64>().into(),
-        "register" => calls.last().map(|call| call["value"].clone()).into(),
+        "register" => calls.next_back().map(|call| call["value"].clone()).into(),
         "kv" => Map::from_iter(calls.map(|call| (call["key"].to_string(), call["value"].clone())))
             .into(),
         _ => {

@@ -4,6 +4,8 @@
 //! active at once. Clocks share the blocks in which they agree, so that a join or a difference costs only as much as the
 //! two clocks differ.
 
+use std::array;
+
 use super::execution::{Id, Stamp};
 
 const BITS: u32 = 4;
@@ -71,17 +73,25 @@ impl Clocks {
         if older == 0 || older == newer {
             return newer;
         }
-        let mut block = self.blocks[older as usize];
-        for (entry, other) in block.iter_mut().zip(self.blocks[newer as usize]) {
-            *entry = match level.checked_sub(1) {
-                Some(lower) => self.join_below(*entry, other, lower),
-                None => other.max(*entry),
-            };
+        let sides = [older, newer].map(|index| self.blocks[index as usize]);
+        // For children, this is the join unless both are nonempty and differ.
+        let mut block: [u32; WIDTH] = array::from_fn(|slot| sides[0][slot].max(sides[1][slot]));
+        if let Some(lower) = level.checked_sub(1) {
+            for (slot, entry) in block.iter_mut().enumerate() {
+                let other = sides[0][slot].min(sides[1][slot]);
+                if other != 0 && other != *entry {
+                    *entry = self.join_below(other, *entry, lower);
+                }
+            }
         }
         // Preferring the older of two equal blocks makes all clocks converge on one copy.
-        let mut existing = [older, newer].into_iter();
-        let existing = existing.find(|index| self.blocks[*index as usize] == block);
-        existing.unwrap_or_else(|| self.push(block))
+        if block == sides[0] {
+            older
+        } else if block == sides[1] {
+            newer
+        } else {
+            self.push(block)
+        }
     }
 
     fn push(&mut self, block: [u32; WIDTH]) -> u32 {

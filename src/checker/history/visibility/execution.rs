@@ -83,6 +83,8 @@ pub(super) struct Execution<'a> {
     pub(super) are_finals_marked: bool,
     /// The number of successful operations that overlap the previous one of their session.
     pub(super) overlapping: usize,
+    /// Whether a successful update may have had no effect.
+    pub(super) has_optional: bool,
 }
 
 impl<'a> Execution<'a> {
@@ -120,6 +122,7 @@ impl<'a> Execution<'a> {
             keys: Vec::from_iter(keys.iter().map(|_| Key::default())),
             writers: 0,
             overlapping: 0,
+            has_optional: false,
             are_finals_marked: !finals.convergence.inferred,
         };
         execution.link_sessions();
@@ -160,6 +163,7 @@ impl<'a> Execution<'a> {
             let node = &mut self.nodes[id];
             node.session = number;
             node.extends_session = follows && node.is_certain;
+            self.has_optional |= !node.is_certain && node.operation.outcome == Outcome::Ok;
             self.overlapping += usize::from(!follows && node.is_certain);
             node.previous = previous;
             node.previous_read = previous_read;
@@ -168,9 +172,11 @@ impl<'a> Execution<'a> {
                 session.last = id;
             }
             if node.is_update {
-                node.writer = self.writers;
+                // An uncertain update ends its writer, since the later updates of the session do not follow it.
+                let writer = if follows { session.writer.take() } else { None };
+                node.writer = writer.unwrap_or(self.writers);
                 if node.extends_session {
-                    node.writer = *session.writer.get_or_insert(self.writers);
+                    session.writer = Some(node.writer);
                 }
                 self.writers = self.writers.max(node.writer + 1);
             }

@@ -83,13 +83,8 @@ impl History {
         }
         self.validate()?;
         let finals = FinalReads::new(self, options.only_marked_final);
-        let (mut report, has_overlaps) = check(self, model, Level::Causal, &finals, limits)?;
-        // The causal views imply the rules of eventual consistency, but for the convergence of a set's reads in different
-        // sessions, and for operations that only the session of their key orders.
-        if (model == Model::Set || has_overlaps)
-            && report.violation.is_none()
-            && report.limit.is_none()
-        {
+        let (mut report, implies_eventual) = check(self, model, Level::Causal, &finals, limits)?;
+        if !implies_eventual && report.violation.is_none() && report.limit.is_none() {
             let sessions = Eventual::new().read_your_writes(true).monotonic_reads(true);
             let weaker = self.check_eventual(
                 model,
@@ -130,7 +125,8 @@ pub(super) fn check_eventual(
     Ok(report)
 }
 
-/// Returns the report, and whether a session omits an operation that overlaps the previous one.
+/// Returns the report, and whether its views also obey the rules of eventual consistency with session guarantees. They
+/// need not if a set resolves one conflict both ways, or if a successful operation is outside its causal session.
 fn check(
     history: &History,
     model: Model,
@@ -183,5 +179,6 @@ fn check(
         let note = "the violation relies on an inferred final read; if the run does not wait for convergence, pass --only-marked-final";
         report.notes.push(note.to_owned());
     }
-    Ok((report, execution.overlapping > 0))
+    let has_all_in_sessions = execution.overlapping == 0 && !execution.has_optional;
+    Ok((report, has_all_in_sessions && !data_type.may_diverge()))
 }

@@ -23,6 +23,9 @@ pub(super) trait DataType {
     /// Whether the chain of an anomaly includes every read whose choice of sources contributes to it.
     fn has_exact_chains(&self) -> bool;
 
+    /// Whether two of the explained reads may have equal views of an object and different results.
+    fn may_diverge(&self) -> bool;
+
     /// Adds sources to a read until they explain its result. After [`Halt::Needs`], it is called again for that read.
     fn explain(&self, search: &mut Search<'_, '_>, read: Id) -> Result<(), Halt>;
 

@@ -3,6 +3,7 @@
 //! An element is absent if an add-wins set would lack it, and present if a remove-wins set would have it. In between, a
 //! read may return either, but a session sees the answer change only with a further update.
 
+use std::cell::Cell;
 use std::cmp::Reverse;
 
 use foldhash::HashMap;
@@ -38,6 +39,8 @@ struct Updates {
 struct Element {
     is_initial: bool,
     has_uncertain_update: bool,
+    /// Whether a conflict of an add and a remove was read as absent, and whether one was read as present.
+    conflict_results: [Cell<bool>; 2],
     adds: Updates,
     removes: Updates,
 }
@@ -216,28 +219,34 @@ impl<'a> Sets<'a> {
         adds.extend(element.is_initial.then_some(INITIAL));
         let removes = latest(views, read, &element.removes);
         let is_present = self.has(read, id);
-        if is_present {
-            let remover = |add: &Id| {
-                removes
-                    .iter()
-                    .copied()
-                    .find(|remove| views.sees(*remove, *add))
-            };
-            if adds.iter().all(|add| remover(add).is_some()) {
-                let removed = adds.first().and_then(|add| Some((*add, remover(add)?)));
-                return Some(removed.map_or(Flaw::Unexplained, |(source, update)| {
-                    Flaw::Overwritten { source, update }
-                }));
-            }
-        } else if let Some(&update) = adds
+        let remover = |add: &Id| {
+            removes
+                .iter()
+                .copied()
+                .find(|remove| views.sees(*remove, *add))
+        };
+        let is_add_wins_present = adds.iter().any(|add| remover(add).is_none());
+        let last_add = adds
             .iter()
-            .find(|add| removes.iter().all(|remove| views.sees(**add, *remove)))
-        {
+            .find(|add| removes.iter().all(|remove| views.sees(**add, *remove)));
+        if is_present && !is_add_wins_present {
+            let removed = adds.first().and_then(|add| Some((*add, remover(add)?)));
+            return Some(
+                removed.map_or(Flaw::Unexplained, |(source, update)| Flaw::Overwritten {
+                    source,
+                    update,
+                }),
+            );
+        }
+        if !is_present && let Some(&update) = last_add {
             let source = removes.first().copied().unwrap_or(INITIAL);
             return Some(match update {
                 INITIAL => Flaw::Unexplained,
                 _ => Flaw::Overwritten { source, update },
             });
+        }
+        if is_add_wins_present && last_add.is_none() {
+            element.conflict_results[usize::from(is_present)].set(true);
         }
         let earlier = [None, Some(id)].map(|scope| self.earlier(search.execution, read, scope));
         let earlier = earlier[0].max(earlier[1]);
@@ -391,6 +400,11 @@ impl<'a> Sets<'a> {
 impl DataType for Sets<'_> {
     fn has_exact_chains(&self) -> bool {
         false
+    }
+
+    fn may_diverge(&self) -> bool {
+        let mut elements = self.elements.values();
+        elements.any(|element| element.conflict_results.iter().all(Cell::get))
     }
 
     fn explain(&self, search: &mut Search<'_, '_>, read: Id) -> Result<(), Halt> {

@@ -170,11 +170,14 @@ impl<'a> Views<'a> {
     }
 
     fn link(&mut self, from: Id, to: Id, relation: Relation) {
-        if from != INITIAL {
-            self.graph.add(Edge::new(from, to, relation));
-            self.views[to].clock = self
-                .clocks
-                .join(self.views[to].clock, self.views[from].clock);
+        if from == INITIAL {
+            return;
+        }
+        self.graph.add(Edge::new(from, to, relation));
+        // A view that has an update has its past too, and a join with an old clock is slow.
+        if !(self.execution.nodes[from].is_update && self.sees(to, from)) {
+            let clock = self.views[to].clock;
+            self.views[to].clock = self.clocks.join(clock, self.views[from].clock);
         }
     }
 
