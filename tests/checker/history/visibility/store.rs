@@ -67,9 +67,9 @@ impl Object {
                 self.written = self.written.max(Some((update.timestamp, *value)))
             }
             Effect::Append(value) | Effect::Add(value) => {
-                self.items.insert(update.timestamp, *value);
-                self.items
-                    .retain(|timestamp, _| !self.removed.contains(timestamp));
+                if !self.removed.contains(&update.timestamp) {
+                    self.items.insert(update.timestamp, *value);
+                }
             }
             Effect::Remove(timestamps) => {
                 self.removed.extend(timestamps);
