@@ -176,7 +176,8 @@ fn junit_report_has_no_character_that_xml_forbids() {
 
 #[test]
 fn unusable_file_gets_a_verdict_in_every_report() {
-    let (good, bad) = (reads(&[(0, "1")]), reads(&[(0, "2")]));
+    let good = reads(&[(0, "1")]);
+    let bad = reads(&[(0, "2")]);
     let folder = Folder::with(&[
         ("empty", b""),
         ("good", good.as_bytes()),

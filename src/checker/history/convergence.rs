@@ -6,7 +6,7 @@ use std::fmt::{self, Display};
 use indexmap::IndexMap;
 use serde::Serialize;
 
-use super::values::Function;
+use super::values::{Function, is_query};
 use super::{History, Operation, Outcome};
 use crate::readable::counted;
 
@@ -24,7 +24,8 @@ pub struct Convergence {
 
 impl Display for Convergence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (reads, keys) = (self.final_reads, self.unchecked_keys);
+        let reads = self.final_reads;
+        let keys = self.unchecked_keys;
         if reads == 0 {
             return f.write_str("convergence was not checked: the history has no final reads");
         }
@@ -57,9 +58,10 @@ impl FinalReads {
     /// Finds the marked final reads. If there is none, infers them, unless `only_marked` is set.
     pub(super) fn new(history: &History, only_marked: bool) -> Self {
         let operations = history.operations();
-        let is_read = Vec::from_iter(operations.iter().map(is_read));
+        let is_read = Vec::from_iter(operations.iter().map(is_query));
         let marks = operations.iter().zip(&is_read);
-        let mut is_final = Vec::from_iter(marks.map(|(it, is_read)| *is_read && it.is_final));
+        let mut is_final =
+            Vec::from_iter(marks.map(|(operation, is_read)| *is_read && operation.is_final));
         let mut convergence = Convergence {
             inferred: !only_marked && !is_final.contains(&true),
             ..Convergence::default()
@@ -106,13 +108,6 @@ impl FinalReads {
             convergence,
         }
     }
-}
-
-fn is_read(operation: &Operation) -> bool {
-    matches!(
-        Function::of(operation),
-        Some(Function::Read | Function::Contains)
-    )
 }
 
 /// Marks a read as final if it began after `updates_end` and no later read of its process covers the same data.

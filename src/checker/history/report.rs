@@ -31,6 +31,8 @@ pub struct Report {
     /// The limit that made the check inconclusive.
     #[serde(serialize_with = "serialize_limit")]
     pub limit: Option<Stop>,
+    /// The number of keys for which the search for views ran out of its budget, so that a violation may remain.
+    pub unfinished_keys: usize,
     /// Sentences that qualify the verdict, such as the reason why it is inconclusive.
     pub notes: Vec<String>,
 }
@@ -140,6 +142,7 @@ impl Report {
             convergence: None,
             limit: result.as_ref().err().copied(),
             violation: result.ok().flatten(),
+            unfinished_keys: 0,
             notes: Vec::from_iter(
                 history
                     .notes
@@ -147,6 +150,16 @@ impl Report {
                     .cloned()
                     .chain(vacuity.map(str::to_owned)),
             ),
+        }
+    }
+
+    pub(super) fn set_unfinished_keys(&mut self, keys: usize) {
+        self.unfinished_keys = keys;
+        if keys > 0 {
+            self.notes.push(format!(
+                "the exact search was cut short for {}: the other rules hold, but a violation may remain",
+                counted(keys, "key")
+            ));
         }
     }
 

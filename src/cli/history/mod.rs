@@ -84,7 +84,7 @@ pub struct HistoryCommand {
     #[arg(long)]
     only_marked_final: bool,
 
-    /// With `eventual` or `causal`: a history is inconclusive unless every key has a final read after its last update.
+    /// With `eventual` or `causal`: a history is inconclusive unless every key has a final read after its last update, and every search finishes.
     #[arg(long)]
     strict: bool,
 
@@ -228,6 +228,9 @@ impl HistoryCommand {
             report.notes.push(
                 "--strict requires a final read after the last update of every key".to_owned(),
             );
+        }
+        if self.strict && report.unfinished_keys > 0 && report.verdict == Conformance::Conforms {
+            report.verdict = Conformance::Inconclusive;
         }
         if report.verdict == Conformance::Refused {
             let initial_hint = self.initial_hint(history, model, &report, limits);

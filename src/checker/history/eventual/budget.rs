@@ -1,7 +1,7 @@
 //! Runs the exact searches within a budget, and shrinks the violations that they find.
 
 use super::{Limits, Outcome, Step, Stop};
-use crate::search::limits::Clock;
+use crate::history::meter::Meter;
 
 /// The work that each operation adds to the budget of its search. A unit of work takes some tens of nanoseconds.
 const WORK_PER_OPERATION: usize = 128;
@@ -29,14 +29,13 @@ pub(super) struct Refutation {
 
 /// Counts the work of all searches in one history, so that a verdict does not depend on the machine's speed.
 pub(super) struct Budget<'a> {
-    clock: Clock<'a>,
-    limits: &'a Limits,
+    /// Counts the dead ends as states.
+    pub(super) meter: Meter<'a>,
     /// The work that the searches may do beyond the shares of their operations.
     pub(super) reserve: usize,
     left: usize,
     /// The work since the limits were last checked.
     unchecked: usize,
-    pub(super) dead_ends: usize,
     /// Whether a search ran out of budget.
     pub(super) is_exceeded: bool,
 }
@@ -44,18 +43,12 @@ pub(super) struct Budget<'a> {
 impl<'a> Budget<'a> {
     pub(super) fn new(limits: &'a Limits, reserve: usize) -> Self {
         Budget {
-            clock: Clock::start(limits),
-            limits,
+            meter: Meter::new(limits),
             reserve,
             left: reserve,
             unchecked: 0,
-            dead_ends: 0,
             is_exceeded: false,
         }
-    }
-
-    pub(super) fn check_limits(&self) -> Result<(), Stop> {
-        self.clock.stop_growing().map_or(Ok(()), Err)
     }
 
     pub(super) fn spend(&mut self, work: usize) -> Result<(), Cutoff> {
@@ -63,18 +56,14 @@ impl<'a> Budget<'a> {
         self.unchecked += work;
         if self.unchecked >= LIMITS_INTERVAL {
             self.unchecked = 0;
-            self.check_limits().map_err(Cutoff::Limit)?;
+            self.meter.check().map_err(Cutoff::Limit)?;
         }
         Ok(())
     }
 
     /// Counts a dead end. These are the states that [`Limits::max_states`] bounds.
     pub(super) fn backtrack(&mut self) -> Result<(), Cutoff> {
-        if Some(self.dead_ends) == self.limits.max_states {
-            return Err(Cutoff::Limit(Stop::States));
-        }
-        self.dead_ends += 1;
-        Ok(())
+        self.meter.count().map_err(Cutoff::Limit)
     }
 
     /// Runs a search over `steps`. Returns `None` if every read has a view, or if the budget does not suffice.

@@ -16,7 +16,7 @@ use self::budget::Budget;
 use super::convergence::FinalReads;
 use super::visibility;
 use super::{History, Limits, LogError, Model, Operation, Outcome, Report, Stop, Violation};
-use crate::readable::{counted, sorted_by_key};
+use crate::readable::sorted_by_key;
 
 /// The number of operations between two checks of the limits.
 const LIMITS_INTERVAL: usize = 1024;
@@ -151,13 +151,27 @@ impl History {
         limits: &Limits,
     ) -> Result<Report, LogError> {
         self.validate()?;
+        let finals = FinalReads::new(self, options.only_marked_final);
+        let report = self.eventual_report(model, options, &finals, limits)?;
+        self.without_gaps(report, options.read_your_writes || options.monotonic_reads)
+    }
+
+    /// Checks eventual consistency of a valid history.
+    pub(super) fn eventual_report(
+        &self,
+        model: Model,
+        options: Eventual,
+        finals: &FinalReads,
+        limits: &Limits,
+    ) -> Result<Report, LogError> {
         let budget = Budget::new(limits, RESERVE);
-        let report = match model {
-            Model::Counter => check::<counter::Counter>(self, model, options, budget),
-            Model::Set => check::<set::Set<'_>>(self, model, options, budget),
-            Model::Register | Model::Kv => visibility::check_eventual(self, model, options, limits),
-        };
-        self.without_gaps(report?, options.read_your_writes || options.monotonic_reads)
+        match model {
+            Model::Counter => check::<counter::Counter>(self, model, options, finals, budget),
+            Model::Set => check::<set::Set<'_>>(self, model, options, finals, budget),
+            Model::Register | Model::Kv => {
+                visibility::check_eventual(self, model, options, finals, limits)
+            }
+        }
     }
 
     /// Returns a violation of the rules that linearizability implies and that take little time: both session guarantees
@@ -180,9 +194,9 @@ fn check<'a, P: Pass<'a>>(
     history: &'a History,
     model: Model,
     options: Eventual,
+    finals: &FinalReads,
     mut budget: Budget<'_>,
 ) -> Result<Report, LogError> {
-    let finals = FinalReads::new(history, options.only_marked_final);
     let pass = P::new(history)?;
     let mut result = Ok(None);
     let mut unfinished = 0;
@@ -198,13 +212,10 @@ fn check<'a, P: Pass<'a>>(
     let is_partial = unfinished > 0 && matches!(result, Ok(None));
     let mut report = Report::new(history, model.name(), &options.name(), constraining, result);
     report.counts.partitions = finals.keys.len();
-    report.counts.states = budget.dead_ends;
+    report.counts.states = budget.meter.states;
     report.convergence = Some(finals.convergence);
     if is_partial {
-        report.notes.push(format!(
-            "the exact search was cut short for {}: the other rules hold, but a violation may remain",
-            counted(unfinished, "key")
-        ));
+        report.set_unfinished_keys(unfinished);
     }
     Ok(report)
 }
@@ -289,7 +300,7 @@ fn first_violation<'a, P: Pass<'a>>(
 ) -> Result<Option<Violation>, Stop> {
     for index in 0..steps.len() {
         if index % LIMITS_INTERVAL == 0 {
-            budget.check_limits()?;
+            budget.meter.check()?;
         }
         if let Err(anomaly) = pass.advance(&steps[..=index], options) {
             return Ok(Some(violation(steps, index, anomaly)));

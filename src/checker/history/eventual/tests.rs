@@ -44,7 +44,7 @@ fn check(history: &History, model: Model, options: Eventual) -> Report {
 }
 
 fn is_cut_short(report: &Report) -> bool {
-    report.notes.iter().any(|note| note.contains("cut short"))
+    report.unfinished_keys > 0
 }
 
 /// A test case: option flags, a history, and for a violation a part of its message and the size of its sub-history.
@@ -228,8 +228,10 @@ fn exceeded_budget_is_noted() {
     let limits = Limits::default();
     let check = |text: &str| {
         let budget = Budget::new(&limits, 0);
+        let history = history(text);
+        let finals = FinalReads::new(&history, false);
         let report =
-            super::check::<Counter>(&history(text), Model::Counter, Eventual::new(), budget);
+            super::check::<Counter>(&history, Model::Counter, Eventual::new(), &finals, budget);
         report.expect("a counter").to_string()
     };
     let report = check(&subset_sum());

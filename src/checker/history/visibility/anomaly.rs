@@ -31,6 +31,8 @@ pub(super) enum Pattern {
     DuplicateRead,
     /// The result differs from that of an earlier read of the session, and no further update explains the change.
     NonMonotonicRead,
+    /// The result differs from that of the read `other`, and neither sees a further update that explains the difference.
+    DivergentReads { other: Id },
     /// The result differs from that of the final read `other`.
     DivergentFinalReads { other: Id },
 }
@@ -46,6 +48,7 @@ impl Pattern {
             Pattern::FutureRead { .. } => "FutureRead",
             Pattern::DuplicateRead => "DuplicateRead",
             Pattern::NonMonotonicRead => "NonMonotonicRead",
+            Pattern::DivergentReads { .. } => "DivergentReads",
             Pattern::DivergentFinalReads { .. } => "DivergentFinalReads",
         }
     }
@@ -101,9 +104,9 @@ impl Anomaly {
 
     pub(super) fn operations(&self) -> impl Iterator<Item = Id> {
         let named = match self.pattern {
-            Pattern::FutureRead { update: id } | Pattern::DivergentFinalReads { other: id } => {
-                Some(id)
-            }
+            Pattern::FutureRead { update: id }
+            | Pattern::DivergentReads { other: id }
+            | Pattern::DivergentFinalReads { other: id } => Some(id),
             _ => None,
         };
         let chain = self.chain.iter().flat_map(|edge| [edge.from, edge.to]);
@@ -172,6 +175,12 @@ impl Anomaly {
             }
             Pattern::NonMonotonicRead => {
                 "but its earlier read differs, and no update explains the change".to_owned()
+            }
+            Pattern::DivergentReads { other } => {
+                let process = &execution.nodes[other].operation.process;
+                format!(
+                    "but a read of process {process} disagrees, and no update explains the difference"
+                )
             }
             Pattern::DivergentFinalReads { other } => {
                 let process = &execution.nodes[other].operation.process;

@@ -20,11 +20,9 @@ use self::search::DataType;
 use self::set::Sets;
 use super::convergence::FinalReads;
 use super::meter::Meter;
+use super::values::{Function, is_mismatch};
 use super::{Eventual, History, Limits, LogError, Model, Operation, Report, Violation};
 use crate::readable::counted;
-
-/// The start of the note that counts the operations outside their session.
-const OVERLAPS: &str = "sessions omit";
 
 /// The options of [`History::check_causal`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -86,31 +84,23 @@ impl History {
         let (mut report, implies_eventual) = check(self, model, Level::Causal, &finals, limits)?;
         if !implies_eventual && report.violation.is_none() && report.limit.is_none() {
             let sessions = Eventual::new().read_your_writes(true).monotonic_reads(true);
-            let weaker = self.check_eventual(
-                model,
-                sessions.only_marked_final(options.only_marked_final),
-                limits,
-            )?;
-            adopt(&mut report, weaker);
+            let weaker = self.eventual_report(model, sessions, &finals, limits)?;
+            if weaker.violation.is_some() || weaker.limit.is_some() {
+                let violation = weaker.violation.map(|violation| Violation {
+                    pattern: Some("NotEventuallyConsistent"),
+                    ..violation
+                });
+                report = Report {
+                    consistency: report.consistency,
+                    violation,
+                    ..weaker
+                };
+            } else {
+                report.set_unfinished_keys(weaker.unfinished_keys);
+            }
         }
         self.without_gaps(report, true)
     }
-}
-
-/// Adds the result of a weaker check to a report without a violation.
-fn adopt(report: &mut Report, weaker: Report) {
-    let violation = weaker.violation.map(|violation| Violation {
-        pattern: Some("NotEventuallyConsistent"),
-        ..violation
-    });
-    if violation.is_some() || weaker.limit.is_some() {
-        report.verdict = weaker.verdict;
-        report.violation = violation;
-        report.limit = weaker.limit;
-    }
-    let is_new = |note: &String| !report.notes.contains(note) && !note.starts_with(OVERLAPS);
-    let notes = Vec::from_iter(weaker.notes.into_iter().filter(is_new));
-    report.notes.extend(notes);
 }
 
 /// Checks eventual consistency of a register or a key-value store.
@@ -118,15 +108,15 @@ pub(super) fn check_eventual(
     history: &History,
     model: Model,
     options: Eventual,
+    finals: &FinalReads,
     limits: &Limits,
 ) -> Result<Report, LogError> {
-    let finals = FinalReads::new(history, options.only_marked_final);
-    let (report, _) = check(history, model, Level::Eventual(options), &finals, limits)?;
+    let (report, _) = check(history, model, Level::Eventual(options), finals, limits)?;
     Ok(report)
 }
 
 /// Returns the report, and whether its views also obey the rules of eventual consistency with session guarantees. They
-/// need not if a set resolves one conflict both ways, or if a successful operation is outside its causal session.
+/// need not if a successful operation is outside its causal session.
 fn check(
     history: &History,
     model: Model,
@@ -163,7 +153,7 @@ fn check(
     if level.has_sessions() && execution.overlapping > 0 {
         let operations = counted(execution.overlapping, "operation");
         let note = format!(
-            "{OVERLAPS} {operations} that began before the previous one of the process had completed"
+            "sessions omit {operations} that began before the previous one of the process had completed"
         );
         report.notes.push(note);
     }
@@ -175,10 +165,22 @@ fn check(
         let note = "the writes of one process may take effect in any order; --read-your-writes also requires their order";
         report.notes.push(note.to_owned());
     }
+    let mismatches = history.operations().iter().filter(|operation| {
+        Function::of(operation) == Some(Function::Cas) && is_mismatch(operation)
+    });
+    if let count @ 1.. = mismatches.count()
+        && report.violation.is_none()
+    {
+        let operations = counted(count, "cas operation");
+        let note = format!("{operations} with a mismatch did not constrain the verdict");
+        report.notes.push(note);
+    }
     if is_inferred {
         let note = "the violation relies on an inferred final read; if the run does not wait for convergence, pass --only-marked-final";
         report.notes.push(note.to_owned());
     }
-    let has_all_in_sessions = execution.overlapping == 0 && !execution.has_optional;
-    Ok((report, has_all_in_sessions && !data_type.may_diverge()))
+    Ok((
+        report,
+        execution.overlapping == 0 && !execution.has_optional,
+    ))
 }

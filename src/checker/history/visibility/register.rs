@@ -206,10 +206,6 @@ impl DataType for Registers<'_> {
         true
     }
 
-    fn may_diverge(&self) -> bool {
-        false
-    }
-
     fn explain(&self, search: &mut Search<'_, '_>, read: Id) -> Result<(), Halt> {
         if self.choose_sources(search, read)? {
             self.check_order(search, read)?;

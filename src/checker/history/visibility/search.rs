@@ -4,12 +4,17 @@
 //! needs. If a result has one possible source, as with distinct written values, nothing is searched. Otherwise a conflict
 //! jumps back to the latest choice that it depends on (Prosser, "Hybrid Algorithms for the Constraint Satisfaction
 //! Problem", 1993).
+//!
+//! Only one rule can require a larger view of an operation that is already resolved: reads of a set that see the same
+//! updates agree. The search then gives that read an *optional source*, and repeats its resolution with this further choice.
 
 use std::collections::BTreeSet;
 use std::iter;
 
+use foldhash::HashMap;
+
 use super::anomaly::{Anomaly, Pattern};
-use super::execution::{Execution, Id};
+use super::execution::{Execution, INITIAL, Id};
 use super::graph::{Edge, merge_sessions};
 use super::views::{Checkpoint, Phase, Views};
 use crate::history::meter::Meter;
@@ -23,9 +28,6 @@ pub(super) trait DataType {
     /// Whether the chain of an anomaly includes every read whose choice of sources contributes to it.
     fn has_exact_chains(&self) -> bool;
 
-    /// Whether two of the explained reads may have equal views of an object and different results.
-    fn may_diverge(&self) -> bool;
-
     /// Adds sources to a read until they explain its result. After [`Halt::Needs`], it is called again for that read.
     fn explain(&self, search: &mut Search<'_, '_>, read: Id) -> Result<(), Halt>;
 
@@ -38,6 +40,8 @@ pub(super) trait DataType {
 pub(super) enum Halt {
     /// This operation must be resolved first.
     Needs(Id),
+    /// The operations that were resolved at this position or later must be resolved again.
+    Repeat(u64),
     Anomaly(Box<Anomaly>),
     Limit(Stop),
 }
@@ -57,7 +61,7 @@ pub(super) enum Choice {
 }
 
 /// The start of the resolution of one completed operation, from which it can be repeated.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 struct Restart {
     /// The number of earlier completions.
     completions: usize,
@@ -85,7 +89,10 @@ pub(super) struct Search<'a, 'b> {
     /// Whether a result with several possible sources is searched. Otherwise it constrains nothing.
     is_exhaustive: bool,
     has_skipped: bool,
-    restart: Restart,
+    /// The start of each completion so far. Empty unless the pass is exhaustive.
+    restarts: Vec<Restart>,
+    /// The updates that a read may have to see because of a later read.
+    optional_sources: HashMap<Id, Vec<Id>>,
     decisions: Vec<Decision>,
     /// The number of `decisions` that have been made or repeated since the last backtrack.
     decided: usize,
@@ -114,7 +121,8 @@ pub(super) fn find_anomaly(
             meter,
             is_exhaustive,
             has_skipped: false,
-            restart: Restart::default(),
+            restarts: Vec::new(),
+            optional_sources: HashMap::default(),
             decisions: Vec::new(),
             decided: 0,
         };
@@ -135,18 +143,30 @@ impl Search<'_, '_> {
         let mut next = 0;
         while let Some(&id) = completions.get(next) {
             self.now = self.execution.nodes[id].end();
-            self.restart = Restart {
-                completions: next,
-                decisions: self.decided,
-                views: self.views.checkpoint(),
-            };
+            if self.is_exhaustive {
+                self.restarts.push(Restart {
+                    completions: next,
+                    decisions: self.decided,
+                    views: self.views.checkpoint(),
+                });
+            }
             next += 1;
-            let Some(mut anomaly) = self.resolve(id, data_type)? else {
-                continue;
+            let restart = match self.resolve(id, data_type) {
+                Ok(()) => continue,
+                Err(Halt::Needs(_)) => unreachable!("`resolve` resolves what an operation needs"),
+                Err(Halt::Repeat(position)) => {
+                    let is_earlier = |id: &Id| self.execution.nodes[*id].end() < position;
+                    let restart = self.restarts[completions.partition_point(is_earlier)];
+                    self.decisions.truncate(restart.decisions);
+                    restart
+                }
+                Err(Halt::Anomaly(mut anomaly)) => match self.backtrack(&mut anomaly, data_type) {
+                    Some(restart) => restart,
+                    None => return Ok(Some(*anomaly)),
+                },
+                Err(Halt::Limit(stop)) => return Err(stop),
             };
-            let Some(restart) = self.backtrack(&mut anomaly, data_type) else {
-                return Ok(Some(anomaly));
-            };
+            self.restarts.truncate(restart.completions);
             self.views.restore(restart.views);
             self.decided = restart.decisions;
             next = restart.completions;
@@ -155,9 +175,9 @@ impl Search<'_, '_> {
     }
 
     /// Resolves an operation after those that it depends on.
-    fn resolve(&mut self, id: Id, data_type: &dyn DataType) -> Result<Option<Anomaly>, Stop> {
+    fn resolve(&mut self, id: Id, data_type: &dyn DataType) -> Result<(), Halt> {
         if self.views.is_resolved(id) {
-            return Ok(None);
+            return Ok(());
         }
         self.views.visit(id, None);
         let mut current = id;
@@ -165,7 +185,7 @@ impl Search<'_, '_> {
             match self.advance(current, data_type) {
                 Ok(()) => {
                     let Some(waiting) = self.views[current].needed_by else {
-                        return Ok(None);
+                        return Ok(());
                     };
                     if self.views[waiting].phase == Phase::Started {
                         self.views.add_source(current, waiting);
@@ -176,9 +196,8 @@ impl Search<'_, '_> {
                     self.views.visit(other, Some(current));
                     current = other;
                 }
-                Err(Halt::Needs(other)) => return Ok(Some(self.causal_cycle(other, current))),
-                Err(Halt::Anomaly(anomaly)) => return Ok(Some(*anomaly)),
-                Err(Halt::Limit(stop)) => return Err(stop),
+                Err(Halt::Needs(other)) => return Err(self.causal_cycle(other, current).into()),
+                Err(halt) => return Err(halt),
             }
         }
     }
@@ -193,10 +212,44 @@ impl Search<'_, '_> {
             self.views.start(id);
         }
         if node.is_read {
+            self.choose_optional_sources(id)?;
             data_type.explain(self, id)?;
         }
         self.views.finish(id, self.now);
         Ok(())
+    }
+
+    fn choose_optional_sources(&mut self, read: Id) -> Result<(), Halt> {
+        let sources = self.optional_sources.get(&read).cloned();
+        for source in sources.unwrap_or_default() {
+            if !self.views.sees(read, source)
+                && let Choice::Source(chosen) =
+                    self.choose(read, &[&[INITIAL, source]], |_, id| id == INITIAL)
+            {
+                self.observe(chosen, read)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_optional_source(&self, source: Id, read: Id) -> bool {
+        let sources = self.optional_sources.get(&read);
+        sources.is_some_and(|sources| sources.contains(&source))
+    }
+
+    /// Lets a read that was resolved at a position choose whether it sees an update. Returns if this pass makes no choices.
+    pub(super) fn add_optional_source(
+        &mut self,
+        source: Id,
+        read: Id,
+        position: u64,
+    ) -> Result<(), Halt> {
+        if !self.is_exhaustive {
+            self.has_skipped = true;
+            return Ok(());
+        }
+        self.optional_sources.entry(read).or_default().push(source);
+        Err(Halt::Repeat(position))
     }
 
     /// Makes an update a source of a read. If this halts with [`Halt::Needs`], it takes effect before the read resumes.
@@ -248,7 +301,7 @@ impl Search<'_, '_> {
         if self.decided == self.decisions.len() {
             self.decisions.push(Decision {
                 read,
-                restart: self.restart,
+                restart: self.restarts[self.restarts.len() - 1],
                 tried: 0,
                 has_more: true,
                 conflicts: BTreeSet::new(),

@@ -1,9 +1,8 @@
 //! Causal consistency of sets, whichever of a concurrent add and remove wins.
 //!
 //! An element is absent if an add-wins set would lack it, and present if a remove-wins set would have it. In between, a
-//! read may return either, but a session sees the answer change only with a further update.
+//! read may return either, but if two reads differ, one of them sees a further update with its result.
 
-use std::cell::Cell;
 use std::cmp::Reverse;
 
 use foldhash::HashMap;
@@ -39,8 +38,6 @@ struct Updates {
 struct Element {
     is_initial: bool,
     has_uncertain_update: bool,
-    /// Whether a conflict of an add and a remove was read as absent, and whether one was read as present.
-    conflict_results: [Cell<bool>; 2],
     adds: Updates,
     removes: Updates,
 }
@@ -80,6 +77,9 @@ enum Flaw {
     Overwritten { source: Id, update: Id },
     /// The `earlier` read had the other result, and saw every visible update that has this one.
     Reverted { earlier: Id },
+    /// The read `other`, which was resolved at `position`, had the other result. Each read sees every update that explains
+    /// the result of the other.
+    Diverged { other: Id, position: u64 },
 }
 
 pub(super) struct Sets<'a> {
@@ -212,7 +212,7 @@ impl<'a> Sets<'a> {
         earlier.last().copied().unwrap_or(INITIAL)
     }
 
-    fn flaw(&self, search: &Search<'_, '_>, read: Id, id: ElementId) -> Option<Flaw> {
+    fn flaw(&self, search: &mut Search<'_, '_>, read: Id, id: ElementId) -> Option<Flaw> {
         let views = &search.views;
         let element = &self.elements[id];
         let mut adds = latest(views, read, &element.adds);
@@ -245,16 +245,25 @@ impl<'a> Sets<'a> {
                 _ => Flaw::Overwritten { source, update },
             });
         }
-        if is_add_wins_present && last_add.is_none() {
-            element.conflict_results[usize::from(is_present)].set(true);
+        // Every other result is the same for all reads that see these updates.
+        if !is_add_wins_present || last_add.is_some() {
+            return None;
         }
         let earlier = [None, Some(id)].map(|scope| self.earlier(search.execution, read, scope));
         let earlier = earlier[0].max(earlier[1]);
         let causes = if is_present { &adds } else { &removes };
-        let is_reverted = earlier != INITIAL
-            && self.has(earlier, id) != is_present
-            && causes.iter().all(|update| views.sees(earlier, *update));
-        is_reverted.then_some(Flaw::Reverted { earlier })
+        let sees_all = |read, updates: &[Id]| updates.iter().all(|id| views.sees(read, *id));
+        if earlier != INITIAL && self.has(earlier, id) != is_present && sees_all(earlier, causes) {
+            return Some(Flaw::Reverted { earlier });
+        }
+        let opposite = element.updates(!is_present);
+        let diverged = views
+            .answers((id, !is_present), causes[0])
+            .find(|(other, _)| {
+                sees_all(*other, causes) && sees_all(read, &latest(views, *other, opposite))
+            });
+        search.views.add_answer((id, is_present), read);
+        diverged.map(|(other, position)| Flaw::Diverged { other, position })
     }
 
     /// Adds a source that may mend a flaw. Returns `false` if the choice is skipped.
@@ -265,16 +274,29 @@ impl<'a> Sets<'a> {
         element: ElementId,
         flaw: Flaw,
     ) -> Result<bool, Halt> {
-        let updates = self.elements[element].updates(self.has(read, element));
-        // A writer's later updates bring its first unseen one into the view, so only that one needs to be tried.
-        let first_unseen = |run: &[Stamp]| {
-            let seen = run.partition_point(|stamp| search.views.sees(read, stamp.update));
-            run.get(seen).map(|stamp| stamp.update)
+        let is_present = self.has(read, element);
+        let updates = |is_present| self.elements[element].updates(is_present);
+        let candidates = first_unseen(&search.views, read, updates(is_present));
+        // The other read may instead see an update that this one does not. INITIAL stands for that choice.
+        let revision = match flaw {
+            Flaw::Diverged { other, position } => {
+                let unseen = first_unseen(&search.views, read, updates(!is_present));
+                let invoked = search.execution.invoked_by(&unseen, position);
+                let is_new = |source: &&Id| !search.is_optional_source(**source, other);
+                invoked.iter().find(is_new).map(|id| (*id, other, position))
+            }
+            _ => None,
         };
-        let mut candidates = Vec::from_iter(by_writer(&updates.stamps).filter_map(first_unseen));
-        candidates.sort_unstable();
+        let revisions = revision.map(|_| INITIAL);
         // The earliest update tends to bring the least into the view.
-        let choice = search.choose(read, &[&candidates], |_, id| id);
+        let choice = search.choose(read, &[&candidates, revisions.as_slice()], |_, id| {
+            (id == INITIAL, id)
+        });
+        if let (Choice::Source(INITIAL), Some((source, other, position))) = (&choice, revision) {
+            return search
+                .add_optional_source(source, other, position)
+                .map(|()| false);
+        }
         let anomaly = match (choice, flaw) {
             (Choice::Source(source), _) => return search.observe(source, read).map(|()| true),
             (Choice::Skipped, _) => return Ok(false),
@@ -287,6 +309,17 @@ impl<'a> Sets<'a> {
             (Choice::Impossible, Flaw::Reverted { earlier }) => {
                 let chain = vec![Edge::new(earlier, read, Relation::Session)];
                 Anomaly::new(Pattern::NonMonotonicRead, read, chain)
+            }
+            (Choice::Impossible, Flaw::Diverged { other, .. }) => {
+                let views = &search.views;
+                let reads = [other, read];
+                let causes = reads.map(|id| latest(views, id, updates(self.has(id, element))));
+                let edges = reads.iter().flat_map(|id| {
+                    let causes = causes.iter().flatten();
+                    causes.flat_map(|update| views.why_visible(*update, *id))
+                });
+                let chain = views.justify(edges.collect());
+                Anomaly::new(Pattern::DivergentReads { other }, read, chain)
             }
         };
         Err(self.about(anomaly, read, element).into())
@@ -402,11 +435,6 @@ impl DataType for Sets<'_> {
         false
     }
 
-    fn may_diverge(&self) -> bool {
-        let mut elements = self.elements.values();
-        elements.any(|element| element.conflict_results.iter().all(Cell::get))
-    }
-
     fn explain(&self, search: &mut Search<'_, '_>, read: Id) -> Result<(), Halt> {
         if let Some(element) = self.calls[read].element() {
             return self.explain_elements(search, read, vec![element], false);
@@ -480,6 +508,17 @@ fn latest(views: &Views<'_>, read: Id, updates: &Updates) -> Vec<Id> {
     let runs = views.clocks.difference(clocks, &updates.stamps, usize::MAX);
     let mut ids = Vec::from_iter(runs.iter().map(|run| run[run.len() - 1].update));
     ids.sort_unstable_by_key(|id| Reverse(*id));
+    ids
+}
+
+/// Returns each writer's first update that a read does not see, sorted. A later one would bring it into the view.
+fn first_unseen(views: &Views<'_>, read: Id, updates: &Updates) -> Vec<Id> {
+    let first = |run: &[Stamp]| {
+        let seen = run.partition_point(|stamp| views.sees(read, stamp.update));
+        run.get(seen).map(|stamp| stamp.update)
+    };
+    let mut ids = Vec::from_iter(by_writer(&updates.stamps).filter_map(first));
+    ids.sort_unstable();
     ids
 }
 

@@ -2,6 +2,8 @@
 
 use std::iter;
 
+use foldhash::HashMap;
+
 use super::Level;
 use super::clock::{Clock, Clocks};
 use super::execution::{Execution, INITIAL, Id, Stamp, by_writer};
@@ -10,6 +12,9 @@ use crate::history::{Eventual, Relation};
 
 /// The number of writers whose updates a read orders at once, before it omits those that they are known to follow.
 const BATCH: usize = 32;
+
+/// An element of a set with a concurrent add and remove, and whether a read found it.
+pub(super) type Answer = (usize, bool);
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Phase {
@@ -41,6 +46,7 @@ pub(super) struct Checkpoint {
     clocks: usize,
     edges: usize,
     precedents: usize,
+    answers: usize,
 }
 
 pub(super) struct Views<'a> {
@@ -56,6 +62,10 @@ pub(super) struct Views<'a> {
     precedents: Vec<Id>,
     /// The replaced entries of `precedents`, in order.
     replaced: Vec<(usize, Id)>,
+    /// The reads that gave each answer to a conflict, in order.
+    answers: HashMap<Answer, Vec<Id>>,
+    /// The key of each entry of `answers`, in order.
+    answered: Vec<Answer>,
 }
 
 impl std::ops::Index<Id> for Views<'_> {
@@ -79,6 +89,8 @@ impl<'a> Views<'a> {
             happened: vec![Vec::new(); execution.keys.len()],
             precedents: vec![INITIAL; execution.nodes.len()],
             replaced: Vec::new(),
+            answers: HashMap::default(),
+            answered: Vec::new(),
         }
     }
 
@@ -88,6 +100,7 @@ impl<'a> Views<'a> {
             clocks: self.clocks.len(),
             edges: self.graph.len(),
             precedents: self.replaced.len(),
+            answers: self.answered.len(),
         }
     }
 
@@ -102,6 +115,9 @@ impl<'a> Views<'a> {
         for (subject, read) in self.replaced.drain(checkpoint.precedents..).rev() {
             self.precedents[subject] = read;
         }
+        for answer in self.answered.drain(checkpoint.answers..) {
+            self.answers.entry(answer).or_default().pop();
+        }
         self.clocks.truncate(checkpoint.clocks);
         self.graph.truncate(checkpoint.edges);
     }
@@ -113,6 +129,22 @@ impl<'a> Views<'a> {
     pub(super) fn set_precedent(&mut self, subject: usize, read: Id) {
         let replaced = std::mem::replace(&mut self.precedents[subject], read);
         self.replaced.push((subject, replaced));
+    }
+
+    pub(super) fn add_answer(&mut self, answer: Answer, read: Id) {
+        self.answers.entry(answer).or_default().push(read);
+        self.answered.push(answer);
+    }
+
+    /// Returns the resolved reads that gave an answer and can see an update, each with the position of its resolution.
+    pub(super) fn answers(&self, answer: Answer, update: Id) -> impl Iterator<Item = (Id, u64)> {
+        let start = self.execution.nodes[update].start();
+        let reads = self.answers.get(&answer).into_iter().flatten().rev();
+        let resolved = reads.filter_map(|read| match self.views[*read].phase {
+            Phase::Resolved(position) => Some((*read, position)),
+            _ => None,
+        });
+        resolved.take_while(move |(_, position)| start <= *position)
     }
 
     pub(super) fn is_resolved(&self, id: Id) -> bool {

@@ -107,7 +107,9 @@ fn violations_name_their_pattern_and_chain() {
         (Model::Set, "a add s 1; b read s [1]; b add s 2; c read s [2]", "WriteCOInitRead", "0 readfrom 1, 1 session 2, 2 readfrom 3"),
         (Model::Set, "a add s 1; a remove s 1; a add t 2; b read t [2]; b read s [1]", "WriteCORead", "0 session 1, 1 session 2, 2 readfrom 3, 3 session 4, 0 readfrom 4"),
         (Model::Set, "a add s 1; b remove s 1; c read s [1]; c read s []; c read s [1]", "NonMonotonicRead", "0 session 1"),
-        (Model::Set, "a add s 1; b remove s 1; b read s [1]; c read s [] final", "NotEventuallyConsistent", ""),
+        (Model::Set, "a add s 1; b remove s 1; b read s [1]; c read s [] final", "DivergentReads", "0 readfrom 2, 1 session 2, 0 final 3, 1 final 3"),
+        (Model::Set, "a add s 1 info; b remove s 1; b add s 2; a read s [1,2]; c read s [2] final", "DivergentReads", "0 readfrom 3, 1 session 2, 2 readfrom 3, 3 final 4, 2 final 4"),
+        (Model::Set, "a add s 1; a add t 2; b remove s 1; b read t [2]; b read s [1]; c read t [2]; c read s []", "DivergentReads", "0 session 1, 1 readfrom 3, 3 session 4, 2 session 4, 1 readfrom 5, 5 session 6, 2 readfrom 6"),
         (Model::Set, "a add s 1; a read s [1,1]", "DuplicateRead", ""),
     ];
     for (model, text, pattern, links) in cases {
@@ -129,6 +131,8 @@ fn causal_histories_need_not_be_linearizable() {
         // No order of the four updates has this result, but an add-wins set does.
         (Model::Set, "a add s 1; a remove s 2; b add s 2; b remove s 1; a read s [1,2] final"),
         (Model::Set, "a add s 1; a remove s 2; b add s 2; b remove s 1; a read s [] final"),
+        // Only the last read shows that `b` has seen the add of `d`.
+        (Model::Set, "a add s 1; a add t 2; b remove s 1; d add s 1; b read t [2]; b read s [1]; c read t [2]; c read s []"),
     ];
     for (model, text) in cases {
         check(&history(text), model, Level::Causal).assert_conforms();
@@ -193,6 +197,30 @@ fn operations_outside_their_session_are_reported() {
         report.notes[0].starts_with("sessions omit 1 operation"),
         "{report}"
     );
+}
+
+#[test]
+fn session_guarantees_hold_for_operations_that_overlap_another_key() {
+    let history = History::from_iter([
+        Operation::new("a", "write", 1).key("x").during(0, 9).ok(()),
+        Operation::new("a", "write", 1).key("y").during(1, 2).ok(()),
+        Operation::new("a", "read", ()).key("y").during(3, 4).ok(()),
+    ]);
+    let report = check(&history, Model::Register, Level::Causal);
+    let pattern = report.violation.and_then(|violation| violation.pattern);
+    assert_eq!(pattern, Some("NotEventuallyConsistent"));
+}
+
+#[test]
+fn unchecked_cas_mismatches_are_reported() {
+    let mut history = history("a write x 1; a read x 1");
+    let cas = Operation::new("a", "cas", [1, 2]).key("x");
+    history.push(cas.during(20, 21).ok(false));
+    for level in [Level::Causal, Level::EVENTUAL[0]] {
+        let report = check(&history, Model::Register, level);
+        report.assert_conforms();
+        assert!(report.notes[0].starts_with("1 cas operation"), "{report}");
+    }
 }
 
 #[test]

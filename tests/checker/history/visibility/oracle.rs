@@ -1,5 +1,6 @@
 //! The definitions of the manual, decided by trying every outcome, arbitration order and view.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
@@ -213,9 +214,11 @@ impl Oracle<'_> {
 
     /// Tries each of the remaining views of the operations in `domains`.
     fn try_views(&self, views: &mut [Option<View>], mut domains: Vec<(usize, Vec<View>)>) -> bool {
-        domains.sort_by_key(|(_, domain)| usize::MAX - domain.len());
+        // The result of a set depends on the views of its updates.
+        let is_late = |index: usize| self.model == Model::Set && is_read(self.operations[index]);
+        domains.sort_by_key(|(index, domain)| Reverse((is_late(*index), domain.len())));
         let Some((index, domain)) = domains.pop() else {
-            return self.sets_are_explained(views);
+            return true;
         };
         let is_allowed = domain.into_iter().any(|view| {
             views[index] = Some(view);
@@ -226,7 +229,9 @@ impl Oracle<'_> {
                         && self.permits((*other, *its), (index, view))
                 });
             }
-            self.dependencies_have_happened(views) && self.try_views(views, rest)
+            self.sets_are_explained(views)
+                && self.dependencies_have_happened(views)
+                && self.try_views(views, rest)
         });
         views[index] = None;
         is_allowed
@@ -265,8 +270,24 @@ impl Oracle<'_> {
         {
             return false;
         }
-        if !is_read(operation) || self.model == Model::Set {
+        if !is_read(operation) {
             return true;
+        }
+        if self.model == Model::Set {
+            // A quick test that spares the search: a result needs an add, unless the element is initial.
+            let has = |function: &str, element: &Value| {
+                let is_match =
+                    |update: &Operation| update.function == function && update.argument == *element;
+                view & on_key & self.select(is_match) != 0
+            };
+            return self
+                .elements
+                .iter()
+                .all(|element| match finds(operation, element) {
+                    Some(true) => has("add", element) || self.initial[0] == *element,
+                    Some(false) => !has("add", element) || has("remove", element),
+                    None => true,
+                });
         }
         let mut value = self.initial.clone();
         for update in order
@@ -325,9 +346,14 @@ impl Oracle<'_> {
         })
     }
 
+    /// Checks the results of the reads whose view is chosen, as are those of the updates in it.
     fn sets_are_explained(&self, views: &[Option<View>]) -> bool {
         let view = |index: usize| views[index].unwrap_or(0);
-        let reads = self.select(is_read);
+        let chosen = members(self.select(|_| true)).filter(|index| views[*index].is_some());
+        let chosen: View = chosen.map(|index| 1 << index).sum();
+        let reads =
+            members(chosen & self.select(is_read)).filter(|at| is_subset(view(*at), chosen));
+        let reads: View = reads.map(|index| 1 << index).sum();
         self.elements.iter().all(|element| {
             let is_initial = self
                 .initial
@@ -338,29 +364,30 @@ impl Oracle<'_> {
                 let Some(is_present) = finds(read, element) else {
                     return true;
                 };
-                let visible = |function: &str| {
-                    view(index)
-                        & self.select(|update| {
-                            update.function == function
-                                && update.key == read.key
-                                && update.argument == *element
-                        })
+                let updates = |function: &str| {
+                    self.select(|update| {
+                        update.function == function
+                            && update.key == read.key
+                            && update.argument == *element
+                    })
                 };
-                let adds = visible("add");
-                let removes = visible("remove");
+                let adds = view(index) & updates("add");
+                let removes = view(index) & updates("remove");
                 let is_untouched = is_initial && removes == 0;
                 let add_wins = is_untouched
                     || members(adds)
                         .any(|add| members(removes).all(|remove| view(remove) >> add & 1 == 0));
                 let remove_wins =
                     is_untouched || members(adds).any(|add| is_subset(removes, view(add)));
-                let changes_have_causes = members(self.sessions[index] & reads).all(|at| {
-                    let earlier = self.operations[at];
-                    let differs =
-                        earlier.key == read.key && finds(earlier, element) == Some(!is_present);
-                    !differs || !is_subset(if is_present { adds } else { removes }, view(at))
+                let differences_have_causes = members(reads).all(|at| {
+                    let other = self.operations[at];
+                    let lacks = other.key == read.key && finds(other, element) == Some(false);
+                    !(is_present && lacks)
+                        || !is_subset(adds, view(at))
+                        || !is_subset(view(at) & updates("remove"), removes)
                 });
-                BTreeSet::from([add_wins, remove_wins]).contains(&is_present) && changes_have_causes
+                BTreeSet::from([add_wins, remove_wins]).contains(&is_present)
+                    && differences_have_causes
             })
         })
     }

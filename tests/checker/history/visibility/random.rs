@@ -91,6 +91,36 @@ impl Generator {
         }
     }
 
+    /// Generates updates of one element, and reads that first learn of the `add 2` that follows one of them.
+    fn generate_conflicts(&mut self) {
+        self.initial = Value::Null;
+        let mut calls = vec![(0, "add", 1), (1, "remove", 1)];
+        calls.push((self.rng.random_range(0..2), "add", 2));
+        for _ in 0..self.rng.random_range(0..3) {
+            let function = *["add", "remove"].choose(&mut self.rng).unwrap();
+            calls.push((self.rng.random_range(0..4), function, 1));
+        }
+        for _ in 0..self.rng.random_range(2..5) {
+            let position = calls.len() - usize::from(self.rng.random_ratio(1, 4));
+            calls.insert(position, (self.rng.random_range(0..4), "read", 0));
+        }
+        for (time, (process, function, element)) in (0..).step_by(2).zip(calls) {
+            let mut operation = Operation::new(process, function, element).during(time, time + 1);
+            if function == "read" {
+                let elements = [(1, 0.5), (2, 0.9)].into_iter();
+                let found = elements.filter(|(_, share)| self.rng.random_bool(*share));
+                operation = operation.ok(Vec::from_iter(found.map(|(element, _)| element)));
+                operation.argument = Value::Null;
+            } else if self.rng.random_ratio(5, 6) {
+                operation = operation.ok(());
+            }
+            self.operations.push(operation);
+        }
+        // A marked read of another key keeps final reads from being inferred.
+        let marked = Operation::new(9, "read", ()).key(1).during(90, 91);
+        self.operations.push(marked.ok(json!([])).mark_final());
+    }
+
     fn call(&mut self, process: usize, may_update: bool) -> Operation {
         let updates = self
             .operations
@@ -182,11 +212,19 @@ impl Generator {
 
 /// Compares the verdicts, and returns how often each pattern was reported.
 fn compare(model: Model, level: Level) -> BTreeMap<&'static str, u64> {
+    compare_with(model, level, Generator::generate)
+}
+
+fn compare_with(
+    model: Model,
+    level: Level,
+    generate: fn(&mut Generator),
+) -> BTreeMap<&'static str, u64> {
     let histories = soak(150, 10_000);
     let mut patterns = BTreeMap::new();
     for seed in 0..histories {
         let mut generator = Generator::new(model, seed);
-        generator.generate();
+        generate(&mut generator);
         let Generator {
             operations,
             initial,
@@ -196,10 +234,8 @@ fn compare(model: Model, level: Level) -> BTreeMap<&'static str, u64> {
         history.set_initial(initial.clone());
         let report = check(&history, model, level);
         let lines = operations.iter().map(|operation| {
-            let (start, end) = (
-                operation.invoked.position,
-                operation.completed.as_ref().unwrap().position,
-            );
+            let start = operation.invoked.position;
+            let end = operation.completed.as_ref().unwrap().position;
             format!(
                 "{start}..{end} {} {operation} {}\n",
                 operation.process, operation.is_final
@@ -246,6 +282,12 @@ fn causal_key_value_stores_agree_with_the_oracle() {
 #[test]
 fn causal_sets_agree_with_the_oracle() {
     assert!(compare(Model::Set, Level::Causal).contains_key("WriteCOInitRead"));
+}
+
+#[test]
+fn conflicting_updates_of_one_element_agree_with_the_oracle() {
+    let patterns = compare_with(Model::Set, Level::Causal, Generator::generate_conflicts);
+    assert!(patterns.contains_key("DivergentReads"));
 }
 
 #[test]
