@@ -229,7 +229,7 @@ fn exceeded_budget_is_noted() {
     let check = |text: &str| {
         let budget = Budget::new(&limits, 0);
         let history = history(text);
-        let finals = FinalReads::new(&history, false);
+        let finals = super::FinalReads::new(&history, false);
         let report =
             super::check::<Counter>(&history, Model::Counter, Eventual::new(), &finals, budget);
         report.expect("a counter").to_string()
