@@ -57,7 +57,7 @@
 //! | to check | use |
 //! |---|---|
 //! | a CRDT, on every small history | [`crdt::Replicated`] and [`crdt::Convergence`] |
-//! | nodes that exchange messages, under crashes and losses | [`models::cluster::Replica`] |
+//! | nodes that exchange messages, under crashes and losses | `node::Node` |
 //! | safety and liveness of any state machine | [`Check`], on a [`stateright::Model`] |
 //! | algebraic laws of a merge function | [`models::laws`] |
 //! | the log of a real system against a model | `Check::observed_by`, and the module `conformance` |
@@ -74,6 +74,7 @@
 //! | feature | adds |
 //! |---|---|
 //! | `cli` | `command` and the binary; with `systems`, also `cli::main` and `cli::run` |
+//! | `node` | `node`, which checks nodes that exchange messages; implied by `cli` |
 //! | `systems` | the six built-in systems, their models, and `goals` |
 //! | `nodes` | `adapters`, and the subcommands that run nodes; implies `systems` |
 //! | `distributed` | `Process`, `--hosts` and `--workers` |
@@ -107,6 +108,8 @@ pub use concord_checker::{Check, Checked, Disk, Verdict, crdt, processes, stater
 pub use concord_checker::{model, model_with};
 #[cfg(feature = "systems")]
 pub use concord_models as models;
+#[cfg(feature = "node")]
+pub use concord_node as node;
 #[cfg(feature = "systems")]
 pub use concord_systems as systems;
 

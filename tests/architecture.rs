@@ -227,7 +227,13 @@ fn checker_folders_import_only_from_lower_layers() {
 
 #[test]
 fn checker_packages_depend_on_no_system() {
-    for package in ["src/trace", "src/checker", "src/cli", "src/foreign"] {
+    for package in [
+        "src/trace",
+        "src/checker",
+        "src/cli",
+        "src/node",
+        "src/foreign",
+    ] {
         let manifest = fs::read_to_string(root(package).join("Cargo.toml")).expect("it exists");
         for system in ["concord-systems", "concord-models", "concord-adapters"] {
             assert!(!manifest.contains(system), "{package} depends on {system}");

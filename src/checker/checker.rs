@@ -43,6 +43,8 @@ pub use crate::search::disk::Disk;
 pub use crate::search::distributed::Process;
 pub use crate::search::invalid::abort_check;
 pub use crate::search::limits::{Limits, Notice, Observer, Progress, Stop};
+#[doc(hidden)]
+pub use crate::search::panics::catch_panic;
 pub use crate::search::progress::Estimate;
 
 /// A deprecated alias of [`SearchError`].

@@ -117,7 +117,9 @@ fn patches(sources: &Path) -> Result<String> {
     let mut table = format!("\n[patch.crates-io]\n{}", patch("checker")?);
     // Cargo warns about unused patches.
     table += "# Uncomment these if you enable features of concord.\n";
-    for name in ["adapters", "cli", "foreign", "models", "systems", "trace"] {
+    for name in [
+        "adapters", "cli", "foreign", "models", "node", "systems", "trace",
+    ] {
         table += &format!("# {}", patch(name)?);
     }
     Ok(table)

@@ -7,17 +7,16 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use concord_checker::Check;
 use concord_checker::checker::{Checkable as _, set_bound};
 use concord_checker::crdt::{self, Convergence, ConvergenceModel, Replicated};
+use concord_node::internal::{
+    CrdtOptions, Delivery, Evaluation, Event, Failure, Features, Json, NodeState, Reaction, Step,
+    Table, excerpt, inputs,
+};
 
-use crate::json::{Json, excerpt};
-use crate::properties::Features;
-use crate::protocol::{Event, Failure};
-use crate::scenario::{CrdtOptions, Delivery};
 use crate::side_messages::{Point, SideMessages};
-use crate::table::{NodeState, Reaction, Step, Table, inputs};
 use crate::{Scenario, specifications};
 
 pub(crate) fn check(
-    table: &'static Table,
+    table: &Arc<Table>,
     scenario: &Scenario,
     options: &CrdtOptions,
     features: &Features,
@@ -30,7 +29,7 @@ pub(crate) fn check(
     calls.dedup();
     let fixed_ops: Option<Arc<[Json]>> = (!features.has_ops).then(|| calls.into());
     // The constructor gets only an index, but requests carry the number of nodes, which `--bound` can change.
-    let nodes = Arc::new(AtomicU8::new(scenario.nodes()));
+    let nodes = Arc::new(AtomicU8::new(scenario.node_count()));
     let (for_new, for_get) = (Arc::clone(&nodes), Arc::clone(&nodes));
     let syncs = options.merges.or(options.requests).is_some();
     let delivery = match options.delivery {
@@ -40,22 +39,22 @@ pub(crate) fn check(
         Some(Delivery::Any) => crdt::Delivery::Any,
         Some(Delivery::Never) => crdt::Delivery::Never,
     };
-    let side_messages = Arc::new(SideMessages::new(table));
+    let side_messages = Arc::new(SideMessages::new(Arc::clone(table)));
+    let shared = Arc::clone(table);
     let new = move |node: usize| {
         let start = Step::start(node as u8, for_new.load(Ordering::Relaxed));
-        let (state, fixed_ops) = (react(table, &start).0, fixed_ops.clone());
         Replica {
-            table,
-            state,
+            table: Arc::clone(&shared),
+            state: react(&shared, &start).0,
             side_messages: Arc::clone(&side_messages),
             calls: 0,
-            fixed_ops,
+            fixed_ops: fixed_ops.clone(),
             syncs,
             is_causal: delivery == crdt::Delivery::Causal,
         }
     };
     let mut check = Convergence::new(new)
-        .replicas(scenario.nodes().into())
+        .replicas(scenario.node_count().into())
         .operations(options.operations.unwrap_or(3))
         .duplicates(options.duplicates)
         .delivery(delivery)
@@ -98,23 +97,30 @@ pub(crate) fn check(
 /// Returns the check of the model and of the node's invariants.
 fn with_invariants(
     mut model: ConvergenceModel,
-    table: &'static Table,
+    table: &Arc<Table>,
     features: &Features,
 ) -> Check<ConvergenceModel> {
-    if !features.invariants.is_empty() {
+    let predicates = features.predicates.iter();
+    let invariants = predicates.filter(|predicate| !predicate.reads_calls);
+    let names = Vec::from_iter(invariants.map(|predicate| predicate.name));
+    if !names.is_empty() {
         // An invariant reads all nodes at once, so it needs every interleaving.
         model = model.unreduced();
     }
     let mut check = model.check();
-    for name in &features.invariants {
-        let name: &'static str = name.clone().leak();
+    for name in names {
+        let table = Arc::clone(table);
         let violation = move |model: &ConvergenceModel, state: &_| {
             let readings = model.views(state);
             // A node that has failed has no view, and violates `no_panic` instead.
             let views = readings
                 .iter()
                 .map(|(_, text)| serde_json::from_str(text).ok().map(Some));
-            let why = table.violation((name, views.collect::<Option<_>>()?))?;
+            let why = table.violation(Evaluation {
+                name,
+                views: views.collect::<Option<_>>()?,
+                operations: None,
+            })?;
             let readings = readings
                 .iter()
                 .map(|(node, text)| format!("{node} reads {}", excerpt(text)));
@@ -125,17 +131,18 @@ fn with_invariants(
                 format!("{why} ({readings})")
             })
         };
+        let explanation = violation.clone();
         check = check
             .always(name, move |model, state| violation(model, state).is_none())
             .stated("This invariant of the node holds for the views of all nodes.")
-            .explains(move |model, state| violation(model, state).unwrap_or_default());
+            .explains(move |model, state| explanation(model, state).unwrap_or_default());
     }
     check
 }
 
 #[derive(Clone)]
 struct Replica {
-    table: &'static Table,
+    table: Arc<Table>,
     state: NodeState,
     side_messages: Arc<SideMessages>,
     /// The number of calls so far, also across restarts.
@@ -157,10 +164,10 @@ struct Batch {
 }
 
 /// Returns the result of a step. An exception of the node becomes a panic, which the check reports with its steps.
-fn react(table: &Table, step: &Step) -> (NodeState, &'static [(u8, Json)]) {
-    let Reaction { answer, after } = table.react(step);
+fn react(table: &Table, step: &Step) -> (NodeState, Vec<(u8, Json)>) {
+    let Reaction { answer, after } = &*table.react(step);
     match (after, &answer.failure) {
-        (Some(after), _) => (*after, &answer.sends),
+        (Some(after), _) => (after.clone(), answer.sends.clone()),
         (_, Some(Failure::Error(text) | Failure::Assertion(text))) => {
             resume_unwind(Box::new(text.trim_end().to_owned()))
         }
@@ -177,9 +184,10 @@ impl Replica {
     }
 
     /// Takes a step, and returns the messages that it sends.
-    fn take(&mut self, step: &Step) -> &'static [(u8, Json)] {
-        let (after, sends) = react(self.table, step);
-        self.side_messages.connect(Point::State(self.state), after);
+    fn take(&mut self, step: &Step) -> Vec<(u8, Json)> {
+        let (after, sends) = react(&self.table, step);
+        self.side_messages
+            .connect(Point::State(self.state.clone()), &after);
         self.state = after;
         sends
     }
@@ -187,14 +195,14 @@ impl Replica {
     fn handle(&mut self, events: impl IntoIterator<Item = Event>) -> Batch {
         let mut sends = Vec::new();
         for event in events {
-            sends.extend_from_slice(self.take(&self.state.step(event)));
+            sends.extend(self.take(&self.state.step(event)));
         }
         for (_, body) in sends.extract_if(.., |(to, _)| *to == self.node()) {
             self.side_messages
-                .send(self.node(), &body, Point::State(self.state));
+                .send(self.node(), &body, Point::State(self.state.clone()));
         }
         Batch {
-            sender: self.state,
+            sender: self.state.clone(),
             sends,
             is_call: false,
         }
@@ -203,7 +211,7 @@ impl Replica {
     fn fire_timers(&mut self) -> Batch {
         let is_new = self.state.origin().input.event == Event::Start;
         let timers = self.state.timers.clone().into_iter();
-        let batch = self.handle(timers.map(|name| Event::Timer { name }));
+        let batch = self.handle(timers.map(|timer| Event::Timer { name: timer.name }));
         if !is_new {
             self.check_broadcast(&batch, "its timers");
         }
@@ -220,7 +228,7 @@ impl Replica {
             ));
         }
         Batch {
-            sender: self.state,
+            sender: self.state.clone(),
             ..batch
         }
     }
@@ -238,11 +246,11 @@ impl Replica {
     fn send_aside(&self, sends: &[(u8, Json)], cause: &Batch) {
         for (to, body) in sends {
             let earliest = if *to == cause.sender.origin().node {
-                Point::State(cause.sender)
+                Point::State(cause.sender.clone())
             } else if cause.is_call && self.is_causal {
-                Point::Receipt(cause.sender, *to)
+                Point::Receipt(cause.sender.clone(), *to)
             } else {
-                self.side_messages.start(self.state, *to)
+                self.side_messages.start(&self.state, *to)
             };
             self.side_messages.send(self.node(), body, earliest);
         }
@@ -286,7 +294,7 @@ impl Replicated for Replica {
     }
 
     fn apply(&mut self, op: &Json) -> Option<Batch> {
-        let before = self.state;
+        let before = self.state.clone();
         let id = self.calls * u32::from(before.origin().nodes) + u32::from(self.node());
         self.calls += 1;
         let mut batch = self.handle([Event::Call {
@@ -307,8 +315,10 @@ impl Replicated for Replica {
     fn receive(&mut self, batch: &Batch) {
         let responses = self.deliver(batch);
         if batch.is_call {
-            self.side_messages
-                .connect(Point::Receipt(batch.sender, self.node()), self.state);
+            self.side_messages.connect(
+                Point::Receipt(batch.sender.clone(), self.node()),
+                &self.state,
+            );
         }
         self.send_aside(&responses.sends, batch);
     }

@@ -1,23 +1,15 @@
 //! Model-checks a node that runs as a child process, for `concord check --node`.
 //!
-//! The node's answers are memoized, and adapted to the public cluster and CRDT APIs of `concord-checker`. This crate
-//! serves the `concord` command and has no stable API.
+//! The process is one implementation of `concord_node::Node`, and is also adapted to the CRDT API of `concord-checker`.
+//! This crate serves the `concord` command and has no stable API.
 
-mod audit;
-mod cluster;
-mod consistency;
+mod child;
 mod crdt;
 mod group;
-mod json;
-mod operations;
-mod ordered;
 mod process;
-mod properties;
 mod protocol;
-mod scenario;
 mod side_messages;
 mod specifications;
-mod table;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -26,27 +18,18 @@ use std::time::Duration;
 use concord_checker::check::Named;
 use concord_checker::checker::Limits;
 use concord_checker::model;
+pub use concord_node::internal::Audit;
+use concord_node::internal::{Driver, Features, Table, audit, check};
+pub use concord_node::{Error, Scenario};
 
-pub use audit::Audit;
-pub use scenario::Scenario;
-
+use child::{Connection, JsonSnapshots};
 use process::Program;
-use table::{Step, Table};
 
-/// The reason why a node cannot be checked.
-#[derive(Clone, Debug, thiserror::Error)]
-pub enum Error {
-    /// The node program or the scenario is invalid.
-    #[error("{0}")]
-    Invalid(String),
-    /// The user interrupted the wait for an answer.
-    #[error("interrupted")]
-    Interrupted,
-}
-
-/// A running program with its scenario. Dropping it ends the program, but memoized answers are never freed.
+/// A running program with its scenario. Dropping it ends the program.
 pub struct ForeignNode {
-    table: &'static Table,
+    program: Program,
+    connection: Connection,
+    table: Arc<Table>,
     scenario: Scenario,
 }
 
@@ -64,11 +47,17 @@ impl ForeignNode {
     ) -> Result<Self, Error> {
         let program = Program {
             command,
-            timeout: timeout.unwrap_or(scenario.timeout()),
+            timeout: timeout.unwrap_or(scenario.answer_timeout()),
             interrupt,
         };
-        let table = Box::leak(Box::new(Table::new(program)?));
-        Ok(ForeignNode { table, scenario })
+        let connection = Connection::new(program.start()?);
+        let driver = Driver::new(Some(Box::new(JsonSnapshots)));
+        Ok(ForeignNode {
+            program,
+            table: Table::new(driver, Arc::new(connection.clone())),
+            connection,
+            scenario,
+        })
     }
 
     /// Returns the models of the scenario, and notes about features that the node lacks.
@@ -77,19 +66,13 @@ impl ForeignNode {
     ///
     /// If the program does not answer its start.
     pub fn models(&self) -> Result<(Vec<Named>, Vec<&'static str>), Error> {
-        let (table, scenario) = (self.table, &self.scenario);
-        let mut features = properties::Features::default();
-        for node in 0..scenario.nodes() {
-            let mut start = Step::start(node, scenario.nodes());
-            while table.try_react(&start)?.answer.choose.is_some() {
-                start.input.choices.push(0);
-            }
-            features.add(&table.try_react(&start)?.answer);
-        }
+        let ForeignNode {
+            table, scenario, ..
+        } = self;
+        let features = Features::of(table, scenario)?;
         let mut models = Vec::new();
         if scenario.has_cluster() {
-            let check =
-                |is_simplified| properties::check(table, scenario, &features, is_simplified);
+            let check = |is_simplified| check(table, scenario, &features, is_simplified);
             models.push(model("node/cluster", check(false)).former(check(true)));
         }
         if let Some(options) = &scenario.crdt {
@@ -103,6 +86,14 @@ impl ForeignNode {
         if !features.has_view && scenario.converges && !scenario.has_cluster() {
             notes.push("the node has no `view` at its start, so convergence is not checked");
         }
+        if !scenario.has_cluster()
+            && features
+                .predicates
+                .iter()
+                .any(|predicate| predicate.reads_calls)
+        {
+            notes.push("the scenario has no `calls`, so `history_invariants` are not checked");
+        }
         Ok((models, notes))
     }
 
@@ -113,8 +104,16 @@ impl ForeignNode {
     ///
     /// If an answer differs, or the program has misbehaved before.
     pub fn audit(&self, limits: &Limits) -> Result<Audit, Error> {
-        self.error().map_or(Ok(()), Err)?;
-        audit::run(self.table, &self.scenario, limits)
+        audit(
+            &self.table,
+            &self.scenario,
+            limits,
+            &self.program.interrupt,
+            || {
+                let connection = Connection::new(self.program.start()?);
+                Ok([Arc::new(connection.clone()), Arc::new(connection.ordered())])
+            },
+        )
     }
 
     /// Returns the node program's first failure, if any. After it, every search that needs a new answer is aborted.
@@ -125,7 +124,7 @@ impl ForeignNode {
 
     /// Stops the node program, and returns the last part of its standard error.
     pub fn stop(&self) -> String {
-        self.table.stop()
+        self.connection.stop()
     }
 }
 

@@ -10,10 +10,10 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use concord_checker::readable::visible;
+use concord_node::internal::excerpt;
 
 use crate::Error;
 use crate::group::Group;
-use crate::json::excerpt;
 
 /// The maximum size of an answer in bytes.
 const MAX_ANSWER: usize = 16 << 20;

@@ -1,79 +1,17 @@
 //! The requests and answers of version 1 of the node protocol.
 
-use std::fmt::{self, Display};
+use std::collections::BTreeMap;
+use std::fmt::Display;
 
-use concord_checker::cluster::letter;
+use concord_node::internal::{
+    Answer, Evaluation, Event, Failure, Input, Json, MAX_OPTIONS, MAX_OUTPUTS, Ordered, Status,
+    Timer, duration_from_millis, excerpt,
+};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::json::{Json, excerpt};
-use crate::ordered::Ordered;
-
 const VERSION: u64 = 1;
-/// The maximum number of messages and replies in one step. It must stay below the cluster model's limit of 255 effects.
-const MAX_OUTPUTS: usize = 200;
-const MAX_OPTIONS: u8 = 100;
-/// The maximum number of random choices in one step. A handler that retries a choice would never finish.
-pub(crate) const MAX_CHOICES: usize = 32;
-
-/// An event at a node, with the results of the random choices that its handler has requested so far.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) struct Input {
-    #[serde(flatten)]
-    pub(crate) event: Event,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) choices: Vec<u8>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(tag = "type", rename_all = "snake_case")]
-pub(crate) enum Event {
-    /// The start of a new node, which a request expresses by a null `state`.
-    Start,
-    Call {
-        id: u32,
-        body: Json,
-    },
-    Receive {
-        from: u8,
-        body: Json,
-    },
-    Timer {
-        #[serde(skip_serializing_if = "Option::is_none")]
-        name: Option<String>,
-    },
-    Restart {
-        #[serde(default, deserialize_with = "crate::json::present")]
-        #[serde(skip_serializing_if = "Option::is_none")]
-        durable: Option<Json>,
-    },
-}
-
-impl From<Event> for Input {
-    fn from(event: Event) -> Self {
-        let choices = Vec::new();
-        Input { event, choices }
-    }
-}
-
-impl Display for Input {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.event {
-            Event::Start => write!(f, "start"),
-            Event::Call { body, .. } => write!(f, "call {body}"),
-            Event::Receive { from, body } => write!(f, "receive {body} from {}", letter(*from)),
-            Event::Timer { name: None } => write!(f, "timer"),
-            Event::Timer { name: Some(name) } => write!(f, "timer {}", excerpt(name)),
-            Event::Restart { durable: None } => write!(f, "restart"),
-            Event::Restart { durable: Some(it) } => write!(f, "restart with {it}"),
-        }?;
-        match &self.choices[..] {
-            [] => Ok(()),
-            choices => write!(f, ", choosing {choices:?}"),
-        }
-    }
-}
 
 /// A request for a step. It is no `Value`, which would sort the keys of the node's own data.
 #[derive(Serialize)]
@@ -137,14 +75,14 @@ impl<'a> InputFields<'a> {
 }
 
 /// Returns the request to apply inputs to a snapshot. Without one, the first input is a start or a restart.
-pub(crate) fn step_request(node: u8, nodes: u8, state: Option<&Json>, inputs: &[&Input]) -> String {
+pub(crate) fn step_request(node: u8, nodes: u8, state: Option<&Json>, inputs: &[Input]) -> String {
     let (choices, inputs) = match inputs {
         [start, rest @ ..] if start.event == Event::Start => (&start.choices[..], rest),
         all => (&[][..], all),
     };
     let request = StepRequest {
         choices,
-        inputs: inputs.iter().map(|input| InputFields::new(input)).collect(),
+        inputs: inputs.iter().map(InputFields::new).collect(),
         node,
         nodes,
         protocol: VERSION,
@@ -153,114 +91,95 @@ pub(crate) fn step_request(node: u8, nodes: u8, state: Option<&Json>, inputs: &[
     serde_json::to_string(&request).expect("all keys are strings")
 }
 
-pub(crate) fn invariant_request(name: &str, views: &[Option<Json>]) -> String {
+pub(crate) fn invariant_request(evaluation: &Evaluation) -> String {
+    let Evaluation {
+        name,
+        views,
+        operations,
+    } = evaluation;
     let nodes = views.len();
-    json!({ "protocol": VERSION, "nodes": nodes, "invariant": name, "views": views }).to_string()
-}
-
-/// The reason why a handler did not finish.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Failure {
-    Error(String),
-    Assertion(String),
-}
-
-/// The part of an answer that describes the node after the step.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
-pub(crate) struct Status {
-    pub(crate) state: Option<Json>,
-    pub(crate) key: Option<Json>,
-    pub(crate) view: Option<Json>,
-    pub(crate) durable: Option<Json>,
-    /// The names of the timers that are set, sorted. The unnamed timer is `None`.
-    pub(crate) timers: Vec<Option<String>>,
-    /// The client operations that the node offers in this state, sorted.
-    pub(crate) ops: Vec<Json>,
-}
-
-/// The answer to a step. With `choose` or `failure`, the other fields are empty.
-#[derive(Default)]
-pub(crate) struct Answer {
-    pub(crate) choose: Option<u8>,
-    pub(crate) failure: Option<Failure>,
-    pub(crate) status: Status,
-    pub(crate) sends: Vec<(u8, Json)>,
-    pub(crate) replies: Option<Vec<(u32, Json)>>,
-    pub(crate) has_ops: bool,
-    pub(crate) invariants: Vec<String>,
-}
-
-impl Answer {
-    pub(crate) fn parse(line: &[u8], nodes: u8) -> Result<Self, String> {
-        let mut fields = Fields::parse(line)?;
-        let (error, assertion) = (
-            fields.take("error", "a string")?,
-            fields.take("assertion", "a string")?,
-        );
-        let failure = (error.map(Failure::Error)).or(assertion.map(Failure::Assertion));
-        let options = format!("a number from 1 to {MAX_OPTIONS}");
-        let choose = fields.take("choose", &options)?;
-        if choose.is_some_and(|count| !(1..=MAX_OPTIONS).contains(&count)) {
-            return Err(fields.invalid(format_args!("`choose` must be {options}")));
-        }
-        if failure.is_some() || choose.is_some() {
-            return Ok(Answer {
-                choose: choose.filter(|_| failure.is_none()),
-                failure,
-                ..Answer::default()
-            });
-        }
-        let names: Option<Vec<String>> = fields.take("timers", "a list of names")?;
-        let mut timers = Vec::from_iter(names.into_iter().flatten().map(Some));
-        timers.extend((fields.take("timer", "true or false")? == Some(true)).then_some(None));
-        let ops: Option<Vec<Json>> = fields.take("ops", "a list")?;
-        let is_ordered = fields.take("ordered", "true or false")? == Some(true);
-        let mut answer = Answer {
-            has_ops: ops.is_some(),
-            status: Status {
-                state: fields.take("state", "any value")?,
-                key: fields.take("key", "any value")?,
-                view: fields.0.remove("view").as_ref().map(Json::view),
-                durable: fields.0.remove("durable").map(Json::new),
-                timers: sorted_set(timers),
-                ops: sorted_set(ops.unwrap_or_default()),
-            },
-            sends: fields.sends(nodes)?,
-            replies: fields.take("replies", "a list of [id, body]")?,
-            invariants: (fields.take("invariants", "a list of names")?).unwrap_or_default(),
-            ..Answer::default()
-        };
-        fields.finish()?;
-        let outputs = answer.sends.len() + answer.replies.as_ref().map_or(0, Vec::len);
-        if outputs > MAX_OUTPUTS {
-            let why =
-                format_args!("one step may have {MAX_OUTPUTS} sends and replies, got {outputs}");
-            return Err(fields.invalid(why));
-        }
-        if is_ordered {
-            answer.keep_order(line);
-        }
-        Ok(answer)
+    let mut request =
+        json!({ "protocol": VERSION, "nodes": nodes, "invariant": name, "views": views });
+    if let Some(operations) = operations {
+        request["calls"] = json!(operations.summary());
     }
+    request.to_string()
+}
 
-    /// Restores the order of keys that the answer's line has, in the values that return to a node or identify it.
-    pub(crate) fn keep_order(&mut self, line: &[u8]) {
-        let Ok(fields) = serde_json::from_slice::<Ordered>(trim(line)) else {
-            return;
-        };
-        for (name, value) in [
-            ("state", &mut self.status.state),
-            ("key", &mut self.status.key),
-            ("durable", &mut self.status.durable),
-        ] {
-            *value = value.as_ref().and(fields.field(name)).map(Json::ordered);
-        }
-        let sends = fields.field("sends").map_or(&[][..], Ordered::elements);
-        let bodies = sends.iter().filter_map(|send| send.elements().last());
-        for ((_, body), ordered) in self.sends.iter_mut().zip(bodies) {
-            *body = Json::ordered(ordered);
-        }
+/// Parses the answer to a step. With `keeps_order`, it counts as `ordered`.
+pub(crate) fn parse_answer(line: &[u8], nodes: u8, keeps_order: bool) -> Result<Answer, String> {
+    let mut fields = Fields::parse(line)?;
+    let error = fields.take("error", "a string")?;
+    let assertion = fields.take("assertion", "a string")?;
+    let failure = (error.map(Failure::Error)).or(assertion.map(Failure::Assertion));
+    let options = format!("a number from 1 to {MAX_OPTIONS}");
+    let choose = fields.take("choose", &options)?;
+    if choose.is_some_and(|count| !(1..=MAX_OPTIONS).contains(&count)) {
+        return Err(fields.invalid(format_args!("`choose` must be {options}")));
+    }
+    if failure.is_some() || choose.is_some() {
+        return Ok(Answer {
+            choose: choose.filter(|_| failure.is_none()),
+            failure,
+            ..Answer::default()
+        });
+    }
+    let timers = fields.timers()?;
+    let resets: Option<Vec<String>> = fields.take("reset", "a list of names")?;
+    let mut resets = Vec::from_iter(resets.into_iter().flatten().map(Some));
+    resets.retain(|name| timers.iter().any(|timer| timer.name == *name));
+    let mut invariants = Vec::new();
+    for (field, reads_calls) in [("invariants", false), ("history_invariants", true)] {
+        let names: Option<Vec<String>> = fields.take(field, "a list of names")?;
+        invariants.extend(names.into_iter().flatten().map(|name| (name, reads_calls)));
+    }
+    let ops: Option<Vec<Json>> = fields.take("ops", "a list")?;
+    let is_ordered = fields.take("ordered", "true or false")? == Some(true);
+    let mut answer = Answer {
+        has_ops: ops.is_some(),
+        status: Status {
+            state: fields.take("state", "any value")?,
+            key: fields.take("key", "any value")?,
+            view: fields.0.remove("view").as_ref().map(Json::view),
+            durable: fields.0.remove("durable").map(Json::new),
+            timers,
+            ops: sorted_set(ops.unwrap_or_default()),
+            snapshot: None,
+        },
+        sends: fields.sends(nodes)?,
+        replies: fields.take("replies", "a list of [id, body]")?,
+        resets,
+        invariants,
+        ..Answer::default()
+    };
+    fields.finish()?;
+    let outputs = answer.sends.len() + answer.replies.as_ref().map_or(0, Vec::len);
+    if outputs > MAX_OUTPUTS {
+        let why = format_args!("one step may have {MAX_OUTPUTS} sends and replies, got {outputs}");
+        return Err(fields.invalid(why));
+    }
+    if is_ordered || keeps_order {
+        keep_order(&mut answer, line);
+    }
+    Ok(answer)
+}
+
+/// Restores the order of keys that the answer's line has, in the values that return to a node or identify it.
+fn keep_order(answer: &mut Answer, line: &[u8]) {
+    let Ok(fields) = serde_json::from_slice::<Ordered>(trim(line)) else {
+        return;
+    };
+    for (name, value) in [
+        ("state", &mut answer.status.state),
+        ("key", &mut answer.status.key),
+        ("durable", &mut answer.status.durable),
+    ] {
+        *value = value.as_ref().and(fields.field(name)).map(Json::ordered);
+    }
+    let sends = fields.field("sends").map_or(&[][..], Ordered::elements);
+    let bodies = sends.iter().filter_map(|send| send.elements().last());
+    for ((_, body), ordered) in answer.sends.iter_mut().zip(bodies) {
+        *body = Json::ordered(ordered);
     }
 }
 
@@ -272,10 +191,8 @@ pub(crate) fn parse_violation(line: &[u8]) -> Result<Option<String>, String> {
             return Ok(Some(format!("evaluating it failed: {text}")));
         }
     }
-    let (holds, why) = (
-        fields.take("holds", "true or false")?,
-        fields.take("why", "a string")?,
-    );
+    let holds = fields.take("holds", "true or false")?;
+    let why = fields.take("why", "a string")?;
     let holds: bool = holds.ok_or_else(|| fields.invalid("it lacks `holds`"))?;
     fields.finish()?;
     Ok((!holds).then(|| why.unwrap_or_default()))
@@ -334,6 +251,32 @@ impl Fields {
         let value = self.0.remove(name).unwrap_or_default();
         serde_json::from_value(value)
             .map_err(|_| self.invalid(format_args!("`{name}` must be {expected}")))
+    }
+
+    /// Reads `timers`, a list of names or an object of durations, and the unnamed `timer`.
+    fn timers(&mut self) -> Result<Vec<Timer>, String> {
+        let mut timers = Vec::new();
+        if self.0.get("timers").is_some_and(Value::is_object) {
+            let expected = "an object from names to milliseconds, from 0 to ten years, or to null";
+            let durations: Option<BTreeMap<String, Option<f64>>> = self.take("timers", expected)?;
+            for (name, millis) in durations.unwrap_or_default() {
+                let duration = millis.and_then(duration_from_millis);
+                if duration.is_some() != millis.is_some() {
+                    return Err(self.invalid(format_args!("`timers` must be {expected}")));
+                }
+                timers.push((Some(name), duration));
+            }
+        } else {
+            let names: Option<Vec<String>> = self.take("timers", "a list of names")?;
+            timers.extend(names.into_iter().flatten().map(|name| (Some(name), None)));
+        }
+        if self.take("timer", "true or false")? == Some(true) {
+            timers.push((None, None));
+        }
+        let timers = sorted_set(timers).into_iter();
+        Ok(timers
+            .map(|(name, duration)| Timer { name, duration })
+            .collect())
     }
 
     fn sends(&mut self, nodes: u8) -> Result<Vec<(u8, Json)>, String> {

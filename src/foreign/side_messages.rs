@@ -5,21 +5,18 @@
 //! that follows that point, in the graph of all steps that the check takes. If it never changes a state, it cannot change
 //! a verdict. Otherwise the node is refused.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use concord_node::internal::{Event, Json, NodeState, Step, Table, inputs};
 use foldhash::HashMap;
 use foldhash::fast::RandomState;
 use indexmap::{IndexMap, IndexSet};
-
-use crate::json::Json;
-use crate::protocol::Event;
-use crate::table::{NodeState, Step, Table, inputs};
 
 /// The maximum length of a chain of side messages in which each causes the next. A longer one may never end.
 const MAX_HOPS: usize = 8;
 
 /// A point in the history of one node.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Point {
     State(NodeState),
     /// The node with this index has just received the messages of the call that left their sender in this state.
@@ -38,12 +35,12 @@ struct Vertex {
 }
 
 pub(crate) struct SideMessages {
-    table: &'static Table,
+    table: Arc<Table>,
     graph: Mutex<HashMap<Point, Vertex>>,
 }
 
 impl SideMessages {
-    pub(crate) fn new(table: &'static Table) -> Self {
+    pub(crate) fn new(table: Arc<Table>) -> Self {
         let graph = Mutex::default();
         SideMessages { table, graph }
     }
@@ -53,22 +50,24 @@ impl SideMessages {
     }
 
     /// Returns the start of a node, in the cluster of `peer`.
-    pub(crate) fn start(&self, peer: NodeState, node: u8) -> Point {
+    pub(crate) fn start(&self, peer: &NodeState, node: u8) -> Point {
         let start = self.table.react(&Step::start(node, peer.origin().nodes));
         Point::State(
             start
                 .after
+                .clone()
                 .expect("a failed start ends the check before any message"),
         )
     }
 
     /// Records that a state follows a point, and delivers the point's messages in it.
-    pub(crate) fn connect(&self, point: Point, next: NodeState) {
+    pub(crate) fn connect(&self, point: Point, next: &NodeState) {
         let mut graph = self.graph();
         let vertex = graph.entry(point).or_default();
-        if vertex.successors.insert(next) {
+        if vertex.successors.insert(next.clone()) {
             let messages = vertex.messages.clone().into_iter();
-            let pending = messages.map(|(message, hops)| (Point::State(next), message, hops));
+            let pending =
+                messages.map(|(message, hops)| (Point::State(next.clone()), message, hops));
             self.deliver(&mut graph, pending.collect());
         }
     }
@@ -84,47 +83,43 @@ impl SideMessages {
         mut pending: Vec<(Point, Message, usize)>,
     ) {
         while let Some((point, message, hops)) = pending.pop() {
-            let vertex = graph.entry(point).or_default();
+            let vertex = graph.entry(point.clone()).or_default();
             if vertex.messages.contains_key(&message) {
                 continue;
             }
-            if let Point::State(state) = point {
+            if let Point::State(state) = &point {
                 let node = state.origin().node;
                 for (to, body) in self.responses(state, &message, hops) {
-                    let earliest = if *to == node {
-                        point
+                    let earliest = if to == node {
+                        point.clone()
                     } else {
-                        self.start(state, *to)
+                        self.start(state, to)
                     };
-                    pending.push((earliest, (node, body.clone()), hops + 1));
+                    pending.push((earliest, (node, body), hops + 1));
                 }
             }
             let successors = vertex.successors.iter();
-            pending.extend(successors.map(|next| (Point::State(*next), message.clone(), hops)));
+            pending
+                .extend(successors.map(|next| (Point::State(next.clone()), message.clone(), hops)));
             vertex.messages.insert(message, hops);
         }
     }
 
     /// Returns the messages that a node sends on receipt of a side message. Aborts the check if the node changes.
-    fn responses(
-        &self,
-        state: NodeState,
-        (from, body): &Message,
-        hops: usize,
-    ) -> &'static [(u8, Json)] {
+    fn responses(&self, state: &NodeState, (from, body): &Message, hops: usize) -> Vec<(u8, Json)> {
         let step = state.step(Event::Receive {
             from: *from,
             body: body.clone(),
         });
         let reaction = self.table.react(&step);
-        let effect = match reaction.after {
+        let effect = match &reaction.after {
             None => "fails or makes a random choice",
             Some(_) if !state.is_identified() => {
                 "may change the node, which has no `state` or `key`"
             }
             Some(after) if after != state => "changes the node",
             Some(_) if hops > MAX_HOPS => "continues an exchange that does not end",
-            Some(_) => return &reaction.answer.sends,
+            Some(_) => return reaction.answer.sends.clone(),
         };
         self.table.abort(format_args!(
             "the CRDT check supports a message that a node sends on receipt, or to itself, only if it changes nothing, \

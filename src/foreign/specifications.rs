@@ -2,29 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use std::sync::Arc;
+
 use concord_checker::crdt::spec::{self, Edit, MapOp, SetOp, Specification};
+use concord_node::internal::{Json, SPECIFICATIONS, Table};
 use serde_json::Value;
 
-use crate::json::Json;
-use crate::table::Table;
-
-pub(crate) const NAMES: [&str; 9] = [
-    "counter",
-    "add_wins_set",
-    "remove_wins_set",
-    "multi_value_register",
-    "last_writer_wins",
-    "map",
-    "multi_value_map",
-    "list",
-    "non_interleaving",
-];
-
-/// Returns the CRDT specification called `name`, which must be one of [`NAMES`].
-pub(crate) fn named(table: &'static Table, name: &str) -> Specification<Json, Json> {
-    let name = NAMES.into_iter().find(|known| *known == name);
+/// Returns the CRDT specification called `name`, which must be one of [`SPECIFICATIONS`].
+pub(crate) fn named(table: &Arc<Table>, name: &str) -> Specification<Json, Json> {
+    let name = SPECIFICATIONS.into_iter().find(|known| *known == name);
     let name = name.expect("the scenario has checked the name");
-    let on = Projection { table, name };
+    let on = Projection {
+        table: Arc::clone(table),
+        name,
+    };
     let nullable = |view: &Value| Some((!view.is_null()).then(|| Json::view(view)));
     let text = |view: &Value| Some(view.as_str()?.to_owned());
     match name {
@@ -42,9 +33,9 @@ pub(crate) fn named(table: &'static Table, name: &str) -> Specification<Json, Js
     }
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 struct Projection {
-    table: &'static Table,
+    table: Arc<Table>,
     name: &'static str,
 }
 
@@ -57,13 +48,14 @@ impl Projection {
         op: fn(&Value) -> Option<O>,
         view: fn(&Value) -> Option<V>,
     ) -> Specification<Json, Json> {
+        let for_calls = self.clone();
         specification.project(
-            move |it: &Json| Some(op(it).unwrap_or_else(|| self.abort("call", it))),
+            move |it: &Json| Some(op(it).unwrap_or_else(|| for_calls.abort("call", it))),
             move |it: &Json| view(it).unwrap_or_else(|| self.abort("view", it)),
         )
     }
 
-    fn abort(self, kind: &str, value: &Json) -> ! {
+    fn abort(&self, kind: &str, value: &Json) -> ! {
         self.table.abort(format_args!(
             "the specification `{}` cannot read the {kind} {value}; the node protocol lists the forms under Operations",
             self.name

@@ -128,6 +128,7 @@ fn every_dependency_is_documented() {
         "src/trace/",
         "src/checker/",
         "src/cli/",
+        "src/node/",
         "src/foreign/",
         "src/systems/",
         "src/adapters/",

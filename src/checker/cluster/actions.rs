@@ -176,7 +176,7 @@ impl<P: Protocol> Cluster<P> {
             actions.extend(ticks.into_iter().map(|tick| ActionOf::Tick { node, tick }));
             return;
         }
-        let open = state.node_faults();
+        let open = self.open_faults(state, node);
         match &host.machine {
             None => {
                 if self.may_start(state, usize::from(node)) {
@@ -225,8 +225,26 @@ impl<P: Protocol> Cluster<P> {
         self.outage_actions(state, node, actions);
     }
 
+    /// Returns the remaining budgets for the faults of a node, each capped at 1.
+    fn open_faults(&self, state: &State<P>, node: u8) -> Faults {
+        let mut open = state.node_faults();
+        if !self.is_faulty(1 << node) {
+            open.crashes = 0;
+            open.data_losses = 0;
+        }
+        open
+    }
+
+    /// Returns whether faults can affect any of the nodes in a bit mask.
+    pub(super) fn is_faulty(&self, nodes: u8) -> bool {
+        self.protocol.faulty_nodes() & nodes != 0
+    }
+
     /// Returns whether the bounds on timers let a node's pending timer fire now.
     pub(super) fn fires(&self, state: &State<P>, node: u8, tick: &P::Tick) -> bool {
+        if !self.protocol.is_due(state, node, tick) {
+            return false;
+        }
         if !self.protocol.is_timer(tick) {
             return true;
         }
@@ -325,7 +343,7 @@ impl<P: Protocol> Cluster<P> {
                 }
                 let message = message.clone();
                 actions.push(ActionOf::Deliver { to, from, message });
-                if open.duplicates > 0 {
+                if open.duplicates > 0 && self.is_faulty(1 << to | 1 << from) {
                     let message = packet.message.clone();
                     actions.push(ActionOf::Duplicate { to, from, message });
                 }
@@ -355,7 +373,7 @@ impl<P: Protocol> Cluster<P> {
     ) -> Vec<Interruption> {
         let mut open = Vec::new();
         if self.is_real() {
-            let faults = state.node_faults();
+            let faults = self.open_faults(state, step.node as u8);
             for (budget, erases) in [(faults.crashes, false), (faults.data_losses, true)] {
                 if budget > 0 {
                     open.extend(self.real_interruptions(host, step, erases));

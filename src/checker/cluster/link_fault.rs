@@ -69,9 +69,21 @@ impl<P: Protocol> Cluster<P> {
         }
         let partition =
             |group, kept| encode(PARTITION, ActionOf::Partition { node: 0 }, group, kept);
-        let groups = 1..self.all_nodes();
+        // Every link between the groups must have a faulty end.
+        let is_allowed = |group: &u8| {
+            let sides = [*group, !group & self.all_nodes()];
+            sides
+                .iter()
+                .any(|side| side & !self.protocol.faulty_nodes() == 0)
+        };
+        let groups = (1..self.all_nodes()).filter(is_allowed);
         // A group and its complement give the same symmetric partition.
-        actions.extend(groups.clone().step_by(2).map(|group| partition(group, 1)));
+        actions.extend(
+            groups
+                .clone()
+                .filter(|group| group % 2 == 1)
+                .map(|group| partition(group, 1)),
+        );
         actions.extend(groups.map(|group| partition(group, 0)));
     }
 
@@ -88,7 +100,7 @@ impl<P: Protocol> Cluster<P> {
             };
             if state.network.is_cut(*from, to) || !state.hosts[usize::from(to)].runs() {
                 actions.push(encode(DROP, lose(), copy, 0));
-            } else if state.message_faults().losses > 0 {
+            } else if state.message_faults().losses > 0 && self.is_faulty(1 << to | 1 << from) {
                 actions.push(match copy {
                     0 => lose(),
                     _ => encode(LOSE, lose(), copy, 0),

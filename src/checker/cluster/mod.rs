@@ -327,7 +327,9 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String> {
-        self.network_restrictions(occurred)
+        let mut restrictions = self.network_restrictions(occurred);
+        restrictions.extend(self.protocol.restrictions());
+        restrictions
     }
 
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
@@ -347,8 +349,14 @@ impl<P: Protocol> Checkable for Cluster<P> {
         self.timer_deepening()
     }
 
-    fn starvation(&self, states: &[State<P>], actions: &[Action<P>]) -> Option<String> {
-        self.starved_timer(states, actions)
+    fn starvation(
+        &self,
+        property: &str,
+        states: &[State<P>],
+        actions: &[Action<P>],
+    ) -> Option<String> {
+        let starved = self.starved_timer(states, actions);
+        starved.or_else(|| self.protocol.starvation(property, states))
     }
 
     fn use_symmetry(&mut self) -> Result<(), String> {

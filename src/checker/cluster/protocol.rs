@@ -9,7 +9,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::bounds::Faults;
-use super::state::Host;
+use super::network::Packet;
+use super::state::{Host, State};
 use crate::readable;
 
 /// A system that runs on a cluster: its state machine, its disk image, and the events that it handles.
@@ -279,6 +280,54 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         self.tick_names()
     }
 
+    /// Returns whether [`Protocol::coalesces`] also applies while timers wait for their messages.
+    #[doc(hidden)]
+    fn always_coalesces(&self) -> bool {
+        false
+    }
+
+    /// Returns whether enough time can have passed for a node's tick.
+    #[doc(hidden)]
+    fn is_due(&self, _state: &State<Self>, _node: u8, _tick: &Self::Tick) -> bool {
+        true
+    }
+
+    /// Returns the bit mask of the nodes that can crash or lose their data, and whose links can fail on the real network.
+    #[doc(hidden)]
+    fn faulty_nodes(&self) -> u8 {
+        u8::MAX
+    }
+
+    /// Returns the protocol's own restrictions, which are printed with the verdict.
+    #[doc(hidden)]
+    fn restrictions(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Returns why a cycle refutes a liveness property only because of one of the protocol's bounds.
+    #[doc(hidden)]
+    fn starvation(&self, _property: &str, _cycle: &[State<Self>]) -> Option<String> {
+        None
+    }
+
+    /// Returns whether to call [`Protocol::observe_removal`].
+    #[doc(hidden)]
+    fn observes_removals(&self) -> bool {
+        false
+    }
+
+    /// Updates the history variables when a message leaves the network. `copy` is its index among the equal ones, oldest
+    /// first. After a delivery, [`Protocol::observe`] follows.
+    #[doc(hidden)]
+    fn observe_removal(
+        &self,
+        _ghost: &mut Self::Ghost,
+        _packet: &Packet<Self::Message>,
+        _copy: u8,
+        _is_delivery: bool,
+    ) {
+    }
+
     /// Returns whether the sender's timers wait for `message` under
     /// [`Timers::AfterOwnDelivery`](super::Timers::AfterOwnDelivery). If they wait for replies, a steady stream of
     /// requests can starve them.
@@ -346,7 +395,7 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     }
 
     /// Returns whether properties read the history variables, clients and faults only through accessors such as
-    /// [`State::ghost`](super::State::ghost), and never through fields.
+    /// [`State::ghost`], and never through fields.
     ///
     /// If so, a property is re-evaluated only when a part that it read differs. Otherwise it is also re-evaluated
     /// whenever the history variables, clients or faults differ.

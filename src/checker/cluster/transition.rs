@@ -42,6 +42,8 @@ pub(super) struct Observation<'a, P: Protocol> {
     pub(super) crashed: bool,
     /// The effects that were executed.
     pub(super) effects: &'a [Effect<P>],
+    /// The message that the step took from the network, if the protocol observes removals.
+    pub(super) delivered: Option<&'a Packet<P::Message>>,
     /// The tokens of the abandoned calls.
     pub(super) abandoned: &'a [u32],
     /// The crashed node before its disk was erased, if the transition does both. They are observed in turn.
@@ -439,6 +441,7 @@ impl<P: Protocol> Cluster<P> {
                 cause,
                 crashed,
                 effects,
+                delivered: self.observed_removal(&change.traffic),
                 abandoned: &abandoned,
                 before_data_loss: change.crashed.as_ref(),
             };
@@ -450,8 +453,19 @@ impl<P: Protocol> Cluster<P> {
             if ghost != *state.ghost {
                 state.ghost = Arc::new(ghost);
             }
+        } else if let Some(packet) = self.observed_removal(&change.traffic) {
+            let ghost = Arc::make_mut(&mut state.ghost);
+            (self.protocol).observe_removal(ghost, packet, change.traffic.copy, false);
         }
         Some(state)
+    }
+
+    /// Returns the packet that a change removes, if the history variables observe that.
+    pub(super) fn observed_removal<'a>(
+        &self,
+        traffic: &'a NetworkChange<P::Message>,
+    ) -> Option<&'a Packet<P::Message>> {
+        (traffic.taken.as_ref()).filter(|_| self.protocol.observes_removals())
     }
 
     /// Applies a network change to the whole network or to one inbox.
@@ -474,8 +488,9 @@ impl<P: Protocol> Cluster<P> {
                 .for_each(|it| Arc::make_mut(network).remove(it));
         }
         let is_absorbed = |network: &Network<P::Message>, packet: &Packet<P::Message>| {
-            let coalesces =
-                self.environment.timer_messages == 0 && self.protocol.coalesces(&packet.message);
+            let coalesces = (self.environment.timer_messages == 0
+                || self.protocol.always_coalesces())
+                && self.protocol.coalesces(&packet.message);
             (traffic.merges || coalesces) && network.to(packet.to).contains(packet)
         };
         // Merging only some messages of a step would leave a gap in a real FIFO link.
@@ -519,6 +534,7 @@ impl<P: Protocol> Cluster<P> {
                 cause: &Cause::DataLoss,
                 crashed: false,
                 effects: &[],
+                delivered: None,
                 abandoned: &[],
                 before_data_loss: None,
             };
@@ -529,6 +545,9 @@ impl<P: Protocol> Cluster<P> {
         }
         let after = &hosts[node];
         let mut ghost = ghost.clone();
+        if let Some(packet) = told.delivered {
+            self.protocol.observe_removal(&mut ghost, packet, 0, true);
+        }
         let seen = Seen {
             node,
             life: after.life(),

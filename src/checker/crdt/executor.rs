@@ -18,10 +18,10 @@ use foldhash::quality::FixedState;
 use super::history::{
     Failure, Histories, History, HistoryId, Input, Inputs, OpSet, Value, ValueId,
 };
-use super::panics::catch;
 use super::spec::{Event, Read, Specification};
 use super::{Replicated, diagnosis};
 use crate::search::invalid::refuse;
+use crate::search::panics::catch_panic;
 
 const CONFIGURED: &str = "the bounds enable only inputs that have a callback";
 
@@ -201,7 +201,7 @@ impl<R: Replicated> TypedExecutor<R> {
         before: Option<Live<R>>,
     ) -> Result<Reaction<R>, String> {
         let Some(Live { replica, ops, .. }) = before else {
-            let replica = catch(|| Box::new((self.callbacks.new)(inputs.replica.into())))?;
+            let replica = catch_panic(|| Box::new((self.callbacks.new)(inputs.replica.into())))?;
             return Ok(Reaction {
                 live: read(table, inputs, replica)?,
                 output: None,
@@ -216,7 +216,7 @@ impl<R: Replicated> TypedExecutor<R> {
         }
         // A panic leaks the replicas: their destructors could panic again.
         let mut replicas = ManuallyDrop::new((Some(replica), peer));
-        let output = catch(|| {
+        let output = catch_panic(|| {
             let (replica, peer) = &mut *replicas;
             let peer = peer.as_mut().map(|peer| &mut *peer.replica);
             self.call(inputs.last, replica, &ops, received.as_deref(), peer)
@@ -459,7 +459,7 @@ impl<R: Replicated> TypedExecutor<R> {
         for (index, specification) in self.callbacks.specifications.iter().enumerate() {
             // An author with a gap may have buffered an operation, so its visibility is unknown.
             if inputs.is_causal || !specification.info.uses_visibility {
-                let result = catch(|| (specification.check)(&events, &reads, value));
+                let result = catch_panic(|| (specification.check)(&events, &reads, value));
                 let result = result.unwrap_or_else(|panic| {
                     let name = specification.info.name;
                     refuse(format_args!("the specification `{name}` panicked: {panic}"))
@@ -507,7 +507,7 @@ fn read<R: Replicated>(
     let may_apply = (inputs.past.count_ones() as usize) < bounds.operations;
     let fresh = may_apply.then(|| bounds.fresh(inputs.replica, inputs.applied + 1));
     let ops = |fresh| replica.ops(fresh);
-    let (value, ops) = catch(|| (replica.value(), fresh.map_or_else(Vec::new, ops)))?;
+    let (value, ops) = catch_panic(|| (replica.value(), fresh.map_or_else(Vec::new, ops)))?;
     Ok(Live {
         replica: ManuallyDrop::into_inner(replica),
         value,

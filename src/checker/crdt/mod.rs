@@ -49,7 +49,6 @@ mod executor;
 mod history;
 mod model;
 mod networks;
-mod panics;
 mod properties;
 mod reduction;
 mod report;

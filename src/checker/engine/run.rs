@@ -414,7 +414,10 @@ impl Phases<'_> {
                 finding(if_found)
             }
             Some(path) if path.objection(model, index, cycle_start).is_none() => {
-                match cycle_start.and_then(|start| starvation(model, path, start)) {
+                // A path that violates liveness without a cycle stays in its last state.
+                let start = cycle_start.unwrap_or(path.actions.len());
+                let starved = || starvation(model, property.doc.name, path, start);
+                match property.kind.is_liveness().then(starved).flatten() {
                     Some(why) => finding(Verdict::Unknown).because(why),
                     None => finding(if_found),
                 }
@@ -432,11 +435,16 @@ impl Phases<'_> {
 }
 
 /// Returns why the cycle of a path is unfair in the real system, if the model says so.
-fn starvation(model: &Description<'_>, path: &Path, cycle_start: usize) -> Option<String> {
+fn starvation(
+    model: &Description<'_>,
+    property: &str,
+    path: &Path,
+    cycle_start: usize,
+) -> Option<String> {
     let states = path.states[cycle_start..].iter().filter_map(State::value);
     let actions = path.actions[cycle_start..].iter().filter_map(Action::value);
     let declared = model.model.declared()?;
-    declared.starvation(&Vec::from_iter(states), &Vec::from_iter(actions))
+    declared.starvation(property, &Vec::from_iter(states), &Vec::from_iter(actions))
 }
 
 /// Replays a spanning tree path on the model, to get the states and actions that decide the property at `index`.

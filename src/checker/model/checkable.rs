@@ -261,7 +261,12 @@ pub trait Checkable:
 
     /// Returns why a fair cycle is unfair in the real system, if it relies on a restriction of the model.
     #[doc(hidden)]
-    fn starvation(&self, _states: &[Self::State], _actions: &[Self::Action]) -> Option<String> {
+    fn starvation(
+        &self,
+        _property: &str,
+        _states: &[Self::State],
+        _actions: &[Self::Action],
+    ) -> Option<String> {
         None
     }
 

@@ -115,7 +115,12 @@ pub(crate) trait Declared {
     fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String>;
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)>;
     fn deepening(&self) -> Option<Deepening>;
-    fn starvation(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Option<String>;
+    fn starvation(
+        &self,
+        property: &str,
+        states: &[&dyn AnyValue],
+        actions: &[&dyn AnyValue],
+    ) -> Option<String>;
 }
 
 /// A sequence diagram: its participants, and the events of each step.
@@ -239,8 +244,13 @@ impl<M: Checkable> Declared for M {
         Checkable::deepening(self)
     }
 
-    fn starvation(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Option<String> {
-        Checkable::starvation(self, &cloned(states), &cloned(actions))
+    fn starvation(
+        &self,
+        property: &str,
+        states: &[&dyn AnyValue],
+        actions: &[&dyn AnyValue],
+    ) -> Option<String> {
+        Checkable::starvation(self, property, &cloned(states), &cloned(actions))
     }
 }
 

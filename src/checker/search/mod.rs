@@ -31,6 +31,7 @@ pub(crate) mod memo;
 pub(crate) mod memory;
 pub(crate) mod notes;
 pub(crate) mod numbers;
+pub(crate) mod panics;
 pub(crate) mod pool;
 pub(crate) mod predicates;
 pub(crate) mod progress;

@@ -18,7 +18,7 @@ use super::actions::{Action, ActionOf};
 use super::bounds::Links;
 use super::change::{Change, CountsChange, NetworkChange};
 use super::interruption::Interruption;
-use super::network::Timer;
+use super::network::{Packet, Timer};
 use super::protocol::{Cause, Protocol};
 use super::reads::{View, add_view, note, reads_of};
 use super::state::Host;
@@ -73,6 +73,8 @@ enum Computation<A, Q, M> {
     Counts(CountsChange),
     /// Computes the history variables after the memoized transition with this id.
     Ghost(u32),
+    /// Computes the history variables after the loss of this copy of a message.
+    Loss(Packet<M>, u8),
     /// Computes the history variables after [`Protocol::survey`].
     Survey,
     /// Computes which nodes have sent messages that are in flight ([`View::SENDERS`]).
@@ -98,6 +100,7 @@ struct Event<P: Protocol> {
     /// The node's step, or `None` if the node took none.
     step: Option<Rc<Step<P>>>,
     interruption: Option<Interruption>,
+    delivered: Option<Packet<P::Message>>,
     /// The node between its crash and the loss of its disk, if the transition does both.
     crashed: Option<Arc<Host<P>>>,
     tally: CountsChange,
@@ -121,6 +124,7 @@ impl<P: Protocol> Event<P> {
             cause,
             crashed: self.tally.strikes.is_crash(),
             effects: &effects,
+            delivered: self.delivered.as_ref(),
             abandoned,
             before_data_loss: self.crashed.as_ref(),
         }))
@@ -302,6 +306,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let number = self.events.len() as u32;
         let mut later = None;
         let mut event = None;
+        let removed = self.cluster.observed_removal(&change.traffic).cloned();
         if let Some((node, after)) = change.host {
             let protocol = &self.cluster.protocol;
             let after = self.parts.number_host(protocol, node, after, machine);
@@ -317,6 +322,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
                 after: Arc::clone(&self.parts.hosts[node][after]),
                 step,
                 interruption,
+                delivered: removed,
                 crashed: change.crashed,
                 tally: change.tally,
             };
@@ -329,6 +335,9 @@ impl<'a, P: Protocol> Memoized<'a, P> {
                 }
             }
             event = Some(Rc::new(added));
+        } else if let Some(packet) = removed {
+            let question = self.ask(Computation::Loss(packet, change.traffic.copy), machine);
+            changes.push((self.parts.ghost(), NewValue::Answer(question)));
         }
         self.events.push(event);
         let (kind, label) = self.wanted.kind_and_label(action, machine);
@@ -539,6 +548,11 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 (counts, vec![View::COUNTS.number()])
             }
             Computation::Ghost(number) => self.ghost(*number),
+            Computation::Loss(packet, copy) => {
+                let (mut ghost, reads) = reads_of(|| state.ghost().clone());
+                (cluster.protocol).observe_removal(&mut ghost, packet, *copy, false);
+                (self.number_ghost(ghost), reads)
+            }
             Computation::Survey => {
                 let (ghost, reads) = reads_of(|| {
                     let mut ghost = state.ghost().clone();

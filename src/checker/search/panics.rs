@@ -1,10 +1,10 @@
-//! Catches panics of the checked type without printing them.
+//! Catches panics of the checked code without printing them.
 
 use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
-use crate::search::invalid::{panic_message, refusal};
+use super::invalid::{panic_message, refusal};
 
 thread_local! {
     static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
@@ -12,7 +12,11 @@ thread_local! {
 }
 
 /// Returns the result of `call`, or the message and location of its panic. An aborted check keeps unwinding.
-pub(super) fn catch<T>(call: impl FnOnce() -> T) -> Result<T, String> {
+///
+/// # Errors
+///
+/// If `call` panics.
+pub fn catch_panic<T>(call: impl FnOnce() -> T) -> Result<T, String> {
     install_hook();
     let was_catching = IS_CATCHING.replace(true);
     let result = panic::catch_unwind(AssertUnwindSafe(call));
@@ -26,7 +30,7 @@ pub(super) fn catch<T>(call: impl FnOnce() -> T) -> Result<T, String> {
     })
 }
 
-/// Installs a panic hook that is silent within [`catch`], because a search can hit the same panic thousands of times.
+/// Installs a panic hook that is silent within [`catch_panic`], because a search can hit the same panic thousands of times.
 /// All other panics go to the previous hook.
 fn install_hook() {
     static INSTALLED: Once = Once::new();

@@ -1,28 +1,52 @@
 //! The workload, faults and properties of a check, as read from TOML or JSON.
 
+mod builder;
+mod timers;
+
 use std::collections::BTreeMap;
 use std::io::BufRead;
 use std::time::Duration;
 
-use concord_checker::cluster::Faults;
+use concord_checker::cluster::{Faults, letter};
 use concord_checker::history::Model;
 use concord_checker::readable::visible_lines;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::{Value, json};
 
+use self::timers::Firings;
+pub(crate) use self::timers::stem;
+use crate::Error;
 use crate::consistency::{Consistency, Level};
 use crate::json::Json;
-use crate::{Error, specifications};
+
+/// The names of the CRDT specifications.
+pub const SPECIFICATIONS: [&str; 9] = [
+    "counter",
+    "add_wins_set",
+    "remove_wins_set",
+    "multi_value_register",
+    "last_writer_wins",
+    "map",
+    "multi_value_map",
+    "list",
+    "non_interleaving",
+];
 
 const MAX_NODES: usize = 8;
 /// The maximum number of calls of one client.
 pub(crate) const MAX_CALLS: usize = 255;
 const DEFAULT_CALLS: usize = 3;
+const DEFAULT_DRIFT: f64 = 0.01;
 
 type Keys = BTreeMap<String, IgnoredAny>;
 
-/// A scenario file.
-#[derive(Deserialize)]
+/// The workload, the faults and the built-in properties of a check.
+///
+/// Each method sets the key of a [scenario file](Scenario::read) that has its name. Begin with [`Scenario::standard`]
+/// or [`Scenario::without_faults`].
+#[derive(Clone, Deserialize)]
+#[must_use]
 #[serde(default, deny_unknown_fields)]
 pub struct Scenario {
     nodes: Option<usize>,
@@ -32,19 +56,27 @@ pub struct Scenario {
     duplicates: u8,
     partitions: u8,
     data_losses: u8,
+    faulty_nodes: Option<Vec<usize>>,
     order: Order,
     pub(crate) slow_timers: bool,
     pub(crate) fast_timers: bool,
     pub(crate) timer_messages: Option<u8>,
+    timer_firings: Firings,
+    clock_drift: f64,
+    /// In milliseconds.
+    max_delay: Option<f64>,
     #[serde(deserialize_with = "crate::json::present")]
     pub(crate) expect: Option<Json>,
-    pub(crate) converges: bool,
+    #[doc(hidden)]
+    pub converges: bool,
+    pub(crate) quiesces: bool,
     linearizable: Option<String>,
     causal: Option<String>,
     eventual: Option<String>,
     read_your_writes: bool,
     monotonic_reads: bool,
-    pub(crate) crdt: Option<CrdtOptions>,
+    #[doc(hidden)]
+    pub crdt: Option<CrdtOptions>,
     pub(crate) audit: bool,
     timeout: f64,
 }
@@ -57,21 +89,22 @@ enum Order {
 }
 
 /// The options of the CRDT check, from the scenario's `crdt` table.
-#[derive(Default, Deserialize)]
+#[derive(Clone, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct CrdtOptions {
-    pub(crate) operations: Option<usize>,
-    pub(crate) delivery: Option<Delivery>,
-    pub(crate) merges: Option<usize>,
-    pub(crate) requests: Option<usize>,
-    pub(crate) duplicates: usize,
-    pub(crate) reloads: usize,
+pub struct CrdtOptions {
+    pub operations: Option<usize>,
+    pub delivery: Option<Delivery>,
+    pub merges: Option<usize>,
+    pub requests: Option<usize>,
+    pub duplicates: usize,
+    pub reloads: usize,
     specification: Option<Json>,
 }
 
+/// The order in which the CRDT check delivers the messages of calls.
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Delivery {
+pub enum Delivery {
     Causal,
     PerSender,
     Any,
@@ -89,12 +122,17 @@ impl Default for Scenario {
             duplicates: 0,
             partitions: 0,
             data_losses: 0,
+            faulty_nodes: None,
             order: Order::Any,
             slow_timers: false,
             fast_timers: false,
             timer_messages: None,
+            timer_firings: Firings::default(),
+            clock_drift: DEFAULT_DRIFT,
+            max_delay: None,
             expect: None,
             converges: true,
+            quiesces: false,
             linearizable: None,
             causal: None,
             eventual: None,
@@ -108,8 +146,8 @@ impl Default for Scenario {
 }
 
 impl Scenario {
-    /// Returns the scenario that applies without a file.
-    #[must_use]
+    /// Returns the scenario that applies without a file: two nodes take three calls, with one crash, one loss and one
+    /// duplicate.
     pub fn standard() -> Self {
         Scenario {
             crashes: 1,
@@ -144,6 +182,16 @@ impl Scenario {
         valid.map_err(|why| Error::Invalid(visible_lines(why.trim_end())))
     }
 
+    pub(crate) fn validate_for_rust(&self) -> Result<(), String> {
+        if self.crdt.is_some() {
+            return Err(
+                "the table `crdt` applies only to `--node`; in Rust, use `concord::crdt`"
+                    .to_owned(),
+            );
+        }
+        self.validate()
+    }
+
     fn validate(&self) -> Result<(), String> {
         let ensure = |condition: bool, why: String| condition.then_some(()).ok_or(why);
         let lists = self.listed_calls();
@@ -167,19 +215,28 @@ impl Scenario {
             format!("a node takes at most {MAX_CALLS} calls, got {longest}"),
         )?;
         self.validate_levels()?;
-        let why = "`slow_timers` and `fast_timers` exclude each other".to_owned();
-        ensure(!(self.slow_timers && self.fast_timers), why)?;
-        let why = "`timer_messages` excludes `slow_timers` and `fast_timers`".to_owned();
+        self.validate_timers()?;
+        let mut faulty = self.faulty_nodes.iter().flatten();
+        let why = format!(
+            "`faulty_nodes` must list indices of nodes, from 0 to {}",
+            nodes - 1
+        );
         ensure(
-            self.timer_messages.is_none() || !(self.slow_timers || self.fast_timers),
+            self.faulty_mask() != 0 && faulty.all(|node| *node < nodes),
             why,
         )?;
-        let why = "`timer_messages` must be at least 1; `fast_timers` lifts the bound".to_owned();
-        ensure(self.timer_messages != Some(0), why)?;
         let why = "`timeout` must be a positive number of seconds".to_owned();
-        ensure(!self.timeout().is_zero(), why)?;
+        ensure(!self.answer_timeout().is_zero(), why)?;
         let mut keys = self.levels().map(|(level, _)| level.name());
-        if let Some(key) = keys.next().or(self.expect.as_ref().map(|_| "expect")) {
+        let others = [
+            ("expect", self.expect.is_some()),
+            ("quiesces", self.quiesces),
+            ("faulty_nodes", self.faulty_nodes.is_some()),
+            ("max_delay", self.max_delay.is_some()),
+            ("timer_firings", !self.timer_firings.is_empty()),
+        ];
+        let other = others.iter().find(|(_, is_set)| *is_set);
+        if let Some(key) = keys.next().or(other.map(|(key, _)| *key)) {
             let why = format!("`{key}` needs `calls`; without them only `crdt` is checked");
             ensure(self.has_cluster(), why)?;
         }
@@ -188,12 +245,9 @@ impl Scenario {
             "faults outside the table `crdt` need `calls`; without them only `crdt` is checked";
         ensure(self.has_cluster() || !faults, why.to_owned())?;
         for name in self.crdt.iter().flat_map(CrdtOptions::specifications) {
-            let known = specifications::NAMES.join(", ");
+            let known = SPECIFICATIONS.join(", ");
             let why = format!("unknown specification {name}; there are: {known}");
-            ensure(
-                specifications::NAMES.iter().any(|known| *name == *known),
-                why,
-            )?;
+            ensure(SPECIFICATIONS.iter().any(|known| *name == *known), why)?;
         }
         Ok(())
     }
@@ -226,13 +280,18 @@ impl Scenario {
         Ok(())
     }
 
-    pub(crate) fn nodes(&self) -> u8 {
+    /// Returns the number of nodes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn node_count(&self) -> u8 {
         let listed = self.listed_calls().map(|lists| lists.len());
         self.nodes.or(listed).unwrap_or(2) as u8
     }
 
     /// Returns the calls of each node's client, if the scenario lists them.
-    pub(crate) fn listed_calls(&self) -> Option<Vec<Vec<Json>>> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn listed_calls(&self) -> Option<Vec<Vec<Json>>> {
         Deserialize::deserialize(self.calls.as_deref()?).ok()
     }
 
@@ -244,7 +303,10 @@ impl Scenario {
         })
     }
 
-    pub(crate) fn has_cluster(&self) -> bool {
+    /// Returns whether the nodes are checked on a network, and not only as a CRDT.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_cluster(&self) -> bool {
         self.crdt.is_none() || self.calls.is_some()
     }
 
@@ -257,6 +319,56 @@ impl Scenario {
             data_losses: self.data_losses,
             ..Faults::default()
         }
+    }
+
+    /// Returns the bit mask of the nodes that faults can affect.
+    pub(crate) fn faulty_mask(&self) -> u8 {
+        let Some(nodes) = &self.faulty_nodes else {
+            return u8::MAX;
+        };
+        let nodes = nodes.iter().filter(|node| **node < MAX_NODES);
+        nodes.fold(0, |mask, node| mask | 1 << node)
+    }
+
+    /// Returns the bounds that a report has besides those of any cluster. Keys with their default value are omitted.
+    pub(crate) fn bounds(&self) -> Vec<(&'static str, Value)> {
+        let bounds = [
+            ("order", json!(if self.is_fifo() { "fifo" } else { "any" })),
+            (
+                "faulty_nodes",
+                json!(self.faulty_nodes.as_ref().map(|_| self.faulty_names())),
+            ),
+            (
+                "timer_firings",
+                json!((!self.timer_firings.is_empty()).then(|| self.timer_firings.to_string())),
+            ),
+            (
+                "clock_drift",
+                json!((self.clock_drift != DEFAULT_DRIFT).then(|| self.drift_text())),
+            ),
+            (
+                "max_delay",
+                json!(self.timing().max_delay.map(|delay| format!("{delay:?}"))),
+            ),
+        ];
+        bounds
+            .into_iter()
+            .filter(|(_, value)| !value.is_null())
+            .collect()
+    }
+
+    /// Returns the ways in which the scenario is gentler than reality.
+    pub(crate) fn restrictions(&self, has_durations: bool) -> Vec<String> {
+        let mut restrictions = self.timer_restrictions(has_durations);
+        if self.faulty_nodes.is_some() {
+            restrictions.push(format!("faults only at {}", self.faulty_names()));
+        }
+        restrictions
+    }
+
+    fn faulty_names(&self) -> String {
+        let nodes = (0..MAX_NODES as u8).filter(|node| self.faulty_mask() >> node & 1 == 1);
+        Vec::from_iter(nodes.map(|node| letter(node).to_string())).join(", ")
     }
 
     pub(crate) fn is_fifo(&self) -> bool {
@@ -282,7 +394,10 @@ impl Scenario {
             .filter_map(|(level, name)| model_named(name).map(|model| Consistency { level, model }))
     }
 
-    pub(crate) fn timeout(&self) -> Duration {
+    /// Returns the maximum time for one answer of a child process.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn answer_timeout(&self) -> Duration {
         Duration::try_from_secs_f64(self.timeout).unwrap_or_default()
     }
 }
@@ -295,7 +410,9 @@ fn model_named(name: &str) -> Option<Model> {
 }
 
 impl CrdtOptions {
-    pub(crate) fn specifications(&self) -> Vec<Json> {
+    /// Returns the names of the requested specifications.
+    #[must_use]
+    pub fn specifications(&self) -> Vec<Json> {
         let names = self
             .specification
             .iter()

@@ -1,18 +1,25 @@
-//! Adapts a node program, which runs as a child process, to the cluster model.
+//! Adapts the memoized steps of a node to the cluster model.
 //!
 //! A step of the model is deterministic. So a node that needs a random choice, or an operation to be picked, waits in a
 //! separate [`Phase`], and each option is a [`Tick`].
 
 use std::fmt::{self, Debug};
+use std::sync::Arc;
 
-use concord_checker::cluster::{self, Cause, Effect, Protocol, Seen, call_of};
+use concord_checker::cluster::{
+    self, Cause, Effect, Packet, Protocol, Seen, State, call_of, letter,
+};
 use concord_checker::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::Scenario;
+use crate::clocks::Clocks;
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
-use crate::protocol::{Event, Failure, Input};
+use crate::properties::QUIESCES;
+use crate::scenario::stem;
+use crate::step::{Event, Failure, Input, Timer};
 use crate::table::{NodeState, Step, Table, inputs};
 
 /// The maximum number of consecutive firings of a timer at a node that reports neither `state` nor `key`.
@@ -20,14 +27,13 @@ const MAX_FIRINGS: usize = 50;
 /// The name of the only crash point within a step: after the state is saved, and before any message is sent.
 const CRASH_POINT: &str = "crash_write";
 
-pub(crate) struct Nodes {
-    pub(crate) table: &'static Table,
+/// The protocol of a cluster of [`Node`](crate::Node)s.
+pub struct Adapter {
+    pub(crate) table: Arc<Table>,
+    pub(crate) scenario: Scenario,
     pub(crate) count: u8,
-    pub(crate) is_fifo: bool,
     /// Whether the nodes run on the simplified network, on which earlier releases saved their counterexamples.
     pub(crate) is_simplified: bool,
-    /// Whether timers never wait, so that retransmissions must be merged.
-    pub(crate) has_fast_timers: bool,
     /// The number of calls that any nodes may take, unless the scenario lists each node's calls.
     pub(crate) max_calls: Option<usize>,
     /// Each of those calls.
@@ -40,17 +46,22 @@ pub(crate) struct Nodes {
     pub(crate) records_unknown_outcomes: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
-pub(crate) struct Machine {
+/// A running node.
+#[derive(Clone, PartialEq, Eq, Hash, Serialize)]
+pub struct Machine {
     node: u8,
     /// The node's state, or `None` until its start has finished.
     pub(crate) state: Option<NodeState>,
     disk: Disk,
     pub(crate) phase: Phase,
+    /// The stem of each bounded timer that has fired since the start, once for each firing, sorted.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    firings: Vec<String>,
 }
 
+/// The part of a node that survives a crash.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
-pub(crate) enum Disk {
+pub enum Disk {
     Blank,
     Durable(Json),
     /// The whole state of a node that reports no `durable` part, and discards its volatile state itself at a restart.
@@ -68,8 +79,9 @@ pub(crate) enum Phase {
     Failed(Failure),
 }
 
+/// A message in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) struct Message {
+pub struct Message {
     body: Json,
     /// Whether a timer's handler sent the message. Only the simplified network reads this.
     by_timer: bool,
@@ -78,18 +90,23 @@ pub(crate) struct Message {
     is_repeated: bool,
 }
 
+/// A call of a client.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Call {
+pub enum Call {
     Body(Json),
     /// A call that the checker picks among the operations that the node offers in `ops`.
     Offered,
 }
 
+/// A step that a node takes on its own.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Tick {
+pub enum Tick {
+    /// A timer without a duration fires.
     Timer(Option<String>),
+    /// A timer with a duration fires.
+    Timeout(Option<String>),
     Operation {
         id: u32,
         body: Json,
@@ -99,16 +116,32 @@ pub(crate) enum Tick {
     Choice(Input),
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
-pub(crate) struct Ghost {
+/// The state that belongs to no node.
+#[derive(Clone, Default, PartialEq, Eq, Hash, Serialize)]
+pub struct Ghost {
     pub(crate) operations: Operations,
     /// Whether a crash has abandoned a call that may or may not take effect.
     pub(crate) has_unknown_outcome: bool,
+    #[serde(skip_serializing_if = "Clocks::is_empty")]
+    clocks: Clocks,
 }
 
-type Effects = Vec<Effect<Nodes>>;
+type Effects = Vec<Effect<Adapter>>;
 
-impl Nodes {
+impl Adapter {
+    fn step_of(&self, machine: &Machine, input: Input) -> Step {
+        let before = match (&input.event, &machine.disk) {
+            (Event::Restart { .. }, Disk::Whole(state)) => Some(state.clone()),
+            _ => machine.state.clone(),
+        };
+        Step {
+            node: machine.node,
+            nodes: self.count,
+            before,
+            input,
+        }
+    }
+
     /// Applies an input to a node and returns the effects. The node's state is saved before any message is sent.
     fn handle(
         &self,
@@ -117,19 +150,10 @@ impl Nodes {
         is_repeated: bool,
         effects: &mut Effects,
     ) {
-        let before = match (&input.event, &machine.disk) {
-            (Event::Restart { .. }, Disk::Whole(state)) => Some(*state),
-            _ => machine.state,
-        };
-        let step = Step {
-            node: machine.node,
-            nodes: self.count,
-            before,
-            input,
-        };
+        let step = self.step_of(machine, input);
         let reaction = self.table.react(&step);
         let answer = &reaction.answer;
-        let Some(state) = reaction.after else {
+        let Some(state) = &reaction.after else {
             machine.phase = match &answer.failure {
                 Some(failure) => Phase::Failed(failure.clone()),
                 None => Phase::Choosing(step.input, answer.choose.unwrap_or_default(), is_repeated),
@@ -137,13 +161,15 @@ impl Nodes {
             return;
         };
         let by_timer = matches!(step.input.event, Event::Timer { .. });
-        let merges = self.is_simplified || self.has_fast_timers;
-        let is_repeated = merges && (by_timer || is_repeated) && before == Some(state);
-        if by_timer && !state.is_identified() {
+        let is_repeated =
+            (is_repeated || self.repeats(&step)) && step.before.as_ref() == Some(state);
+        if !state.is_identified() {
             self.check_timer_ends(state, &step.input.event);
         }
-        (machine.state, machine.phase) = (Some(state), Phase::Idle);
-        let disk = (state.durable.clone()).map_or(Disk::Whole(state), Disk::Durable);
+        machine.state = Some(state.clone());
+        machine.phase = Phase::Idle;
+        let disk =
+            (state.durable.clone()).map_or_else(|| Disk::Whole(state.clone()), Disk::Durable);
         if disk != machine.disk {
             machine.disk = disk.clone();
             effects.extend([Effect::Write(disk), Effect::Sync]);
@@ -167,20 +193,95 @@ impl Nodes {
         );
     }
 
+    /// Returns whether a step is the firing of a timer that nothing bounds, so that its retransmissions must be merged.
+    fn repeats(&self, step: &Step) -> bool {
+        let (Event::Timer { name }, Some(before)) = (&step.input.event, &step.before) else {
+            return false;
+        };
+        let scenario = &self.scenario;
+        let has_duration = |timer: &Timer| timer.name == *name && timer.duration.is_some();
+        self.is_simplified
+            || scenario.fast_timers
+            || before.timers.iter().any(has_duration)
+                && !scenario.delays_timeouts()
+                && scenario.timing().max_delay.is_none()
+                && scenario.max_firings(step.node, name).is_none()
+    }
+
+    /// Returns whether a timer has fired as often as the scenario allows.
+    fn is_exhausted(&self, machine: &Machine, timer: &Timer) -> bool {
+        let max = self.scenario.max_firings(machine.node, &timer.name);
+        max.is_some_and(|max| {
+            let firings = machine.firings.iter();
+            firings.filter(|fired| *fired == stem(&timer.name)).count() >= max.into()
+        })
+    }
+
+    /// Updates the clocks after a transition of a node.
+    fn advance(&self, clocks: &mut Clocks, seen: &Seen<'_, Self>) {
+        let timing = self.scenario.timing();
+        let node = seen.node as u8;
+        let running = seen
+            .after
+            .filter(|after| !matches!(after.phase, Phase::Failed(_)));
+        let state = running.and_then(|after| after.state.as_ref());
+        let timers = state.map_or(&[][..], |state| &state.timers);
+        let has_durations = timers.iter().any(|timer| timer.duration.is_some());
+        if clocks.is_empty() && !has_durations && timing.max_delay.is_none() {
+            return;
+        }
+        if let Cause::Event(cluster::Event::Tick(Tick::Timeout(name))) = seen.cause {
+            clocks.fire(timing, node, name);
+        }
+        if running.is_some_and(|after| self.is_busy(after)) {
+            return;
+        }
+        let input = match (seen.cause, seen.before) {
+            (Cause::Event(event), Some(before)) => {
+                input(event.clone()).map(|input| self.step_of(before, input))
+            }
+            _ => None,
+        };
+        let is_start = input
+            .as_ref()
+            .is_none_or(|step| step.input.event == Event::Start);
+        let reaction = input
+            .filter(|_| has_durations)
+            .map(|step| self.table.react(&step));
+        let resets = reaction
+            .as_ref()
+            .map_or(&[][..], |reaction| &reaction.answer.resets);
+        let sends = seen.effects.iter().filter_map(|effect| match effect {
+            Effect::Send { to, message } if timing.max_delay.is_some() => {
+                Some((*to as u8, message.body.clone()))
+            }
+            _ => None,
+        });
+        clocks.update(node, timers, resets, sends, is_start && seen.life == 0);
+        clocks.elapse(timing);
+    }
+
     /// Aborts the check if a timer stays set forever at a node without `state` or `key`, because each firing then
     /// yields a new state.
-    fn check_timer_ends(&self, mut state: NodeState, timer: &Event) {
-        let first = state.origin();
+    fn check_timer_ends(&self, first: &NodeState, event: &Event) {
+        let Event::Timer { name } = event else {
+            return;
+        };
+        let first_step = first.origin();
+        if self.scenario.max_firings(first_step.node, name).is_some() {
+            return;
+        }
+        let mut state = first.clone();
         for _ in 0..MAX_FIRINGS {
-            let is_set = matches!(timer, Event::Timer { name } if state.timers.contains(name));
-            match is_set.then(|| self.table.react(&state.step(timer.clone())).after) {
+            let is_set = state.timers.iter().any(|timer| timer.name == *name);
+            match is_set.then(|| self.table.react(&state.step(event.clone())).after.clone()) {
                 Some(Some(next)) if !next.is_identified() => state = next,
                 _ => return,
             }
         }
         self.table.abort(format_args!(
-            "the search would be endless: a timer stays set, and the node answers neither `state` nor `key`\n{}",
-            inputs(&first.history())
+            "the search would be endless: a timer stays set, and the node answers neither `state` nor `key`\n{}\n  give it a key, or bound the timer with `timer_firings`",
+            inputs(&first_step.history())
         ))
     }
 
@@ -201,7 +302,37 @@ fn with_fresh(body: &Json, id: u32) -> Json {
     body.with_fresh(letters.nth(8 * index + client).expect("ids have 16 bits"))
 }
 
-impl Protocol for Nodes {
+/// Returns the input that an event passes to the node. A call that is yet to be picked passes none.
+fn input(event: cluster::Event<Adapter>) -> Option<Input> {
+    let event = match event {
+        cluster::Event::Call {
+            token,
+            call: Call::Body(body),
+        } => Event::Call {
+            id: token,
+            body: with_fresh(&body, token),
+        },
+        cluster::Event::Deliver { from, message } => Event::Receive {
+            from: from as u8,
+            body: message.body,
+        },
+        cluster::Event::Tick(Tick::Timer(name) | Tick::Timeout(name)) => Event::Timer { name },
+        cluster::Event::Tick(Tick::Operation { id, body }) => Event::Call { id, body },
+        cluster::Event::Tick(Tick::Choice(input)) => return Some(input),
+        _ => return None,
+    };
+    Some(event.into())
+}
+
+impl Machine {
+    fn has_offers(&self) -> bool {
+        self.state
+            .as_ref()
+            .is_some_and(|state| !state.ops.is_empty())
+    }
+}
+
+impl Protocol for Adapter {
     type Machine = Machine;
     type Disk = Disk;
     type Write = Disk;
@@ -230,6 +361,7 @@ impl Protocol for Nodes {
             state: None,
             disk: disk.clone(),
             phase: Phase::Idle,
+            firings: Vec::new(),
         };
         self.handle(&mut machine, event.into(), false, effects);
         machine
@@ -248,45 +380,35 @@ impl Protocol for Nodes {
             cluster::Event::Deliver { message, .. } => message.is_repeated,
             _ => matches!(machine.phase, Phase::Choosing(_, _, true)),
         };
-        let input = match event {
-            cluster::Event::Call {
-                token,
-                call: Call::Body(body),
-            } => Event::Call {
-                id: token,
-                body: with_fresh(&body, token),
-            }
-            .into(),
-            cluster::Event::Call {
+        match &event {
+            &cluster::Event::Call {
                 token,
                 call: Call::Offered,
             } => {
-                match machine.state.is_some_and(|state| !state.ops.is_empty()) {
-                    true => machine.phase = Phase::Offering(token),
-                    false => effects.push(Effect::Reply {
-                        token,
-                        reply: Json::new(()),
-                    }),
+                if machine.has_offers() {
+                    machine.phase = Phase::Offering(token);
+                } else {
+                    let reply = Json::new(());
+                    effects.push(Effect::Reply { token, reply });
                 }
-                return;
             }
-            cluster::Event::Deliver { from, message } => Event::Receive {
-                from: from as u8,
-                body: message.body,
+            cluster::Event::Tick(Tick::Timer(name) | Tick::Timeout(name))
+                if self.scenario.max_firings(machine.node, name).is_some() =>
+            {
+                machine.firings.push(stem(name).to_owned());
+                machine.firings.sort_unstable();
             }
-            .into(),
-            cluster::Event::Tick(Tick::Timer(name)) => Event::Timer { name }.into(),
-            cluster::Event::Tick(Tick::Operation { id, body }) => Event::Call { id, body }.into(),
-            cluster::Event::Tick(Tick::Choice(input)) => input,
-            _ => return,
-        };
-        self.handle(machine, input, is_repeated, effects);
+            _ => {}
+        }
+        if let Some(input) = input(event) {
+            self.handle(machine, input, is_repeated, effects);
+        }
     }
 
     /// Assigns each distinct message its own ordered stream, because the simplified `Order::Unordered` would merge equal
     /// messages.
     fn stream(&self, message: &Message) -> u64 {
-        if self.is_fifo || !self.is_simplified {
+        if self.scenario.is_fifo() || !self.is_simplified {
             0
         } else {
             stable_hash(message)
@@ -297,12 +419,71 @@ impl Protocol for Nodes {
         message.is_repeated
     }
 
+    fn always_coalesces(&self) -> bool {
+        true
+    }
+
     fn delays_timers(&self, message: &Message) -> bool {
         message.by_timer
     }
 
     fn bounds(&self) -> Vec<(&'static str, Value)> {
-        vec![("order", if self.is_fifo { "fifo" } else { "any" }.into())]
+        self.scenario.bounds()
+    }
+
+    fn restrictions(&self) -> Vec<String> {
+        self.scenario.restrictions(self.table.has_durations())
+    }
+
+    fn starvation(&self, property: &str, cycle: &[State<Self>]) -> Option<String> {
+        let mut machines = cycle.iter().flat_map(State::machines);
+        let starved = machines.find_map(|(_, machine)| {
+            let mut timers = machine.state.as_ref()?.timers.iter();
+            let timer = timers.find(|timer| self.is_exhausted(machine, timer))?;
+            Some((
+                self.tick_text(&Tick::Timer(timer.name.clone())),
+                machine.node,
+            ))
+        });
+        // That property is about the time after the last firing.
+        let (timer, node) = starved.filter(|_| property != QUIESCES)?;
+        Some(format!(
+            "at the end of this path the bound `timer_firings` keeps {timer} at {} from firing",
+            letter(node)
+        ))
+    }
+
+    fn faulty_nodes(&self) -> u8 {
+        self.scenario.faulty_mask()
+    }
+
+    fn is_due(&self, state: &State<Self>, node: u8, tick: &Tick) -> bool {
+        match tick {
+            Tick::Timeout(name) => {
+                (state.ghost().clocks).is_due(self.scenario.timing(), node, name)
+            }
+            _ => true,
+        }
+    }
+
+    fn observes_removals(&self) -> bool {
+        self.scenario.timing().max_delay.is_some()
+    }
+
+    fn observe_removal(
+        &self,
+        ghost: &mut Ghost,
+        packet: &Packet<Message>,
+        copy: u8,
+        is_delivery: bool,
+    ) {
+        let body = packet.message.body.clone();
+        ghost
+            .clocks
+            .remove_message(packet.from, packet.to, body, copy);
+        if !is_delivery {
+            ghost.clocks.elapse(self.scenario.timing());
+        }
     }
 
     fn ready(&self, machine: &Machine, _: &Message) -> bool {
@@ -310,8 +491,8 @@ impl Protocol for Nodes {
     }
 
     fn may_call(&self, machine: &Machine, call: &Call) -> bool {
-        let has_offers = machine.state.is_some_and(|state| !state.ops.is_empty());
-        machine.phase == Phase::Idle && (*call != Call::Offered || has_offers || self.is_simplified)
+        machine.phase == Phase::Idle
+            && (*call != Call::Offered || machine.has_offers() || self.is_simplified)
     }
 
     fn max_calls(&self) -> Option<usize> {
@@ -328,7 +509,17 @@ impl Protocol for Nodes {
 
     fn ticks(&self, machine: &Machine) -> Vec<Tick> {
         match (&machine.phase, &machine.state) {
-            (Phase::Idle, Some(state)) => state.timers.iter().cloned().map(Tick::Timer).collect(),
+            (Phase::Idle, Some(state)) => {
+                let tick = |timer: &Timer| match timer.duration {
+                    Some(_) => Tick::Timeout(timer.name.clone()),
+                    None => Tick::Timer(timer.name.clone()),
+                };
+                let timers = state.timers.iter();
+                timers
+                    .filter(|timer| !self.is_exhausted(machine, timer))
+                    .map(tick)
+                    .collect()
+            }
             (&Phase::Offering(id), Some(state)) => {
                 let bodies = state.ops.iter().map(|body| with_fresh(body, id));
                 bodies.map(|body| Tick::Operation { id, body }).collect()
@@ -346,7 +537,12 @@ impl Protocol for Nodes {
     }
 
     fn is_timer(&self, tick: &Tick) -> bool {
-        matches!(tick, Tick::Timer(_))
+        match tick {
+            Tick::Timer(_) => true,
+            // Time stops while a timer with a duration waits, so that would bound the delay of its messages.
+            Tick::Timeout(_) => self.scenario.delays_timeouts(),
+            Tick::Operation { .. } | Tick::Choice(_) => false,
+        }
     }
 
     fn claims_note_reads(&self) -> bool {
@@ -354,6 +550,7 @@ impl Protocol for Nodes {
     }
 
     fn observe(&self, ghost: &mut Ghost, seen: &Seen<'_, Self>) {
+        self.advance(&mut ghost.clocks, seen);
         if self.records_unknown_outcomes {
             let is_unknown = |id: &u32| !(self.is_simplified && self.would_reply(seen, *id));
             ghost.has_unknown_outcome |= seen.abandoned.iter().any(is_unknown);
@@ -395,6 +592,7 @@ impl Protocol for Nodes {
     fn tick_name(&self, tick: &Tick) -> &'static str {
         match tick {
             Tick::Timer(_) => "timer",
+            Tick::Timeout(_) => "timeout",
             Tick::Operation { .. } => "operation",
             Tick::Choice(_) => "choose",
         }
@@ -405,11 +603,12 @@ impl Protocol for Nodes {
     }
 
     fn tick_names(&self) -> Vec<&'static str> {
-        vec!["timer", "operation", "choose"]
+        vec!["timer", "timeout", "operation", "choose"]
     }
 
     fn timer_names(&self) -> Vec<&'static str> {
-        vec!["timer"]
+        let timeout = self.scenario.delays_timeouts().then_some("timeout");
+        ["timer"].into_iter().chain(timeout).collect()
     }
 
     fn is_optional(&self, kind: &str) -> bool {
@@ -442,10 +641,13 @@ impl Protocol for Nodes {
                 name != "timers" && (name != "durable" || state.durable.as_deref() != Some(value))
             });
         }
-        let timers = state
-            .timers
-            .iter()
-            .map(|name| name.as_deref().unwrap_or("timer"));
+        let timers = state.timers.iter().map(|timer| {
+            let name = timer.name.as_deref().unwrap_or("timer");
+            match timer.duration {
+                Some(duration) => format!("{name} ({duration:?})"),
+                None => name.to_owned(),
+            }
+        });
         readable::parts([
             ("view", state.view.as_ref().map(Json::text).into()),
             ("state", snapshot),
@@ -468,11 +670,11 @@ impl Protocol for Nodes {
     }
 
     fn view(&self, _: &Disk, machine: Option<&Machine>) -> Option<String> {
-        Some(machine?.state?.view.as_ref()?.to_string())
+        Some(machine?.state.as_ref()?.view.as_ref()?.to_string())
     }
 
     fn message_text(&self, message: &Message) -> String {
-        message.body.to_string()
+        self.table.describe(&message.body)
     }
 
     fn call_text(&self, call: &Call) -> String {
@@ -484,15 +686,44 @@ impl Protocol for Nodes {
 
     fn tick_text(&self, tick: &Tick) -> String {
         match tick {
-            Tick::Timer(name) => Input::from(Event::Timer { name: name.clone() }).to_string(),
+            Tick::Timer(name) | Tick::Timeout(name) => {
+                Input::from(Event::Timer { name: name.clone() }).to_string()
+            }
             Tick::Operation { body, .. } => format!("call {body}"),
             Tick::Choice(input) => format!("choose {}", input.choices.last().unwrap_or(&0)),
         }
     }
 }
 
-impl Debug for Nodes {
+impl Debug for Adapter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Nodes").field(&self.count).finish()
+    }
+}
+
+// Saved counterexamples identify a state by its JSON or its `Debug` text, so these omit empty fields that earlier
+// releases lacked.
+
+impl Debug for Machine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = f.debug_struct("Machine");
+        fields.field("node", &self.node).field("state", &self.state);
+        fields.field("disk", &self.disk).field("phase", &self.phase);
+        if !self.firings.is_empty() {
+            fields.field("firings", &self.firings);
+        }
+        fields.finish()
+    }
+}
+
+impl Debug for Ghost {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = f.debug_struct("Ghost");
+        fields.field("operations", &self.operations);
+        fields.field("has_unknown_outcome", &self.has_unknown_outcome);
+        if !self.clocks.is_empty() {
+            fields.field("clocks", &self.clocks);
+        }
+        fields.finish()
     }
 }

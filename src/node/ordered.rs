@@ -8,8 +8,9 @@ use serde::de::{self, MapAccess, SeqAccess};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
+/// A JSON value whose objects keep the order of their keys.
 #[derive(Clone)]
-pub(crate) enum Ordered {
+pub enum Ordered {
     Scalar(Value),
     Array(Vec<Ordered>),
     Object(Vec<(String, Ordered)>),
@@ -17,7 +18,7 @@ pub(crate) enum Ordered {
 
 impl Ordered {
     /// Returns a field of an object. Of two with one name the last counts, as in a `Value`.
-    pub(crate) fn field(&self, name: &str) -> Option<&Ordered> {
+    pub fn field(&self, name: &str) -> Option<&Ordered> {
         let Ordered::Object(fields) = self else {
             return None;
         };
@@ -26,7 +27,7 @@ impl Ordered {
     }
 
     /// Returns the elements of an array, and none for any other value.
-    pub(crate) fn elements(&self) -> &[Ordered] {
+    pub fn elements(&self) -> &[Ordered] {
         match self {
             Ordered::Array(elements) => elements,
             _ => &[],

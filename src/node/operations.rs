@@ -17,7 +17,7 @@ const PRECONDITION_FAILED: u64 = 22;
 /// The invocations and completions of client calls, in real-time order. Adjacent records of the same kind are sorted,
 /// because their order implies no precedence and would only multiply states.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
-pub(crate) struct Operations(Vec<Record>);
+pub struct Operations(Vec<Record>);
 
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 struct Record {
@@ -40,7 +40,46 @@ struct Session {
     is_abandoned: bool,
 }
 
+/// A call with its reply, as invariants see it.
+#[derive(Serialize)]
+pub struct Summary<'a> {
+    id: u32,
+    pub(crate) node: u8,
+    pub(crate) body: &'a Json,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reply: Option<&'a Json>,
+    /// The positions of the call and of its reply. Adjacent records of one kind have the same position.
+    pub(crate) invoked: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) returned: Option<usize>,
+}
+
 impl Operations {
+    /// Returns the calls in the order of invocation. They must have been recorded with their sessions.
+    #[must_use]
+    pub fn summary(&self) -> Vec<Summary<'_>> {
+        let mut calls = Vec::<Summary<'_>>::new();
+        let runs = self.0.chunk_by(|one, other| one.is_reply == other.is_reply);
+        for (position, run) in runs.enumerate() {
+            for record in run {
+                if let Some(call) = calls.iter_mut().find(|call| call.id == record.id) {
+                    call.reply = Some(&record.body);
+                    call.returned = Some(position);
+                    continue;
+                }
+                calls.push(Summary {
+                    id: record.id,
+                    node: record.session.expect("sessions are recorded").node,
+                    body: &record.body,
+                    reply: None,
+                    invoked: position,
+                    returned: None,
+                });
+            }
+        }
+        calls
+    }
+
     /// Records a call, which belongs to the session of `node` if that is given.
     pub(crate) fn invoke(&mut self, id: u32, body: Json, node: Option<u8>) {
         self.insert(Record {

@@ -2,7 +2,8 @@
 //! snapshot or key identifies it, and on the input.
 
 use std::fmt::{self, Display};
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use concord_checker::checker::Limits;
@@ -14,10 +15,10 @@ use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::executor::Runtime;
 use crate::json::{Json, excerpt};
-use crate::process::Process;
-use crate::protocol::{Answer, Failure, step_request};
-use crate::table::{NodeState, Step, Table, ask_invariant, ask_step, inputs, replay_request};
+use crate::step::{Answer, Failure};
+use crate::table::{NodeState, Step, Table, evaluate, inputs};
 use crate::{Error, Scenario};
 
 /// The maximum number of steps, and of evaluations of invariants, that are repeated.
@@ -86,9 +87,24 @@ impl Display for Audit {
     }
 }
 
-pub(crate) fn run(table: &Table, scenario: &Scenario, limits: &Limits) -> Result<Audit, Error> {
+/// Repeats the memoized steps within the timeout of `limits`, or 30 seconds if it has none.
+///
+/// `start` returns the runtime to repeat them in, and one that also keeps the order of keys in snapshots.
+///
+/// # Errors
+///
+/// If an answer differs, or the node has misbehaved before.
+pub fn audit(
+    table: &Table,
+    scenario: &Scenario,
+    limits: &Limits,
+    interrupt: &AtomicBool,
+    start: impl FnOnce() -> Result<[Arc<dyn Runtime>; 2], Error>,
+) -> Result<Audit, Error> {
+    table.error().map_or(Ok(()), Err)?;
     let memo = table.memo();
-    let (reactions, evaluations) = (memo.reactions.clone(), memo.evaluations.clone());
+    let reactions = memo.reactions.clone();
+    let evaluations = memo.evaluations.clone();
     drop(memo);
     let mut audit = Audit {
         steps: reactions.len(),
@@ -98,15 +114,17 @@ pub(crate) fn run(table: &Table, scenario: &Scenario, limits: &Limits) -> Result
     if !scenario.audit {
         return Ok(audit);
     }
+    let [runtime, ordered] = start()?;
     let mut auditor = Auditor {
         table,
-        process: table.program.start()?,
+        runtime,
+        ordered,
         is_fifo: scenario.is_fifo(),
         incoming: HashMap::default(),
         random: ChaCha8Rng::seed_from_u64(0),
     };
     for (step, reaction) in &reactions {
-        if let Some(after) = reaction.after {
+        if let Some(after) = &reaction.after {
             auditor.incoming.entry(after).or_default().push(step);
         }
     }
@@ -117,16 +135,16 @@ pub(crate) fn run(table: &Table, scenario: &Scenario, limits: &Limits) -> Result
     }
     let started = Instant::now();
     let timeout = limits.timeout.unwrap_or(DEFAULT_TIMEOUT);
-    let is_within =
-        |limit| !table.program.interrupt.load(Ordering::Relaxed) && started.elapsed() < limit;
+    let is_within = |limit| !interrupt.load(Ordering::Relaxed) && started.elapsed() < limit;
     // Invariants leave at least half of the time to the steps.
     for (evaluation, violation) in evaluations
         .iter()
         .take(MAX_STEPS)
         .take_while(|_| is_within(timeout / 2))
     {
-        if ask_invariant(&mut auditor.process, evaluation)?.is_some() != violation.is_some() {
-            let (name, views) = (excerpt(evaluation.0), Json::new(json!(evaluation.1)));
+        if evaluate(&auditor.runtime, evaluation)?.is_some() != violation.is_some() {
+            let name = excerpt(evaluation.name);
+            let views = Json::new(json!(evaluation.views));
             return Err(Error::Invalid(format!(
                 "no verdict: the invariant `{name}` is not deterministic: it both holds and fails for the views {views}"
             )));
@@ -152,10 +170,12 @@ type Difference = (&'static str, Json, Json);
 
 struct Auditor<'a> {
     table: &'a Table,
-    process: Process,
+    runtime: Arc<dyn Runtime>,
+    /// The runtime that keeps the order of keys in snapshots.
+    ordered: Arc<dyn Runtime>,
     is_fifo: bool,
     /// The known steps that lead to each node state, in the order of discovery.
-    incoming: HashMap<NodeState, Vec<&'a Step>>,
+    incoming: HashMap<&'a NodeState, Vec<&'a Step>>,
     random: ChaCha8Rng,
 }
 
@@ -177,7 +197,11 @@ impl<'a> Auditor<'a> {
     fn other_history(&mut self, step: &'a Step) -> Vec<&'a Step> {
         let (mut first, mut rest) = (step, Vec::new());
         for _ in 0..self.random.random_range(1..=MAX_DETOUR) {
-            let Some(incoming) = first.before.and_then(|state| self.incoming.get(&state)) else {
+            let Some(incoming) = first
+                .before
+                .as_ref()
+                .and_then(|state| self.incoming.get(state))
+            else {
                 break;
             };
             // The origin is part of the history that every step is repeated after.
@@ -197,24 +221,25 @@ impl<'a> Auditor<'a> {
     /// Replays an input sequence in the second process. If the last answer differs from the memoized one, fails with
     /// the first answer that differs.
     fn repeat(&mut self, history: &[&Step]) -> Result<(), Error> {
-        let Some(mut difference) = self.difference(replay_request(history), history)? else {
+        let Some(mut difference) = self.replayed_difference(history)? else {
             return Ok(());
         };
         let mut history = history;
         for prefix in (1..history.len()).map(|length| &history[..length]) {
-            if let Some(earlier) = self.difference(replay_request(prefix), prefix)? {
+            if let Some(earlier) = self.replayed_difference(prefix)? {
                 (difference, history) = (earlier, prefix);
                 break;
             }
         }
         let step = history[history.len() - 1];
-        let mut is_random = replay_request(history) == step.request();
+        let has_snapshot = step.snapshot().is_some();
+        let mut is_random = !has_snapshot && history == step.history();
         for _ in 0..REPETITIONS {
+            let again = self.table.memo().take(&self.runtime, step)?;
             is_random = is_random
-                || self.difference(step.request(), &step.history())?.is_some()
-                || self.difference(replay_request(history), history)? != Some(difference.clone());
+                || self.difference(step, &again)?.is_some()
+                || self.replayed_difference(history)? != Some(difference.clone());
         }
-        let has_snapshot = step.before.is_some_and(|state| state.state.is_some());
         let needs_order = !is_random
             && has_snapshot
             && self.difference_in_order(history)?.as_ref() == Some(&difference);
@@ -232,14 +257,14 @@ impl<'a> Auditor<'a> {
             (_, true) => (
                 "the node's snapshot is incomplete",
                 "from the snapshot".to_owned(),
-                format!("add the missing data to `state`, which was {}\n  if it has all data, look for aliasing: an object that is stored twice is restored as two copies", json_of(step.before.and_then(|it| it.state.clone()))),
+                format!("add the missing data to `state`, which was {}\n  if it has all data, look for aliasing: an object that is stored twice is restored as two copies", json_of(step.snapshot().and_then(|status| status.state.clone()))),
             ),
             (_, false) => (
                 "the node's key is too coarse",
                 "after the other inputs".to_owned(),
                 format!(
                     "add the missing data to `key`, which was {} before the last of both these and the following inputs\n{}",
-                    json_of(step.before.and_then(|it| it.key.clone())),
+                    json_of(step.before.as_ref().and_then(|state| state.key.clone())),
                     inputs(&step.history())
                 ),
             ),
@@ -254,32 +279,31 @@ impl<'a> Auditor<'a> {
     /// Repeats the last step of a history from a snapshot whose keys are in the order of the live node.
     fn difference_in_order(&mut self, history: &[&Step]) -> Result<Option<Difference>, Error> {
         let (step, earlier) = history.split_last().expect("a history has a step");
-        let line = self.process.ask(replay_request(earlier))?;
-        let mut live = Answer::parse(&line, step.nodes).map_err(Error::Invalid)?;
-        live.keep_order(&line);
-        let Some(state) = &live.status.state else {
+        let live = self.table.memo().replay(&self.ordered, earlier)?.status;
+        if live.state.is_none() {
             return Ok(None);
-        };
-        let request = step_request(step.node, step.nodes, Some(state), &[&step.input]);
-        self.difference(request, history)
+        }
+        let again = self.table.memo().take_from(&self.runtime, &live, step)?;
+        self.difference(step, &again)
     }
 
-    /// Sends a request for the last step of a history. Returns the first field that differs from the memoized answer.
-    fn difference(
-        &mut self,
-        request: String,
-        history: &[&Step],
-    ) -> Result<Option<Difference>, Error> {
-        let first = &self.table.try_react(history[history.len() - 1])?.answer;
-        let again = ask_step(&mut self.process, request, history)?;
-        let mut fields = self.fields(first).into_iter().zip(self.fields(&again));
+    /// Replays a history, and returns the first field of the last answer that differs from the memoized one.
+    fn replayed_difference(&self, history: &[&Step]) -> Result<Option<Difference>, Error> {
+        let again = self.table.memo().replay(&self.runtime, history)?;
+        self.difference(history[history.len() - 1], &again)
+    }
+
+    /// Returns the first field in which an answer to a step differs from the memoized one.
+    fn difference(&self, step: &Step, again: &Answer) -> Result<Option<Difference>, Error> {
+        let first = &self.table.try_react(step)?.answer;
+        let mut fields = self.fields(first).into_iter().zip(self.fields(again));
         let differing = fields.find(|((_, first), (_, again))| first != again);
         Ok(differing.map(|((name, first), (_, again))| (name, Json::new(first), Json::new(again))))
     }
 
     /// Returns the fields of an answer that the model reads. Their keys are sorted: an order matters only once it has
     /// an effect.
-    fn fields(&self, answer: &Answer) -> [(&'static str, Value); 10] {
+    fn fields(&self, answer: &Answer) -> [(&'static str, Value); 12] {
         let mut sends = Vec::from_iter(answer.sends.iter().map(|(to, body)| (*to, &**body)));
         sends.sort_by_cached_key(|(to, body)| (*to, (!self.is_fifo).then(|| body.to_string())));
         // A stack trace may depend on how the node was restored.
@@ -299,9 +323,14 @@ impl<'a> Auditor<'a> {
             ("sends", json!(sends)),
             ("replies", json!(answer.replies)),
             ("timers", json!(status.timers)),
+            ("reset", json!(answer.resets)),
             ("ops", json!(status.ops)),
             ("durable", json!(status.durable)),
             ("state", state),
+            (
+                "state",
+                json!(status.snapshot.as_ref().map(|snapshot| snapshot.index)),
+            ),
             ("key", json!(status.key)),
         ]
     }

@@ -1,5 +1,6 @@
 //! JSON values that are cheap to copy, compare and hash.
 
+use std::any::Any;
 use std::cmp::Ordering;
 use std::fmt::{self, Debug, Display};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -7,9 +8,11 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use concord_checker::readable::{cut, visible};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 
+use crate::Error;
 use crate::ordered::Ordered;
 
 /// The maximum number of characters of a value in a message or a step's text.
@@ -21,7 +24,7 @@ const FRESH: &str = "$fresh";
 /// A shared JSON value that is compared and hashed by its compact text. Its keys are sorted, unless it comes from
 /// [`Json::ordered`].
 #[derive(Clone)]
-pub(crate) struct Json(Arc<Shared>);
+pub struct Json(Arc<Shared>);
 
 struct Shared {
     hash: u64,
@@ -33,12 +36,13 @@ struct Shared {
 }
 
 impl Json {
-    pub(crate) fn new(value: impl Into<Value>) -> Self {
+    /// Converts a value, and sorts its keys.
+    pub fn new(value: impl Into<Value>) -> Self {
         Json::share(value.into(), None)
     }
 
     /// Converts a value whose order of keys is part of its identity, and is kept when it is serialized.
-    pub(crate) fn ordered(ordered: &Ordered) -> Self {
+    pub fn ordered(ordered: &Ordered) -> Self {
         Json::share(json!(ordered), Some(ordered.clone()))
     }
 
@@ -57,7 +61,7 @@ impl Json {
     }
 
     /// Converts a node's view, normalizing `1.0` to `1` because languages print whole numbers differently.
-    pub(crate) fn view(value: &Value) -> Self {
+    pub fn view(value: &Value) -> Self {
         Json::new(map_scalars(value, &|scalar| {
             let number = scalar.as_f64().filter(|_| scalar.is_f64())?;
             (number.fract() == 0.0 && number.abs() < 2_f64.powi(53)).then(|| (number as i64).into())
@@ -65,7 +69,7 @@ impl Json {
     }
 
     /// Returns the value with each `"$fresh"` replaced.
-    pub(crate) fn with_fresh(&self, fresh: char) -> Self {
+    pub fn with_fresh(&self, fresh: char) -> Self {
         if !self.text().contains(FRESH) {
             return self.clone();
         }
@@ -73,8 +77,23 @@ impl Json {
         Json::new(map_scalars(self, &replace))
     }
 
-    pub(crate) fn text(&self) -> &str {
+    /// Returns the compact text.
+    pub fn text(&self) -> &str {
         &self.0.text
+    }
+
+    /// Converts the value back to the node's type. `subject` names it in an error.
+    pub(crate) fn decode<T: DeserializeOwned + 'static>(&self, subject: &str) -> Result<T, Error> {
+        // A node in another process takes the value as it is, which need not be parsed again.
+        let mut same = Some(self.clone());
+        if let Some(same) = (&mut same as &mut dyn Any).downcast_mut::<Option<T>>() {
+            return Ok(same.take().expect("it was just set"));
+        }
+        T::deserialize(&self.0.value).map_err(|error| {
+            Error::Invalid(format!(
+                "the node cannot read the {subject} {self}: {error}"
+            ))
+        })
     }
 }
 
@@ -86,7 +105,8 @@ pub(crate) fn stable_hash(value: &impl Hash) -> u64 {
 }
 
 /// Returns the start of a text, without control characters.
-pub(crate) fn excerpt(text: &str) -> String {
+#[must_use]
+pub fn excerpt(text: &str) -> String {
     visible(&cut(text.chars().take(MAX_SHOWN + 1).collect(), MAX_SHOWN))
 }
 

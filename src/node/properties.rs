@@ -1,46 +1,91 @@
 //! Builds the cluster check of a scenario: its bounds, properties and fairness.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::iter::repeat_n;
+use std::sync::Arc;
 
 use concord_checker::Check;
+use concord_checker::checker::Kind;
 use concord_checker::cluster::{
-    self, ActionOf, ClientProgram, Cluster, ClusterBounds, Order, Timers, letter,
+    self, ActionOf, ClientProgram, Cluster, ClusterBounds, Order, Protocol as _, Timers, letter,
 };
 
-use crate::Scenario;
-use crate::cluster::{Call, Nodes, Phase};
+use crate::cluster::{Adapter, Call, Phase};
 use crate::consistency::{Consistency, Level, successful};
+use crate::executor::Evaluation;
 use crate::json::Json;
-use crate::protocol::{Answer, Failure};
 use crate::scenario::MAX_CALLS;
-use crate::table::Table;
+use crate::step::Failure;
+use crate::table::{Step, Table};
+use crate::{Error, Model, Scenario};
 
-type Model = Cluster<Nodes>;
-type State = cluster::State<Nodes>;
+pub(crate) const QUIESCES: &str = "quiesces";
 
-/// The protocol features that the nodes use at their start.
+type State = cluster::State<Adapter>;
+
+/// A property whose predicate the node's runtime evaluates.
+#[derive(Clone, Copy)]
+pub struct Predicate {
+    pub name: &'static str,
+    /// The kind of the property. [`Kind::Eventually`] stands for "eventually forever".
+    pub(crate) kind: Kind,
+    pub reads_calls: bool,
+}
+
+impl Predicate {
+    pub(crate) fn invariant(name: &'static str, reads_calls: bool) -> Self {
+        let kind = Kind::Always;
+        Predicate {
+            name,
+            kind,
+            reads_calls,
+        }
+    }
+}
+
+/// The features that the nodes use at their start.
 #[derive(Default)]
-pub(crate) struct Features {
-    pub(crate) has_ops: bool,
+pub struct Features {
+    pub has_ops: bool,
     /// Whether some node's `ops` are not empty.
     has_offers: bool,
-    pub(crate) has_view: bool,
-    pub(crate) invariants: BTreeSet<String>,
+    pub has_view: bool,
+    pub predicates: Vec<Predicate>,
 }
 
 impl Features {
-    pub(crate) fn add(&mut self, start: &Answer) {
-        self.has_ops |= start.has_ops;
-        self.has_offers |= !start.status.ops.is_empty();
-        self.has_view |= start.status.view.is_some();
-        self.invariants.extend(start.invariants.iter().cloned());
+    /// Starts each node of a scenario.
+    ///
+    /// # Errors
+    ///
+    /// If a node does not answer its start.
+    pub fn of(table: &Table, scenario: &Scenario) -> Result<Self, Error> {
+        let mut features = Features::default();
+        let mut invariants = BTreeMap::new();
+        for node in 0..scenario.node_count() {
+            let mut step = Step::start(node, scenario.node_count());
+            while table.try_react(&step)?.answer.choose.is_some() {
+                step.input.choices.push(0);
+            }
+            let start = &table.try_react(&step)?.answer;
+            features.has_ops |= start.has_ops;
+            features.has_offers |= !start.status.ops.is_empty();
+            features.has_view |= start.status.view.is_some();
+            invariants.extend(start.invariants.iter().cloned());
+        }
+        for (name, reads_calls) in invariants {
+            features
+                .predicates
+                .push(Predicate::invariant(name.leak(), reads_calls));
+        }
+        Ok(features)
     }
 }
 
 /// Returns the check on the real network or, to replay earlier releases' counterexamples, on the simplified one.
-pub(crate) fn check(
-    table: &'static Table,
+#[must_use]
+pub fn check(
+    table: &Arc<Table>,
     scenario: &Scenario,
     features: &Features,
     is_simplified: bool,
@@ -71,27 +116,12 @@ pub(crate) fn check(
         let calls = |model: &Model| model.protocol.max_calls.unwrap_or_default() as u64;
         check = check.parameter_fn("calls", calls, set_calls);
     }
-    for name in &features.invariants {
-        let name: &'static str = name.clone().leak();
-        let violation = move |state: &State| {
-            // A node that is in the middle of its start has no view yet, but is not down.
-            let is_starting = state.machines().any(|(_, node)| node.state.is_none());
-            if is_starting && !is_simplified {
-                return None;
-            }
-            table.violation((name, views(state)))
-        };
-        check = check
-            .always(name, move |_, state| violation(state).is_none())
-            .stated("This invariant of the node holds for the views of all nodes.")
-            .explains(move |_, state| match violation(state).unwrap_or_default() {
-                why if why.is_empty() => readings(state),
-                why => format!("{why} ({})", readings(state)),
-            });
+    for predicate in &features.predicates {
+        check = with_predicate(check, *predicate);
     }
     for consistency in scenario.consistencies() {
         let has_final_view = scenario.converges && features.has_view;
-        check = with_consistency(check, table, consistency, has_final_view);
+        check = with_consistency(check, consistency, has_final_view);
     }
     // A node that has failed takes no more steps. That is reported once, not as a failure of liveness too.
     if scenario.converges && features.has_view {
@@ -116,6 +146,26 @@ pub(crate) fn check(
             .stated("Eventually all nodes have the expected view forever.")
             .explains(move |_, state| format!("expected {text}, but {}", readings(state)));
     }
+    if scenario.quiesces {
+        check = check
+            .eventually_always(QUIESCES, |model, state| {
+                model.nothing_in_flight(state) || has_failed(state)
+            })
+            .stated("Eventually no message is in flight any more.")
+            .explains(|model, state| {
+                let mut machines = state.machines();
+                if machines.any(|(_, machine)| !model.protocol.ticks(machine).is_empty()) {
+                    "the messages never end; if timers send them, bound those with `timer_firings`"
+                } else {
+                    "the messages never end, although no timer fires"
+                }
+                .to_owned()
+            })
+            .premise(
+                "`quiesces` is vacuous: no message is sent",
+                |model, state| !model.nothing_in_flight(state),
+            );
+    }
     check = if has_free_calls {
         // A node need not offer as many calls as the scenario allows.
         check.eventually_always("calls_return", |model, state| {
@@ -131,23 +181,79 @@ pub(crate) fn check(
         .explains(unanswered)
 }
 
+/// Adds a property of the user.
+fn with_predicate(check: Check<Model>, predicate: Predicate) -> Check<Model> {
+    let Predicate {
+        name,
+        kind,
+        reads_calls,
+    } = predicate;
+    let violation = move |model: &Model, state: &State| {
+        model.protocol.table.violation(Evaluation {
+            name,
+            views: views(state),
+            operations: reads_calls.then(|| state.ghost().operations.clone()),
+        })
+    };
+    let holds = move |model: &Model, state: &State| {
+        // A node that is in the middle of its start has no view yet, but is not down.
+        let is_starting = state.machines().any(|(_, node)| node.state.is_none());
+        if is_starting && !model.protocol.is_simplified {
+            return kind != Kind::Sometimes;
+        }
+        violation(model, state).is_none()
+    };
+    let check = match kind {
+        Kind::Sometimes => return check.sometimes(name, holds),
+        Kind::Always if reads_calls => check
+            .always(name, holds)
+            .stated(
+                "This invariant of the node holds for the calls so far and the views of all nodes.",
+            )
+            .premise(
+                format!("`{name}` is vacuous: no call returns"),
+                |_, state| state.ghost().operations.replies().next().is_some(),
+            ),
+        Kind::Always => check
+            .always(name, holds)
+            .stated("This invariant of the node holds for the views of all nodes."),
+        Kind::Eventually | Kind::LeadsTo => check
+            .eventually_always(name, move |model, state| {
+                has_failed(state) || holds(model, state)
+            })
+            .stated("Eventually this predicate holds for the views of all nodes forever."),
+    };
+    check.explains(move |model, state| {
+        let facts = if reads_calls {
+            Vec::from_iter(state.ghost().operations.replies()).join(", ")
+        } else {
+            readings(state)
+        };
+        match violation(model, state).unwrap_or_default() {
+            why if why.is_empty() => facts,
+            why => format!("{why} ({facts})"),
+        }
+    })
+}
+
 /// Adds the properties of a consistency level. No read of a client is known to be final, so the view on which the nodes
 /// settle takes the place of the final reads.
 fn with_consistency(
     mut check: Check<Model>,
-    table: &'static Table,
     consistency: Consistency,
     has_final_view: bool,
 ) -> Check<Model> {
     let level = consistency.level;
-    let violation = move |state: &State| {
+    let violation = move |model: &Model, state: &State| {
         let violation = consistency.violation(&state.ghost().operations);
-        violation.unwrap_or_else(|why| table.abort(why))
+        violation.unwrap_or_else(|why| model.protocol.table.abort(why))
     };
     check = check
-        .always(level.name(), move |_, state| violation(state).is_none())
+        .always(level.name(), move |model, state| {
+            violation(model, state).is_none()
+        })
         .stated(level.statement())
-        .explains(move |_, state| violation(state).unwrap_or_default());
+        .explains(move |model, state| violation(model, state).unwrap_or_default());
     for (warning, premise) in level.premises() {
         check = check.premise(warning, move |_, state| {
             premise(&successful(&state.ghost().operations))
@@ -160,18 +266,18 @@ fn with_consistency(
         let warning = format!("`{name}` is not checked: it needs a `view`, and `converges = true`");
         return check.premise(warning, |_, _| false);
     }
-    let violation = move |state: &State, view: &Json| {
+    let violation = move |model: &Model, state: &State, view: &Json| {
         let violation = consistency.final_violation(&state.ghost().operations, view);
-        violation.unwrap_or_else(|why| table.abort(why))
+        violation.unwrap_or_else(|why| model.protocol.table.abort(why))
     };
     check
-        .eventually_always(name, move |_, state| {
+        .eventually_always(name, move |model, state| {
             has_failed(state)
-                || agreed_view(state).is_some_and(|view| violation(state, view).is_none())
+                || agreed_view(state).is_some_and(|view| violation(model, state, view).is_none())
         })
         .stated("Eventually all nodes have one view forever, which is a valid final read.")
-        .explains(move |_, state| {
-            match agreed_view(state).and_then(|view| violation(state, view)) {
+        .explains(move |model, state| {
+            match agreed_view(state).and_then(|view| violation(model, state, view)) {
                 Some(why) => format!("{why} ({})", readings(state)),
                 None => readings(state),
             }
@@ -179,12 +285,12 @@ fn with_consistency(
 }
 
 fn model(
-    table: &'static Table,
+    table: &Arc<Table>,
     scenario: &Scenario,
     features: &Features,
     is_simplified: bool,
 ) -> Model {
-    let count = scenario.nodes();
+    let count = scenario.node_count();
     let listed = scenario.listed_calls();
     let total = scenario.call_count();
     let any_call = if features.has_offers || features.has_ops && !is_simplified {
@@ -192,17 +298,21 @@ fn model(
     } else {
         Call::Body(Json::new(1))
     };
-    let nodes = Nodes {
-        table,
+    let has_history_invariant = features
+        .predicates
+        .iter()
+        .any(|predicate| predicate.reads_calls);
+    let nodes = Adapter {
+        table: Arc::clone(table),
+        scenario: scenario.clone(),
         count,
-        is_fifo: scenario.is_fifo(),
         is_simplified,
-        has_fast_timers: scenario.fast_timers,
         max_calls: (listed.is_none() && !is_simplified).then_some(total),
         any_call: any_call.clone(),
-        records_operations: scenario.consistencies().next().is_some(),
-        records_sessions: (scenario.consistencies())
-            .any(|consistency| consistency.level != Level::Linearizable),
+        records_operations: has_history_invariant || scenario.consistencies().next().is_some(),
+        records_sessions: has_history_invariant
+            || (scenario.consistencies())
+                .any(|consistency| consistency.level != Level::Linearizable),
         records_unknown_outcomes: scenario.expect.is_some(),
     };
     let clients = match listed {
@@ -241,21 +351,23 @@ fn model(
     match scenario.timer_messages {
         _ if is_simplified => cluster,
         Some(count) => cluster.with_timer_messages(count),
-        None if scenario.slow_timers || scenario.fast_timers => cluster.with_timer_messages(0),
+        None if scenario.slow_timers || scenario.fast_timers || scenario.bounds_all_timers() => {
+            cluster.with_timer_messages(0)
+        }
         None => cluster.with_real_network(),
     }
 }
 
 /// Returns a client for each node that has calls.
-fn clients(calls: impl Iterator<Item = Vec<Call>>) -> Vec<ClientProgram<Nodes>> {
+fn clients(calls: impl Iterator<Item = Vec<Call>>) -> Vec<ClientProgram<Adapter>> {
     let clients = calls
         .enumerate()
         .map(|(node, calls)| ClientProgram { node, calls });
     clients.filter(|client| !client.calls.is_empty()).collect()
 }
 
-/// Returns the clients with which any node can take all of [`Nodes::max_calls`].
-fn free_clients(nodes: &Nodes) -> Vec<ClientProgram<Nodes>> {
+/// Returns the clients with which any node can take all of [`Adapter::max_calls`].
+fn free_clients(nodes: &Adapter) -> Vec<ClientProgram<Adapter>> {
     let calls = vec![nodes.any_call.clone(); nodes.max_calls.unwrap_or_default().min(MAX_CALLS)];
     clients(repeat_n(calls, nodes.count.into()))
 }
@@ -276,7 +388,8 @@ fn resize(model: &mut Model, count: u64) -> Result<(), String> {
     if !(least..=8).contains(&count) {
         return Err(format!("the scenario's calls allow {least} to 8"));
     }
-    (model.protocol.count, model.bounds.replicas) = (count as u8, count as usize);
+    model.protocol.count = count as u8;
+    model.bounds.replicas = count as usize;
     if has_free_calls {
         model.bounds.clients = free_clients(&model.protocol);
     }

@@ -1,0 +1,152 @@
+//! The time that has passed since each timer with a duration was set and, under a maximum delay, since each message was
+//! sent.
+//!
+//! A cluster is a timed automaton (Alur and Dill, "A Theory of Timed Automata", 1994), and the search explores its zone
+//! graph. Time cannot pass the deadline of a clock, so there are finitely many zones. Invariant: between steps, the zone
+//! includes every delay that the deadlines allow. No time passes within a step.
+
+use std::time::Duration;
+
+use serde::Serialize;
+
+use crate::json::Json;
+use crate::step::Timer;
+use crate::zone::{Initial, Zone};
+
+/// The assumptions about time.
+#[derive(Clone, Copy)]
+pub(crate) struct Timing {
+    /// The fraction of its duration by which a timer can fire early or late.
+    pub(crate) drift: f64,
+    pub(crate) max_delay: Option<Duration>,
+}
+
+impl Timing {
+    /// Returns the earliest and the latest expiry of a timer, in nanoseconds.
+    fn expiry(self, duration: Duration) -> [i64; 2] {
+        const BILLION: u128 = 1_000_000_000;
+        let parts = (self.drift * BILLION as f64).round() as u128;
+        let nanos = duration.as_nanos();
+        let error = (nanos * parts).div_ceil(BILLION);
+        [nanos - error, nanos + error].map(|bound| bound as i64)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Clock {
+    Timer {
+        node: u8,
+        name: Option<String>,
+        duration: Duration,
+    },
+    Message {
+        from: u8,
+        to: u8,
+        body: Json,
+    },
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
+pub(crate) struct Clocks {
+    /// Sorted. Of equal messages, the oldest is first.
+    clocks: Vec<Clock>,
+    zone: Zone,
+}
+
+impl Clocks {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.clocks.is_empty()
+    }
+
+    /// Returns the index of a timer's clock and its earliest expiry, if it has a duration.
+    fn find(&self, timing: Timing, owner: u8, timer: &Option<String>) -> Option<(usize, i64)> {
+        let mut clocks = self.clocks.iter().enumerate();
+        clocks.find_map(|(index, clock)| match clock {
+            Clock::Timer {
+                node,
+                name,
+                duration,
+            } if *node == owner && name == timer => Some((index, timing.expiry(*duration)[0])),
+            _ => None,
+        })
+    }
+
+    /// Returns whether a timer can expire before any deadline passes.
+    pub(crate) fn is_due(&self, timing: Timing, node: u8, name: &Option<String>) -> bool {
+        self.find(timing, node, name)
+            .is_none_or(|(index, earliest)| self.zone.max(index) >= earliest)
+    }
+
+    /// Records that a timer, which [is due](Clocks::is_due), fires now.
+    pub(crate) fn fire(&mut self, timing: Timing, node: u8, name: &Option<String>) {
+        if let Some((index, earliest)) = self.find(timing, node, name) {
+            self.zone.require(index, earliest);
+            self.remove(index);
+        }
+    }
+
+    /// Records the effects of a node's step: the `timers` that it has set now, of which it has restarted `resets`, and
+    /// its messages. The first step of a node has happened at any earlier time.
+    pub(crate) fn update(
+        &mut self,
+        owner: u8,
+        timers: &[Timer],
+        resets: &[Option<String>],
+        sends: impl Iterator<Item = (u8, Json)>,
+        is_first: bool,
+    ) {
+        let timers = Vec::from_iter(timers.iter().filter_map(|timer| {
+            Some(Clock::Timer {
+                node: owner,
+                name: timer.name.clone(),
+                duration: timer.duration?,
+            })
+        }));
+        for index in (0..self.clocks.len()).rev() {
+            if let clock @ Clock::Timer { node, name, .. } = &self.clocks[index]
+                && *node == owner
+                && (resets.contains(name) || !timers.contains(clock))
+            {
+                self.remove(index);
+            }
+        }
+        let mut started = timers;
+        started.retain(|clock| !self.clocks.contains(clock));
+        let from = owner;
+        started.extend(sends.map(|(to, body)| Clock::Message { from, to, body }));
+        let mut initial = if is_first {
+            Initial::Any
+        } else {
+            Initial::Zero
+        };
+        for clock in started {
+            let index = self.clocks.partition_point(|other| *other <= clock);
+            self.clocks.insert(index, clock);
+            self.zone.insert(index, initial);
+            initial = Initial::EqualTo(index);
+        }
+    }
+
+    /// Records that a message has left the network. `copy` is its index among the equal ones, oldest first.
+    pub(crate) fn remove_message(&mut self, from: u8, to: u8, body: Json, copy: u8) {
+        let clock = Clock::Message { from, to, body };
+        let first = self.clocks.partition_point(|other| *other < clock);
+        self.remove(first + usize::from(copy));
+    }
+
+    fn remove(&mut self, index: usize) {
+        self.clocks.remove(index);
+        self.zone.remove(index);
+    }
+
+    /// Lets time pass, up to the next deadline.
+    pub(crate) fn elapse(&mut self, timing: Timing) {
+        let deadline = |clock: &Clock| match clock {
+            Clock::Timer { duration, .. } => timing.expiry(*duration)[1],
+            Clock::Message { .. } => timing.max_delay.unwrap_or_default().as_nanos() as i64,
+        };
+        let deadlines = Vec::from_iter(self.clocks.iter().map(deadline));
+        self.zone.elapse(&deadlines);
+    }
+}

@@ -1,0 +1,284 @@
+//! The interface from a handler to the world: messages, replies, timers, the disk and random choices.
+
+use std::any::type_name;
+use std::fmt::Display;
+use std::panic::resume_unwind;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use foldhash::HashMap;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::executor::Runtime;
+use crate::json::Json;
+use crate::step::{Answer, Event, Failure, Input, MAX_DURATION, MAX_OPTIONS, Status, Timer};
+use crate::{Error, Node};
+
+/// The value of each timer that any node has set, by its name.
+pub(crate) type TimerValues<N> = Arc<Mutex<HashMap<Option<String>, <N as Node>::Timer>>>;
+
+/// The means by which a handler of a [`Node`] acts.
+///
+/// The effects of a step happen after its handler has returned: first the [saved](Context::save) value reaches the disk,
+/// and then the messages and replies leave. A crash can let any subset of them leave.
+pub struct Context<N: Node> {
+    node: u8,
+    nodes: u8,
+    runtime: Arc<dyn Runtime>,
+    timers: TimerValues<N>,
+    input: Input,
+    /// The number of the input's choices that the handler has taken.
+    chosen: usize,
+    is_replay: bool,
+    /// The outputs of the current step, with the timers and the durable value so far.
+    pub(crate) answer: Answer,
+    /// The reason why the current step cannot be checked.
+    pub(crate) error: Option<Error>,
+}
+
+impl<N: Node> Context<N> {
+    /// Returns the index of this node, from 0.
+    #[must_use]
+    pub fn node(&self) -> usize {
+        self.node.into()
+    }
+
+    /// Returns the number of nodes.
+    #[must_use]
+    pub fn nodes(&self) -> usize {
+        self.nodes.into()
+    }
+
+    /// Returns the indices of the other nodes.
+    pub fn peers(&self) -> impl Iterator<Item = usize> + use<N> {
+        let node = self.node();
+        (0..self.nodes()).filter(move |peer| *peer != node)
+    }
+
+    /// Returns the value that was given to [`Nodes::config`](crate::Nodes::config).
+    ///
+    /// # Panics
+    ///
+    /// If no value of this type was given.
+    #[must_use]
+    #[track_caller]
+    pub fn config<T: 'static>(&self) -> &T {
+        let Some(config) = self.runtime.config().downcast_ref() else {
+            panic!("`Nodes::config` was given no {}", type_name::<T>());
+        };
+        config
+    }
+
+    /// Sends a message to a node, which may be this one.
+    pub fn send(&mut self, to: usize, message: N::Message) {
+        if to >= self.nodes() {
+            let last = self.nodes - 1;
+            self.invalid(format_args!(
+                "the node sends to the unknown recipient {to}; the nodes are 0 to {last}"
+            ));
+        }
+        if !self.is_replay {
+            let message = self.encode(&message, "message");
+            self.answer.sends.push((to as u8, message));
+        }
+    }
+
+    /// Sends a message to every other node.
+    pub fn broadcast(&mut self, message: N::Message) {
+        if !self.is_replay {
+            let message = self.encode(&message, "message");
+            let sends = self.peers().map(|to| (to as u8, message.clone()));
+            self.answer.sends.extend(sends);
+        }
+    }
+
+    /// Answers the call with this id. A reply to a call that is not open is ignored.
+    pub fn reply(&mut self, id: u32, reply: N::Reply) {
+        if !self.is_replay {
+            let reply = self.encode(&reply, "reply");
+            let replies = self.answer.replies.get_or_insert_default();
+            replies.push((id, reply));
+        }
+    }
+
+    /// Sets a timer that fires once. If it is already set, it starts again.
+    ///
+    /// With a `Duration`, it fires after that time, within the scenario's clock drift. With `None`, it can fire at any
+    /// time.
+    pub fn set_timer(&mut self, timer: N::Timer, after: impl Into<Option<Duration>>) {
+        let duration = after.into();
+        if duration > Some(MAX_DURATION) {
+            self.invalid(format_args!("the timer {timer:?} is longer than ten years"));
+        }
+        let name = self.register(timer);
+        let timers = &mut self.answer.status.timers;
+        timers.retain(|timer| timer.name != name);
+        let position = timers.partition_point(|timer| timer.name < name);
+        if duration.is_some() {
+            self.answer.resets.push(name.clone());
+        }
+        timers.insert(position, Timer { name, duration });
+    }
+
+    /// Cancels a timer, if it is set.
+    pub fn cancel_timer(&mut self, timer: N::Timer) {
+        let name = self.register(timer);
+        self.answer.status.timers.retain(|timer| timer.name != name);
+    }
+
+    /// Replaces the value on the node's disk, which survives a crash.
+    pub fn save(&mut self, value: &impl Serialize) {
+        self.answer.status.durable = Some(self.encode(value, "saved value"));
+    }
+
+    /// Returns the value that the node saved last, or `None` if it is new or has lost its data.
+    pub fn durable<T: DeserializeOwned + 'static>(&mut self) -> Option<T> {
+        let durable = self.answer.status.durable.clone()?;
+        Some(self.decode(&durable, "saved value"))
+    }
+
+    /// Returns a number below `options`, which is at most 100. The check explores every one.
+    pub fn choose(&mut self, options: usize) -> usize {
+        if !(1..=MAX_OPTIONS.into()).contains(&options) {
+            self.invalid(format_args!(
+                "`choose` needs 1 to {MAX_OPTIONS} options, got {options}"
+            ));
+        }
+        let choice = self.input.choices.get(self.chosen).copied();
+        let Some(choice) = choice.map(usize::from).filter(|choice| *choice < options) else {
+            self.answer.choose = Some(options as u8);
+            end_step()
+        };
+        self.chosen += 1;
+        choice
+    }
+
+    /// Ends the step with a violation of the property `assertions`, unless the condition holds.
+    pub fn assert(&mut self, condition: bool, message: impl Display) {
+        if !condition {
+            self.answer.failure = Some(Failure::Assertion(message.to_string()));
+            end_step()
+        }
+    }
+}
+
+/// The methods for a node that forwards its steps to another process.
+#[doc(hidden)]
+impl<N: Node> Context<N> {
+    /// Returns the input of the current step, with its random choices.
+    pub fn input(&self) -> &Input {
+        &self.input
+    }
+
+    /// Returns whether the step only rebuilds the node, so that its outputs are discarded.
+    pub fn is_replay(&self) -> bool {
+        self.is_replay
+    }
+
+    /// Replaces all effects of the step. `value` returns the timer with a name.
+    pub fn set_answer(&mut self, answer: Answer, value: fn(Option<String>) -> N::Timer) {
+        let mut values = self.timers.lock().unwrap_or_else(PoisonError::into_inner);
+        for Timer { name, .. } in &answer.status.timers {
+            values.insert(name.clone(), value(name.clone()));
+        }
+        self.answer = answer;
+    }
+
+    /// Ends the step, and the check without a verdict.
+    pub fn abort(&mut self, error: Error) -> ! {
+        self.error = Some(error);
+        end_step()
+    }
+}
+
+impl<N: Node> Context<N> {
+    /// Creates the context of a node that continues from `status`.
+    pub(crate) fn new(
+        [node, nodes]: [u8; 2],
+        status: Option<&Status>,
+        runtime: Arc<dyn Runtime>,
+        timers: TimerValues<N>,
+    ) -> Self {
+        let mut answer = Answer::default();
+        if let Some(status) = status {
+            answer.status.timers.clone_from(&status.timers);
+            answer.status.durable.clone_from(&status.durable);
+        }
+        Context {
+            node,
+            nodes,
+            runtime,
+            timers,
+            input: Event::Start.into(),
+            chosen: 0,
+            is_replay: false,
+            answer,
+            error: None,
+        }
+    }
+
+    /// Prepares the context for the handler of an input.
+    pub(crate) fn begin(&mut self, input: &Input, is_replay: bool) {
+        self.input.clone_from(input);
+        self.chosen = 0;
+        self.is_replay = is_replay;
+        self.answer.resets.clear();
+        self.answer.replies = Some(Vec::new());
+        self.answer.has_ops = true;
+        let status = &mut self.answer.status;
+        match &input.event {
+            Event::Timer { name } => status.timers.retain(|timer| timer.name != *name),
+            Event::Restart { durable } => {
+                status.timers.clear();
+                status.durable.clone_from(durable);
+            }
+            Event::Start | Event::Call { .. } | Event::Receive { .. } => {}
+        }
+    }
+
+    pub(crate) fn timer_value(&self, name: &Option<String>) -> N::Timer {
+        let values = self.timers.lock().unwrap_or_else(PoisonError::into_inner);
+        values[name].clone()
+    }
+
+    /// Returns the name of a timer, and records its value.
+    fn register(&mut self, timer: N::Timer) -> Option<String> {
+        let text = format!("{timer:?}");
+        let name = (text != "()").then(|| text.trim_matches('"').to_owned());
+        let mut values = self.timers.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_unique = *values.entry(name.clone()).or_insert_with(|| timer.clone()) == timer;
+        drop(values);
+        if !is_unique {
+            self.invalid(format_args!("two timers have the `Debug` text {text}"));
+        }
+        name
+    }
+
+    pub(crate) fn encode(&mut self, value: &impl Serialize, subject: &str) -> Json {
+        let value = serde_json::to_value(value).unwrap_or_else(|error| {
+            self.invalid(format_args!(
+                "the node's {subject} has no JSON form: {error}"
+            ))
+        });
+        Json::new(value)
+    }
+
+    pub(crate) fn decode<T: DeserializeOwned + 'static>(
+        &mut self,
+        json: &Json,
+        subject: &str,
+    ) -> T {
+        json.decode(subject)
+            .unwrap_or_else(|error| self.abort(error))
+    }
+
+    fn invalid(&mut self, why: impl Display) -> ! {
+        self.abort(Error::Invalid(why.to_string()))
+    }
+}
+
+/// Leaves the handler. The context has the reason, so it is known even if the node catches the unwinding.
+fn end_step() -> ! {
+    resume_unwind(Box::new("the step ends early"))
+}

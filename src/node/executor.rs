@@ -1,0 +1,172 @@
+//! Runs the handlers of a node. Only this part of the engine is compiled for each type of node.
+
+use std::any::{Any, TypeId};
+use std::sync::Arc;
+
+use concord_checker::checker::catch_panic;
+
+use crate::context::TimerValues;
+use crate::json::Json;
+use crate::operations::Operations;
+use crate::snapshots::Snapshots;
+use crate::step::{Answer, Event, Failure, MAX_OUTPUTS, Status};
+use crate::table::Step;
+use crate::{Context, Error, Node};
+
+/// The arguments of a property's predicate.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Evaluation {
+    pub name: &'static str,
+    /// The view of each node, or `None` if it is down.
+    pub views: Vec<Option<Json>>,
+    /// The calls so far, if the predicate reads them.
+    pub operations: Option<Operations>,
+}
+
+/// The place in which nodes and predicates run: this process, or a child.
+pub trait Runtime: Send + Sync {
+    /// Returns the value of [`Context::config`].
+    fn config(&self) -> &dyn Any;
+
+    /// Returns an explanation, which may be empty, if a predicate does not hold.
+    ///
+    /// # Errors
+    ///
+    /// If the predicate cannot be evaluated.
+    fn evaluate(&self, evaluation: &Evaluation) -> Result<Option<String>, Error>;
+
+    /// Stops after an error, and returns further lines for its message.
+    fn stop_after_error(&self) -> String {
+        String::new()
+    }
+}
+
+/// A [`Driver`] of any type of node.
+pub(crate) trait Executor: Send {
+    /// Takes `steps` from the snapshot in `from`, or else from a start, and returns the answer to the last.
+    fn run(
+        &mut self,
+        runtime: &Arc<dyn Runtime>,
+        from: Option<&Status>,
+        steps: &[&Step],
+    ) -> Result<Answer, Error>;
+
+    /// Returns the text of a message, unless that is its JSON.
+    fn describe(&self, message: &Json) -> Option<String>;
+}
+
+/// Passes inputs to nodes of one type.
+pub struct Driver<N: Node> {
+    /// The store of the nodes' states. Without one, each node is rebuilt from its inputs.
+    snapshots: Option<Box<dyn Snapshots<N>>>,
+    timers: TimerValues<N>,
+}
+
+impl<N: Node> Driver<N> {
+    /// Creates a driver that continues from `snapshots`, if there are any.
+    #[must_use]
+    pub fn new(snapshots: Option<Box<dyn Snapshots<N>>>) -> Self {
+        let timers = Arc::default();
+        Driver { snapshots, timers }
+    }
+
+    /// Records the node's status in the context's answer.
+    fn observe(&mut self, node: N, context: &mut Context<N>) {
+        if TypeId::of::<N::View>() != TypeId::of::<()>() {
+            let view = context.encode(&node.view(), "view");
+            context.answer.status.view = Some(Json::view(&view));
+        }
+        let ops = node.ops();
+        let mut ops = Vec::from_iter(ops.iter().map(|call| context.encode(call, "call")));
+        ops.sort();
+        ops.dedup();
+        let status = &mut context.answer.status;
+        status.ops = ops;
+        status.key = node.key().map(|key| key.0);
+        if let Some(snapshots) = &mut self.snapshots {
+            snapshots.save(node, status);
+        }
+    }
+}
+
+impl<N: Node> Executor for Driver<N> {
+    fn run(
+        &mut self,
+        runtime: &Arc<dyn Runtime>,
+        from: Option<&Status>,
+        steps: &[&Step],
+    ) -> Result<Answer, Error> {
+        let place = [steps[0].node, steps[0].nodes];
+        let mut context = Context::new(place, from, Arc::clone(runtime), Arc::clone(&self.timers));
+        let result = catch_panic(|| {
+            let snapshot = self.snapshots.as_ref().zip(from);
+            let mut node = snapshot.map(|(snapshots, status)| snapshots.restore(status));
+            for (number, step) in (1..).zip(steps) {
+                context.begin(&step.input, number < steps.len());
+                node = Some(handle(node, &step.input.event, &mut context));
+                if context.error.is_some() || !context.answer.is_done() {
+                    return;
+                }
+            }
+            self.observe(node.expect("there is a step"), &mut context);
+        });
+        let is_replay = context.is_replay();
+        conclude(context.answer, context.error, result.err(), is_replay)
+    }
+
+    fn describe(&self, message: &Json) -> Option<String> {
+        let message = message.decode("message").ok()?;
+        catch_panic(|| N::describe(&message)).ok()?
+    }
+}
+
+fn handle<N: Node>(node: Option<N>, event: &Event, context: &mut Context<N>) -> N {
+    let Some(mut node) = node else {
+        return N::start(context);
+    };
+    match event {
+        Event::Start | Event::Restart { .. } => return node.restart(context),
+        Event::Call { id, body } => node.call(*id, context.decode(body, "call"), context),
+        Event::Receive { from, body } => {
+            node.receive(usize::from(*from), context.decode(body, "message"), context);
+        }
+        Event::Timer { name } => node.timer(context.timer_value(name), context),
+    }
+    node
+}
+
+/// Returns the result of a run that ended with this answer, error or panic, in a replayed step or in the last one.
+fn conclude(
+    mut answer: Answer,
+    error: Option<Error>,
+    panic: Option<String>,
+    is_replay: bool,
+) -> Result<Answer, Error> {
+    if let Some(error) = error {
+        return Err(error);
+    }
+    if answer.is_done() {
+        answer.failure = panic.map(Failure::Error);
+    }
+    if is_replay {
+        return Err(Error::Invalid(
+            "no verdict: the node is not deterministic: a step that had succeeded ended early when it was replayed".to_owned(),
+        ));
+    }
+    if !answer.is_done() {
+        return Ok(Answer {
+            choose: answer.choose,
+            failure: answer.failure,
+            ..Answer::default()
+        });
+    }
+    let outputs = answer.sends.len() + answer.replies.as_ref().map_or(0, Vec::len);
+    if outputs > MAX_OUTPUTS {
+        return Err(Error::Invalid(format!(
+            "one step may have {MAX_OUTPUTS} sends and replies, got {outputs}"
+        )));
+    }
+    answer.resets.sort();
+    answer.resets.dedup();
+    Ok(answer)
+}

@@ -1,0 +1,81 @@
+//! The trait for the code under test.
+
+use std::fmt::Debug;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::Context;
+use crate::json::Json;
+
+/// A node of a distributed system: a deterministic state machine that handles calls, messages and timers.
+///
+/// Each handler is one atomic step, and acts only through its [`Context`]. It must not read a clock, draw random numbers
+/// or depend on the order of a `HashMap`; an audit after the search reports such a node. A panic violates the property
+/// `no_exception`.
+///
+/// Calls, replies, messages and views travel as JSON. Use `()` for a type that the node does not need.
+pub trait Node: Sized + 'static {
+    /// A client's request.
+    type Call: Serialize + DeserializeOwned + 'static;
+    /// The answer to a call.
+    type Reply: Serialize + DeserializeOwned + 'static;
+    /// A message between nodes.
+    type Message: Serialize + DeserializeOwned + 'static;
+    /// The identity of a timer, such as an enum or a `&'static str`. Its `Debug` text is its name.
+    type Timer: Clone + PartialEq + Debug + Send + 'static;
+    /// The part of the node that properties see. Unless the scenario says otherwise, all views must converge.
+    type View: Serialize + DeserializeOwned + 'static;
+
+    /// Starts a node. After a crash, [`Context::durable`] returns the value that it saved last.
+    fn start(context: &mut Context<Self>) -> Self;
+
+    /// Handles a client's call. The client waits until this or a later step [replies](Context::reply) to `id`.
+    fn call(&mut self, _id: u32, _call: Self::Call, _context: &mut Context<Self>) {}
+
+    /// Handles a message from the node with the index `from`.
+    fn receive(&mut self, from: usize, message: Self::Message, context: &mut Context<Self>);
+
+    /// Handles the expiry of a timer, which is then no longer set.
+    fn timer(&mut self, _timer: Self::Timer, _context: &mut Context<Self>) {}
+
+    /// Returns the node's view.
+    fn view(&self) -> Self::View;
+
+    /// Returns the calls that a client could make now. They are used unless the scenario lists the calls.
+    fn ops(&self) -> Vec<Self::Call> {
+        Vec::new()
+    }
+
+    /// Restarts a crashed node that has [saved](Context::save) nothing. By default, it starts anew.
+    ///
+    /// Override it to move a library's storage into the new node, if that storage cannot be serialized. All timers are
+    /// cancelled before the call.
+    fn restart(self, context: &mut Context<Self>) -> Self {
+        Self::start(context)
+    }
+
+    /// Returns a summary of everything that affects the node's later steps, apart from its view, timers and saved value.
+    ///
+    /// [Replayed](crate::Nodes::replayed) nodes with equal keys count as one state. Without a key, each sequence of inputs
+    /// is a state of its own.
+    fn key(&self) -> Option<Key> {
+        None
+    }
+
+    /// Returns the text of a message in counterexamples, if its JSON is not readable.
+    fn describe(_message: &Self::Message) -> Option<String> {
+        None
+    }
+}
+
+/// The identity of a node's state; see [`Node::key`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Key(#[doc(hidden)] pub Json);
+
+impl Key {
+    /// Creates a key from the `Debug` text of a value. Hash tables in it must be sorted first.
+    pub fn new(value: impl Debug) -> Self {
+        Key(Json::new(format!("{value:?}")))
+    }
+}

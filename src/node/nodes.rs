@@ -1,0 +1,230 @@
+//! Builds the check of a node in Rust.
+
+use std::any::{Any, type_name};
+use std::fmt::{self, Debug};
+use std::hash::Hash;
+use std::sync::Arc;
+
+use concord_checker::checker::{Kind, catch_panic};
+use concord_checker::cluster::Cluster;
+use concord_checker::{Check, Checked};
+
+use crate::cluster::Adapter;
+use crate::executor::{Driver, Evaluation, Runtime};
+use crate::properties::{self, Features, Predicate};
+use crate::snapshots::Clones;
+use crate::table::Table;
+use crate::{Error, Node, Scenario};
+
+/// The model of a cluster of [`Node`]s. Its states and actions are opaque.
+pub type Model = Cluster<Adapter>;
+
+type Views<N> = [Option<<N as Node>::View>];
+type Test<N> = Box<dyn Fn(&[Operation<N>], &Views<N>) -> bool + Send + Sync>;
+
+/// A cluster of [`Node`]s with its [`Scenario`] and properties.
+///
+/// Every check has the properties `no_exception`, `assertions` and `calls_return`, and those that the scenario selects,
+/// such as `converges`. A predicate gets the view of each node, which is `None` while the node is down. If it panics, it
+/// does not hold, and the report has the panic's message.
+#[must_use]
+pub struct Nodes<N: Node> {
+    scenario: Scenario,
+    driver: Driver<N>,
+    runtime: InProcess<N>,
+}
+
+/// A client's call, as [`Nodes::history_invariant`] sees it.
+pub struct Operation<N: Node> {
+    /// The index of the node that was called.
+    pub node: usize,
+    pub call: N::Call,
+    /// The reply, unless the call is open or a crash has ended it.
+    pub reply: Option<N::Reply>,
+    /// The positions of the call and of its reply in the history.
+    invoked: usize,
+    returned: Option<usize>,
+}
+
+impl<N: Node> Operation<N> {
+    /// Returns whether this call returned before `other` was made.
+    pub fn precedes(&self, other: &Self) -> bool {
+        self.returned
+            .is_some_and(|returned| returned < other.invoked)
+    }
+}
+
+impl<N: Node<Call: Debug, Reply: Debug>> Debug for Operation<N> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = f.debug_struct("Operation");
+        fields.field("node", &self.node).field("call", &self.call);
+        fields.field("reply", &self.reply).finish_non_exhaustive()
+    }
+}
+
+impl<N: Node + Clone + Eq + Hash + Debug + Send> Nodes<N> {
+    /// Creates a cluster whose nodes are cloned for each step, and compared with `==`. They need no key.
+    pub fn cloned(scenario: Scenario) -> Self {
+        Nodes {
+            driver: Driver::new(Some(Box::new(Clones::default()))),
+            ..Nodes::replayed(scenario)
+        }
+    }
+}
+
+impl<N: Node> Nodes<N> {
+    /// Creates a cluster whose nodes are rebuilt from their inputs for each step, and compared by [`Node::key`].
+    pub fn replayed(scenario: Scenario) -> Self {
+        Nodes {
+            scenario,
+            driver: Driver::new(None),
+            runtime: InProcess {
+                config: Box::new(()),
+                predicates: Vec::new(),
+            },
+        }
+    }
+
+    /// Sets the value that [`Context::config`](crate::Context::config) returns.
+    pub fn config(mut self, config: impl Any + Send + Sync) -> Self {
+        self.runtime.config = Box::new(config);
+        self
+    }
+
+    /// Requires that a predicate holds in every state.
+    pub fn invariant(
+        self,
+        name: &'static str,
+        predicate: impl Fn(&[Option<N::View>]) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.on_views(name, Kind::Always, predicate)
+    }
+
+    /// Requires that a predicate of the calls so far and of the views holds in every state. The calls are in the order
+    /// of invocation. Recording them makes the search larger.
+    pub fn history_invariant(
+        mut self,
+        name: &'static str,
+        predicate: impl Fn(&[Operation<N>], &[Option<N::View>]) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        let property = Predicate::invariant(name, true);
+        self.runtime
+            .predicates
+            .push((property, Box::new(predicate)));
+        self
+    }
+
+    /// Requires that a predicate holds in some state, which shows that the scenario exercises it.
+    pub fn sometimes(
+        self,
+        name: &'static str,
+        predicate: impl Fn(&[Option<N::View>]) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.on_views(name, Kind::Sometimes, predicate)
+    }
+
+    /// Requires that in every fair execution a predicate eventually holds forever.
+    pub fn eventually_always(
+        self,
+        name: &'static str,
+        predicate: impl Fn(&[Option<N::View>]) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.on_views(name, Kind::Eventually, predicate)
+    }
+
+    fn on_views(
+        mut self,
+        name: &'static str,
+        kind: Kind,
+        predicate: impl Fn(&Views<N>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        let property = Predicate {
+            kind,
+            ..Predicate::invariant(name, false)
+        };
+        let test: Test<N> = Box::new(move |_, views| predicate(views));
+        self.runtime.predicates.push((property, test));
+        self
+    }
+
+    /// Returns the check, to set its limits or to pass it to `concord::model`.
+    ///
+    /// # Panics
+    ///
+    /// If the scenario is invalid.
+    #[must_use]
+    #[track_caller]
+    pub fn check(self) -> Check<Model> {
+        if let Err(why) = self.scenario.validate_for_rust() {
+            panic!("invalid scenario: {why}");
+        }
+        let predicates = self.runtime.predicates.iter();
+        let predicates = predicates.map(|(predicate, _)| *predicate).collect();
+        let table = Table::new(self.driver, Arc::new(self.runtime));
+        check(type_name::<N>(), table, &self.scenario, predicates)
+    }
+
+    /// Runs the [check](Nodes::check) without limits, and returns its result.
+    ///
+    /// # Panics
+    ///
+    /// If the scenario is invalid.
+    #[must_use = "a violation is reported only through this result"]
+    #[track_caller]
+    pub fn run(self) -> Checked<Model> {
+        run(self.check())
+    }
+}
+
+fn check(
+    type_name: &str,
+    table: Arc<Table>,
+    scenario: &Scenario,
+    predicates: Vec<Predicate>,
+) -> Check<Model> {
+    // The table keeps an error of the start, and the search reports it.
+    let mut features = Features::of(&table, scenario).unwrap_or_default();
+    features.predicates = predicates;
+    let path = type_name.split('<').next().unwrap_or(type_name);
+    let name = path.rsplit("::").next().unwrap_or(path);
+    properties::check(&table, scenario, &features, false).named(name)
+}
+
+/// Runs a check. It is not generic, so the search is compiled once, in this crate.
+#[inline(never)]
+fn run(check: Check<Model>) -> Checked<Model> {
+    check.run()
+}
+
+struct InProcess<N: Node> {
+    config: Box<dyn Any + Send + Sync>,
+    predicates: Vec<(Predicate, Test<N>)>,
+}
+
+impl<N: Node> Runtime for InProcess<N> {
+    fn config(&self) -> &dyn Any {
+        &*self.config
+    }
+
+    fn evaluate(&self, evaluation: &Evaluation) -> Result<Option<String>, Error> {
+        let mut views = Vec::new();
+        for view in &evaluation.views {
+            views.push(view.as_ref().map(|view| view.decode("view")).transpose()?);
+        }
+        let mut operations = Vec::new();
+        for call in evaluation.operations.iter().flat_map(|all| all.summary()) {
+            operations.push(Operation {
+                node: call.node.into(),
+                call: call.body.decode("call")?,
+                reply: call.reply.map(|reply| reply.decode("reply")).transpose()?,
+                invoked: call.invoked,
+                returned: call.returned,
+            });
+        }
+        let mut predicates = self.predicates.iter();
+        let found = predicates.find(|(predicate, _)| predicate.name == evaluation.name);
+        let (_, test) = found.expect("the check has only these predicates");
+        let result = catch_panic(|| test(&operations, &views));
+        Ok(result.map_or_else(Some, |holds| (!holds).then(String::new)))
+    }
+}

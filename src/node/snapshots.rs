@@ -1,0 +1,50 @@
+//! Stores the states of nodes, so that a step need not replay the earlier ones.
+
+use std::fmt::Debug;
+use std::hash::Hash;
+
+use concord_checker::readable;
+use foldhash::fast::RandomState;
+use indexmap::IndexMap;
+
+use crate::json::{Json, stable_hash};
+use crate::step::{Snapshot, Status};
+
+/// A way to save and restore nodes.
+pub trait Snapshots<N>: Send {
+    /// Records a node in its status. The node is restored from it if that sets [`Status::state`].
+    fn save(&mut self, node: N, status: &mut Status);
+
+    /// Returns the node that was saved in a status.
+    fn restore(&self, status: &Status) -> N;
+}
+
+/// The distinct nodes so far, each with its readable form.
+pub(crate) struct Clones<N>(IndexMap<N, Json, RandomState>);
+
+impl<N> Default for Clones<N> {
+    fn default() -> Self {
+        Clones(IndexMap::default())
+    }
+}
+
+impl<N: Clone + Eq + Hash + Debug + Send> Snapshots<N> for Clones<N> {
+    fn save(&mut self, node: N, status: &mut Status) {
+        let hash = stable_hash(&node);
+        let entry = self.0.entry(node);
+        let index = entry.index();
+        let state = entry.or_insert_with_key(|node| {
+            let state = readable::lossless(|| readable::of(node));
+            Json::new(readable::unnamed(state))
+        });
+        status.state = Some(state.clone());
+        status.snapshot = Some(Snapshot { index, hash });
+        status.key = None;
+    }
+
+    fn restore(&self, status: &Status) -> N {
+        let snapshot = status.snapshot.as_ref().expect("`save` sets it");
+        let (node, _) = self.0.get_index(snapshot.index).expect("none is removed");
+        node.clone()
+    }
+}

@@ -1,0 +1,188 @@
+//! The input and the result of one step of a node, independent of its type.
+
+use std::fmt::{self, Debug, Display};
+use std::hash::{Hash, Hasher};
+use std::time::Duration;
+
+use concord_checker::cluster::letter;
+use serde::{Deserialize, Serialize, Serializer};
+
+use crate::json::{Json, excerpt};
+
+/// The maximum number of messages and replies in one step. It must stay below the cluster model's limit of 255 effects.
+pub const MAX_OUTPUTS: usize = 200;
+/// The maximum number of options of a random choice.
+pub const MAX_OPTIONS: u8 = 100;
+/// The maximum number of random choices in one step. A handler that retries a choice would never finish.
+pub(crate) const MAX_CHOICES: usize = 32;
+/// The maximum duration of a timer or a delay. Sums of a few such durations fit into an `i64` of nanoseconds.
+pub(crate) const MAX_DURATION: Duration = Duration::from_secs(10 * 366 * 24 * 3600);
+
+/// Converts a number of milliseconds, unless it is negative or more than ten years.
+#[must_use]
+pub fn duration_from_millis(millis: f64) -> Option<Duration> {
+    let nanos = (millis * 1e6).round();
+    let is_valid = (0.0..=MAX_DURATION.as_nanos() as f64).contains(&nanos);
+    is_valid.then(|| Duration::from_nanos(nanos as u64))
+}
+
+/// An event at a node, with the results of the random choices that its handler has requested so far.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Input {
+    #[serde(flatten)]
+    pub event: Event,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub choices: Vec<u8>,
+}
+
+/// The cause of a step.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum Event {
+    /// The start of a new node, which a request expresses by a null `state`.
+    Start,
+    Call {
+        id: u32,
+        body: Json,
+    },
+    Receive {
+        from: u8,
+        body: Json,
+    },
+    Timer {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        name: Option<String>,
+    },
+    Restart {
+        #[serde(default, deserialize_with = "crate::json::present")]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        durable: Option<Json>,
+    },
+}
+
+impl From<Event> for Input {
+    fn from(event: Event) -> Self {
+        let choices = Vec::new();
+        Input { event, choices }
+    }
+}
+
+impl Display for Input {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.event {
+            Event::Start => write!(f, "start"),
+            Event::Call { body, .. } => write!(f, "call {body}"),
+            Event::Receive { from, body } => write!(f, "receive {body} from {}", letter(*from)),
+            Event::Timer { name: None } => write!(f, "timer"),
+            Event::Timer { name: Some(name) } => write!(f, "timer {}", excerpt(name)),
+            Event::Restart { durable: None } => write!(f, "restart"),
+            Event::Restart {
+                durable: Some(durable),
+            } => write!(f, "restart with {durable}"),
+        }?;
+        match &self.choices[..] {
+            [] => Ok(()),
+            choices => write!(f, ", choosing {choices:?}"),
+        }
+    }
+}
+
+/// The reason why a handler did not finish.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Failure {
+    Error(String),
+    Assertion(String),
+}
+
+/// The part of an answer that describes the node after the step.
+#[derive(Clone, Default, PartialEq, Eq, Hash, Serialize)]
+pub struct Status {
+    pub state: Option<Json>,
+    pub key: Option<Json>,
+    pub view: Option<Json>,
+    pub durable: Option<Json>,
+    /// The timers that are set, sorted.
+    pub timers: Vec<Timer>,
+    /// The client operations that the node offers in this state, sorted.
+    pub ops: Vec<Json>,
+    #[serde(skip)]
+    pub snapshot: Option<Snapshot>,
+}
+
+/// The answer to a step. With `choose` or `failure`, the other fields are empty.
+#[derive(Default)]
+pub struct Answer {
+    pub choose: Option<u8>,
+    pub failure: Option<Failure>,
+    pub status: Status,
+    pub sends: Vec<(u8, Json)>,
+    pub replies: Option<Vec<(u32, Json)>>,
+    /// The names of the timers whose durations start again in this step.
+    pub resets: Vec<Option<String>>,
+    pub has_ops: bool,
+    /// The names of the node's own invariants, each with whether it reads the calls.
+    pub invariants: Vec<(String, bool)>,
+}
+
+impl Answer {
+    /// Returns whether the handler ran to its end.
+    pub(crate) fn is_done(&self) -> bool {
+        self.choose.is_none() && self.failure.is_none()
+    }
+}
+
+/// A timer that is set.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Timer {
+    /// The name, or `None` for the unnamed timer.
+    pub name: Option<String>,
+    /// The time after which the timer fires, or `None` if it can fire at any time.
+    pub duration: Option<Duration>,
+}
+
+/// The place of a cloned node in its store. The index depends on the order of the search, so it is not hashed.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Snapshot {
+    pub(crate) index: usize,
+    pub(crate) hash: u64,
+}
+
+impl Hash for Snapshot {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write_u64(self.hash);
+    }
+}
+
+// Saved counterexamples identify a state by its JSON or its `Debug` text, so these omit what earlier releases lacked.
+
+impl Serialize for Timer {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.duration {
+            Some(duration) => (&self.name, format!("{duration:?}")).serialize(serializer),
+            None => self.name.serialize(serializer),
+        }
+    }
+}
+
+impl Debug for Timer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.duration {
+            Some(duration) => (&self.name, duration).fmt(f),
+            None => self.name.fmt(f),
+        }
+    }
+}
+
+impl Debug for Status {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Status")
+            .field("state", &self.state)
+            .field("key", &self.key)
+            .field("view", &self.view)
+            .field("durable", &self.durable)
+            .field("timers", &self.timers)
+            .field("ops", &self.ops)
+            .finish()
+    }
+}

@@ -1,0 +1,350 @@
+//! Memoizes the node's answers, so that each distinct step runs once.
+
+use std::fmt::{self, Debug, Display, Write as _};
+use std::hash::{Hash, Hasher};
+use std::ops::Deref;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use concord_checker::checker::abort_check;
+use concord_checker::cluster::letter;
+use foldhash::HashMap;
+use foldhash::fast::RandomState;
+use indexmap::IndexMap;
+use serde::{Serialize, Serializer};
+
+use crate::executor::{Driver, Evaluation, Executor, Runtime};
+use crate::json::{Json, excerpt, stable_hash};
+use crate::step::{Answer, Event, Input, MAX_CHOICES, Status};
+use crate::{Error, Node};
+
+/// The maximum number of inputs in an error message.
+const MAX_LINES: usize = 20;
+
+/// An interned state of one node: equal states share one allocation.
+#[derive(Clone)]
+pub struct NodeState(Arc<Interned>);
+
+struct Interned {
+    status: Status,
+    hash: u64,
+    /// The step that reached the state first.
+    origin: Step,
+}
+
+/// An input to a node in a state.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Step {
+    pub node: u8,
+    pub nodes: u8,
+    /// The node's state before the step, or `None` for a start or a restart from durable state.
+    pub before: Option<NodeState>,
+    pub input: Input,
+}
+
+/// The result of a step.
+pub struct Reaction {
+    pub answer: Answer,
+    /// The node's state after the step, or `None` if the handler failed or needs a random choice.
+    pub after: Option<NodeState>,
+}
+
+/// The steps of one type of node so far.
+pub struct Table(Mutex<Memo>);
+
+pub(crate) struct Memo {
+    executor: Box<dyn Executor>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    error: Option<Error>,
+    /// The interned states, keyed by node index, number of nodes, status and, if the status has neither `state` nor
+    /// `key`, the last step.
+    states: HashMap<(u8, u8, Status, Option<Step>), NodeState>,
+    pub(crate) reactions: IndexMap<Step, Arc<Reaction>, RandomState>,
+    /// The memoized evaluations of predicates: the explanation of a violation, or `None` if the predicate holds.
+    pub(crate) evaluations: IndexMap<Evaluation, Option<String>, RandomState>,
+}
+
+impl Table {
+    /// Creates an empty table.
+    pub fn new<N: Node>(driver: Driver<N>, runtime: Arc<dyn Runtime>) -> Arc<Self> {
+        Arc::new(Table(Mutex::new(Memo {
+            executor: Box::new(driver),
+            runtime,
+            error: None,
+            states: HashMap::default(),
+            reactions: IndexMap::default(),
+            evaluations: IndexMap::default(),
+        })))
+    }
+
+    pub(crate) fn memo(&self) -> MutexGuard<'_, Memo> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the node's memoized reaction to a step, running the node if it is new. Aborts the check on an error.
+    pub fn react(&self, step: &Step) -> Arc<Reaction> {
+        self.try_react(step)
+            .unwrap_or_else(|error| abort_check(error))
+    }
+
+    pub(crate) fn try_react(&self, step: &Step) -> Result<Arc<Reaction>, Error> {
+        let mut memo = self.memo();
+        if let Some(reaction) = memo.reactions.get(step) {
+            return Ok(Arc::clone(reaction));
+        }
+        let answer = memo.ask(|memo, runtime| {
+            let answer = memo.take(runtime, step)?;
+            if answer.choose.is_some() && step.input.choices.len() == MAX_CHOICES {
+                let why = format!("one step makes more than {MAX_CHOICES} random choices");
+                let context = inputs(&step.history());
+                return Err(failure(runtime, Error::Invalid(why), &context));
+            }
+            Ok(answer)
+        })?;
+        let after = answer.is_done().then(|| memo.intern(step, &answer.status));
+        let reaction = Arc::new(Reaction { answer, after });
+        memo.reactions.insert(step.clone(), Arc::clone(&reaction));
+        Ok(reaction)
+    }
+
+    /// Returns the explanation if a predicate does not hold, or aborts the check.
+    pub fn violation(&self, evaluation: Evaluation) -> Option<String> {
+        let mut memo = self.memo();
+        if let Some(known) = memo.evaluations.get(&evaluation) {
+            return known.clone();
+        }
+        let result = memo.ask(|_, runtime| evaluate(runtime, &evaluation));
+        let violation = result.unwrap_or_else(|error| abort_check(error));
+        memo.evaluations.insert(evaluation, violation.clone());
+        violation
+    }
+
+    /// Returns whether any node has set a timer with a duration.
+    pub(crate) fn has_durations(&self) -> bool {
+        let memo = self.memo();
+        let mut timers = memo.states.values().flat_map(|state| &state.timers);
+        timers.any(|timer| timer.duration.is_some())
+    }
+
+    /// Returns the text of a message in counterexamples.
+    pub(crate) fn describe(&self, message: &Json) -> String {
+        let text = self.memo().executor.describe(message);
+        text.map_or_else(|| message.to_string(), |text| excerpt(&text))
+    }
+
+    /// Aborts the check, because the node or the scenario does not fit the model.
+    pub fn abort(&self, why: impl Display) -> ! {
+        let error = Error::Invalid(why.to_string());
+        let first = self.memo().error.get_or_insert(error).clone();
+        abort_check(first)
+    }
+
+    /// Returns the first error, if there was one. No step runs after it.
+    pub fn error(&self) -> Option<Error> {
+        self.memo().error.clone()
+    }
+}
+
+impl Memo {
+    /// Runs the node or a predicate, or returns the error of an earlier run.
+    fn ask<T>(
+        &mut self,
+        run: impl FnOnce(&mut Self, &Arc<dyn Runtime>) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        self.error.clone().map_or(Ok(()), Err)?;
+        let runtime = Arc::clone(&self.runtime);
+        run(self, &runtime).inspect_err(|error| self.error = Some(error.clone()))
+    }
+
+    /// Takes a step as the search does: from the snapshot of its state if there is one, and otherwise after all inputs.
+    pub(crate) fn take(
+        &mut self,
+        runtime: &Arc<dyn Runtime>,
+        step: &Step,
+    ) -> Result<Answer, Error> {
+        match step.snapshot() {
+            Some(status) => self.take_from(runtime, status, step),
+            None => self.replay(runtime, &step.history()),
+        }
+    }
+
+    /// Takes a step from the snapshot in a status.
+    pub(crate) fn take_from(
+        &mut self,
+        runtime: &Arc<dyn Runtime>,
+        status: &Status,
+        step: &Step,
+    ) -> Result<Answer, Error> {
+        let answer = self.executor.run(runtime, Some(status), &[step]);
+        answer.map_err(|error| failure(runtime, error, &inputs(&step.history())))
+    }
+
+    /// Takes the steps of a history on a node that is never restored, and returns the answer to the last.
+    pub(crate) fn replay(
+        &mut self,
+        runtime: &Arc<dyn Runtime>,
+        history: &[&Step],
+    ) -> Result<Answer, Error> {
+        let answer = self.executor.run(runtime, None, history);
+        answer.map_err(|error| failure(runtime, error, &inputs(history)))
+    }
+
+    fn intern(&mut self, step: &Step, status: &Status) -> NodeState {
+        let last = (!status.is_identified()).then(|| step.clone());
+        let entry = self
+            .states
+            .entry((step.node, step.nodes, status.clone(), last));
+        let state = entry.or_insert_with_key(|key| {
+            NodeState(Arc::new(Interned {
+                status: status.clone(),
+                hash: stable_hash(key),
+                origin: step.clone(),
+            }))
+        });
+        state.clone()
+    }
+}
+
+pub(crate) fn evaluate(
+    runtime: &Arc<dyn Runtime>,
+    evaluation: &Evaluation,
+) -> Result<Option<String>, Error> {
+    runtime.evaluate(evaluation).map_err(|error| {
+        let views = Json::new(serde_json::json!(evaluation.views));
+        let context = format!(
+            "  in the invariant `{}`, for the views {views}",
+            excerpt(evaluation.name)
+        );
+        failure(runtime, error, &context)
+    })
+}
+
+/// Stops the runtime, and adds the context and its diagnostics to the message.
+fn failure(runtime: &Arc<dyn Runtime>, error: Error, context: &str) -> Error {
+    let diagnostics = runtime.stop_after_error();
+    match error {
+        Error::Invalid(why) => Error::Invalid(format!("{why}\n{context}{diagnostics}")),
+        Error::Interrupted => error,
+    }
+}
+
+/// Returns the last inputs of a history as numbered lines under a heading.
+#[must_use]
+pub fn inputs(history: &[&Step]) -> String {
+    let Step { node, nodes, .. } = *history[0];
+    let mut text = format!("  inputs of {} (node {node} of {nodes}):", letter(node));
+    let skipped = history.len().saturating_sub(MAX_LINES);
+    for (number, step) in (1..).zip(history).skip(skipped) {
+        let _ = write!(text, "\n{number:>6}  {}", step.input);
+    }
+    text
+}
+
+impl Step {
+    /// Returns the first step of a node.
+    #[must_use]
+    pub fn start(node: u8, nodes: u8) -> Self {
+        Step {
+            node,
+            nodes,
+            before: None,
+            input: Event::Start.into(),
+        }
+    }
+
+    /// Returns the steps from the node's start up to and including this step, along the path that was found first.
+    #[must_use]
+    pub fn history(&self) -> Vec<&Step> {
+        let steps = std::iter::successors(Some(self), |step| Some(step.before.as_ref()?.origin()));
+        let mut steps = Vec::from_iter(steps);
+        steps.reverse();
+        steps
+    }
+
+    /// Returns the status before the step, if it has a snapshot.
+    pub(crate) fn snapshot(&self) -> Option<&Status> {
+        self.before
+            .as_deref()
+            .filter(|status| status.state.is_some())
+    }
+}
+
+impl Status {
+    /// Returns whether the status has a `state` or a `key` that identifies the node's state. Otherwise the sequence of
+    /// inputs identifies it.
+    #[must_use]
+    pub fn is_identified(&self) -> bool {
+        self.state.is_some() || self.key.is_some()
+    }
+}
+
+impl NodeState {
+    /// Returns the step that reached the state first.
+    #[must_use]
+    pub fn origin(&self) -> &Step {
+        &self.0.origin
+    }
+
+    /// Returns the step that an event causes in this state.
+    #[must_use]
+    pub fn step(&self, event: Event) -> Step {
+        Step {
+            before: Some(self.clone()),
+            input: event.into(),
+            ..*self.origin()
+        }
+    }
+
+    /// Returns the step that follows a crash in this state.
+    #[must_use]
+    pub fn restart(&self) -> Step {
+        let durable = self.durable.clone();
+        Step {
+            before: durable.is_none().then(|| self.clone()),
+            ..self.step(Event::Restart { durable })
+        }
+    }
+}
+
+/// Frees the earlier states in a loop, because a long history would overflow the stack.
+impl Drop for Interned {
+    fn drop(&mut self) {
+        let mut before = self.origin.before.take();
+        while let Some(mut earlier) = before.and_then(|state| Arc::into_inner(state.0)) {
+            before = earlier.origin.before.take();
+        }
+    }
+}
+
+impl Deref for NodeState {
+    type Target = Status;
+
+    fn deref(&self) -> &Status {
+        &self.0.status
+    }
+}
+
+impl PartialEq for NodeState {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for NodeState {}
+
+impl Hash for NodeState {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write_u64(self.0.hash);
+    }
+}
+
+impl Debug for NodeState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.status.fmt(f)
+    }
+}
+
+impl Serialize for NodeState {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.0.status.serialize(serializer)
+    }
+}
