@@ -139,6 +139,8 @@ mod manual {
     struct Library;
     #[doc = include_str!("../docs/use/logs.md")]
     struct Logs;
+    #[doc = include_str!("../docs/use/nodes.md")]
+    struct Nodes;
     #[doc = include_str!("../docs/use/pullsync.md")]
     struct Pullsync;
     #[doc = include_str!("../docs/use/tutorial.md")]
