@@ -176,9 +176,17 @@ pub fn check(
             model.clients_done(state) || has_failed(state)
         })
     };
-    check
+    check = check
         .stated("Every call eventually returns, unless its node crashes.")
-        .explains(unanswered)
+        .explains(unanswered);
+    if has_free_calls && features.has_ops && !features.has_offers {
+        let warning = "no call is made, because the node offers no `ops`; list the calls, or set `calls` to 0";
+        check = check.warn_unless(warning, |model, state| {
+            model.protocol.max_calls == Some(0)
+                || state.clients().iter().any(|client| client.made > 0)
+        });
+    }
+    check
 }
 
 /// Adds a property of the user.

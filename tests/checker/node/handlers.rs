@@ -144,6 +144,15 @@ fn unknown_recipient_is_an_error_with_the_inputs() {
 }
 
 #[test]
+fn node_without_ops_gets_a_warning_unless_no_call_is_requested() {
+    for calls in [0, 1] {
+        let scenario = Scenario::without_faults().calls(calls).converges(false);
+        let text = Nodes::<Ids>::replayed(scenario).run().to_string();
+        assert_eq!(text.contains("warning: no call"), calls > 0, "{text}");
+    }
+}
+
+#[test]
 #[should_panic(expected = "invalid scenario: `faulty_nodes`")]
 fn invalid_scenario_is_refused() {
     _ = ids(Mode::Durable, Scenario::standard().faulty_nodes([2]));

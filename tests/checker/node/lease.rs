@@ -1,4 +1,4 @@
-//! Timers with durations, on a lease that node 0 grants.
+//! Timers with durations, on a lease that node 0 grants and on a failure detector.
 
 use std::time::Duration;
 
@@ -119,6 +119,69 @@ fn exhausted_timer_stops_time_instead_of_firing_late() {
     let checked = check(CountsFrom::Request, scenario);
     assert_eq!(checked.verdict("one_holder"), Verdict::Holds, "{checked}");
     assert!(checked.to_string().contains("expire 0"), "{checked}");
+}
+
+/// Sends a heartbeat every second, and suspects its peer after five seconds without one.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Detector {
+    suspects: bool,
+}
+
+impl Node for Detector {
+    type Call = ();
+    type Reply = ();
+    type Message = ();
+    type Timer = &'static str;
+    type View = bool;
+
+    fn start(context: &mut Context<Self>) -> Self {
+        context.set_timer("beat", Duration::from_secs(1));
+        context.set_timer("suspect", TRUSTED);
+        Detector { suspects: false }
+    }
+
+    fn receive(&mut self, _: usize, (): (), context: &mut Context<Self>) {
+        context.set_timer("suspect", TRUSTED);
+    }
+
+    fn timer(&mut self, name: &'static str, context: &mut Context<Self>) {
+        if name == "beat" {
+            context.broadcast(());
+            context.set_timer("beat", Duration::from_secs(1));
+        }
+        self.suspects |= name == "suspect";
+    }
+
+    fn view(&self) -> bool {
+        self.suspects
+    }
+}
+
+#[test]
+fn heartbeats_can_be_late_unless_the_scenario_limits_their_delay() {
+    let unlimited = Scenario::without_faults()
+        .calls(0)
+        .converges(false)
+        .clock_drift(0.0);
+    for (scenario, verdict, text) in [
+        (unlimited.clone(), Verdict::Violated, "timer suspect"),
+        (
+            unlimited.clone().max_delay(Duration::from_millis(500)),
+            Verdict::Holds,
+            "longer than 500ms",
+        ),
+        (
+            unlimited.timer_messages(1),
+            Verdict::Holds,
+            "no time passes while",
+        ),
+    ] {
+        let checked = Nodes::<Detector>::cloned(scenario)
+            .invariant("trusts", |views| !views.contains(&Some(true)))
+            .run();
+        assert_eq!(checked.verdict("trusts"), verdict, "{checked}");
+        assert!(checked.to_string().contains(text), "{checked}");
+    }
 }
 
 #[test]

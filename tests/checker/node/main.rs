@@ -4,3 +4,4 @@
 
 mod handlers;
 mod lease;
+mod ticks;
