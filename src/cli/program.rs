@@ -32,7 +32,6 @@ pub fn execute<C: FromArgMatches>(
         install_hint: None,
         named,
         flags: String::new(),
-        auditor: None,
     };
     let matches = renamed(parser, program).try_get_matches_from(&arguments);
     let command = match matches.and_then(|mut matches| C::from_arg_matches_mut(&mut matches)) {

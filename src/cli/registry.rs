@@ -1,11 +1,10 @@
 //! The models of a program, and their selection by name.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use anyhow::{Result, anyhow, bail, ensure};
 use concord_checker::check::Named;
-use concord_checker::checker::{CORRECT, Limits};
+use concord_checker::checker::CORRECT;
 use concord_checker::registry::{Budget, CheckOptions, Listing, Subject, System, Target};
 use strsim::{damerau_levenshtein, jaro_winkler};
 use wildmatch::WildMatch;
@@ -54,45 +53,24 @@ pub struct Registry {
     pub(crate) named: Vec<Named>,
     /// The flags that select these models, such as `--node`, for suggested commands. Each flag follows a space.
     pub(crate) flags: String,
-    pub(crate) auditor: Option<Arc<Auditor>>,
-}
-
-type Auditor = dyn Fn(&Limits) -> Result<AuditReport> + Send + Sync;
-
-/// The report of a passed determinism audit of a `--node` program: how many of its steps were repeated.
-pub struct AuditReport {
-    /// A one-line summary.
-    pub text: String,
-    /// The value of the JSON field `audit`.
-    pub json: serde_json::Value,
 }
 
 impl Registry {
-    /// Returns a registry of other models. `auditor` runs before their verdicts are reported, and its error replaces them.
+    /// Returns a registry of the models of a `--node` program, which `flags` select.
     #[must_use]
-    pub fn with_models(
-        &self,
-        named: Vec<Named>,
-        flags: String,
-        auditor: impl Fn(&Limits) -> Result<AuditReport> + Send + Sync + 'static,
-    ) -> Self {
+    pub fn with_node(&self, named: Vec<Named>, flags: String) -> Self {
         Registry {
             program: self.program.clone(),
             systems: crate::command::SYSTEMS,
             install_hint: None,
             named,
             flags,
-            auditor: Some(Arc::new(auditor)),
         }
     }
 
-    pub(crate) fn audit(&self, limits: &Limits) -> Result<Option<AuditReport>> {
-        self.auditor.as_ref().map(|audit| audit(limits)).transpose()
-    }
-
-    /// Returns whether the models are those of a `--node` program, the only ones that need an audit.
+    /// Returns whether the models are those of a `--node` program.
     pub(crate) fn has_node(&self) -> bool {
-        self.auditor.is_some()
+        !self.flags.is_empty()
     }
 
     /// Returns the command that replays a saved counterexample, without the file.

@@ -72,7 +72,7 @@ impl Rerun {
             let file = path.to_string_lossy();
             let found = Loaded::read(registry, path);
             let mut reproduction = match &found {
-                Ok(found) => found.reproduce(registry),
+                Ok(found) => found.reproduce(registry)?,
                 Err(why) => Reproduction::unusable(why),
             };
             if let (Expected::Holds, Ok(found), RerunVerdict::NotReproduced) =
@@ -89,7 +89,6 @@ impl Rerun {
                     _ => {}
                 }
             }
-            registry.audit(&Limits::default())?;
             match self.format {
                 Format::Json => {
                     console.print_line(&reproduction.document(&file))?;
@@ -208,7 +207,7 @@ impl Loaded {
         Ok(Loaded { saved, subject })
     }
 
-    fn reproduce(&self, registry: &Registry) -> Reproduction {
+    fn reproduce(&self, registry: &Registry) -> Result<Reproduction> {
         let recorded = &self.saved.counterexample;
         let Some(subject) = &self.subject else {
             let hint = match &*recorded.system {
@@ -216,13 +215,15 @@ impl Loaded {
                 _ => registry.install_hint,
             };
             let hint = hint.map(|hint| format!("; {hint}")).unwrap_or_default();
-            return Reproduction::unusable(format!("there is no model `{}`{hint}", recorded.model));
+            let why = format!("there is no model `{}`{hint}", recorded.model);
+            return Ok(Reproduction::unusable(why));
         };
         // The name of a model begins with that of its system; a program's own model is one by itself.
         if subject.name().split('/').next() != Some(&*recorded.system) {
-            return Reproduction::unusable(format!("there is no system `{}`", recorded.system));
+            let why = format!("there is no system `{}`", recorded.system);
+            return Ok(Reproduction::unusable(why));
         }
-        subject.reproduce(recorded, self.saved.explanation.as_ref())
+        Ok(subject.try_reproduce(recorded, self.saved.explanation.as_ref())?)
     }
 
     fn recheck(&self) -> Option<Verdict> {

@@ -112,13 +112,14 @@ impl RandomWalks {
             &limits,
             &Watcher(Bar::start(console), &notices),
         );
+        let mut audit = None;
         for notice in notices.take() {
             match notice {
                 Notice::Invalid(why) => bail!("{}: {why}", subject.name()),
+                Notice::Audit(report) => audit = Some(report),
                 notice => console.note(notice),
             }
         }
-        let audit = registry.audit(&limits)?;
         let Simulated {
             mut outcome,
             coverage,
@@ -158,7 +159,9 @@ impl RandomWalks {
                     console.print(format_args!("\n{output}"))?;
                 }
                 self.filter.warn_unmatched(explanations.values(), console);
-                let audit = summary::audit(audit.as_ref());
+                let audit = audit
+                    .map(|audit| summary::audit(&audit.text))
+                    .unwrap_or_default();
                 console.print(format_args!("\n{audit}{}", summary::text(&report, 1)))?;
             }
         }

@@ -3,14 +3,13 @@
 use std::fs::File;
 use std::io::BufReader;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use clap::builder::ArgPredicate;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
 use concord_checker::readable::visible_lines;
-use concord_cli::internal::{AuditReport, Registry, parse_seconds};
+use concord_cli::internal::{Registry, parse_seconds};
 use concord_cli::{Console, exit};
 use concord_foreign::{Error, ForeignNode, Scenario};
 
@@ -74,22 +73,10 @@ impl NodeArgs {
         let command = shlex::split(self.node.as_deref().unwrap_or_default());
         let command = command.context("--node has an unclosed quote")?;
         let (scenario, interrupt) = (self.scenario()?, console.interrupt.clone());
-        let node = Arc::new(ForeignNode::start(
-            command,
-            scenario,
-            self.node_timeout,
-            interrupt,
-        )?);
+        let node = ForeignNode::start(command, scenario, self.node_timeout, interrupt)?;
         let (models, notes) = node.models()?;
         notes.into_iter().for_each(|note| console.note(note));
-        let audited = Arc::clone(&node);
-        let registry = registry.with_models(models, self.flags(), move |limits| {
-            let audit = audited.audit(limits)?;
-            Ok(AuditReport {
-                text: audit.to_string(),
-                json: serde_json::to_value(audit)?,
-            })
-        });
+        let registry = registry.with_node(models, self.flags());
         let result = subcommand(&registry, console);
         let stderr = node.stop();
         let result = match (node.error(), result) {

@@ -117,11 +117,6 @@ impl Connection {
         }
     }
 
-    pub(crate) fn ordered(mut self) -> Self {
-        self.keeps_order = true;
-        self
-    }
-
     fn process(&self) -> MutexGuard<'_, Process> {
         self.process.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -147,6 +142,13 @@ impl Runtime for Connection {
             .process()
             .ask(protocol::invariant_request(evaluation))?;
         protocol::parse_violation(&line).map_err(Error::Invalid)
+    }
+
+    fn ordered(&self) -> Option<Arc<dyn Runtime>> {
+        Some(Arc::new(Connection {
+            keeps_order: true,
+            ..self.clone()
+        }))
     }
 
     fn stop_after_error(&self) -> String {

@@ -19,7 +19,7 @@ use concord_checker::check::Named;
 use concord_checker::checker::Limits;
 use concord_checker::model;
 pub use concord_node::internal::Audit;
-use concord_node::internal::{Driver, Features, Table, audit, check};
+use concord_node::internal::{Diagnostics, Driver, Features, Language, Table, check};
 pub use concord_node::{Error, Scenario};
 
 use child::{Connection, JsonSnapshots};
@@ -27,7 +27,8 @@ use process::Program;
 
 /// A running program with its scenario. Dropping it ends the program.
 pub struct ForeignNode {
-    program: Program,
+    interrupt: Arc<AtomicBool>,
+    diagnostics: Arc<Diagnostics>,
     connection: Connection,
     table: Arc<Table>,
     scenario: Scenario,
@@ -48,13 +49,15 @@ impl ForeignNode {
         let program = Program {
             command,
             timeout: timeout.unwrap_or(scenario.answer_timeout()),
-            interrupt,
+            interrupt: Arc::clone(&interrupt),
         };
         let connection = Connection::new(program.start()?);
-        let driver = Driver::new(Some(Box::new(JsonSnapshots)));
+        let table = new_table(connection.clone());
+        let second = move || Ok(new_table(Connection::new(program.start()?)));
         Ok(ForeignNode {
-            program,
-            table: Table::new(driver, Arc::new(connection.clone())),
+            interrupt,
+            diagnostics: Diagnostics::new(&table, &scenario, Language::Any, second),
+            table,
             connection,
             scenario,
         })
@@ -72,12 +75,18 @@ impl ForeignNode {
         let features = Features::of(table, scenario)?;
         let mut models = Vec::new();
         if scenario.has_cluster() {
-            let check = |is_simplified| check(table, scenario, &features, is_simplified);
+            let check = |is_simplified| {
+                check(table, scenario, &features, is_simplified)
+                    .diagnostics(self.diagnostics.clone())
+            };
             models.push(model("node/cluster", check(false)).former(check(true)));
         }
         if let Some(options) = &scenario.crdt {
             let check = crdt::check(table, scenario, options, &features);
-            models.push(model("node/crdt", check));
+            models.push(model(
+                "node/crdt",
+                check.diagnostics(self.diagnostics.clone()),
+            ));
         }
         let mut notes = Vec::new();
         if !features.has_ops && scenario.listed_calls().is_none() {
@@ -104,16 +113,10 @@ impl ForeignNode {
     ///
     /// If an answer differs, or the program has misbehaved before.
     pub fn audit(&self, limits: &Limits) -> Result<Audit, Error> {
-        audit(
-            &self.table,
-            &self.scenario,
-            limits,
-            &self.program.interrupt,
-            || {
-                let connection = Connection::new(self.program.start()?);
-                Ok([Arc::new(connection.clone()), Arc::new(connection.ordered())])
-            },
-        )
+        self.diagnostics.run_audit(&Limits {
+            interrupt: Some(Arc::clone(&self.interrupt)),
+            ..limits.clone()
+        })
     }
 
     /// Returns the node program's first failure, if any. After it, every search that needs a new answer is aborted.
@@ -126,6 +129,11 @@ impl ForeignNode {
     pub fn stop(&self) -> String {
         self.connection.stop()
     }
+}
+
+fn new_table(connection: Connection) -> Arc<Table> {
+    let driver = Driver::new(Some(Box::new(JsonSnapshots)));
+    Table::new(driver, Arc::new(connection))
 }
 
 impl Drop for ForeignNode {

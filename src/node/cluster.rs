@@ -247,7 +247,7 @@ impl Adapter {
             .is_none_or(|step| step.input.event == Event::Start);
         let reaction = input
             .filter(|_| has_durations)
-            .map(|step| self.table.react(&step));
+            .and_then(|step| self.table.try_react(&step).ok());
         let resets = reaction
             .as_ref()
             .map_or(&[][..], |reaction| &reaction.answer.resets);

@@ -13,6 +13,9 @@ use crate::step::{Answer, Event, Failure, MAX_OUTPUTS, Status};
 use crate::table::Step;
 use crate::{Context, Error, Node};
 
+/// The start of the error for a step that had succeeded, and fails or makes another choice when a node is rebuilt.
+pub(crate) const UNREPEATABLE: &str = "no verdict: the node is not deterministic: a step that had succeeded ended early when it was replayed";
+
 /// The arguments of a property's predicate.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Evaluation {
@@ -34,6 +37,11 @@ pub trait Runtime: Send + Sync {
     ///
     /// If the predicate cannot be evaluated.
     fn evaluate(&self, evaluation: &Evaluation) -> Result<Option<String>, Error>;
+
+    /// Returns this runtime such that it keeps the order of keys in snapshots, if they have one.
+    fn ordered(&self) -> Option<Arc<dyn Runtime>> {
+        None
+    }
 
     /// Stops after an error, and returns further lines for its message.
     fn stop_after_error(&self) -> String {
@@ -149,9 +157,9 @@ fn conclude(
         answer.failure = panic.map(Failure::Error);
     }
     if is_replay {
-        return Err(Error::Invalid(
-            "no verdict: the node is not deterministic: a step that had succeeded ended early when it was replayed".to_owned(),
-        ));
+        return Err(Error::Invalid(format!(
+            "{UNREPEATABLE}\n  look for a `HashMap` iteration, a random generator other than `Context::choose`, a clock or a `static`"
+        )));
     }
     if !answer.is_done() {
         return Ok(Answer {

@@ -8,6 +8,7 @@ mod clocks;
 mod cluster;
 mod consistency;
 mod context;
+mod diagnostics;
 mod executor;
 mod json;
 mod node;
@@ -40,7 +41,8 @@ pub enum Error {
 /// The parts of the engine that `concord-foreign` needs. They are not part of the public API.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::audit::{Audit, audit};
+    pub use crate::audit::Audit;
+    pub use crate::diagnostics::{Diagnostics, Language};
     pub use crate::executor::{Driver, Evaluation, Runtime};
     pub use crate::json::{Json, excerpt};
     pub use crate::ordered::Ordered;

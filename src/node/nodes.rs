@@ -10,6 +10,7 @@ use concord_checker::cluster::Cluster;
 use concord_checker::{Check, Checked};
 
 use crate::cluster::Adapter;
+use crate::diagnostics::{Diagnostics, Language};
 use crate::executor::{Driver, Evaluation, Runtime};
 use crate::properties::{self, Features, Predicate};
 use crate::snapshots::Clones;
@@ -30,7 +31,7 @@ type Test<N> = Box<dyn Fn(&[Operation<N>], &Views<N>) -> bool + Send + Sync>;
 #[must_use]
 pub struct Nodes<N: Node> {
     scenario: Scenario,
-    driver: Driver<N>,
+    new_driver: fn() -> Driver<N>,
     runtime: InProcess<N>,
 }
 
@@ -66,7 +67,7 @@ impl<N: Node + Clone + Eq + Hash + Debug + Send> Nodes<N> {
     /// Creates a cluster whose nodes are cloned for each step, and compared with `==`. They need no key.
     pub fn cloned(scenario: Scenario) -> Self {
         Nodes {
-            driver: Driver::new(Some(Box::new(Clones::default()))),
+            new_driver: || Driver::new(Some(Box::new(Clones::default()))),
             ..Nodes::replayed(scenario)
         }
     }
@@ -77,7 +78,7 @@ impl<N: Node> Nodes<N> {
     pub fn replayed(scenario: Scenario) -> Self {
         Nodes {
             scenario,
-            driver: Driver::new(None),
+            new_driver: || Driver::new(None),
             runtime: InProcess {
                 config: Box::new(()),
                 predicates: Vec::new(),
@@ -160,8 +161,10 @@ impl<N: Node> Nodes<N> {
         }
         let predicates = self.runtime.predicates.iter();
         let predicates = predicates.map(|(predicate, _)| *predicate).collect();
-        let table = Table::new(self.driver, Arc::new(self.runtime));
-        check(type_name::<N>(), table, &self.scenario, predicates)
+        let new_driver = self.new_driver;
+        let runtime: Arc<dyn Runtime> = Arc::new(self.runtime);
+        let new_table = Box::new(move || Table::new(new_driver(), Arc::clone(&runtime)));
+        check(type_name::<N>(), new_table, &self.scenario, predicates)
     }
 
     /// Runs the [check](Nodes::check) without limits, and returns its result.
@@ -178,16 +181,19 @@ impl<N: Node> Nodes<N> {
 
 fn check(
     type_name: &str,
-    table: Arc<Table>,
+    new_table: Box<dyn Fn() -> Arc<Table> + Send + Sync>,
     scenario: &Scenario,
     predicates: Vec<Predicate>,
 ) -> Check<Model> {
+    let table = new_table();
     // The table keeps an error of the start, and the search reports it.
     let mut features = Features::of(&table, scenario).unwrap_or_default();
     features.predicates = predicates;
     let path = type_name.split('<').next().unwrap_or(type_name);
     let name = path.rsplit("::").next().unwrap_or(path);
-    properties::check(&table, scenario, &features, false).named(name)
+    let diagnostics = Diagnostics::new(&table, scenario, Language::Rust, move || Ok(new_table()));
+    let check = properties::check(&table, scenario, &features, false);
+    check.named(name).diagnostics(diagnostics)
 }
 
 /// Runs a check. It is not generic, so the search is compiled once, in this crate.

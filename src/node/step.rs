@@ -111,7 +111,7 @@ pub struct Status {
 }
 
 /// The answer to a step. With `choose` or `failure`, the other fields are empty.
-#[derive(Default)]
+#[derive(Default, PartialEq)]
 pub struct Answer {
     pub choose: Option<u8>,
     pub failure: Option<Failure>,

@@ -1,8 +1,10 @@
 //! Memoizes the node's answers, so that each distinct step runs once.
 
+use std::cell::RefCell;
 use std::fmt::{self, Debug, Display, Write as _};
 use std::hash::{Hash, Hasher};
 use std::ops::Deref;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use concord_checker::checker::abort_check;
@@ -19,6 +21,11 @@ use crate::{Error, Node};
 
 /// The maximum number of inputs in an error message.
 const MAX_LINES: usize = 20;
+
+thread_local! {
+    /// The steps that this thread has taken within [`Table::trace`].
+    static TRACE: RefCell<Option<Vec<Step>>> = const { RefCell::new(None) };
+}
 
 /// An interned state of one node: equal states share one allocation.
 #[derive(Clone)]
@@ -54,7 +61,9 @@ pub struct Table(Mutex<Memo>);
 pub(crate) struct Memo {
     executor: Box<dyn Executor>,
     pub(crate) runtime: Arc<dyn Runtime>,
-    error: Option<Error>,
+    pub(crate) error: Option<Error>,
+    /// The step that caused `error`, if one did.
+    pub(crate) failed_step: Option<Step>,
     /// The interned states, keyed by node index, number of nodes, status and, if the status has neither `state` nor
     /// `key`, the last step.
     states: HashMap<(u8, u8, Status, Option<Step>), NodeState>,
@@ -70,6 +79,7 @@ impl Table {
             executor: Box::new(driver),
             runtime,
             error: None,
+            failed_step: None,
             states: HashMap::default(),
             reactions: IndexMap::default(),
             evaluations: IndexMap::default(),
@@ -82,8 +92,17 @@ impl Table {
 
     /// Returns the node's memoized reaction to a step, running the node if it is new. Aborts the check on an error.
     pub fn react(&self, step: &Step) -> Arc<Reaction> {
+        TRACE.with_borrow_mut(|trace| trace.iter_mut().for_each(|steps| steps.push(step.clone())));
         self.try_react(step)
             .unwrap_or_else(|error| abort_check(error))
+    }
+
+    /// Returns the steps for which `run` calls [`Table::react`].
+    pub(crate) fn trace(run: &dyn Fn()) -> Vec<Step> {
+        TRACE.set(Some(Vec::new()));
+        let result = catch_unwind(AssertUnwindSafe(run));
+        let steps = TRACE.take().unwrap_or_default();
+        result.map_or_else(|panic| resume_unwind(panic), |()| steps)
     }
 
     pub(crate) fn try_react(&self, step: &Step) -> Result<Arc<Reaction>, Error> {
@@ -92,7 +111,8 @@ impl Table {
             return Ok(Arc::clone(reaction));
         }
         let answer = memo.ask(|memo, runtime| {
-            let answer = memo.take(runtime, step)?;
+            let answer = memo.take(runtime, step);
+            let answer = answer.inspect_err(|_| memo.failed_step = Some(step.clone()))?;
             if answer.choose.is_some() && step.input.choices.len() == MAX_CHOICES {
                 let why = format!("one step makes more than {MAX_CHOICES} random choices");
                 let context = inputs(&step.history());

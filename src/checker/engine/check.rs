@@ -8,7 +8,8 @@ use std::time::Duration;
 use stateright::{Model, Representative};
 
 use super::checked::Checked;
-use super::deepening::{self, RunSearch};
+use super::deepening::RunSearch;
+use super::diagnostics::{Diagnosis, Diagnostics};
 use super::findings::Job;
 use super::run::Search;
 #[cfg(feature = "logs")]
@@ -80,6 +81,14 @@ impl<M: Model + 'static> Check<M> {
     #[must_use]
     pub fn named(mut self, name: impl Into<String>) -> Self {
         self.definition.name = name.into();
+        self
+    }
+
+    /// Sets the audit without which the check gives no verdict, and the source of hints for an unfinished search.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn diagnostics(mut self, diagnostics: Arc<dyn Diagnostics>) -> Self {
+        self.definition.diagnostics = Some(diagnostics);
         self
     }
 
@@ -661,7 +670,9 @@ impl<M: Searchable> Check<M> {
     /// the model panics.
     #[must_use = "a violation is reported only through this result"]
     pub fn run(self) -> Checked<M> {
-        let checked = self.search(&|search, model| Ok(search.run_in_memory(model)));
+        let checked = self.search(&Backend::Memory, &|search, model| {
+            Ok(search.run_in_memory(model))
+        });
         checked.expect("errors of a search in memory are part of its result")
     }
 
@@ -688,10 +699,10 @@ impl<M: Searchable> Check<M> {
     }
 
     fn run_on(self, backend: &Backend) -> Result<Checked<M>, SearchError> {
-        self.search(&|search, model| search.run(model, backend))
+        self.search(backend, &|search, model| search.run(model, backend))
     }
 
-    fn search(self, run: &RunSearch<'_>) -> Result<Checked<M>, SearchError> {
+    fn search(self, backend: &Backend, run: &RunSearch<'_>) -> Result<Checked<M>, SearchError> {
         let name = self.definition.name.clone();
         let mut model = Typed::owned(self.model, self.definition);
         let job = Job {
@@ -701,8 +712,9 @@ impl<M: Searchable> Check<M> {
         let mut search = Search::new(job, &self.limits, &*self.observer);
         search.max_depth = self.max_depth;
         search.wants_examples = true;
+        search.prints_hint = true;
         let describe = &mut |bound: Option<(&str, u64)>| describe(&mut model, self.options, bound);
-        let (model, findings) = deepening::search(&search, describe, run)?;
+        let (model, findings) = search.diagnosed(backend, describe, run)?;
         Ok(Checked::new(&model, job, findings))
     }
 
@@ -764,7 +776,12 @@ impl<M: Searchable> Check<M> {
         let bound =
             deepening.and_then(|it| Some((it.bound, recorded.bounds.get(it.bound)?.as_u64()?)));
         let model = describe(&mut model, options, bound);
-        super::reproduce(&model.guarded(), recorded, None).into()
+        let reproduction = super::reproduce(&model.guarded(), recorded, None);
+        let audit = Diagnosis::of([&model]).audit(&Limits::default());
+        audit.map_or_else(
+            |error| Rerun::unusable(error.to_string()),
+            |_| reproduction.into(),
+        )
     }
 
     /// Returns the type-erased model and its options, and drops the limits.

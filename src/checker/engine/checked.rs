@@ -248,9 +248,13 @@ impl Display for Summary {
             f,
             "{model}: {states} states, {transitions} transitions, depth {depth}"
         )?;
-        for notice in &self.notices {
-            writeln!(f, "{notice}")?;
-        }
+        let write_notices = |f: &mut fmt::Formatter<'_>, is_selected: fn(&Notice) -> bool| {
+            let mut selected = self.notices.iter().filter(|notice| is_selected(notice));
+            selected.try_for_each(|notice| writeln!(f, "{notice}"))
+        };
+        write_notices(f, |notice| {
+            !matches!(notice, Notice::Growth(_) | Notice::Audit(_))
+        })?;
         let has_failed = self.properties.iter().any(|p| p.doc.name == COMPUTABLE);
         let end = match self.stop {
             _ if self.run.complete => None,
@@ -270,6 +274,7 @@ impl Display for Summary {
         if let Some(end) = end {
             writeln!(f, "not every state was covered: the search ended at {end}")?;
         }
+        write_notices(f, |notice| matches!(notice, Notice::Growth(_)))?;
         for finding in &self.properties {
             finding.fmt(f)?;
         }
@@ -287,6 +292,7 @@ impl Display for Summary {
         if let Some(line) = assurance.restrictions_line().filter(|_| has_proof) {
             writeln!(f, "{line}")?;
         }
+        write_notices(f, |notice| matches!(notice, Notice::Audit(_)))?;
         let mut warnings = assurance.warnings.iter();
         warnings.try_for_each(|warning| writeln!(f, "warning: {warning}"))
     }

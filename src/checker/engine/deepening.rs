@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::diagnostics::Diagnosis;
 use super::findings::Findings;
 use super::run::Search;
 use super::vacuity::NO_WARNINGS;
@@ -23,12 +24,14 @@ pub(crate) type RunSearch<'f> =
 /// under the larger bound. Returns the second result if that completes or finds a violation, otherwise the first.
 ///
 /// [`Deepening`]: crate::model::Deepening
-pub(crate) fn search<'m>(
+pub(super) fn search<'m>(
     search: &Search<'_>,
     describe: &mut Describe<'_, 'm>,
     run: &RunSearch<'_>,
+    diagnosis: &mut Diagnosis,
 ) -> Result<(Description<'m>, Findings), SearchError> {
     let model = describe(None);
+    diagnosis.add(&model);
     let mut first = run(search, &model)?;
     let deepening = model.deepening().filter(|deepening| {
         let is_bounded = deepening.kinds.iter().any(|kind| first.run.has_taken(kind));
@@ -46,6 +49,7 @@ pub(crate) fn search<'m>(
         ..search.limits.clone()
     };
     let deeper = describe(Some((deepening.bound, deepening.to)));
+    diagnosis.add(&deeper);
     let mut second = search.within(&limits).run_in_memory(&deeper);
     second.run.seconds += first.run.seconds;
     second.run.peak_bytes = second.run.peak_bytes.max(first.run.peak_bytes);

@@ -1,9 +1,10 @@
 //! Runs one check: the main search, any follow-up searches, and the construction of verdicts.
 
+use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-#[cfg(feature = "registry")]
-use super::deepening::{self, Describe};
+use super::deepening::{self, Describe, RunSearch};
+use super::diagnostics::{Diagnosis, GrowthWatch};
 use super::exploration::explore;
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::report::Run;
@@ -47,6 +48,8 @@ pub(crate) struct Search<'a> {
     pub(crate) stops_at_once: bool,
     /// Whether to compute an example path for each `sometimes` property that is reached.
     pub(crate) wants_examples: bool,
+    /// Whether a search that has no limit and seems endless says so on standard error.
+    pub(super) prints_hint: bool,
 }
 
 impl<'a> Search<'a> {
@@ -59,6 +62,7 @@ impl<'a> Search<'a> {
             stops_early: true,
             stops_at_once: false,
             wants_examples: false,
+            prints_hint: false,
         }
     }
 
@@ -66,8 +70,35 @@ impl<'a> Search<'a> {
         Search { limits, ..*self }
     }
 
-    /// Runs the check, followed by the model's [deeper search](deepening::search). In memory, an invalid model is
-    /// reported in the outcome instead of as an error.
+    /// Runs the check, followed by the model's [deeper search](deepening::search) and its [`Diagnosis`].
+    pub(super) fn diagnosed<'m>(
+        &self,
+        backend: &Backend,
+        describe: &mut Describe<'_, 'm>,
+        run: &RunSearch<'_>,
+    ) -> Result<(Description<'m>, Findings), SearchError> {
+        let mut diagnosis = Diagnosis::default();
+        let (model, findings) = deepening::search(self, describe, run, &mut diagnosis)?;
+        let Run {
+            complete, depth, ..
+        } = findings.run;
+        let is_too_deep = self.max_depth.is_some_and(|max| depth >= max);
+        if !complete && (findings.stop.is_some() || is_too_deep) {
+            diagnosis.mark_unfinished(&findings);
+        }
+        let findings = diagnosis.apply(
+            &model,
+            self.job,
+            findings,
+            self.limits,
+            self.observer,
+            backend,
+        )?;
+        Ok((model, findings))
+    }
+
+    /// Runs the [whole check](Search::diagnosed). In memory, an invalid model is reported in the outcome instead of as an
+    /// error.
     #[cfg(feature = "registry")]
     pub(crate) fn deepened_outcome(
         &self,
@@ -75,7 +106,7 @@ impl<'a> Search<'a> {
         backend: &Backend,
     ) -> Result<Outcome, SearchError> {
         let (model, findings) =
-            deepening::search(self, describe, &|search, model| match backend {
+            self.diagnosed(backend, describe, &|search, model| match backend {
                 Backend::Memory => Ok(search.run_in_memory(model)),
                 _ => search.run(model, backend),
             })?;
@@ -117,8 +148,20 @@ impl<'a> Search<'a> {
             let default = || Limits::default_memory(Disk::DEFAULT_MEMORY);
             limits.memory.get_or_insert_with(default);
         }
+        let schema = model.schema();
+        let is_limited =
+            limits.max_states.is_some() || limits.timeout.is_some() || self.max_depth.is_some();
+        let observer = &GrowthWatch {
+            observer: self.observer,
+            bounds: &schema.bounds,
+            diagnostics: Cell::new(schema.diagnostics.as_deref().filter(|_| !is_limited)),
+            prints: self.prints_hint && self.limits.memory.is_none(),
+        };
         let phases = Phases {
-            search: self.within(&limits),
+            search: Search {
+                observer,
+                ..self.within(&limits)
+            },
             clock: Clock::start(&limits),
             speculation: Speculation::new(model.options.is_depth_first),
             backend,

@@ -13,6 +13,7 @@ use super::{
     Action, Assumption, Bound, Breach, Checkable, Goal, Predicate, Property, PropertyInfo, State,
     Stated,
 };
+use crate::engine::diagnostics::Diagnostics;
 use crate::search::fairness::Strength;
 use crate::search::identifier::Identifier;
 
@@ -152,6 +153,7 @@ pub(crate) struct Definition<M: Model> {
     pub(crate) diagram: Option<Illustrator<M>>,
     pub(crate) line_actions: Option<LineActions<M>>,
     pub(crate) line_constraints: Vec<LineConstraint<M>>,
+    pub(crate) diagnostics: Option<Arc<dyn Diagnostics>>,
 }
 
 impl<M: Model + 'static> Definition<M> {
@@ -195,6 +197,7 @@ impl<M: Model + 'static> Definition<M> {
             diagram: None,
             line_actions: None,
             line_constraints: Vec::new(),
+            diagnostics: None,
         }
     }
 
@@ -217,6 +220,7 @@ impl<M: Model + 'static> Definition<M> {
             None => add_plain(model, schema),
         };
         schema.is_strict = self.is_strict;
+        schema.diagnostics.clone_from(&self.diagnostics);
         schema.has_selectors =
             !(self.weak.is_empty() && self.strong.is_empty() && self.groups.is_empty());
         let is_actor_model = std::any::type_name::<M>().starts_with("stateright::actor::");

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::iter::repeat_n;
+use std::sync::Arc;
 
 use super::declared::Declared;
 use super::{Bounds, COMPUTABLE, Kind, NO_DEADLOCK, Property, PropertyInfo};
+use crate::engine::diagnostics::Diagnostics;
 
 /// The maximum number of predicates in one check, because their values in a state are the bits of one `u64`.
 pub(super) const MAX_PREDICATES: u32 = u64::BITS;
@@ -35,6 +37,7 @@ pub(crate) struct Schema {
     /// Whether the model was passed as a `Checkable`. Every action kind must then occur, and logs use its declared
     /// names.
     pub(crate) is_strict: bool,
+    pub(crate) diagnostics: Option<Arc<dyn Diagnostics>>,
 }
 
 impl Schema {

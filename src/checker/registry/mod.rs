@@ -285,6 +285,15 @@ pub trait Subject: Send + Sync {
     ) -> Reproduction {
         self.rerun(recorded).into()
     }
+    /// Replays a counterexample like [`Subject::reproduce`], but returns a failed audit as an error.
+    #[doc(hidden)]
+    fn try_reproduce(
+        &self,
+        recorded: &Counterexample,
+        explanation: Option<&Explanation>,
+    ) -> Result<Reproduction, SearchError> {
+        Ok(self.reproduce(recorded, explanation))
+    }
     /// Checks the property of a counterexample on the whole model, if a replay cannot show that the bug is fixed.
     ///
     /// This applies to liveness and deadlocks, where any new action, however unrelated, leads out of the saved cycle or

@@ -10,6 +10,7 @@ use crate::counterexample::format::{CORRECT, Counterexample};
 use crate::counterexample::rerun::{Reproduction, RerunVerdict, decode};
 use crate::counterexample::walk::{explain_found, logged_states};
 use crate::engine::check::Check;
+use crate::engine::diagnostics::Diagnosis;
 use crate::engine::findings::{Job, Outcome};
 use crate::engine::reproduce;
 use crate::engine::run::Search;
@@ -19,7 +20,7 @@ use crate::model::{
 };
 use crate::readable;
 use crate::search::backend::{Backend, SearchError};
-use crate::search::invalid::in_model;
+use crate::search::invalid::{in_model, refuse};
 use crate::search::limits::{Limits, Observer};
 
 /// A model with a name, and with the variants that its properties must catch.
@@ -266,15 +267,29 @@ impl Named {
     }
 
     /// Replays a counterexample under the first budget that confirms it, or else on which it fails in another way.
+    /// Fails if the audit of its steps does.
     pub(super) fn replay(
         &self,
         recorded: &Counterexample,
         explanation: Option<&Explanation>,
+    ) -> Result<Reproduction, SearchError> {
+        let mut diagnosis = Diagnosis::default();
+        let reproduction = self.best_replay(recorded, &mut |model| {
+            diagnosis.add(model);
+            reproduce(&model.guarded(), recorded, explanation)
+        });
+        diagnosis.audit(&Limits::default())?;
+        Ok(reproduction)
+    }
+
+    fn best_replay(
+        &self,
+        recorded: &Counterexample,
+        replay: &mut dyn FnMut(&Description<'static>) -> Reproduction,
     ) -> Reproduction {
-        let replay = |model: &Description<'_>| reproduce(&model.guarded(), recorded, explanation);
         let is_confirmed = |result: &Reproduction| result.verdict() == RerunVerdict::Confirmed;
-        let best = |recorded| {
-            let results = Vec::from_iter(self.candidates(recorded)?.iter().map(replay));
+        let mut best = |bounded| {
+            let results = Vec::from_iter(self.candidates(bounded)?.iter().map(&mut *replay));
             let best = results
                 .into_iter()
                 .min_by_key(|result| (!is_confirmed(result), !result.fails_otherwise()));
@@ -307,6 +322,9 @@ impl Named {
         let (model, _) = decode(&model, &recorded.actions(), false).ok()?;
         let model = model.with(|options| options.fails_fast = false);
         let outcome = Search::new(self.job(None), limits, &()).outcome_in_memory(&model);
+        if let Err(error) = Diagnosis::of([&model]).audit(limits) {
+            refuse(error);
+        }
         let verdict = |name: &str| {
             let mut properties = outcome.run.properties.iter();
             Some(properties.find(|it| it.name == name)?.verdict)

@@ -156,6 +156,15 @@ impl<T: Registered> Subject for T {
     }
 
     fn reproduce(&self, recorded: &Counterexample, saved: Option<&Explanation>) -> Reproduction {
+        let reproduction = self.try_reproduce(recorded, saved);
+        reproduction.unwrap_or_else(|error| Reproduction::unusable(error.to_string()))
+    }
+
+    fn try_reproduce(
+        &self,
+        recorded: &Counterexample,
+        saved: Option<&Explanation>,
+    ) -> Result<Reproduction, SearchError> {
         self.named().replay(recorded, saved)
     }
 

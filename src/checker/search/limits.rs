@@ -11,6 +11,7 @@ use super::assurance::Assurance;
 use super::memory::Memory;
 use super::progress::Estimate;
 use super::visited::MAX_STATES;
+use crate::engine::diagnostics::{AuditReport, Diagnosis};
 
 /// The thread count and resource limits of a run. Reaching a limit ends it before the state space is fully explored.
 #[derive(Clone, Debug)]
@@ -94,6 +95,11 @@ pub enum Notice {
     Hint(String),
     /// The memoization tables do not fit into memory. The search starts again without them.
     MemoizationGivenUp,
+    /// The audit of a node has passed.
+    #[doc(hidden)]
+    Audit(AuditReport),
+    /// The part of a node's state that keeps a search from finishing, and the bound that would stop it.
+    Growth(String),
 }
 
 impl fmt::Display for Notice {
@@ -113,7 +119,8 @@ impl fmt::Display for Notice {
                 f,
                 "`Hash` does not tell these states apart, so all states were kept and compared:\n{states}"
             ),
-            Notice::Hint(advice) => write!(f, "hint: {advice}"),
+            Notice::Hint(advice) | Notice::Growth(advice) => write!(f, "hint: {advice}"),
+            Notice::Audit(audit) => f.write_str(&audit.text),
             Notice::Invalid(why) => write!(f, "error: {why}"),
             Notice::Reason { property, why } => write!(f, "{property}: {why}"),
         }
@@ -140,6 +147,12 @@ pub trait Observer {
 
     /// Reports the settings and caveats that qualify the verdicts of a finished search.
     fn finished(&self, _assurance: &Assurance) {}
+
+    /// Keeps the diagnosis of a run, to complete it before any verdict is shown, or returns it for the run to complete.
+    #[doc(hidden)]
+    fn defer(&self, diagnosis: Diagnosis) -> Option<Diagnosis> {
+        Some(diagnosis)
+    }
 }
 
 /// Ignores all progress.

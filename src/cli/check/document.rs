@@ -15,7 +15,7 @@ pub(super) struct Document<'a> {
     /// The warnings that concern no single run.
     warnings: Vec<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    audit: Option<&'a Value>,
+    audit: Option<Value>,
 }
 
 #[derive(Serialize)]
@@ -24,24 +24,38 @@ struct AssuredRun<'a> {
     run: &'a Run,
     #[serde(flatten)]
     assurance: &'a Option<Assurance>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hint: Option<&'a str>,
 }
 
 pub(super) fn of<'a>(
     report: &'a Report,
     done: &'a [Finished],
     warning: Option<&'a str>,
-    audit: Option<&'a Value>,
 ) -> Document<'a> {
     let runs = done.iter().map(|done| AssuredRun {
         run: &done.outcome.run,
         assurance: &done.assurance,
+        hint: done.hint(),
     });
+    let audits = done.iter().flat_map(Finished::audits);
     Document {
         schema: &report.schema,
         verdict: report.verdict,
         seconds: report.seconds,
         runs: runs.collect(),
         warnings: Vec::from_iter(warning),
-        audit,
+        audit: audits.map(|audit| audit.json.clone()).reduce(total),
     }
+}
+
+/// Returns the coverage of two audits together.
+fn total(mut first: Value, second: Value) -> Value {
+    for (name, field) in first.as_object_mut().into_iter().flatten() {
+        *field = match field.as_u64().zip(second[name].as_u64()) {
+            Some((first, second)) => (first + second).into(),
+            None => (*field == true || second[name] == true).into(),
+        };
+    }
+    first
 }

@@ -4,7 +4,7 @@ use std::fmt::{self, Write as _};
 use std::path::Path;
 
 use concord_checker::checker::{
-    Counterexample, Explanation, Judgement, PropertyVerdict, Run, Stop, Verdict,
+    Counterexample, Explanation, Judgement, Outcome, PropertyVerdict, Run, Stop, Verdict,
 };
 
 use super::table::verdict;
@@ -105,7 +105,15 @@ impl Renderer<'_> {
         for why in whys {
             writeln!(out, "{}", wrap(&format!("  {why}"), 4, self.terminal))?;
         }
+        self.write_hint(out, done)?;
         writeln!(out, "  reproduce:  {}", self.check.command(run))
+    }
+
+    fn write_hint(&self, out: &mut String, done: &Finished) -> fmt::Result {
+        let line = done.hint().map(|hint| format!("  hint: {hint}"));
+        line.map_or(Ok(()), |line| {
+            writeln!(out, "{}", wrap(&line, 4, self.terminal))
+        })
     }
 
     fn write_counterexample(
@@ -130,7 +138,8 @@ impl Renderer<'_> {
     }
 
     fn write_inconclusive(&self, out: &mut String, stopped: &[&Finished]) -> fmt::Result {
-        let (late, open): (Vec<&Finished>, _) = stopped.iter().partition(|done| is_late(done));
+        let (late, open): (Vec<&Finished>, _) =
+            stopped.iter().partition(|done| is_late(&done.outcome));
         for done in open {
             let (name, stop_reason) = (done.outcome.run.name(), stop_reason(self.check, done));
             let stop_reason = wrap(&format!("  {stop_reason}"), 4, self.terminal);
@@ -138,6 +147,7 @@ impl Renderer<'_> {
                 out,
                 "\n{YELLOW}inconclusive{YELLOW:#} {BOLD}{name}{BOLD:#}\n{stop_reason}"
             )?;
+            self.write_hint(out, done)?;
             writeln!(
                 out,
                 "  reproduce:  {}",
@@ -251,8 +261,8 @@ fn simplest_first(done: &Finished) -> Vec<&Counterexample> {
 }
 
 /// Returns whether the time limit had expired before this run started.
-fn is_late(done: &Finished) -> bool {
-    done.outcome.stop == Some(Stop::Time) && done.outcome.run.depth == 0
+pub(super) fn is_late(outcome: &Outcome) -> bool {
+    outcome.stop == Some(Stop::Time) && outcome.run.depth == 0
 }
 
 /// Describes the limit that stopped a run, and the properties that remain undecided.

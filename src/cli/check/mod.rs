@@ -20,11 +20,12 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::Args;
 use concord_checker::check::Named;
 use concord_checker::checker::{
-    Assurance, Disk, Explanation, Judgement, Limits, Outcome, Report, Run, SearchError, Stop,
+    Assurance, AuditReport, Disk, Explanation, Judgement, Limits, Notice, Outcome, Report, Run,
+    SearchError, Stop,
 };
 use concord_checker::registry::{Budget, CheckOptions, Reduction};
 use serde::{Deserialize, Serialize};
@@ -33,7 +34,7 @@ use crate::options::{
     BoundChange, BudgetName, Format, Partition, StateFilter, StatesShown, cores, parse_seconds,
     parse_size,
 };
-use crate::registry::{AuditReport, Registry, Selected, Which, set_options};
+use crate::registry::{Registry, Selected, Which, set_options};
 use crate::text::counted;
 use crate::{Console, exit, files};
 
@@ -251,6 +252,25 @@ struct Finished {
     assurance: Option<Assurance>,
     /// The explanation of each counterexample, by property name.
     explanations: BTreeMap<String, Explanation>,
+    /// The notices of the run's diagnosis.
+    notices: Vec<Notice>,
+}
+
+impl Finished {
+    fn audits(&self) -> impl Iterator<Item = &AuditReport> {
+        self.notices.iter().filter_map(|notice| match notice {
+            Notice::Audit(report) => Some(report),
+            _ => None,
+        })
+    }
+
+    /// Returns the reason why the search of a node does not finish.
+    fn hint(&self) -> Option<&str> {
+        self.notices.iter().find_map(|notice| match notice {
+            Notice::Growth(hint) => Some(&**hint),
+            _ => None,
+        })
+    }
 }
 
 impl Check {
@@ -304,7 +324,7 @@ impl Check {
             backend => backend?,
         };
         let started = Instant::now();
-        let (done, audit) = match self.run_all(&registry, &selected, backend, console) {
+        let done = match self.run_all(&registry, &selected, backend, console) {
             Err(error) if matches!(error.downcast_ref(), Some(SearchError::Lost { .. })) => {
                 console.error(error);
                 console.note(match self.resume_hint() {
@@ -329,10 +349,7 @@ impl Check {
             junit::write(file, &self, &done, seconds)?;
         }
         match self.format {
-            Format::Json => {
-                let audit = audit.as_ref().map(|audit| &audit.json);
-                console.print_document(&document::of(&report, &done, warning, audit))?
-            }
+            Format::Json => console.print_document(&document::of(&report, &done, warning))?,
             Format::Human => {
                 let verbosity = self.verbosity(console);
                 if verbosity != Verbosity::Verdict {
@@ -347,7 +364,7 @@ impl Check {
                     let explanations = done.iter().flat_map(|done| done.explanations.values());
                     self.filter.warn_unmatched(explanations, console);
                     console.print(summary::assurances(&done, verbosity == Verbosity::All))?;
-                    console.print(summary::audit(audit.as_ref()))?;
+                    console.print(summary::audits(&done))?;
                 } else if let Some(line) = summary::restrictions(&done) {
                     console.print(format_args!("{line}\n"))?;
                 }
@@ -379,13 +396,15 @@ impl Check {
         selected: &[Selected],
         backend: Backend,
         console: &mut Console<'_>,
-    ) -> Result<(Vec<Finished>, Option<AuditReport>)> {
-        let runner = Runner::new(
+    ) -> Result<Vec<Finished>> {
+        let mut runner = Runner::new(
             self.budget.budget(),
             self.limits(console),
             backend,
             selected,
         );
+        // The processes of a distributed search must agree on the result of the audit.
+        runner.defers_diagnoses = !self.is_distributed();
         let verbosity = match self.format {
             Format::Human => self.verbosity(console),
             Format::Json => Verbosity::Verdict,
@@ -394,7 +413,7 @@ impl Check {
         let mut lines = summary::Lines::of(selected);
         let is_alone = runner.is_alone();
         let runs: usize = selected.iter().map(|it| it.variants.len()).sum();
-        let (mut all, mut audit) = (Vec::new(), None);
+        let mut all = Vec::new();
         let started = Instant::now();
         runner.run(
             console,
@@ -408,8 +427,17 @@ impl Check {
                     console.warning(format_args!("{}: {warning}", outcome.run.name()));
                 }
                 let has_failed = outcome.run.judgement() == Judgement::Fail;
-                if all.len() + 1 == runs || has_failed && self.fail_fast {
-                    audit = registry.audit(&self.limits(console))?;
+                let (diagnosis, mut notices) = runner.take_diagnosis(all.len());
+                let is_last = all.len() + 1 == runs
+                    || has_failed && self.fail_fast
+                    || outcome.stop == Some(Stop::Interrupt);
+                // The models of `--node` share their steps, so one audit covers them all.
+                if is_last || !registry.has_node() {
+                    let audits = diagnosis.audit(&self.limits(console));
+                    notices.extend(audits.with_context(|| outcome.run.name())?);
+                }
+                if !failures::is_late(&outcome) {
+                    notices.extend(diagnosis.growth());
                 }
                 let is_shown = has_failed || is_alone || self.out.is_some();
                 let explanations = match is_shown {
@@ -428,6 +456,7 @@ impl Check {
                     outcome,
                     assurance,
                     explanations,
+                    notices,
                 });
                 Ok(match has_failed && self.fail_fast {
                     true => Next::Stop,
@@ -438,7 +467,7 @@ impl Check {
         if verbosity == Verbosity::Systems {
             console.print(lines.end())?;
         }
-        Ok((all, audit))
+        Ok(all)
     }
 
     /// Stops requiring what `--bound` rules out, and reports that in a note and in the run's assurance.

@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use concord_checker::checker::{
-    Assurance, Estimate, Judgement, Limits, Notice, Observer, Outcome, Progress, SearchError, Stop,
+    Assurance, Diagnosis, Estimate, Judgement, Limits, Notice, Observer, Outcome, Progress,
+    SearchError, Stop,
 };
 use concord_checker::registry::Budget;
 
@@ -40,6 +41,10 @@ pub(crate) struct Runner<'a> {
     workers: usize,
     /// The queued runs by state limit and index, each with the result of its previous round.
     waiting: Mutex<BTreeMap<(usize, usize), Option<Assured>>>,
+    /// Whether the caller completes each run's diagnosis, so that it takes no time from the searches and their rounds.
+    pub(super) defers_diagnoses: bool,
+    /// For each run, the deferred diagnosis of its last round, or else the notices of the completed one.
+    diagnoses: Mutex<BTreeMap<usize, (Diagnosis, Vec<Notice>)>>,
 }
 
 /// Whether to continue with the remaining runs.
@@ -101,7 +106,18 @@ impl<'a> Runner<'a> {
             workers,
             waiting: Mutex::new((0..runs.len()).map(|at| ((first, at), None)).collect()),
             runs,
+            defers_diagnoses: false,
+            diagnoses: Mutex::default(),
         }
+    }
+
+    /// Returns the deferred diagnosis of the finished run with this index, and the notices of a completed one.
+    pub(super) fn take_diagnosis(&self, index: usize) -> (Diagnosis, Vec<Notice>) {
+        let mut diagnoses = self
+            .diagnoses
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        diagnoses.remove(&index).unwrap_or_default()
     }
 
     /// Returns whether the check consists of exactly one run.
@@ -231,10 +247,19 @@ impl<'a> Runner<'a> {
             paths: RefCell::default(),
             mistake: RefCell::default(),
             assurance: RefCell::default(),
+            defers_diagnosis: self.defers_diagnoses,
+            diagnosis: RefCell::default(),
+            notices: RefCell::default(),
         };
         let outcome = self
             .backend
             .check(&**subject, variant, self.budget, &limits, &watcher);
+        let diagnosis = (watcher.diagnosis.take(), watcher.notices.take());
+        let mut diagnoses = self
+            .diagnoses
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        diagnoses.insert(at, diagnosis);
         match (outcome, watcher.mistake.take()) {
             (Err(SearchError::Invalid { why }), _) | (_, Some(why)) => {
                 let why = format!("{}: {why}", watcher.name);
@@ -261,6 +286,9 @@ struct Watcher<'a> {
     paths: RefCell<Vec<String>>,
     mistake: RefCell<Option<String>>,
     assurance: RefCell<Option<Assurance>>,
+    defers_diagnosis: bool,
+    diagnosis: RefCell<Diagnosis>,
+    notices: RefCell<Vec<Notice>>,
 }
 
 impl Watcher<'_> {
@@ -291,6 +319,7 @@ impl Observer for Watcher<'_> {
     fn notice(&self, notice: &Notice) {
         match notice {
             Notice::Invalid(why) => *self.mistake.borrow_mut() = Some(why.clone()),
+            Notice::Audit(_) | Notice::Growth(_) => self.notices.borrow_mut().push(notice.clone()),
             notice => self.note(&notice.to_string()),
         }
     }
@@ -312,5 +341,13 @@ impl Observer for Watcher<'_> {
 
     fn finished(&self, assurance: &Assurance) {
         *self.assurance.borrow_mut() = Some(assurance.clone());
+    }
+
+    fn defer(&self, diagnosis: Diagnosis) -> Option<Diagnosis> {
+        if !self.defers_diagnosis {
+            return Some(diagnosis);
+        }
+        self.diagnosis.replace(diagnosis);
+        None
     }
 }

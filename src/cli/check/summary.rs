@@ -6,7 +6,7 @@ use concord_checker::checker::{Assurance, Comparison, Judgement, Report, Run};
 
 use super::Finished;
 use super::table::verdict;
-use crate::registry::{AuditReport, Selected};
+use crate::registry::Selected;
 use crate::text::{self, BOLD, DIM, GREEN, RED, YELLOW, counted};
 
 /// The verdicts of runs, in the order in which they are printed.
@@ -178,9 +178,21 @@ pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
     text
 }
 
-/// Returns the line about the audit, if there was one.
-pub(crate) fn audit(audit: Option<&AuditReport>) -> String {
-    audit.map_or_else(String::new, |audit| format!("{DIM}{}{DIM:#}\n", audit.text))
+/// Returns the line about an audit.
+pub(crate) fn audit(text: &str) -> String {
+    format!("{DIM}{text}{DIM:#}\n")
+}
+
+/// Returns a line for each audit. If several runs have one, each line names its run.
+pub(super) fn audits(done: &[Finished]) -> String {
+    let audited = done.iter().filter(|done| done.audits().next().is_some());
+    let has_names = audited.count() > 1;
+    let lines = done.iter().flat_map(|done| {
+        let name = has_names.then(|| format!("{}: ", done.outcome.run.name()));
+        let name = name.unwrap_or_default();
+        (done.audits()).map(move |report| audit(&format!("{name}{}", report.text)))
+    });
+    lines.collect()
 }
 
 /// Returns the expected number of fingerprint collisions in a run: about n²/2ᵇ⁺¹ for n states and b bits.

@@ -4,7 +4,9 @@
 
 use std::time::Instant;
 
-use concord_checker::checker::{Bounds, Limits, Outcome, Run, Stop, Verdict};
+use concord_checker::checker::{
+    Bounds, Diagnosis, Limits, Observer, Outcome, Progress, Run, Stop, Verdict,
+};
 use concord_checker::crdt::COMPARED;
 use concord_checker::registry::{Budget, CheckOptions, Reduction, Subject};
 
@@ -158,7 +160,7 @@ fn search(
                 .map(|it| it.saturating_sub(started.elapsed())),
             ..limits.clone()
         };
-        subject.check(None, budget, &limits, &())
+        subject.check(None, budget, &limits, &Unreported)
     };
     let mut outcome = round(ROUNDS[0]);
     for states in &ROUNDS[1..] {
@@ -175,4 +177,15 @@ fn is_lowered(bounds: &Bounds, defaults: &Bounds) -> bool {
     let is_below = |name, value: u64| Some(value < defaults.get(name)?.as_u64()?);
     let mut bounds = bounds.iter();
     bounds.any(|(name, value)| value.as_u64().and_then(|it| is_below(name, it)) == Some(true))
+}
+
+/// The observer of a search whose verdicts are not reported, so that it needs neither an audit nor a hint.
+struct Unreported;
+
+impl Observer for Unreported {
+    fn progress(&self, _: &Progress) {}
+
+    fn defer(&self, _: Diagnosis) -> Option<Diagnosis> {
+        None
+    }
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use concord_checker::checker::{
-    Assurance, CORRECT, Kind, Limits, Observer, Progress, Run, Verdict,
+    Assurance, CORRECT, Diagnosis, Kind, Limits, Notice, Observer, Progress, Run, Verdict,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -85,13 +85,18 @@ struct PartialResults {
     states: usize,
     /// The assurance of that variant's search, once it has finished.
     assurance: Option<Assurance>,
+    /// The audit that this search needs before its verdicts are shown.
+    diagnosis: Diagnosis,
 }
 
 /// The results after all checks have finished.
+#[derive(Default)]
 struct Checked {
     page: String,
     /// The run of the variant named on the command line.
     run: Option<Run>,
+    /// The reports of the audits, and hints.
+    notices: Vec<Notice>,
 }
 
 /// The body of `POST /walk`.
@@ -139,26 +144,28 @@ impl Explore {
                     }
                 });
             }
-            let mut checked = self.check(&explorer);
-            let limits = Limits {
-                timeout: Some(self.timeout),
-                ..Limits::default()
+            let (checked, result) = match self.check(&explorer) {
+                Ok(checked) => (checked, Ok(())),
+                Err(error) => {
+                    (0..WORKERS).for_each(|_| server.unblock());
+                    let page = "No verdict: see the terminal.".into();
+                    (
+                        Checked {
+                            page,
+                            ..Checked::default()
+                        },
+                        Err(error),
+                    )
+                }
             };
-            let audit = registry.audit(&limits);
-            if audit.is_err() {
-                (checked.page, checked.run) = ("No verdict: see the terminal.".into(), None);
-                (0..WORKERS).for_each(|_| server.unblock());
-            }
-            explorer.checked.get_or_init(|| checked);
-            audit?
-                .into_iter()
-                .for_each(|audit| console.note(audit.text));
-            Ok(exit::HOLDS)
+            let notices = &explorer.checked.get_or_init(|| checked).notices;
+            notices.iter().for_each(|notice| console.note(notice));
+            result.map(|()| exit::HOLDS)
         })
     }
 
     /// Checks every variant, the requested one first, and publishes the results after each.
-    fn check(&self, explorer: &Explorer<'_>) -> Checked {
+    fn check(&self, explorer: &Explorer<'_>) -> Result<Checked> {
         let (selected, requested) = (explorer.selected, explorer.variant);
         let mut model = ModelView::new(selected);
         let render = |model: &ModelView<'_>, is_running| {
@@ -170,6 +177,7 @@ impl Explore {
             page::fragment(explorer.program, model, mode)
         };
         let mut run = None;
+        let mut notices = Vec::new();
         let limits = Limits {
             threads: cores(),
             timeout: Some(self.timeout),
@@ -184,7 +192,7 @@ impl Explore {
                 finished,
                 variant: variant.unwrap_or("the correct model"),
                 states: 0,
-                assurance: None,
+                ..PartialResults::default()
             };
             let check = || {
                 selected
@@ -195,6 +203,9 @@ impl Explore {
             let Ok(outcome) = catch_unwind(AssertUnwindSafe(check)) else {
                 continue;
             };
+            let diagnosis = std::mem::take(&mut explorer.partial().diagnosis);
+            notices.extend(diagnosis.audit(&limits)?);
+            notices.extend(diagnosis.growth());
             if variant == requested {
                 run = Some(outcome.run.clone());
             }
@@ -202,7 +213,7 @@ impl Explore {
             model.add(variant, outcome, assurance.as_ref());
         }
         let page = render(&model, false);
-        Checked { page, run }
+        Ok(Checked { page, run, notices })
     }
 }
 
@@ -213,6 +224,11 @@ impl Observer for Explorer<'_> {
 
     fn finished(&self, assurance: &Assurance) {
         self.partial().assurance = Some(assurance.clone());
+    }
+
+    fn defer(&self, diagnosis: Diagnosis) -> Option<Diagnosis> {
+        self.partial().diagnosis = diagnosis;
+        None
     }
 }
 

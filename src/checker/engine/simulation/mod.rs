@@ -11,12 +11,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use serde::Serialize;
 
+use super::diagnostics::Diagnosis;
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::report::Run;
 use super::run::DIVERGED;
 use super::vacuity;
 use crate::model::{Description, Kind, Verdict};
-use crate::search::backend::SearchError;
+use crate::search::backend::{Backend, SearchError};
 use crate::search::limits::{Clock, Limits, Observer, Progress, Stop};
 use crate::search::pool::ThreadPool;
 use coverage::WalkCoverage;
@@ -121,6 +122,9 @@ fn make_walks(
         assurance: None,
         properties,
     };
+    let findings =
+        Diagnosis::of([model]).apply(model, job, findings, limits, observer, &Backend::Memory);
+    let findings = findings.expect("there is no other process to lose");
     Simulated {
         outcome: findings.outcome(model, job, observer),
         coverage: covered.coverage(),

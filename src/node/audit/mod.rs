@@ -1,25 +1,32 @@
-//! Audits a node program for determinism. Memoization assumes that an answer depends only on the node's state, as its
-//! snapshot or key identifies it, and on the input.
+//! Audits a node for determinism. Memoization assumes that an answer depends only on the node's state, as its snapshot
+//! or key identifies it, and on the input.
+
+mod causes;
 
 use std::fmt::{self, Display};
+use std::panic::resume_unwind;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use concord_checker::checker::Limits;
 use concord_checker::readable::counted;
 use foldhash::HashMap;
+use foldhash::fast::RandomState;
+use indexmap::IndexSet;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::executor::Runtime;
+use crate::Error;
+use crate::diagnostics::{Diagnostics, Language};
+use crate::executor::{Runtime, UNREPEATABLE};
 use crate::json::{Json, excerpt};
 use crate::step::{Answer, Failure};
-use crate::table::{NodeState, Step, Table, evaluate, inputs};
-use crate::{Error, Scenario};
+use crate::table::{NodeState, Step, Table, evaluate};
 
 /// The maximum number of steps, and of evaluations of invariants, that are repeated.
 const MAX_STEPS: usize = 50_000;
@@ -32,6 +39,10 @@ const MAX_ROUNDS: usize = 16;
 const OTHER_HISTORIES: usize = 2;
 /// The maximum number of random steps at the end of an alternative input sequence.
 const MAX_DETOUR: usize = 6;
+/// That maximum for one further sequence of a node in Rust, whose steps cost no round trip.
+const MAX_LONG_DETOUR: usize = 48;
+/// The stack of a thread that repeats steps. A node may need as much as a main thread has.
+const STACK_BYTES: usize = 16 << 20;
 /// The number of times that a step with a differing answer is repeated, to distinguish randomness from hidden state.
 const REPETITIONS: usize = 25;
 /// The field of a snapshot that lists the objects that it holds twice. It is not compared, because a live node may also
@@ -39,11 +50,11 @@ const REPETITIONS: usize = 25;
 const SHARED: &str = "$shared";
 
 /// The statistics of a determinism audit in which every repeated step gave its original answer.
-#[derive(Default, Serialize)]
+#[derive(Clone, Default, Serialize)]
 pub struct Audit {
-    /// The number of distinct steps, each of which took the search one round trip.
+    /// The number of distinct steps that the search took.
     steps: usize,
-    /// The number of steps that a second process repeated without a snapshot.
+    /// The number of steps that were repeated without a snapshot.
     repeated: usize,
     /// The number of repeated steps that were also repeated after an alternative input sequence.
     after_other_histories: usize,
@@ -52,6 +63,19 @@ pub struct Audit {
     repeated_evaluations: usize,
     /// Whether the time limit or an interrupt ended the audit early.
     cut_short: bool,
+    #[serde(skip)]
+    language: Language,
+}
+
+impl Audit {
+    /// Returns whether another audit of the table would add nothing.
+    pub(crate) fn covers(&self, table: &Table) -> bool {
+        let memo = table.memo();
+        !self.cut_short
+            && memo.error.is_none()
+            && self.steps == memo.reactions.len()
+            && self.evaluations == memo.evaluations.len()
+    }
 }
 
 impl Display for Audit {
@@ -59,8 +83,12 @@ impl Display for Audit {
         let steps = counted(self.steps, "distinct step");
         let repeated = self.repeated;
         let others = self.after_other_histories;
+        let is_rust = self.language == Language::Rust;
+        let place = if is_rust { "" } else { " in a second process" };
         f.write_str(if self.cut_short {
             "audit, cut short: "
+        } else if is_rust && (1..self.steps).contains(&repeated) {
+            "audit, of a sample: "
         } else {
             "audit: "
         })?;
@@ -69,7 +97,7 @@ impl Display for Audit {
         } else {
             write!(
                 f,
-                "{repeated} of {steps} repeated in a second process, {others} also after other histories"
+                "{repeated} of {steps} repeated{place}, {others} also after other histories"
             )?;
             if self.evaluations > 0 {
                 let repeated = self.repeated_evaluations;
@@ -81,45 +109,71 @@ impl Display for Audit {
             }
         }
         if self.cut_short {
-            f.write_str("; --timeout sets its time limit")?;
+            let limit = if is_rust {
+                "the check's timeout"
+            } else {
+                "--timeout"
+            };
+            write!(f, "; {limit} sets its time limit")?;
         }
         Ok(())
     }
 }
 
-/// Repeats the memoized steps within the timeout of `limits`, or 30 seconds if it has none.
-///
-/// `start` returns the runtime to repeat them in, and one that also keeps the order of keys in snapshots.
-///
-/// # Errors
-///
-/// If an answer differs, or the node has misbehaved before.
-pub fn audit(
-    table: &Table,
-    scenario: &Scenario,
+/// Repeats the steps of counterexamples, and then the other memoized steps within the timeout of `limits`.
+pub(crate) fn audit(
+    node: &Diagnostics,
+    mut traces: Vec<Vec<Step>>,
     limits: &Limits,
-    interrupt: &AtomicBool,
-    start: impl FnOnce() -> Result<[Arc<dyn Runtime>; 2], Error>,
 ) -> Result<Audit, Error> {
-    table.error().map_or(Ok(()), Err)?;
-    let memo = table.memo();
+    let error = node.table.error();
+    match &error {
+        None => {}
+        // The audit may find the cause of a replay that has failed in the search.
+        Some(Error::Invalid(why)) if why.starts_with(UNREPEATABLE) => {
+            let failed = node.table.memo().failed_step.clone();
+            let history = failed.iter().flat_map(Step::history).cloned();
+            traces.push(history.collect());
+        }
+        Some(error) => return Err(error.clone()),
+    }
+    // Thread-local state then differs from that of the search, as the state of a second process does.
+    let audit = on_new_thread(|| repeat_all(node, &traces, limits))?;
+    error.map_or(Ok(audit), Err)
+}
+
+fn on_new_thread<T: Send>(run: impl FnOnce() -> Result<T, Error> + Send) -> Result<T, Error> {
+    thread::scope(|scope| {
+        let builder = thread::Builder::new().stack_size(STACK_BYTES);
+        let thread = builder.spawn_scoped(scope, run).map_err(|error| {
+            Error::Invalid(format!("cannot start a thread for the audit: {error}"))
+        })?;
+        thread.join().unwrap_or_else(|panic| resume_unwind(panic))
+    })
+}
+
+fn repeat_all(node: &Diagnostics, traces: &[Vec<Step>], limits: &Limits) -> Result<Audit, Error> {
+    let memo = node.table.memo();
     let reactions = memo.reactions.clone();
     let evaluations = memo.evaluations.clone();
     drop(memo);
     let mut audit = Audit {
         steps: reactions.len(),
         evaluations: evaluations.len(),
+        language: node.language,
         ..Audit::default()
     };
-    if !scenario.audit {
+    if !node.scenario.audit {
         return Ok(audit);
     }
-    let [runtime, ordered] = start()?;
+    let scratch = (*node.new_table)()?;
+    let runtime = Arc::clone(&scratch.memo().runtime);
     let mut auditor = Auditor {
-        table,
+        table: &node.table,
+        scratch,
         runtime,
-        ordered,
-        is_fifo: scenario.is_fifo(),
+        is_rust: node.language == Language::Rust,
+        is_fifo: node.scenario.is_fifo(),
         incoming: HashMap::default(),
         random: ChaCha8Rng::seed_from_u64(0),
     };
@@ -128,14 +182,35 @@ pub fn audit(
             auditor.incoming.entry(after).or_default().push(step);
         }
     }
-    let mut steps = Vec::from_iter(reactions.keys());
-    if steps.len() > MAX_STEPS {
-        steps.shuffle(&mut auditor.random);
-        steps.truncate(MAX_STEPS);
+    // No limit applies to the steps of a counterexample, so that a reported violation is one of the live node.
+    let mut steps = IndexSet::<_, RandomState>::default();
+    for trace in traces {
+        let mut histories: HashMap<&NodeState, Vec<&Step>> = HashMap::default();
+        for (step, reaction) in trace
+            .iter()
+            .filter_map(|step| reactions.get_key_value(step))
+        {
+            let earlier = step.before.as_ref().and_then(|state| histories.get(state));
+            let history =
+                earlier.map_or_else(|| step.history(), |earlier| [earlier, &[step][..]].concat());
+            for _ in 0..if auditor.is_rust { MAX_ROUNDS } else { 1 } {
+                auditor.repeat(&history)?;
+            }
+            histories.extend(reaction.after.as_ref().map(|after| (after, history)));
+            steps.insert(step);
+        }
     }
+    let traced = steps.len();
+    let mut others = Vec::from_iter(reactions.keys());
+    if others.len() > MAX_STEPS {
+        others.shuffle(&mut auditor.random);
+    }
+    steps.extend(others);
+    steps.truncate(MAX_STEPS.max(traced));
     let started = Instant::now();
     let timeout = limits.timeout.unwrap_or(DEFAULT_TIMEOUT);
-    let is_within = |limit| !interrupt.load(Ordering::Relaxed) && started.elapsed() < limit;
+    let is_interrupted = || (limits.interrupt.iter()).any(|flag| flag.load(Ordering::Relaxed));
+    let is_within = |limit| !is_interrupted() && started.elapsed() < limit;
     // Invariants leave at least half of the time to the steps.
     for (evaluation, violation) in evaluations
         .iter()
@@ -151,7 +226,10 @@ pub fn audit(
         }
         audit.repeated_evaluations += 1;
     }
-    for step in steps.iter().take_while(|_| is_within(timeout)) {
+    for step in &steps {
+        if audit.repeated >= traced && !is_within(timeout) {
+            break;
+        }
         audit.after_other_histories += usize::from(auditor.audit(step)? > 1);
         audit.repeated += 1;
     }
@@ -170,9 +248,10 @@ type Difference = (&'static str, Json, Json);
 
 struct Auditor<'a> {
     table: &'a Table,
+    /// An empty table, with the `runtime` in which steps are repeated.
+    scratch: Arc<Table>,
     runtime: Arc<dyn Runtime>,
-    /// The runtime that keeps the order of keys in snapshots.
-    ordered: Arc<dyn Runtime>,
+    is_rust: bool,
     is_fifo: bool,
     /// The known steps that lead to each node state, in the order of discovery.
     incoming: HashMap<&'a NodeState, Vec<&'a Step>>,
@@ -183,8 +262,9 @@ impl<'a> Auditor<'a> {
     /// Repeats a step after its first history and after random others. Returns the number of distinct histories.
     fn audit(&mut self, step: &'a Step) -> Result<usize, Error> {
         let mut histories = vec![step.history()];
-        for _ in 0..OTHER_HISTORIES {
-            let other = self.other_history(step);
+        let long = self.is_rust.then_some(MAX_LONG_DETOUR);
+        for max_detour in [MAX_DETOUR; OTHER_HISTORIES].into_iter().chain(long) {
+            let other = self.other_history(step, max_detour);
             histories.extend((!histories.contains(&other)).then_some(other));
         }
         for history in &histories {
@@ -194,9 +274,9 @@ impl<'a> Auditor<'a> {
     }
 
     /// Returns an alternative input sequence that ends in `step`, by a random walk backwards through the known steps.
-    fn other_history(&mut self, step: &'a Step) -> Vec<&'a Step> {
+    fn other_history(&mut self, step: &'a Step, max_detour: usize) -> Vec<&'a Step> {
         let (mut first, mut rest) = (step, Vec::new());
-        for _ in 0..self.random.random_range(1..=MAX_DETOUR) {
+        for _ in 0..self.random.random_range(1..=max_detour) {
             let Some(incoming) = first
                 .before
                 .as_ref()
@@ -218,9 +298,9 @@ impl<'a> Auditor<'a> {
             .collect()
     }
 
-    /// Replays an input sequence in the second process. If the last answer differs from the memoized one, fails with
+    /// Replays an input sequence. If the last answer differs from the memoized one, fails with
     /// the first answer that differs.
-    fn repeat(&mut self, history: &[&Step]) -> Result<(), Error> {
+    fn repeat(&self, history: &[&Step]) -> Result<(), Error> {
         let Some(mut difference) = self.replayed_difference(history)? else {
             return Ok(());
         };
@@ -231,74 +311,64 @@ impl<'a> Auditor<'a> {
                 break;
             }
         }
-        let step = history[history.len() - 1];
-        let has_snapshot = step.snapshot().is_some();
-        let mut is_random = !has_snapshot && history == step.history();
-        for _ in 0..REPETITIONS {
-            let again = self.table.memo().take(&self.runtime, step)?;
-            is_random = is_random
-                || self.difference(step, &again)?.is_some()
-                || self.replayed_difference(history)? != Some(difference.clone());
-        }
-        let needs_order = !is_random
-            && has_snapshot
-            && self.difference_in_order(history)?.as_ref() == Some(&difference);
-        let (cause, source, advice) = match (is_random, has_snapshot) {
-            (true, _) => (
-                "the node is not deterministic",
-                "in the search".to_owned(),
-                "use `choose` for randomness, read no clock, sort hash tables, and keep nothing between requests".to_owned(),
-            ),
-            _ if needs_order => (
-                "the node depends on the order of keys in its snapshot",
-                "from the snapshot with sorted keys".to_owned(),
-                "iterate in sorted order, or answer `\"ordered\":true` to have the order kept".to_owned(),
-            ),
-            (_, true) => (
-                "the node's snapshot is incomplete",
-                "from the snapshot".to_owned(),
-                format!("add the missing data to `state`, which was {}\n  if it has all data, look for aliasing: an object that is stored twice is restored as two copies", json_of(step.snapshot().and_then(|status| status.state.clone()))),
-            ),
-            (_, false) => (
-                "the node's key is too coarse",
-                "after the other inputs".to_owned(),
-                format!(
-                    "add the missing data to `key`, which was {} before the last of both these and the following inputs\n{}",
-                    json_of(step.before.as_ref().and_then(|state| state.key.clone())),
-                    inputs(&step.history())
-                ),
-            ),
-        };
-        let (field, first, again) = difference;
-        Err(Error::Invalid(format!(
-            "no verdict: {cause}\n{}\n  `{field}` of the last step differs:\n    {source}: {first}\n    after these inputs: {again}\n  {advice}",
-            inputs(history)
-        )))
-    }
-
-    /// Repeats the last step of a history from a snapshot whose keys are in the order of the live node.
-    fn difference_in_order(&mut self, history: &[&Step]) -> Result<Option<Difference>, Error> {
-        let (step, earlier) = history.split_last().expect("a history has a step");
-        let live = self.table.memo().replay(&self.ordered, earlier)?.status;
-        if live.state.is_none() {
-            return Ok(None);
-        }
-        let again = self.table.memo().take_from(&self.runtime, &live, step)?;
-        self.difference(step, &again)
+        Err(if self.is_rust {
+            self.explain_rust(history, &difference)?
+        } else {
+            self.explain_program(history, &difference)?
+        })
     }
 
     /// Replays a history, and returns the first field of the last answer that differs from the memoized one.
     fn replayed_difference(&self, history: &[&Step]) -> Result<Option<Difference>, Error> {
-        let again = self.table.memo().replay(&self.runtime, history)?;
-        self.difference(history[history.len() - 1], &again)
+        let again = self.table.memo().replay(&self.runtime, history);
+        self.difference(history[history.len() - 1], again)
+    }
+
+    /// Takes a step as the search did, and returns the first field of its answer that differs from the memoized one.
+    fn taken_difference(&self, step: &Step) -> Result<Option<Difference>, Error> {
+        let again = self.table.memo().take(&self.runtime, step);
+        self.difference(step, again)
     }
 
     /// Returns the first field in which an answer to a step differs from the memoized one.
-    fn difference(&self, step: &Step, again: &Answer) -> Result<Option<Difference>, Error> {
+    fn difference(
+        &self,
+        step: &Step,
+        again: Result<Answer, Error>,
+    ) -> Result<Option<Difference>, Error> {
         let first = &self.table.try_react(step)?.answer;
-        let mut fields = self.fields(first).into_iter().zip(self.fields(again));
+        let again = match again {
+            // Unlike a process, a node in Rust is usable after an error.
+            Err(Error::Invalid(why)) if self.is_rust => {
+                let why = why
+                    .lines()
+                    .next()
+                    .map(|line| line.replace(UNREPEATABLE, "an earlier step fails"));
+                return Ok(Some((
+                    "error",
+                    Json::new(self.outcome(first)),
+                    Json::new(why),
+                )));
+            }
+            again => again?,
+        };
+        if *first == again {
+            return Ok(None);
+        }
+        let mut fields = self.fields(first).into_iter().zip(self.fields(&again));
         let differing = fields.find(|((_, first), (_, again))| first != again);
         Ok(differing.map(|((name, first), (_, again))| (name, Json::new(first), Json::new(again))))
+    }
+
+    /// Returns how a step has ended. The text of a failure is left out, because a stack trace may depend on how the node
+    /// was restored.
+    fn outcome(&self, answer: &Answer) -> Option<&'static str> {
+        match answer.failure {
+            Some(Failure::Error(_)) if self.is_rust => Some("a panic"),
+            Some(Failure::Error(_)) => Some("an exception"),
+            Some(Failure::Assertion(_)) => Some("a failed assertion"),
+            None => self.is_rust.then_some("no failure"),
+        }
     }
 
     /// Returns the fields of an answer that the model reads. Their keys are sorted: an order matters only once it has
@@ -306,22 +376,21 @@ impl<'a> Auditor<'a> {
     fn fields(&self, answer: &Answer) -> [(&'static str, Value); 12] {
         let mut sends = Vec::from_iter(answer.sends.iter().map(|(to, body)| (*to, &**body)));
         sends.sort_by_cached_key(|(to, body)| (*to, (!self.is_fifo).then(|| body.to_string())));
-        // A stack trace may depend on how the node was restored.
-        let failure = answer.failure.as_ref().map(|failure| match failure {
-            Failure::Error(_) => "an exception",
-            Failure::Assertion(_) => "a failed assertion",
-        });
+        let mut replies = answer.replies.clone();
+        replies
+            .iter_mut()
+            .for_each(|replies| replies.sort_by_key(|(id, _)| *id));
         let status = &answer.status;
         let mut state = json!(status.state);
         if let Some(fields) = state.as_object_mut() {
             fields.remove(SHARED);
         }
         [
-            ("error", json!(failure)),
+            ("error", json!(self.outcome(answer))),
             ("choose", json!(answer.choose)),
             ("view", json!(status.view)),
             ("sends", json!(sends)),
-            ("replies", json!(answer.replies)),
+            ("replies", json!(replies)),
             ("timers", json!(status.timers)),
             ("reset", json!(answer.resets)),
             ("ops", json!(status.ops)),
@@ -334,8 +403,4 @@ impl<'a> Auditor<'a> {
             ("key", json!(status.key)),
         ]
     }
-}
-
-fn json_of(value: Option<Json>) -> Json {
-    value.unwrap_or_else(|| Json::new(()))
 }
