@@ -1,98 +1,62 @@
-//! Checks a PN-counter on the cluster model, with the same properties as `concord check --node`. Use it as a baseline
-//! for a node written in another language.
+//! Checks a PN-counter with the engine and the properties of `concord check --node`. Use it as a baseline for a node
+//! written in another language.
 //!
 //! `cargo run --release --example counter check` checks three nodes with a crash, a loss and a duplicate.
 
 use std::process::ExitCode;
 
 use concord::Check;
-use concord::models::cluster::{
-    ActionOf, ClientProgram, Cluster, ClusterBounds, Faults, Outbox, Replica, Replicas, State,
-    replicas,
-};
-use serde::Serialize;
+use concord::node::{Context, Model, Node, Nodes, Scenario};
 
 /// The increments and decrements of each node.
-type Totals = [[i8; 2]; 3];
+type Totals = Vec<[i8; 2]>;
 
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
-pub(crate) struct Counter {
-    node: usize,
-    totals: Totals,
-}
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Counter(Totals);
 
-impl Replica for Counter {
+impl Node for Counter {
     type Call = i8;
+    type Reply = ();
     type Message = Totals;
-    const TIMER: Option<&'static str> = Some("timer");
+    type Timer = ();
+    type View = i8;
 
-    fn new(node: usize) -> Self {
-        let totals = Totals::default();
-        Counter { node, totals }
+    fn start(context: &mut Context<Self>) -> Self {
+        let totals = context.durable().unwrap_or(vec![[0; 2]; context.nodes()]);
+        context.save(&totals);
+        context.set_timer((), None);
+        Counter(totals)
     }
 
-    fn call(&mut self, amount: i8, _: &mut Outbox<Totals>) {
-        self.totals[self.node][usize::from(amount < 0)] += amount.abs();
+    fn call(&mut self, id: u32, amount: i8, context: &mut Context<Self>) {
+        self.0[context.node()][usize::from(amount < 0)] += amount.abs();
+        context.save(&self.0);
+        context.reply(id, ());
     }
 
-    fn receive(&mut self, _from: usize, theirs: Totals, _: &mut Outbox<Totals>) {
-        let own = self.totals.as_flattened_mut();
+    fn receive(&mut self, _from: usize, theirs: Totals, context: &mut Context<Self>) {
+        let own = self.0.as_flattened_mut();
         for (own, theirs) in own.iter_mut().zip(theirs.as_flattened()) {
             *own = (*own).max(*theirs);
         }
+        context.save(&self.0);
     }
 
-    fn timer(&mut self, outbox: &mut Outbox<Totals>) {
-        outbox.broadcast(self.totals);
+    fn timer(&mut self, (): (), context: &mut Context<Self>) {
+        context.broadcast(self.0.clone());
+        context.set_timer((), None);
+    }
+
+    fn view(&self) -> i8 {
+        self.0.iter().map(|[up, down]| up - down).sum()
     }
 }
 
-/// Returns the counter's value if all nodes are running and agree on it.
-fn agreed(state: &State<Replicas<Counter>>) -> Option<i8> {
-    let value = |node| {
-        Some(
-            state
-                .machine(node)?
-                .totals
-                .iter()
-                .map(|[up, down]| up - down)
-                .sum(),
-        )
-    };
-    value(0).filter(|first| (1..state.hosts.len()).all(|node| value(node) == Some(*first)))
-}
-
-/// Returns the check of a cluster of up to three nodes. `calls` has one list of increments and decrements per node.
-pub(crate) fn check(calls: &[&[i8]]) -> Check<Cluster<Replicas<Counter>>> {
-    let expected = calls.concat().iter().sum();
-    let cluster = replicas(ClusterBounds {
-        replicas: calls.len(),
-        started: true,
-        clients: ClientProgram::of(&Vec::from_iter(calls.iter().copied().enumerate())),
-        faults: Faults {
-            crashes: 1,
-            losses: 1,
-            duplicates: 1,
-            ..Faults::default()
-        },
-        ..ClusterBounds::default()
-    });
-    Check::new(cluster.with_real_network())
-        .eventually_always("converges", |_, state| agreed(state).is_some())
-        .eventually_always("expected_value", move |_, state| {
-            agreed(state) == Some(expected)
-        })
-        .eventually("calls_return", Cluster::clients_done)
-        .may_stop()
-        .weakly_fair(|action| matches!(action, ActionOf::Start { .. }))
-        .strongly_fair(|action| {
-            matches!(
-                action,
-                ActionOf::Call { .. } | ActionOf::Deliver { .. } | ActionOf::Tick { .. }
-            )
-        })
+pub(crate) fn check(scenario: Scenario) -> Check<Model> {
+    Nodes::<Counter>::cloned(scenario).check()
 }
 
 fn main() -> ExitCode {
-    concord::command([concord::model("counter", check(&[&[2, -1], &[1], &[1]]))])
+    let scenario = Scenario::standard().clients([vec![2, -1], vec![1], vec![1]]);
+    concord::command([concord::model("counter", check(scenario.expect(3)))])
 }

@@ -1,4 +1,4 @@
-//! A gossip protocol on the cluster model, with crashes and lost messages, wrapped in concord's command line.
+//! A gossip protocol under a crash and a lost message, wrapped in concord's command line.
 //!
 //! `cargo run --example gossip check` checks the protocol and its buggy variant. The subcommands `list`, `explore`,
 //! `graph` and `rerun` also work.
@@ -6,76 +6,82 @@
 use std::process::ExitCode;
 
 use concord::Check;
-use concord::models::cluster::{
-    ActionOf, ClientProgram, Cluster, ClusterBounds, Faults, Outbox, Replica, Replicas, replicas,
-};
-use serde::Serialize;
+use concord::node::{Context, Model, Node, Nodes, Scenario};
 
-/// A replica that keeps the highest number it has seen. With `REPEATS` it announces that number periodically. Without,
-/// it announces it only once, which is the bug.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
-struct Highest<const REPEATS: bool>(u8);
+#[derive(PartialEq)]
+enum Announce {
+    Periodically,
+    /// The bug: a lost message is never repeated.
+    Once,
+}
 
-impl<const REPEATS: bool> Replica for Highest<REPEATS> {
+/// A node that keeps the highest number it has seen.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Highest(u8);
+
+impl Highest {
+    fn raise(&mut self, number: u8, context: &mut Context<Self>) {
+        self.0 = self.0.max(number);
+        context.save(&self.0);
+    }
+
+    fn schedule(context: &mut Context<Self>) {
+        if *context.config::<Announce>() == Announce::Periodically {
+            context.set_timer("announce", None);
+        }
+    }
+}
+
+impl Node for Highest {
     type Call = u8;
+    type Reply = ();
     type Message = u8;
-    const TIMER: Option<&'static str> = if REPEATS { Some("announce") } else { None };
+    type Timer = &'static str;
+    type View = u8;
 
-    fn new(_node: usize) -> Self {
-        Highest(0)
+    fn start(context: &mut Context<Self>) -> Self {
+        Self::schedule(context);
+        Highest(context.durable().unwrap_or(0))
     }
 
-    fn call(&mut self, number: u8, outbox: &mut Outbox<u8>) {
-        self.0 = self.0.max(number);
-        outbox.broadcast(self.0);
+    fn call(&mut self, id: u32, number: u8, context: &mut Context<Self>) {
+        self.raise(number, context);
+        context.broadcast(self.0);
+        context.reply(id, ());
     }
 
-    fn receive(&mut self, _from: usize, number: u8, _: &mut Outbox<u8>) {
-        self.0 = self.0.max(number);
+    fn receive(&mut self, _from: usize, number: u8, context: &mut Context<Self>) {
+        self.raise(number, context);
     }
 
-    fn timer(&mut self, outbox: &mut Outbox<u8>) {
-        outbox.broadcast(self.0);
+    fn timer(&mut self, _timer: &'static str, context: &mut Context<Self>) {
+        context.broadcast(self.0);
+        Self::schedule(context);
+    }
+
+    fn view(&self) -> u8 {
+        self.0
     }
 }
 
 /// Returns the check that two nodes, each with one client, eventually agree.
-fn check<const REPEATS: bool>() -> Check<Cluster<Replicas<Highest<REPEATS>>>> {
-    let cluster = replicas(ClusterBounds {
-        clients: ClientProgram::of(&[(0, &[1]), (1, &[2])]),
-        faults: Faults {
-            crashes: 1,
-            losses: 1,
-            ..Faults::default()
-        },
-        ..ClusterBounds::default()
-    });
-    Check::new(cluster.with_real_network())
-        .eventually_always("agree", |cluster, state| {
-            let mut images = cluster.images(state);
-            let first = images.next();
-            images.all(|image| Some(image) == first)
-        })
-        .weakly_fair(|action| {
-            matches!(
-                action,
-                ActionOf::Start { .. } | ActionOf::Call { .. } | ActionOf::Tick { .. }
-            )
-        })
-        .strongly_fair(|action| matches!(action, ActionOf::Deliver { .. }))
+fn check(announce: Announce) -> Check<Model> {
+    let scenario = Scenario::without_faults()
+        .clients([[1], [2]])
+        .crashes(1)
+        .losses(1)
+        .timer_messages(1);
+    Nodes::<Highest>::cloned(scenario).config(announce).check()
 }
 
 fn main() -> ExitCode {
-    concord::command([concord::model("highest", check::<true>()).variant(
-        "once",
-        &["agree"],
-        check::<false>(),
-    )])
+    let model = concord::model("highest", check(Announce::Periodically));
+    concord::command([model.variant("once", &["converges"], check(Announce::Once))])
 }
 
 #[test]
-fn replicas_converge_only_with_retransmission() {
-    check::<true>().run().assert_holds();
-    let once = check::<false>().run();
-    assert_eq!(once.verdict("agree"), concord::Verdict::Violated);
+fn nodes_converge_only_with_retransmission() {
+    check(Announce::Periodically).run().assert_holds();
+    let once = check(Announce::Once).run();
+    assert_eq!(once.verdict("converges"), concord::Verdict::Violated);
 }

@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use std::process::Command;
 use std::{env, fs, thread};
 
+use concord::node::Scenario;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -81,7 +82,7 @@ fn node_has_the_same_states_as_its_rust_twin() {
     if let Ok(variant) = env::var("NODE_VARIANT") {
         node::serve(&variant);
     }
-    let twin = counter::check(&[&[2, -1], &[1]]).run();
+    let twin = counter::check(Scenario::read(FAULTY.as_bytes()).unwrap()).run();
     twin.assert_holds();
     for variant in ["snapshot", "key", "durable"] {
         let ran = Project::new(FAULTY).check(variant, "--format json");
@@ -466,8 +467,10 @@ fn init_on_an_unpacked_package_uses_its_sibling_packages() {
     fs::write(path("unpacked/Cargo.toml.orig"), "").unwrap();
     let patched = manifest("of_package");
     let (_, table) = patched.split_once("[patch.crates-io]\n").unwrap();
-    let checker = format!("concord-checker-{}\" }}", env!("CARGO_PKG_VERSION"));
-    assert!(table.lines().next().unwrap().ends_with(&checker), "{table}");
+    for (line, name) in table.lines().zip(["checker", "node", "trace"]) {
+        let folder = format!("concord-{name}-{}\" }}", env!("CARGO_PKG_VERSION"));
+        assert!(!line.starts_with('#') && line.ends_with(&folder), "{table}");
+    }
     let packages = include_str!("../../../Cargo.toml").lines();
     let packages =
         packages.filter(|line| line.contains(" path = ") && line.contains(" version = "));
