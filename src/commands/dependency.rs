@@ -114,12 +114,13 @@ fn patches(sources: &Path) -> Result<String> {
         let path = quoted(&sources.with_file_name(format!("concord-{name}-{VERSION}")))?;
         Ok(format!("concord-{name} = {{ path = {path} }}\n"))
     };
-    let mut table = format!("\n[patch.crates-io]\n{}", patch("checker")?);
+    let mut table = "\n[patch.crates-io]\n".to_owned();
+    for name in ["checker", "node", "trace"] {
+        table += &patch(name)?;
+    }
     // Cargo warns about unused patches.
-    table += "# Uncomment these if you enable features of concord.\n";
-    for name in [
-        "adapters", "cli", "foreign", "models", "node", "systems", "trace",
-    ] {
+    table += "# Uncomment these if you enable further features of concord.\n";
+    for name in ["adapters", "cli", "foreign", "models", "systems"] {
         table += &format!("# {}", patch(name)?);
     }
     Ok(table)

@@ -17,7 +17,7 @@ pub(super) struct Init {
     #[arg(value_name = "DIR")]
     directory: PathBuf,
 
-    /// The language of the node. `rust` writes a project for the CRDT API.
+    /// The language of the node. `rust` writes a Cargo project that depends on concord.
     #[arg(long, value_enum)]
     language: Language,
 

@@ -2,6 +2,51 @@
 //!
 //! Implement [`Node`], describe the workload and the faults in a [`Scenario`], and run [`Nodes`]. `concord check --node`
 //! has the same engine, options and properties. The manual is `docs/use/nodes.md`.
+//!
+//! # Example
+//!
+//! Each node keeps the highest number that it knows, and announces it only once. A lost message keeps them apart:
+//!
+//! ```
+//! # use concord_checker::Verdict;
+//! # mod concord { pub use concord_node as node; }
+//! use concord::node::{Context, Node, Nodes, Scenario};
+//!
+//! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+//! struct Highest(u8);
+//!
+//! impl Node for Highest {
+//!     type Call = u8;
+//!     type Reply = ();
+//!     type Message = u8;
+//!     type Timer = ();
+//!     type View = u8;
+//!
+//!     fn start(_: &mut Context<Self>) -> Self {
+//!         Highest(0)
+//!     }
+//!
+//!     fn call(&mut self, id: u32, number: u8, context: &mut Context<Self>) {
+//!         self.0 = self.0.max(number);
+//!         context.broadcast(self.0);
+//!         context.reply(id, ());
+//!     }
+//!
+//!     fn receive(&mut self, _from: usize, number: u8, _: &mut Context<Self>) {
+//!         self.0 = self.0.max(number);
+//!     }
+//!
+//!     fn view(&self) -> u8 {
+//!         self.0
+//!     }
+//! }
+//!
+//! let scenario = Scenario::without_faults().clients([[1], [2]]);
+//! Nodes::<Highest>::cloned(scenario.clone()).run().assert_holds();
+//!
+//! let lossy = Nodes::<Highest>::cloned(scenario.losses(1)).run();
+//! assert_eq!(lossy.verdict("converges"), Verdict::Violated);
+//! ```
 
 mod audit;
 mod clocks;

@@ -1,13 +1,18 @@
-//! A replicated counter. Each replica counts its own updates, and sends all counts that it knows.
+//! A replicated counter, checked twice: as a data type, and inside a node that crashes and loses messages.
+//!
+//! Each replica counts its own updates, and sends all counts that it knows.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
+use concord::Checked;
 use concord::crdt::{Convergence, Delivery, Replicated, Report, spec};
+use concord::node::{Context, Model, Node, Nodes, Scenario};
 
 /// The totals that each replica has added and removed.
 type Counts = BTreeMap<usize, [i64; 2]>;
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Counter {
     me: usize,
     counts: Counts,
@@ -17,13 +22,6 @@ impl Counter {
     fn new(me: usize) -> Self {
         let counts = Counts::new();
         Self { me, counts }
-    }
-
-    /// Returns the replica after a crash. A real one would serialize and parse its state here.
-    fn reload(self) -> Self {
-        let mut loaded = Self::new(self.me);
-        loaded.receive(&self.counts);
-        loaded
     }
 }
 
@@ -59,24 +57,86 @@ impl Replicated for Counter {
     }
 }
 
-fn check() -> Report {
+/// A node that keeps the counter on its disk, and gossips it on a timer.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Server(Counter);
+
+impl Node for Server {
+    type Call = i64;
+    type Reply = ();
+    type Message = Counts;
+    type Timer = &'static str;
+    type View = i64;
+
+    fn start(context: &mut Context<Self>) -> Self {
+        let mut counter = Counter::new(context.node());
+        counter.receive(&context.durable().unwrap_or_default());
+        context.set_timer("gossip", None);
+        Server(counter)
+    }
+
+    fn call(&mut self, id: u32, delta: i64, context: &mut Context<Self>) {
+        self.0.apply(&delta);
+        // For a counterexample with a crash, remove the next line.
+        context.save(&self.0.counts);
+        context.reply(id, ());
+    }
+
+    /// Saves nothing: after a crash, the other nodes send their counts again.
+    fn receive(&mut self, _from: usize, counts: Counts, _: &mut Context<Self>) {
+        self.0.receive(&counts);
+    }
+
+    fn timer(&mut self, timer: &'static str, context: &mut Context<Self>) {
+        context.broadcast(self.0.counts.clone());
+        context.set_timer(timer, None);
+    }
+
+    fn view(&self) -> i64 {
+        self.0.value()
+    }
+}
+
+/// Checks that in every small history, each replica reads the sum of the updates that it has.
+fn check_counter() -> Report {
     Convergence::new(Counter::new)
         .replicas(3)
         .operations(2)
         .delivery(Delivery::Never)
         .merges(2, |counter| counter.counts.clone())
-        .reloads(1, Counter::reload)
         .satisfies(spec::counter())
         .run()
 }
 
+/// Checks that two nodes, each with the calls of one client, end with the sum of all updates.
+fn check_servers() -> Checked<Model> {
+    let scenario = Scenario::without_faults()
+        .clients([vec![2, -1], vec![]])
+        .crashes(1)
+        .losses(1)
+        .duplicates(1)
+        .timer_messages(1)
+        .expect(1);
+    Nodes::<Server>::cloned(scenario).run()
+}
+
 fn main() -> ExitCode {
-    let report = check();
-    println!("{report}");
-    ExitCode::from(u8::from(!report.holds()))
+    let counter = check_counter();
+    println!("{counter}");
+    if !counter.holds() {
+        return ExitCode::FAILURE;
+    }
+    let servers = check_servers();
+    println!("{servers}");
+    ExitCode::from(u8::from(!servers.holds()))
 }
 
 #[test]
-fn the_counter_reads_the_sum_of_its_updates() {
-    check().assert_holds();
+fn counter_reads_the_sum_of_its_updates() {
+    check_counter().assert_holds();
+}
+
+#[test]
+fn servers_converge_despite_faults() {
+    check_servers().assert_holds();
 }
