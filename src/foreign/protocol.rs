@@ -125,9 +125,7 @@ pub(crate) fn parse_answer(line: &[u8], nodes: u8, keeps_order: bool) -> Result<
         });
     }
     let timers = fields.timers()?;
-    let resets: Option<Vec<String>> = fields.take("reset", "a list of names")?;
-    let mut resets = Vec::from_iter(resets.into_iter().flatten().map(Some));
-    resets.retain(|name| timers.iter().any(|timer| timer.name == *name));
+    let resets = fields.resets(&timers)?;
     let mut invariants = Vec::new();
     for (field, reads_calls) in [("invariants", false), ("history_invariants", true)] {
         let names: Option<Vec<String>> = fields.take(field, "a list of names")?;
@@ -267,7 +265,8 @@ impl Fields {
                 timers.push((Some(name), duration));
             }
         } else {
-            let names: Option<Vec<String>> = self.take("timers", "a list of names")?;
+            let expected = "a list of names, or an object from names to milliseconds";
+            let names: Option<Vec<String>> = self.take("timers", expected)?;
             timers.extend(names.into_iter().flatten().map(|name| (Some(name), None)));
         }
         if self.take("timer", "true or false")? == Some(true) {
@@ -277,6 +276,24 @@ impl Fields {
         Ok(timers
             .map(|(name, duration)| Timer { name, duration })
             .collect())
+    }
+
+    /// Reads `reset`. An unknown name is an error, because a typo would leave the intended timer running.
+    fn resets(&mut self, timers: &[Timer]) -> Result<Vec<Option<String>>, String> {
+        let names: Option<Vec<String>> = self.take("reset", "a list of names")?;
+        let reset = |name: String| {
+            if timers
+                .iter()
+                .any(|timer| timer.name.as_ref() == Some(&name))
+            {
+                return Ok(Some(name));
+            }
+            let name = excerpt(&name);
+            Err(self.invalid(format_args!(
+                "`reset` names `{name}`, which is not in `timers`"
+            )))
+        };
+        names.into_iter().flatten().map(reset).collect()
     }
 
     fn sends(&mut self, nodes: u8) -> Result<Vec<(u8, Json)>, String> {

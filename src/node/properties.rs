@@ -1,6 +1,6 @@
 //! Builds the cluster check of a scenario: its bounds, properties and fairness.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::iter::repeat_n;
 use std::sync::Arc;
 
@@ -61,7 +61,7 @@ impl Features {
     /// If a node does not answer its start.
     pub fn of(table: &Table, scenario: &Scenario) -> Result<Self, Error> {
         let mut features = Features::default();
-        let mut invariants = BTreeMap::new();
+        let mut invariants = BTreeSet::new();
         for node in 0..scenario.node_count() {
             let mut step = Step::start(node, scenario.node_count());
             while table.try_react(&step)?.answer.choose.is_some() {

@@ -22,7 +22,7 @@ pub(crate) const MAX_DURATION: Duration = Duration::from_secs(10 * 366 * 24 * 36
 #[must_use]
 pub fn duration_from_millis(millis: f64) -> Option<Duration> {
     let nanos = (millis * 1e6).round();
-    let is_valid = (0.0..=MAX_DURATION.as_nanos() as f64).contains(&nanos);
+    let is_valid = millis >= 0.0 && nanos <= MAX_DURATION.as_nanos() as f64;
     is_valid.then(|| Duration::from_nanos(nanos as u64))
 }
 

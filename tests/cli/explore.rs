@@ -143,7 +143,7 @@ fn routes_ignore_queries_support_head_and_list_allowed_methods() {
 }
 
 /// Sends a raw request and returns the response.
-fn ask(address: &str, request: &str) -> String {
+pub(crate) fn ask(address: &str, request: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.write_all(request.as_bytes()).unwrap();
     let mut answer = String::new();

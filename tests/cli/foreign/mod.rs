@@ -8,6 +8,7 @@ mod counter;
 mod crdt;
 mod node;
 mod store;
+mod time;
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -392,6 +393,15 @@ fn scenario_encodings_are_accepted_and_errors_explained() {
         ("causal = 'set'\n[crdt]", "`causal` needs `calls`"),
         ("crdt.specification = ['counter', 3]", "unknown specification 3"),
         ("crashes = 1\n[crdt]", "need `calls`"),
+        ("clock_drift = 5", "a fraction from 0 to 1"),
+        ("clock_drift = nan", "a fraction from 0 to 1"),
+        ("clock_drift = 0.1\n[crdt]", "`clock_drift` needs `calls`"),
+        ("max_delay = -1", "a number of milliseconds"),
+        ("max_delay = 1\nfast_timers = true", "excludes `fast_timers`"),
+        ("timer_firings = 256", "a number up to 255"),
+        ("timer_firings = [1, 1, 1]", "one for each node"),
+        ("timer_firings = { 'retry:1' = 1 }", "names `retry:1`"),
+        ("faulty_nodes = [2]", "from 0 to 1"),
     ] {
         assert_ran(&Project::new(scenario).check("snapshot", ""), 2, &["cannot use the scenario", why]);
     }

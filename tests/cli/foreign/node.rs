@@ -15,6 +15,7 @@ pub(super) fn serve(variant: &str) -> ! {
     for (count, line) in io::stdin().lock().lines().enumerate() {
         let request: Value = serde_json::from_str(&line.unwrap()).unwrap();
         let mut answer = match variant.split_once('-') {
+            Some(("time", variant)) => super::time::answer(&request, variant),
             _ if request["invariant"].is_string() => {
                 let views = request["views"].as_array().unwrap();
                 json!({ "holds": !views.contains(&json!(3)), "why": "3 is too much" })
@@ -29,7 +30,7 @@ pub(super) fn serve(variant: &str) -> ! {
             .iter()
             .any(|input| input["type"] == "receive");
         match variant {
-            "recorded" => writeln!(
+            "recorded" | "time-resets" => writeln!(
                 File::options()
                     .append(true)
                     .create(true)
