@@ -16,6 +16,7 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Only answers may reach standard output, so prints go to standard error.
@@ -34,6 +35,15 @@ type Message struct {
 	Body      json.RawMessage
 }
 
+// Operation is a client's call. Reply and Returned are nil until it has returned.
+type Operation struct {
+	ID          uint64
+	Node        int
+	Body, Reply json.RawMessage
+	Invoked     int
+	Returned    *int
+}
+
 // Node runs the registered handlers. D and V must survive a round trip through encoding/json, so
 // their fields must be exported, and no map, slice or pointer that changes may be stored twice.
 // Both start as zero values.
@@ -43,16 +53,18 @@ type Node[D, V any] struct {
 	// Volatile is erased by a crash.
 	Volatile V
 
-	handlers      map[string]func(Message) error
-	timerHandlers map[string]func() error
-	periodic      map[string]bool
-	invariants    map[string]func([]json.RawMessage) error
-	observers     map[string]func() any
-	start         func() error
+	handlers          map[string]func(Message) error
+	timerHandlers     map[string]func() error
+	periodic          timerDurations
+	invariants        map[string]func([]json.RawMessage) error
+	historyInvariants map[string]func([]Operation, []json.RawMessage) error
+	observers         map[string]func() any
+	start             func() error
 
 	id             string
 	ids            []string
-	timers         map[string]bool
+	timers         timerDurations
+	resets         map[string]bool
 	choices        []int
 	sends, replies [][2]any
 }
@@ -64,6 +76,7 @@ type nodeRequest struct {
 	Choices               []int
 	Invariant             *string
 	Views                 []json.RawMessage
+	Calls                 []Operation
 }
 
 type nodeInput struct {
@@ -80,9 +93,33 @@ type durableState[D any] struct {
 }
 
 type nodeSnapshot[D, V any] struct {
-	Durable  D        `json:"durable"`
-	Volatile V        `json:"volatile"`
-	Timers   []string `json:"timers"`
+	Durable  D              `json:"durable"`
+	Volatile V              `json:"volatile"`
+	Timers   timerDurations `json:"timers"`
+}
+
+// The milliseconds of each timer, or nil. Without any duration, the JSON is a list of names.
+type timerDurations map[string]*float64
+
+func (timers timerDurations) MarshalJSON() ([]byte, error) {
+	for _, millis := range timers {
+		if millis != nil {
+			return json.Marshal(map[string]*float64(timers))
+		}
+	}
+	return json.Marshal(sortedKeys(timers))
+}
+
+func (timers *timerDurations) UnmarshalJSON(data []byte) error {
+	var names []string
+	if json.Unmarshal(data, &names) != nil {
+		return json.Unmarshal(data, (*map[string]*float64)(timers))
+	}
+	*timers = timerDurations{}
+	for _, name := range names {
+		(*timers)[name] = nil
+	}
+	return nil
 }
 
 // Panics of these types end a step.
@@ -94,12 +131,13 @@ type (
 // NewNode returns a node without handlers. Register them, then call Run.
 func NewNode[D, V any]() *Node[D, V] {
 	return &Node[D, V]{
-		handlers:      map[string]func(Message) error{},
-		timerHandlers: map[string]func() error{},
-		periodic:      map[string]bool{},
-		invariants:    map[string]func([]json.RawMessage) error{},
-		observers:     map[string]func() any{},
-		start:         func() error { return nil },
+		handlers:          map[string]func(Message) error{},
+		timerHandlers:     map[string]func() error{},
+		periodic:          timerDurations{},
+		invariants:        map[string]func([]json.RawMessage) error{},
+		historyInvariants: map[string]func([]Operation, []json.RawMessage) error{},
+		observers:         map[string]func() any{},
+		start:             func() error { return nil },
 	}
 }
 
@@ -116,8 +154,8 @@ func (n *Node[D, V]) OnStart(hook func() error) { n.start = hook }
 func (n *Node[D, V]) OnTimer(name string, hook func() error) { n.timerHandlers[name] = hook }
 
 // Every registers a periodic timer, which is set at each start and fires until CancelTimer.
-func (n *Node[D, V]) Every(name string, hook func() error) {
-	n.periodic[name] = true
+func (n *Node[D, V]) Every(name string, hook func() error, period ...time.Duration) {
+	n.periodic[name] = millisOr(period, nil)
 	n.OnTimer(name, hook)
 }
 
@@ -133,6 +171,11 @@ func (n *Node[D, V]) Ops(ops func() []Body) {
 // It returns nil if it holds, and otherwise the reason.
 func (n *Node[D, V]) Invariant(name string, predicate func(views []json.RawMessage) error) {
 	n.invariants[name] = predicate
+}
+
+// HistoryInvariant registers an invariant on the calls so far, in the order of invocation, and the views.
+func (n *Node[D, V]) HistoryInvariant(name string, predicate func(calls []Operation, views []json.RawMessage) error) {
+	n.historyInvariants[name] = predicate
 }
 
 // ID returns the name of this node, such as "n0".
@@ -168,16 +211,23 @@ func (n *Node[D, V]) Reply(msg Message, body any) error {
 	return n.Send(msg.Src, body)
 }
 
-// SetTimer sets a registered timer. It may fire at any later time.
-func (n *Node[D, V]) SetTimer(name string) {
+// SetTimer sets or restarts a registered timer, to fire after a duration.
+// Without one, it has the period that Every gave it, or else may fire at any later time.
+func (n *Node[D, V]) SetTimer(name string, after ...time.Duration) {
 	if n.timerHandlers[name] == nil {
 		panic(fmt.Errorf("unknown timer %q", name))
 	}
-	n.timers[name] = true
+	n.timers[name] = millisOr(after, n.periodic[name])
+	if n.timers[name] != nil {
+		n.resets[name] = true
+	}
 }
 
 // CancelTimer cancels a timer, if it is set.
-func (n *Node[D, V]) CancelTimer(name string) { delete(n.timers, name) }
+func (n *Node[D, V]) CancelTimer(name string) {
+	delete(n.timers, name)
+	delete(n.resets, name)
+}
 
 // Choose returns a number below count, which is at most 100. The checker tries each one.
 // It ends the step with a panic if it needs a choice; do not recover from that.
@@ -225,7 +275,13 @@ func (n *Node[D, V]) Run() error {
 }
 
 func (n *Node[D, V]) check(request nodeRequest) Body {
-	if err := n.invariants[*request.Invariant](request.Views); err != nil {
+	var err error
+	if request.Calls != nil {
+		err = n.historyInvariants[*request.Invariant](request.Calls, request.Views)
+	} else {
+		err = n.invariants[*request.Invariant](request.Views)
+	}
+	if err != nil {
 		return Body{"holds": false, "why": err.Error()}
 	}
 	return Body{"holds": true}
@@ -244,7 +300,7 @@ func (n *Node[D, V]) answer(request nodeRequest) (answer Body) {
 		}
 	}()
 	n.id = n.ids[request.Node]
-	n.sends, n.replies = nil, nil
+	n.sends, n.replies, n.resets = nil, nil, nil
 	var state nodeSnapshot[D, V]
 	inputs := request.Inputs
 	if request.State != nil {
@@ -252,22 +308,26 @@ func (n *Node[D, V]) answer(request nodeRequest) (answer Body) {
 	} else if len(inputs) == 0 || inputs[0].Durable == nil {
 		inputs = append([]nodeInput{{Type: "restart", Choices: request.Choices}}, inputs...)
 	}
-	n.Durable, n.Volatile = state.Durable, state.Volatile
-	n.resetTimers(state.Timers)
+	n.Durable, n.Volatile, n.timers = state.Durable, state.Volatile, state.Timers
 	// The audit relies on these steps running on live objects, with no copy between them.
 	for _, input := range inputs {
 		if err := n.apply(input); err != nil {
 			return Body{"error": err.Error()}
 		}
 	}
-	timers := sortedKeys(n.timers)
 	answer = Body{
-		"state":      mustMarshal(nodeSnapshot[D, V]{n.Durable, n.Volatile, timers}),
+		"state":      mustMarshal(nodeSnapshot[D, V]{n.Durable, n.Volatile, n.timers}),
 		"durable":    mustMarshal(durableState[D]{n.Durable}),
-		"timers":     timers,
+		"timers":     n.timers,
 		"sends":      append([][2]any{}, n.sends...),
 		"replies":    append([][2]any{}, n.replies...),
 		"invariants": sortedKeys(n.invariants),
+	}
+	if len(n.resets) > 0 {
+		answer["reset"] = sortedKeys(n.resets)
+	}
+	if len(n.historyInvariants) > 0 {
+		answer["history_invariants"] = sortedKeys(n.historyInvariants)
 	}
 	for _, field := range sortedKeys(n.observers) {
 		answer[field] = mustMarshal(n.observers[field]())
@@ -276,17 +336,19 @@ func (n *Node[D, V]) answer(request nodeRequest) (answer Body) {
 }
 
 func (n *Node[D, V]) apply(input nodeInput) error {
-	n.sends, n.replies, n.choices = nil, nil, input.Choices
+	n.sends, n.replies, n.resets, n.choices = nil, nil, map[string]bool{}, input.Choices
 	switch input.Type {
 	case "restart":
 		if input.Durable != nil {
 			n.Durable = mustUnmarshal[durableState[D]](input.Durable).Value
 		}
-		n.Volatile = *new(V)
-		n.resetTimers(sortedKeys(n.periodic))
+		n.Volatile, n.timers = *new(V), timerDurations{}
+		for name, period := range n.periodic {
+			n.timers[name] = period
+		}
 		return n.start()
 	case "timer":
-		if !n.periodic[input.Name] {
+		if _, isPeriodic := n.periodic[input.Name]; !isPeriodic {
 			n.CancelTimer(input.Name)
 		}
 		return n.timerHandlers[input.Name]()
@@ -302,11 +364,13 @@ func (n *Node[D, V]) apply(input nodeInput) error {
 	return n.handlers[body.Type](Message{Src: src, Dest: n.id, Body: input.Body})
 }
 
-func (n *Node[D, V]) resetTimers(names []string) {
-	n.timers = map[string]bool{}
-	for _, name := range names {
-		n.timers[name] = true
+// millisOr returns an optional duration in milliseconds.
+func millisOr(duration []time.Duration, fallback *float64) *float64 {
+	if len(duration) == 0 {
+		return fallback
 	}
+	millis := float64(duration[0]) / float64(time.Millisecond)
+	return &millis
 }
 
 func mustMarshal(value any) json.RawMessage {

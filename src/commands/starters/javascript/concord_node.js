@@ -15,7 +15,11 @@ const readline = require("node:readline");
  * A message from a node such as "n0", or a call from a client such as "c7".
  * @typedef {{ src: string, dest: string, body: Body }} Message
  */
-/** @typedef {{ durable: Body, volatile: Body, timers: string[], $shared?: string[][][] }} Snapshot */
+/**
+ * A client's call. It has `reply` and `returned` once it has returned.
+ * @typedef {{ id: number, node: number, body: Body, invoked: number, reply?: Body, returned?: number }} Operation
+ */
+/** @typedef {{ durable: Body, volatile: Body, timers: string[] | Record<string, number | null>, $shared?: string[][][] }} Snapshot */
 
 // Only answers may reach standard output, so prints go to standard error.
 const writeAnswer = process.stdout.write.bind(process.stdout);
@@ -35,16 +39,20 @@ class Node {
   #handlers = new Map();
   /** @type {Map<string, () => void>} */
   #timerHandlers = new Map();
-  /** @type {Set<string>} */
-  #periodic = new Set();
+  /** @type {Map<string, number | null>} */
+  #periodic = new Map();
   /** @type {Map<string, (views: any[]) => boolean | string>} */
   #invariants = new Map();
+  /** @type {Map<string, (calls: Operation[], views: any[]) => boolean | string>} */
+  #historyInvariants = new Map();
   /** @type {Map<string, () => unknown>} */
   #observers = new Map();
   #start = () => {};
 
+  /** @type {Map<string, number | null>} */
+  #timers = new Map();
   /** @type {Set<string>} */
-  #timers = new Set();
+  #resets = new Set();
   /** @type {number[]} */
   #choices = [];
   /** @type {number | undefined} The argument of the first `choose` that ran out of choices. */
@@ -84,9 +92,10 @@ class Node {
    * Registers a periodic timer, which is set at each start and fires until `cancelTimer`.
    * @param {string} name
    * @param {() => void} hook
+   * @param {number} [ms] The period in milliseconds.
    */
-  every(name, hook) {
-    this.#periodic.add(name);
+  every(name, hook, ms) {
+    this.#periodic.set(name, ms ?? null);
     this.onTimer(name, hook);
   }
 
@@ -116,6 +125,15 @@ class Node {
   }
 
   /**
+   * Registers an invariant on the calls so far, in the order of invocation, and the views.
+   * @param {string} name
+   * @param {(calls: Operation[], views: any[]) => boolean | string} predicate
+   */
+  historyInvariant(name, predicate) {
+    this.#historyInvariants.set(name, predicate);
+  }
+
+  /**
    * Sends a copy of `body` to a node, or to a client as the reply to its call.
    * @param {string} dest
    * @param {Body} body
@@ -136,12 +154,14 @@ class Node {
   }
 
   /**
-   * Sets a registered timer. It may fire at any later time.
+   * Sets or restarts a registered timer, to fire after `ms` milliseconds.
    * @param {string} name
+   * @param {number} [ms] Without it, the timer has the period that `every` gave it, or else may fire at any later time.
    */
-  setTimer(name) {
+  setTimer(name, ms) {
     if (!this.#timerHandlers.has(name)) throw new Error(`unknown timer ${JSON.stringify(name)}`);
-    this.#timers.add(name);
+    this.#timers.set(name, ms ?? this.#periodic.get(name) ?? null);
+    this.#resets.add(name);
   }
 
   /**
@@ -179,7 +199,8 @@ class Node {
 
   /** @param {Body} request */
   #check(request) {
-    const result = this.#invariants.get(request.invariant)?.(request.views);
+    const { invariant, calls, views } = request;
+    const result = calls ? this.#historyInvariants.get(invariant)?.(calls, views) : this.#invariants.get(invariant)?.(views);
     return typeof result === "string" ? { holds: false, why: result } : { holds: Boolean(result) };
   }
 
@@ -190,12 +211,13 @@ class Node {
     if (state === null && inputs[0]?.durable === undefined) {
       inputs = [{ type: "restart", durable: {}, choices: request.choices }, ...inputs];
     }
-    [this.#sends, this.#replies] = [[], []];
+    [this.#sends, this.#replies, this.#resets] = [[], [], new Set()];
     try {
       if (state !== null) this.#restore(state);
       // The audit relies on these steps running on live objects, with no copy between them.
       for (const input of inputs) this.#apply(input);
       state = this.#snapshot();
+      const reset = [...this.#resets].filter((name) => typeof this.#timers.get(name) === "number").sort();
       return {
         ...Object.fromEntries([...this.#observers].map(([field, observe]) => [field, copy(observe() ?? null)])),
         ordered: true,
@@ -205,6 +227,8 @@ class Node {
         sends: this.#sends,
         replies: this.#replies,
         invariants: [...this.#invariants.keys()].sort(),
+        ...(reset.length > 0 && { reset }),
+        ...(this.#historyInvariants.size > 0 && { history_invariants: [...this.#historyInvariants.keys()].sort() }),
       };
     } catch (error) {
       return { [error instanceof AssertionError ? "assertion" : "error"]: describe(error) };
@@ -214,9 +238,10 @@ class Node {
   /** @param {Body} input */
   #apply(input) {
     [this.#sends, this.#replies, this.#choices] = [[], [], input.choices ?? []];
+    this.#resets.clear();
     if (input.type === "restart") {
       [this.durable, this.volatile] = [input.durable ?? this.durable, {}];
-      this.#timers = new Set(this.#periodic);
+      this.#timers = new Map(this.#periodic);
       this.#start();
     } else if (input.type === "timer") {
       if (!this.#periodic.has(input.name)) this.cancelTimer(input.name);
@@ -230,7 +255,10 @@ class Node {
 
   /** @returns {Snapshot} */
   #snapshot() {
-    const state = { durable: this.durable, volatile: this.volatile, timers: [...this.#timers].sort() };
+    const names = [...this.#timers.keys()].sort();
+    const hasDurations = [...this.#timers.values()].some((ms) => ms !== null);
+    const timers = hasDurations ? Object.fromEntries(names.map((name) => [name, this.#timers.get(name)])) : names;
+    const state = { durable: this.durable, volatile: this.volatile, timers };
     const shared = findShared(state, [], new Map());
     return copy(shared.length > 0 ? { ...state, $shared: shared } : state);
   }
@@ -240,7 +268,8 @@ class Node {
     /** @type {(keys: string[]) => Body} */
     const follow = (keys) => keys.reduce((value, key) => value[key], /** @type {Body} */ (state));
     for (const [first, later] of state.$shared ?? []) follow(later.slice(0, -1))[later[later.length - 1]] = follow(first);
-    [this.durable, this.volatile, this.#timers] = [state.durable, state.volatile, new Set(state.timers)];
+    [this.durable, this.volatile] = [state.durable, state.volatile];
+    this.#timers = new Map(Array.isArray(state.timers) ? state.timers.map((name) => [name, null]) : Object.entries(state.timers));
   }
 }
 

@@ -33,6 +33,7 @@ class Message:
 Handler = Callable[[Message], None]
 Hook = Callable[[], None]
 Invariant = Callable[[list[Any]], "bool | str"]
+HistoryInvariant = Callable[[list[Body], list[Any]], "bool | str"]
 _Path = list[Any]
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
@@ -54,12 +55,14 @@ class Node:
 
         self._handlers: dict[str, Handler] = {}
         self._timer_handlers: dict[str, Hook] = {}
-        self._periodic: set[str] = set()
+        self._periodic: dict[str, float | None] = {}
         self._invariants: dict[str, Invariant] = {}
+        self._history_invariants: dict[str, HistoryInvariant] = {}
         self._start: Hook = lambda: None
         self._observers: dict[str, Callable[[], Any]] = {}
 
-        self._timers: set[str] = set()
+        self._timers: dict[str, float | None] = {}
+        self._resets: set[str] = set()
         self._choices: list[int] = []
         self._sends: list[tuple[int, Body]] = []
         self._replies: list[tuple[int, Body]] = []
@@ -82,9 +85,9 @@ class Node:
         """Registers a one-shot timer, which fires once after `set_timer`."""
         return lambda hook: _register(self._timer_handlers, name, hook)
 
-    def every(self, name: str) -> Callable[[Hook], Hook]:
+    def every(self, name: str, ms: float | None = None) -> Callable[[Hook], Hook]:
         """Registers a periodic timer, which is set at each start and fires until `cancel_timer`."""
-        self._periodic.add(name)
+        self._periodic[name] = ms
         return self.on_timer(name)
 
     def view(self, function: Callable[[], Any]) -> Callable[[], Any]:
@@ -104,6 +107,13 @@ class Node:
         """
         return lambda predicate: _register(self._invariants, name, predicate)
 
+    def history_invariant(self, name: str) -> Callable[[HistoryInvariant], HistoryInvariant]:
+        """Registers an invariant on the calls so far, in the order of invocation, and the views.
+
+        A call has `id`, `node`, `body` and `invoked`; after its reply also `reply` and `returned`.
+        """
+        return lambda predicate: _register(self._history_invariants, name, predicate)
+
     def send(self, dest: str, body: Body) -> None:
         """Sends a copy of `body` to a node, or to a client as the reply to its call."""
         if dest in self.node_ids:
@@ -119,15 +129,19 @@ class Node:
             body = {**body, "in_reply_to": msg.body["msg_id"]}
         self.send(msg.src, body)
 
-    def set_timer(self, name: str) -> None:
-        """Sets a registered timer. It may fire at any later time."""
+    def set_timer(self, name: str, ms: float | None = None) -> None:
+        """Sets or restarts a registered timer, to fire after `ms` milliseconds.
+
+        Without them, it has the period that `every` gave it, or else may fire at any later time.
+        """
         if name not in self._timer_handlers:
             raise ValueError(f"unknown timer {name!r}")
-        self._timers.add(name)
+        self._timers[name] = self._periodic.get(name) if ms is None else ms
+        self._resets.add(name)
 
     def cancel_timer(self, name: str) -> None:
         """Cancels a timer, if it is set."""
-        self._timers.discard(name)
+        self._timers.pop(name, None)
 
     def choose(self, count: int) -> int:
         """Returns a number below `count`, which is at most 100. The checker tries each one."""
@@ -146,7 +160,11 @@ class Node:
             print(json.dumps(answer, allow_nan=False), file=self._output, flush=True)
 
     def _check(self, request: Body) -> Body:
-        result = self._invariants[request["invariant"]](request["views"])
+        if "calls" in request:
+            predicate = self._history_invariants[request["invariant"]]
+            result = predicate(request["calls"], request["views"])
+        else:
+            result = self._invariants[request["invariant"]](request["views"])
         return {"holds": False, "why": result} if isinstance(result, str) else {"holds": result}
 
     def _answer(self, request: Body) -> Body:
@@ -155,7 +173,7 @@ class Node:
         if state is None and not (inputs and "durable" in inputs[0]):
             first_start = {"type": "restart", "durable": {}, "choices": request.get("choices", [])}
             inputs = [first_start, *inputs]
-        self._sends, self._replies = [], []
+        self._sends, self._replies, self._resets = [], [], set()
         try:
             if state is not None:
                 self._restore(state)
@@ -168,8 +186,13 @@ class Node:
             return {"choose": needed.args[0]}
         except Exception as error:
             return {"assertion" if isinstance(error, AssertionError) else "error": _describe(error)}
+        optional = {
+            "reset": sorted(name for name in self._resets if self._timers.get(name) is not None),
+            "history_invariants": sorted(self._history_invariants),
+        }
         return {
             **observed,
+            **{field: names for field, names in optional.items() if names},
             "ordered": True,
             "state": state,
             "durable": state["durable"],
@@ -181,9 +204,10 @@ class Node:
 
     def _apply(self, step: Body) -> None:
         self._sends, self._replies, self._choices = [], [], list(step.get("choices", []))
+        self._resets = set()
         if step["type"] == "restart":
             self.durable, self.volatile = step.get("durable", self.durable), {}
-            self._timers = set(self._periodic)
+            self._timers = dict(self._periodic)
             self._start()
         elif step["type"] == "timer":
             if step["name"] not in self._periodic:
@@ -197,7 +221,10 @@ class Node:
             self._handlers[body["type"]](Message(src, self.node_id, body))
 
     def _snapshot(self) -> Any:
-        state = {"durable": self.durable, "volatile": self.volatile, "timers": sorted(self._timers)}
+        timers: Any = sorted(self._timers)
+        if any(ms is not None for ms in self._timers.values()):
+            timers = {name: self._timers[name] for name in timers}
+        state = {"durable": self.durable, "volatile": self.volatile, "timers": timers}
         snapshot = _copy(state)
         if snapshot != state:
             raise TypeError("the state is not JSON data: use lists, and strings as keys")
@@ -209,7 +236,8 @@ class Node:
         for first, (*parent, key) in state.get("$shared", []):
             reduce(getitem, parent, state)[key] = reduce(getitem, first, state)
         self.durable, self.volatile = state["durable"], state["volatile"]
-        self._timers = set(state["timers"])
+        timers = state["timers"]
+        self._timers = timers if isinstance(timers, dict) else dict.fromkeys(timers)
 
 
 def _find_shared(value: Any, path: _Path, seen: dict[int, _Path]) -> Iterator[list[_Path]]:
