@@ -19,6 +19,10 @@ from typing import Any
 
 FIXTURES = Path(__file__).parent / "fixture"
 LIVE_FIXTURES = Path(__file__).parent / "live"
+TIMED_FIXTURES = Path(__file__).parent / "timed"
+TWIN = Path(__file__).parent / "twin"
+# The results of the twin in Rust, which its own test keeps up to date.
+TWIN_RESULTS = Path(__file__).parents[1] / "checker/node/snapshots/node__twin__results.snap"
 
 # A text that occurs on one line of a counter, and its replacement.
 Edit = tuple[str, str]
@@ -100,6 +104,22 @@ CASES = [
     Case("unknown call", {"calls": [[1], []]}, "no_exception", ("no handler for 1",)),
 ]
 
+GENERATE = {"type": "generate"}
+TIMED_CASES = [
+    Case("durations", {"calls": [[{"type": "disarm"}], []], "crashes": 1}),
+    # A beat takes at most 100 (1 + d) ms, and the watchdog at least 150.5 (1 - d): d = 0.2016.
+    Case("small drift", {"calls": [[]], "clock_drift": 0.201}),
+    Case("large drift", {"calls": [[]], "clock_drift": 0.202}, "quiet", ("timer watchdog",)),
+    Case("restarted period", {"calls": [[{"type": "postpone"}]]}, "quiet"),
+    Case("history", {"calls": [[GENERATE, GENERATE]]}),
+    Case(
+        "history with a crash",
+        {"calls": [[GENERATE, GENERATE]], "crashes": 1},
+        "unique_ids",
+        ("an id is returned twice",),
+    ),
+]
+
 
 @dataclass(frozen=True)
 class Project:
@@ -155,10 +175,10 @@ def check_counter(project: Project) -> Counts:
     return counts
 
 
-def check_fixture(project: Project) -> Counts:
+def check_fixture(project: Project, folder: Path, cases: list[Case]) -> Counts:
     source, counts = project.language.source, Counts()
-    shutil.copy(FIXTURES / source, project.folder)
-    for case in CASES:
+    shutil.copy(folder / source, project.folder)
+    for case in cases:
         scenario = {"converges": False, "timeout": 60, **case.scenario}
         (project.folder / "case.json").write_text(json.dumps(scenario))
         if case.violates is None:
@@ -199,6 +219,29 @@ def check_live_objects(project: Project) -> None:
         expect(2, "aliasing", aliasing)
 
 
+def check_twin(project: Project) -> None:
+    """Checks that a protocol in Python has the counts and verdicts of its twin in Rust."""
+    shutil.copy(TWIN / "node.py", project.folder)
+    lines = []
+    for case in json.loads((TWIN / "cases.json").read_text()):
+        scenario = {"converges": False, "timeout": 60, **case["scenario"]}
+        (project.folder / "case.json").write_text(json.dumps(scenario))
+        node = " ".join([project.language.command, *case["options"]])
+        command = [str(project.concord), "check", "--node", node, "--scenario=case.json"]
+        command += ["--format=json"]
+        result = subprocess.run(command, cwd=project.folder, capture_output=True, text=True)
+        project.require(result.returncode != 2, f"{case['name']}: no verdict", result.stderr)
+        [run] = json.loads(result.stdout)["runs"]
+        verdicts = sorted((entry["name"], entry["verdict"]) for entry in run["properties"])
+        parts = [f"{case['name']}: {run['states']} states", f"{run['transitions']} transitions"]
+        parts += [f"{name} {verdict}" for name, verdict in verdicts if verdict != "holds"]
+        lines.append(", ".join(parts))
+    actual = "\n".join(lines)
+    expected = TWIN_RESULTS.read_text().rpartition("---\n")[2].strip()
+    project.require(actual == expected, f"the twin differs from {TWIN_RESULTS}", actual)
+    print(f"In Rust and in Python:\n{actual}")
+
+
 def check_prompt(concord: Path) -> None:
     """Checks that a launcher that reads from a real terminal gets an error, not a timeout."""
     pid, terminal = pty.fork()
@@ -222,8 +265,11 @@ def check_language(concord: Path, language: Language) -> Counts:
         init = [str(concord), "init", "--language", language.name, str(project.folder)]
         printed = subprocess.check_output(init, text=True)
         project.require(language.command in printed, "init prints another command", printed)
-        counts = check_counter(project) | check_fixture(project)
+        counts = check_counter(project) | check_fixture(project, FIXTURES, CASES)
+        counts |= check_fixture(project, TIMED_FIXTURES, TIMED_CASES)
         check_live_objects(project)
+        if language.name == "python":
+            check_twin(project)
         return counts
 
 

@@ -5,3 +5,4 @@
 mod handlers;
 mod lease;
 mod ticks;
+mod twin;
