@@ -13,21 +13,21 @@ use crate::json::Json;
 use crate::step::Timer;
 use crate::zone::{Initial, Zone};
 
+pub(crate) const MILLION: u64 = 1_000_000;
+
 /// The assumptions about time.
 #[derive(Clone, Copy)]
 pub(crate) struct Timing {
-    /// The fraction of its duration by which a timer can fire early or late.
-    pub(crate) drift: f64,
+    /// The millionths of its duration by which a timer can fire early or late.
+    pub(crate) drift_ppm: u64,
     pub(crate) max_delay: Option<Duration>,
 }
 
 impl Timing {
     /// Returns the earliest and the latest expiry of a timer, in nanoseconds.
     fn expiry(self, duration: Duration) -> [i64; 2] {
-        const BILLION: u128 = 1_000_000_000;
-        let parts = (self.drift * BILLION as f64).round() as u128;
         let nanos = duration.as_nanos();
-        let error = (nanos * parts).div_ceil(BILLION);
+        let error = (nanos * u128::from(self.drift_ppm)).div_ceil(MILLION.into());
         [nanos - error, nanos + error].map(|bound| bound as i64)
     }
 }

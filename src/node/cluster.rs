@@ -14,10 +14,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::Scenario;
-use crate::clocks::Clocks;
+use crate::clocks::{Clocks, MILLION};
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
-use crate::properties::QUIESCES;
+use crate::properties::{CLOCK_DRIFT, QUIESCES};
 use crate::scenario::stem;
 use crate::step::{Event, Failure, Input, Timer};
 use crate::table::{NodeState, Step, Table, inputs};
@@ -433,6 +433,12 @@ impl Protocol for Adapter {
 
     fn restrictions(&self) -> Vec<String> {
         self.scenario.restrictions(self.table.has_durations())
+    }
+
+    /// Drift multiplies the zones of periodic timers, so the default search with it is partial.
+    fn deepening(&self) -> Option<(&'static str, u64, usize, &'static str)> {
+        let is_default = self.scenario.clock_drift.is_none() && !self.is_simplified;
+        is_default.then_some((CLOCK_DRIFT, MILLION / 100, 200_000, "timeout"))
     }
 
     fn starvation(&self, property: &str, cycle: &[State<Self>]) -> Option<String> {

@@ -10,6 +10,7 @@ use concord_checker::cluster::{
     self, ActionOf, ClientProgram, Cluster, ClusterBounds, Order, Protocol as _, Timers, letter,
 };
 
+use crate::clocks::MILLION;
 use crate::cluster::{Adapter, Call, Phase};
 use crate::consistency::{Consistency, Level, successful};
 use crate::executor::Evaluation;
@@ -19,6 +20,8 @@ use crate::step::Failure;
 use crate::table::{Step, Table};
 use crate::{Error, Model, Scenario};
 
+/// The name of the bound on clock drift, in parts per million.
+pub(crate) const CLOCK_DRIFT: &str = "clock_drift_ppm";
 pub(crate) const QUIESCES: &str = "quiesces";
 
 type State = cluster::State<Adapter>;
@@ -115,6 +118,18 @@ pub fn check(
     if has_free_calls {
         let calls = |model: &Model| model.protocol.max_calls.unwrap_or_default() as u64;
         check = check.parameter_fn("calls", calls, set_calls);
+    }
+    if !is_simplified {
+        let get = |model: &Model| model.protocol.scenario.timing().drift_ppm;
+        let is_explicit = scenario.clock_drift.is_some();
+        check = check.parameter_fn(CLOCK_DRIFT, get, move |model, ppm| {
+            if ppm > MILLION {
+                return Err(format!("at most {MILLION}"));
+            }
+            let drift = (is_explicit || ppm > 0).then_some(ppm as f64 / MILLION as f64);
+            model.protocol.scenario.clock_drift = drift;
+            Ok(())
+        });
     }
     for predicate in &features.predicates {
         check = with_predicate(check, *predicate);

@@ -106,12 +106,21 @@ impl<P: Protocol> Cluster<P> {
         max > 0 && (state.network.throttled(max)).contains(&timer::<P>(node, tick))
     }
 
-    pub(super) fn timer_deepening(&self) -> Option<Deepening> {
-        self.environment.deepens.then(|| Deepening {
+    pub(super) fn deepenings(&self) -> Vec<Deepening> {
+        let own = self.protocol.deepening();
+        let own = own.map(|(bound, to, max_states, kind)| Deepening {
+            bound,
+            to,
+            max_states,
+            kinds: vec![kind],
+        });
+        let timers = self.environment.deepens.then(|| Deepening {
             bound: TIMER_MESSAGES,
             to: u64::from(self.environment.timer_messages) + 1,
+            max_states: 1_000_000,
             kinds: self.protocol.timer_names(),
-        })
+        });
+        own.into_iter().chain(timers).collect()
     }
 
     /// Describes a timer that is set in a cycle but can never fire there, because its messages circulate.

@@ -345,8 +345,8 @@ impl<P: Protocol> Checkable for Cluster<P> {
         Vec::from_iter((restarts > 0).then_some((warning, has_restarted)))
     }
 
-    fn deepening(&self) -> Option<Deepening> {
-        self.timer_deepening()
+    fn deepening(&self) -> Vec<Deepening> {
+        self.deepenings()
     }
 
     fn starvation(

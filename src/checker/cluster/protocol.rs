@@ -304,6 +304,13 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         Vec::new()
     }
 
+    /// Returns a bound, its value and the maximum number of states for the search that follows a passing one, if an action
+    /// of the last kind has occurred. It takes the place of the search with more messages of each timer.
+    #[doc(hidden)]
+    fn deepening(&self) -> Option<(&'static str, u64, usize, &'static str)> {
+        None
+    }
+
     /// Returns why a cycle refutes a liveness property only because of one of the protocol's bounds.
     #[doc(hidden)]
     fn starvation(&self, _property: &str, _cycle: &[State<Self>]) -> Option<String> {

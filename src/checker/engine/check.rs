@@ -772,9 +772,12 @@ impl<M: Searchable> Check<M> {
     #[must_use]
     pub fn rerun(self, recorded: &Counterexample) -> Rerun {
         let (mut model, options) = self.erase();
-        let deepening = model.declared().and_then(|it| it.deepening());
-        let bound =
-            deepening.and_then(|it| Some((it.bound, recorded.bounds.get(it.bound)?.as_u64()?)));
+        let deepenings = model.declared().map(|declared| declared.deepening());
+        let bound = deepenings.into_iter().flatten().find_map(|deepening| {
+            let value = recorded.bounds.get(deepening.bound)?;
+            let is_changed = model.schema().bounds.get(deepening.bound) != Some(value);
+            Some((deepening.bound, value.as_u64().filter(|_| is_changed)?))
+        });
         let model = describe(&mut model, options, bound);
         let reproduction = super::reproduce(&model.guarded(), recorded, None);
         let audit = Diagnosis::of([&model]).audit(&Limits::default());

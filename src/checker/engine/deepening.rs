@@ -10,9 +10,6 @@ use crate::model::{Description, Verdict};
 use crate::search::backend::SearchError;
 use crate::search::limits::{Limits, Stop};
 
-/// The maximum number of states of the second search.
-const MAX_STATES: usize = 1_000_000;
-
 /// Returns the model, with one bound changed if there is one. The previous result has been dropped.
 pub(crate) type Describe<'f, 'm> = dyn FnMut(Option<(&str, u64)>) -> Description<'m> + 'f;
 
@@ -33,7 +30,7 @@ pub(super) fn search<'m>(
     let model = describe(None);
     diagnosis.add(&model);
     let mut first = run(search, &model)?;
-    let deepening = model.deepening().filter(|deepening| {
+    let deepening = model.deepening().into_iter().find(|deepening| {
         let is_bounded = deepening.kinds.iter().any(|kind| first.run.has_taken(kind));
         is_bounded && first.run.complete && !has_violation(&first)
     });
@@ -44,7 +41,11 @@ pub(super) fn search<'m>(
 
     let elapsed = Duration::from_secs_f64(first.run.seconds);
     let limits = Limits {
-        max_states: Some(MAX_STATES.min(search.limits.max_states.unwrap_or(MAX_STATES))),
+        max_states: Some(
+            deepening
+                .max_states
+                .min(search.limits.max_states.unwrap_or(usize::MAX)),
+        ),
         timeout: search.limits.timeout.map(|it| it.saturating_sub(elapsed)),
         ..search.limits.clone()
     };

@@ -19,11 +19,12 @@ pub fn bounds<N: Into<serde_json::Value>>(
     bounds
 }
 
-/// A larger value of a bound, under which a search is repeated up to a fixed number of states.
+/// A larger value of a bound, under which a search is repeated up to a number of states.
 #[doc(hidden)]
 pub struct Deepening {
     pub(crate) bound: &'static str,
     pub(crate) to: u64,
+    pub(crate) max_states: usize,
     /// The action kinds that the bound restricts. If none occurs, a larger bound changes nothing.
     pub(crate) kinds: Vec<&'static str>,
 }

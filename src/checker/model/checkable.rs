@@ -253,10 +253,10 @@ pub trait Checkable:
         Vec::new()
     }
 
-    /// Returns the larger bound under which a passing search is repeated in part.
+    /// Returns the larger bounds under which a passing search is repeated in part. The first that applies is used.
     #[doc(hidden)]
-    fn deepening(&self) -> Option<Deepening> {
-        None
+    fn deepening(&self) -> Vec<Deepening> {
+        Vec::new()
     }
 
     /// Returns why a fair cycle is unfair in the real system, if it relies on a restriction of the model.

@@ -114,7 +114,7 @@ pub(crate) trait Declared {
     fn split(&self, action: &dyn AnyValue) -> Vec<Rc<dyn AnyValue>>;
     fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String>;
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)>;
-    fn deepening(&self) -> Option<Deepening>;
+    fn deepening(&self) -> Vec<Deepening>;
     fn starvation(
         &self,
         property: &str,
@@ -240,7 +240,7 @@ impl<M: Checkable> Declared for M {
         Checkable::requested_faults(self)
     }
 
-    fn deepening(&self) -> Option<Deepening> {
+    fn deepening(&self) -> Vec<Deepening> {
         Checkable::deepening(self)
     }
 

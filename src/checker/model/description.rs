@@ -190,8 +190,9 @@ impl<'a> Description<'a> {
         self.model.schema()
     }
 
-    pub(crate) fn deepening(&self) -> Option<Deepening> {
-        self.model.declared()?.deepening()
+    pub(crate) fn deepening(&self) -> Vec<Deepening> {
+        let declared = self.model.declared();
+        declared.map_or_else(Vec::new, |declared| declared.deepening())
     }
 
     /// Returns a property's fairness as reports print it, or `None` for a safety property.

@@ -161,7 +161,7 @@ impl Named {
 
     /// Returns the correct model or a variant. A variant ignores the settings that it does not support.
     pub(super) fn describe(&self, variant: Option<&str>, budget: Budget) -> Description<'static> {
-        self.describe_with(variant, budget, None)
+        self.describe_with(variant, budget, &[])
     }
 
     fn description(&self, configured: Configured) -> Description<'static> {
@@ -200,15 +200,15 @@ impl Named {
         }
     }
 
-    /// Describes the model like [`Named::describe`], with at most one further bound changed.
+    /// Describes the model like [`Named::describe`], with further bounds changed.
     pub(super) fn describe_with(
         &self,
         variant: Option<&str>,
         budget: Budget,
-        bound: Option<(&str, u64)>,
+        bounds: &[(&str, u64)],
     ) -> Description<'static> {
         let mut settings = self.settings.clone();
-        (settings.bounds).extend(bound.map(|(name, to)| (name.to_owned(), to)));
+        (settings.bounds).extend(bounds.iter().map(|(name, to)| ((*name).to_owned(), *to)));
         self.description(self.source(variant, budget).configured(&settings))
     }
 
@@ -223,7 +223,7 @@ impl Named {
         let mut search = Search::new(self.job(variant), limits, observer);
         search.stops_early = matches!(self.source(variant, budget), Source::OnDemand(_));
         search.deepened_outcome(
-            &mut |bound| self.describe_with(variant, budget, bound),
+            &mut |bound| self.describe_with(variant, budget, bound.as_slice()),
             backend,
         )
     }

@@ -135,10 +135,10 @@ impl<T: Registered> Subject for T {
         observer: &dyn Observer,
     ) -> Option<Simulated> {
         let named = self.named();
-        // A walk costs no more under the larger bound.
-        let deepening = named.describe(variant, budget).deepening();
-        let bound = deepening.map(|it| (it.bound, it.to));
-        let model = named.describe_with(variant, budget, bound).guarded();
+        // A walk costs no more under the larger bounds.
+        let deepenings = named.describe(variant, budget).deepening();
+        let bounds = Vec::from_iter(deepenings.iter().map(|larger| (larger.bound, larger.to)));
+        let model = named.describe_with(variant, budget, &bounds).guarded();
         let job = named.job(variant);
         Some(simulation::simulate(&model, job, walks, limits, observer))
     }

@@ -119,9 +119,10 @@ impl Scenario {
         self
     }
 
-    /// Sets the fraction of its duration by which a timer can fire early or late. The default is 0.01.
+    /// Sets the fraction of its duration by which a timer can fire early or late. By default, a complete search without
+    /// drift is followed by one with 0.01, for up to 200,000 states.
     pub fn clock_drift(mut self, fraction: f64) -> Self {
-        self.clock_drift = fraction;
+        self.clock_drift = Some(fraction);
         self
     }
 

@@ -37,7 +37,6 @@ const MAX_NODES: usize = 8;
 /// The maximum number of calls of one client.
 pub(crate) const MAX_CALLS: usize = 255;
 const DEFAULT_CALLS: usize = 3;
-const DEFAULT_DRIFT: f64 = 0.01;
 
 type Keys = BTreeMap<String, IgnoredAny>;
 
@@ -62,7 +61,7 @@ pub struct Scenario {
     pub(crate) fast_timers: bool,
     pub(crate) timer_messages: Option<u8>,
     timer_firings: Firings,
-    clock_drift: f64,
+    pub(crate) clock_drift: Option<f64>,
     /// In milliseconds.
     max_delay: Option<f64>,
     #[serde(deserialize_with = "crate::json::present")]
@@ -128,7 +127,7 @@ impl Default for Scenario {
             fast_timers: false,
             timer_messages: None,
             timer_firings: Firings::default(),
-            clock_drift: DEFAULT_DRIFT,
+            clock_drift: None,
             max_delay: None,
             expect: None,
             converges: true,
@@ -342,10 +341,6 @@ impl Scenario {
             (
                 "timer_firings",
                 json!((!self.timer_firings.is_empty()).then(|| self.timer_firings.to_string())),
-            ),
-            (
-                "clock_drift",
-                json!((self.clock_drift != DEFAULT_DRIFT).then(|| self.drift_text())),
             ),
             (
                 "max_delay",

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::Scenario;
-use crate::clocks::Timing;
+use crate::clocks::{MILLION, Timing};
 use crate::json::excerpt;
 use crate::step::duration_from_millis;
 
@@ -90,7 +90,7 @@ impl Scenario {
                 "`timer_messages` must be at least 1; `fast_timers` lifts the bound",
             ),
             (
-                !(0.0..=1.0).contains(&self.clock_drift),
+                !(0.0..=1.0).contains(&self.clock_drift.unwrap_or_default()),
                 "`clock_drift` must be a fraction from 0 to 1, such as 0.01 for 1%",
             ),
             (
@@ -123,7 +123,7 @@ impl Scenario {
 
     pub(crate) fn timing(&self) -> Timing {
         Timing {
-            drift: self.clock_drift,
+            drift_ppm: (self.clock_drift.unwrap_or_default() * MILLION as f64).round() as u64,
             max_delay: self.max_delay.and_then(duration_from_millis),
         }
     }
@@ -144,17 +144,16 @@ impl Scenario {
         self.slow_timers || self.timer_messages.is_some()
     }
 
-    pub(super) fn drift_text(&self) -> String {
-        format!("{}%", (self.clock_drift * 1e9).round() / 1e7)
-    }
-
     pub(super) fn timer_restrictions(&self, has_durations: bool) -> Vec<String> {
         let mut restrictions = Vec::new();
         if has_durations {
-            restrictions.push(format!(
-                "timers fire within {} of their durations",
-                self.drift_text()
-            ));
+            restrictions.push(match self.timing().drift_ppm {
+                0 => "timers fire exactly after their durations".to_owned(),
+                ppm => format!(
+                    "timers fire within {}% of their durations",
+                    ppm as f64 / 1e4
+                ),
+            });
         }
         if has_durations && self.delays_timeouts() {
             restrictions.push("no time passes while a due timer waits for messages".to_owned());

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use concord_checker::checker::RerunVerdict;
 use concord_checker::{Checked, Verdict};
 use concord_node::{Context, Model, Node, Nodes, Scenario};
 
@@ -95,6 +96,23 @@ fn lease_is_violated_from_the_drift_at_which_the_timers_can_meet() {
         let checked = check(CountsFrom::Request, scenario().clock_drift(drift));
         assert_eq!(checked.verdict("one_holder"), verdict, "{checked}");
     }
+}
+
+#[test]
+fn search_with_drift_follows_by_default_and_its_counterexample_replays() {
+    let check = |scenario| {
+        let nodes = Nodes::<Lease>::cloned(scenario).config(CountsFrom::Grant);
+        nodes.invariant("one_holder", |views| views[1..] != [Some(true); 2])
+    };
+    let scenario = scenario().max_delay(Duration::from_millis(54_999));
+    check(scenario.clone().clock_drift(0.0))
+        .run()
+        .assert_holds();
+    let checked = check(scenario.clone()).run();
+    let found = checked.counterexample("one_holder").unwrap();
+    assert_eq!(found.bounds["clock_drift_ppm"], 10_000);
+    let rerun = check(scenario).check().rerun(found);
+    assert_eq!(rerun.verdict, RerunVerdict::Confirmed);
 }
 
 #[test]
