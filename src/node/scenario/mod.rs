@@ -231,7 +231,7 @@ impl Scenario {
             ("expect", self.expect.is_some()),
             ("quiesces", self.quiesces),
             ("faulty_nodes", self.faulty_nodes.is_some()),
-            ("clock_drift", self.clock_drift != DEFAULT_DRIFT),
+            ("clock_drift", self.clock_drift.is_some()),
             ("max_delay", self.max_delay.is_some()),
             ("timer_firings", !self.timer_firings.is_empty()),
         ];
