@@ -82,7 +82,7 @@ pub(crate) enum Phase {
 /// A message in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Message {
-    body: Json,
+    pub(crate) body: Json,
     /// Whether a timer's handler sent the message. Only the simplified network reads this.
     by_timer: bool,
     /// Whether the message can be sent any number of times: by a timer, or in response to such a message, in a step
@@ -123,7 +123,7 @@ pub struct Ghost {
     /// Whether a crash has abandoned a call that may or may not take effect.
     pub(crate) has_unknown_outcome: bool,
     #[serde(skip_serializing_if = "Clocks::is_empty")]
-    clocks: Clocks,
+    pub(crate) clocks: Clocks,
 }
 
 type Effects = Vec<Effect<Adapter>>;

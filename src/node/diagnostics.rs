@@ -2,13 +2,18 @@
 
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use concord_checker::checker::{self, AuditReport, Bounds, Limits, Progress};
 use serde_json::json;
 
 use crate::audit::{self, Audit};
+use crate::growth::{self, Hint};
 use crate::table::{Step, Table};
 use crate::{Error, Scenario};
+
+/// The time after which a search without limits is probed for growth.
+const LONG_SEARCH: Duration = Duration::from_secs(5);
 
 /// The kind of node that a message addresses.
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -29,6 +34,8 @@ pub struct Diagnostics {
     /// Returns an empty table for the same node, which shares nothing with the search.
     pub(crate) new_table: AssertUnwindSafe<Box<NewTable>>,
     audits: Mutex<Audits>,
+    /// The last hint, with the bounds that it is for.
+    hint: Mutex<Option<(Bounds, Option<Hint>)>>,
 }
 
 #[derive(Default)]
@@ -52,6 +59,7 @@ impl Diagnostics {
             language,
             new_table: AssertUnwindSafe(Box::new(new_table)),
             audits: Mutex::default(),
+            hint: Mutex::default(),
         })
     }
 
@@ -71,6 +79,13 @@ impl Diagnostics {
         let audit = audit.inspect_err(|error| self.table.memo().error = Some(error.clone()))?;
         Ok(audits.last.insert(audit).clone())
     }
+
+    fn hint(&self, bounds: &Bounds) -> Option<Hint> {
+        let mut last = self.hint.lock().unwrap_or_else(PoisonError::into_inner);
+        last.take_if(|(known, _)| known != bounds);
+        let (_, hint) = last.get_or_insert_with(|| (bounds.clone(), growth::hint(self, bounds)));
+        hint.clone()
+    }
 }
 
 impl checker::Diagnostics for Diagnostics {
@@ -88,11 +103,12 @@ impl checker::Diagnostics for Diagnostics {
         })
     }
 
-    fn growth(&self, _: &Bounds) -> Option<String> {
-        None
+    fn growth(&self, bounds: &Bounds) -> Option<String> {
+        Some(self.hint(bounds)?.text)
     }
 
-    fn early_growth(&self, _: &Bounds, _: &Progress) -> Option<String> {
-        None
+    fn early_growth(&self, bounds: &Bounds, progress: &Progress) -> Option<String> {
+        let hint = (progress.elapsed >= LONG_SEARCH).then(|| self.hint(bounds))??;
+        (hint.is_endless).then(|| format!("this search may never end: {}", hint.text))
     }
 }

@@ -55,6 +55,7 @@ mod consistency;
 mod context;
 mod diagnostics;
 mod executor;
+mod growth;
 mod json;
 mod node;
 mod nodes;

@@ -5,7 +5,7 @@ use std::iter::repeat_n;
 use std::sync::Arc;
 
 use concord_checker::Check;
-use concord_checker::checker::Kind;
+use concord_checker::checker::{Bounds, Checkable, Kind, set_bound};
 use concord_checker::cluster::{
     self, ActionOf, ClientProgram, Cluster, ClusterBounds, Order, Protocol as _, Timers, letter,
 };
@@ -379,6 +379,30 @@ fn model(
         }
         None => cluster.with_real_network(),
     }
+}
+
+/// Returns the model on the real network, with the bounds of a run, which `--bound` may have changed.
+pub(crate) fn bounded_model(
+    table: &Arc<Table>,
+    scenario: &Scenario,
+    features: &Features,
+    bounds: &Bounds,
+) -> Model {
+    let mut model = model(table, scenario, features, false);
+    let original = Checkable::bounds(&model);
+    for (name, value) in bounds {
+        // A bound that cannot be set follows from the others.
+        let _ = match (name.as_str(), value.as_u64()) {
+            ("calls", Some(count)) if model.protocol.max_calls.is_some() => {
+                set_calls(&mut model, count)
+            }
+            _ if original.get(name) == Some(value) => continue,
+            ("replicas", Some(count)) => resize(&mut model, count),
+            (_, Some(count)) => set_bound(&mut model, name, count),
+            (_, None) => continue,
+        };
+    }
+    model
 }
 
 /// Returns a client for each node that has calls.

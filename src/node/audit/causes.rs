@@ -121,11 +121,7 @@ impl Auditor<'_> {
         } else if takes.iter().all(Option::is_none) {
             self.merged_states(history)
         } else if step.snapshot().is_some() {
-            Report {
-                cause: "the node shares state with its clones or with other nodes",
-                source: "in the search",
-                advice: "look for an `Arc` or `Rc` that `Clone` does not copy, and for a `static`; keep all state in the node".to_owned(),
-            }
+            shallow_clone()
         } else if let Some(first) = takes.iter().flatten().next().filter(|_| !is_first_history) {
             return self.explain_rust(&step.history(), first);
         } else {
@@ -148,24 +144,16 @@ impl Auditor<'_> {
                 ),
             };
         };
+        if history == step.history() {
+            return shallow_clone();
+        }
         // The search's table would return the stored node in place of the live one.
         let live = self.scratch.memo().replay(&self.runtime, earlier).ok();
         let live = live.and_then(|answer| answer.status.state);
         let ignored = live.map(|live| changes(stored, &live)).unwrap_or_default();
-        let advice = if ignored.is_empty() {
-            "let `Eq`, `Hash` and `Clone` cover every field that affects a step".to_owned()
-        } else {
-            let ignored = excerpt(&ignored.join("; "));
-            format!(
-                "let `Eq`, `Hash` and `Clone` cover every field that affects a step; the nodes differ in {ignored}"
-            )
-        };
-        if history == step.history() {
-            return Report {
-                cause: "the node's `Clone` returns a node that behaves differently",
-                source: "from a clone",
-                advice,
-            };
+        let mut advice = "let `Eq` and `Hash` cover every field that affects a step".to_owned();
+        if !ignored.is_empty() {
+            advice += &format!("; the nodes differ in {}", excerpt(&ignored.join("; ")));
         }
         Report {
             cause: "the node's `Eq` is too coarse: it merges states that behave differently",
@@ -174,6 +162,14 @@ impl Auditor<'_> {
                 "{advice}\n  the nodes were equal before the last of both these and the following inputs\n{others}"
             ),
         }
+    }
+}
+
+fn shallow_clone() -> Report {
+    Report {
+        cause: "the node's clone behaves differently from the node",
+        source: "from a clone",
+        advice: "let `Clone` copy all state: look for an `Arc` that clones share, a field that it skips, or a `static`".to_owned(),
     }
 }
 

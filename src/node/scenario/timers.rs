@@ -135,6 +135,22 @@ impl Scenario {
         counts.get(usize::from(node)).or(counts.last()).copied()
     }
 
+    /// Returns the line of a scenario file that sets `timer_firings` as this scenario has it.
+    pub(crate) fn firings_line(&self) -> String {
+        let entries = self.timer_firings.0.iter().map(|(name, counts)| {
+            let is_bare = !name.is_empty() && name.is_ascii() && name != OTHERS;
+            let quote = if is_bare { "" } else { "\"" };
+            match counts[..] {
+                [count] => format!("{quote}{name}{quote} = {count}"),
+                _ => format!("{quote}{name}{quote} = {counts:?}"),
+            }
+        });
+        format!(
+            "timer_firings = {{ {} }}",
+            Vec::from_iter(entries).join(", ")
+        )
+    }
+
     pub(crate) fn bounds_all_timers(&self) -> bool {
         self.timer_firings.0.contains_key(OTHERS)
     }
