@@ -398,14 +398,19 @@ fn every_subcommand_audits() {
         "check".to_owned(),
         "check --timeout 600 --quiet".to_owned(),
         "check --workers 2".to_owned(),
-        format!("check --checkpoint {path}/run"),
-        format!("resume {path}/run"),
         "simulate first".to_owned(),
         "explore first --addr 127.0.0.1:0".to_owned(),
         format!("rerun {path}/out"),
         format!("report --html {path}/page.html"),
     ] {
         assert_no_verdict(model("first", check(random)), &arguments);
+    }
+    // A checkpoint of a random node could not be resumed at all.
+    for subcommand in ["check --checkpoint", "resume"] {
+        assert_no_verdict(
+            model("first", check(sends_secret)),
+            &format!("{subcommand} {path}/run"),
+        );
     }
     // Each search of this model has a table of its own.
     assert_no_verdict(

@@ -246,6 +246,33 @@ fn audit_reports_that_its_time_limit_cut_it_short() {
 }
 
 #[test]
+fn hint_of_an_endless_search_is_a_valid_bound() {
+    let script = r#"while read -r line; do
+        case $line in *'"term":'*) term=${line#*\"term\":}; term=${term%%\}*} ;; *) term=0 ;; esac
+        case $line in *'"name":"é'*) term=$((term + 1)) ;; esac
+        echo '{"state":{"term":'$term'},"timers":["élection:1","sync"]}'
+    done"#;
+    let check = |firings: &str| {
+        let project = Project::new(format!(
+            "calls = 0\nconverges = false\naudit = false\n{firings}"
+        ));
+        fs::write(project.0.path().join("node"), script).unwrap();
+        let arguments = "check --scenario scenario --max-states 100 --format json";
+        ran(project.command(arguments, None).args(["--node", "sh node"])).document()
+    };
+    let document = check("timer_firings = { sync = [1, 0] }");
+    assert_valid(&document);
+    let hint = document["runs"][0]["hint"].as_str().unwrap();
+    assert!(hint.starts_with("`term` of a"), "{hint}");
+    let bound = hint.split('`').nth(3).unwrap();
+    assert_eq!(
+        bound,
+        r#"timer_firings = { sync = [1, 0], "élection" = 2 }"#
+    );
+    assert_eq!(check(bound)["verdict"], "pass");
+}
+
+#[test]
 fn stopped_process_group_ends_in_an_error() {
     let project = Project::new("");
     for (signal, timeout, why) in [
