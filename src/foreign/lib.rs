@@ -12,7 +12,7 @@ mod side_messages;
 mod specifications;
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use concord_checker::check::Named;
@@ -53,7 +53,14 @@ impl ForeignNode {
         };
         let connection = Connection::new(program.start()?);
         let table = new_table(connection.clone());
-        let second = move || Ok(new_table(Connection::new(program.start()?)));
+        let second = move || {
+            let mut program = program.clone();
+            // After an interrupt of the search, a counterexample still needs its audit, and the report its hint.
+            if program.interrupt.load(Ordering::Relaxed) {
+                program.interrupt = Arc::default();
+            }
+            Ok(new_table(Connection::new(program.start()?)))
+        };
         Ok(ForeignNode {
             interrupt,
             diagnostics: Diagnostics::new(&table, &scenario, Language::Any, second),

@@ -25,6 +25,7 @@ const GRACE: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(250);
 
 /// The command line and settings for starting a node process.
+#[derive(Clone)]
 pub(crate) struct Program {
     /// The program and its arguments.
     pub(crate) command: Vec<String>,
