@@ -57,7 +57,12 @@ fn durations_order_timers_unless_drift_or_a_reset_intervenes() {
     let within = "timers fire within 1% of their durations";
     for (variant, keys, code, part) in [
         ("time-keeps", "", 0, within),
-        ("time-keeps", "clock_drift = 0.25", 1, "clock_drift=25%"),
+        (
+            "time-keeps",
+            "clock_drift = 0.25",
+            1,
+            "clock_drift_ppm=250000",
+        ),
         ("time-resets", "", 1, "fast_is_first is violated in 2 steps"),
     ] {
         let project = Project::new(format!("{ONE_CALL}{keys}"));
