@@ -18,8 +18,9 @@ use crate::readable;
 /// An implementation is only an adapter. It passes events to the system's state machine and returns the effects, and
 /// defines no message, state or transition of its own.
 ///
-/// [`Replica`](super::Replica) is enough for a protocol with only calls, messages and one timer. This example
-/// implements every required method, for nodes that keep the highest number that they receive:
+/// Most protocols need only the much smaller trait `concord::node::Node`. Use this one for several writes in a step,
+/// writes that are not synced, queries that any peer may answer, or history variables. This example implements every
+/// required method, for nodes that keep the highest number that they receive:
 ///
 /// ```
 /// use concord_checker::Check;

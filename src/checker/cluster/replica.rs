@@ -13,6 +13,9 @@ use super::protocol::{Cause, Effect, Event, Protocol, Seen};
 
 /// A node that handles client calls, messages from other nodes, and one timer.
 ///
+/// For new code, prefer `concord::node::Node`, which has replies, named timers, time and ready-made properties. Use this
+/// trait if you need [symmetry reduction](Replica::SYMMETRIC).
+///
 /// Its state is persisted before its messages and replies are sent, and a crash may occur between the two. [`replicas`]
 /// builds a cluster of such nodes, which supports every fault in [`Faults`].
 pub trait Replica: Clone + Eq + Hash + Debug + Serialize + Send + Sync + 'static {
