@@ -106,7 +106,7 @@ impl Analysis<'_> {
     fn growth(&self, probe: &Probe) -> String {
         let most = probe.growing().map_or(0, |track| track.count);
         let tracks = probe.tracks.iter().filter(|((.., measure), track)| {
-            *measure != VARIETY && track.count >= MANY.max(most / 4)
+            *measure != VARIETY && track.count >= MANY.max(most / 4) && probe.is_rising(track)
         });
         let parts = BTreeSet::from_iter(tracks.map(|((part, ..), _)| part));
         // The later places mostly repeat the first.

@@ -36,8 +36,9 @@ const MAX_IDLE_STEPS: usize = 640;
 /// The logarithm of the maximum number of steps before a record at which a walk starts.
 const MAX_BACKOFF: u32 = 4;
 const WALK_LENGTH: usize = 32;
+const LONG_WALK_LENGTH: usize = 320;
 const MAX_STEPS: usize = 20_000;
-const TIMEOUT: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(3);
 /// The weights of timers, deliveries and other actions in each kind of walk: an even one, and ones in which the network
 /// is slow, fast or faulty.
 const WEIGHTS: [[u32; 3]; 4] = [[1, 1, 1], [1000, 1, 30], [1, 1000, 30], [10, 1, 100]];
@@ -75,8 +76,11 @@ pub(super) struct Probe {
     pub(super) tracks: BTreeMap<TrackId, Track>,
     /// The duration of each timer, by its stem.
     pub(super) durations: BTreeMap<String, Duration>,
-    /// Whether the time limit has ended the probe.
+    /// Whether the maximum time or number of steps has ended the probe.
     pub(super) is_cut_short: bool,
+    /// The number of steps that the walks have tried.
+    steps: usize,
+    deadline: Instant,
     visits: Vec<Visit>,
     /// The cause of the step that first sent each message.
     origins: HashMap<Packet<Message>, Option<String>>,
@@ -92,12 +96,13 @@ impl Probe {
             tracks: BTreeMap::new(),
             durations: BTreeMap::new(),
             is_cut_short: false,
+            steps: 0,
+            deadline: Instant::now() + TIMEOUT,
             visits: Vec::new(),
             origins: HashMap::default(),
             measured: HashSet::default(),
             random: ChaCha8Rng::seed_from_u64(0),
         };
-        let deadline = Instant::now() + TIMEOUT;
         probe.visit(Visit {
             state: probe.model.init_states().remove(0),
             parent: None,
@@ -105,31 +110,43 @@ impl Probe {
             is_firing: false,
             is_call: false,
         });
-        let mut steps = 0;
-        while steps < MAX_IDLE_STEPS {
-            steps += probe.walk(0, deadline);
-        }
-        while steps < MAX_STEPS && !probe.is_cut_short && probe.growing().is_none() {
-            let Some((id, track)) = probe.most_promising() else {
-                break;
-            };
-            let id = id.clone();
-            let anchor = track.anchor;
-            // The step with the record, or one shortly before it, may also have ended the growth.
-            let backoff = probe.random.random_range(0..=MAX_BACKOFF);
-            let back = probe.random.random_range(0..1 << backoff);
-            let start = probe.path(anchor).nth(back).unwrap_or(0);
-            let length = probe.walk(start, deadline);
-            steps += length;
-            let track = probe
-                .tracks
-                .get_mut(&id)
-                .filter(|track| track.anchor == anchor);
-            track
-                .into_iter()
-                .for_each(|track| track.idle_steps += length);
+        for length in [WALK_LENGTH, LONG_WALK_LENGTH] {
+            let end = probe.steps + MAX_IDLE_STEPS;
+            while probe.steps < end && probe.is_open() {
+                probe.walk(0, length);
+            }
+            while probe.is_open() && probe.pursue() {}
         }
         probe
+    }
+
+    fn is_open(&self) -> bool {
+        !self.is_cut_short && self.growing().is_none()
+    }
+
+    /// Takes a walk for the most promising track. Returns whether there was one.
+    fn pursue(&mut self) -> bool {
+        let Some((id, track)) = self.most_promising() else {
+            return false;
+        };
+        let id = id.clone();
+        let anchor = track.anchor;
+        // A counter may rise only once in many steps.
+        let length = WALK_LENGTH.max(4 * self.path(anchor).count() / track.count);
+        // The step with the record, or one shortly before it, may also have ended the growth.
+        let backoff = self.random.random_range(0..=MAX_BACKOFF);
+        let back = self.random.random_range(0..1_usize << backoff);
+        let start = self.path(anchor).nth(back).unwrap_or(0);
+        let before = self.steps;
+        self.walk(start, length.min(LONG_WALK_LENGTH));
+        if let Some(track) = self
+            .tracks
+            .get_mut(&id)
+            .filter(|track| track.anchor == anchor)
+        {
+            track.idle_steps += self.steps - before;
+        }
+        true
     }
 
     /// Returns the track with the most records, if it keeps growing.
@@ -138,12 +155,17 @@ impl Probe {
             .tracks
             .iter()
             .filter(|((.., measure), _)| *measure != VARIETY);
-        let track = sizes
+        let rising = sizes
             .map(|(_, track)| track)
-            .max_by_key(|track| track.count)?;
-        let is_rising =
-            self.is_cut_short && track.count >= MANY && track.idle_steps <= 2 * WALK_LENGTH;
-        (track.count >= ENOUGH || is_rising).then_some(track)
+            .filter(|track| self.is_rising(track));
+        let track = rising.max_by_key(|track| track.count)?;
+        let enough = if self.is_cut_short { MANY } else { ENOUGH };
+        (track.count >= enough).then_some(track)
+    }
+
+    /// Returns whether a track has made progress in the later half of the probe.
+    pub(super) fn is_rising(&self, track: &Track) -> bool {
+        track.anchor >= self.visits.len() / 2
     }
 
     /// Returns the timers that may feed a track, the most likely one first.
@@ -199,18 +221,17 @@ impl Probe {
         successors(Some(last), |index| self.visits[*index].parent)
     }
 
-    /// Takes a walk from a visit, and returns the number of steps that it has tried, which is at least 1.
-    fn walk(&mut self, mut current: usize, deadline: Instant) -> usize {
+    fn walk(&mut self, mut current: usize, length: usize) {
         let weights = *WEIGHTS.choose(&mut self.random).expect("it is not empty");
-        for length in 1..=WALK_LENGTH {
-            self.is_cut_short = Instant::now() >= deadline;
+        for _ in 0..length {
+            self.steps += 1;
+            self.is_cut_short = self.steps > MAX_STEPS || Instant::now() >= self.deadline;
             let next = (!self.is_cut_short).then(|| self.step(current, weights));
             let Some(next) = next.flatten() else {
-                return length;
+                return;
             };
             current = self.visit(next);
         }
-        WALK_LENGTH
     }
 
     /// Takes a random action, if there is one.

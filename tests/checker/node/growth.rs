@@ -18,6 +18,8 @@ enum Mode {
     Gossips,
     /// One of five choices continues the retries.
     Retries,
+    /// The term rises once in 40 firings.
+    Ticks,
     TwoTimers,
     Saves,
     NamesTimers,
@@ -32,6 +34,7 @@ enum Mode {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Member {
     term: u32,
+    ticks: u32,
     log: BTreeMap<usize, bool>,
 }
 
@@ -81,6 +84,10 @@ impl Node for Member {
         match (*context.config(), &timer) {
             (Mode::Elects | Mode::TwoTimers, Timer::Election) => self.term += 1,
             (Mode::TwoTimers, _) => _ = self.log.insert(self.log.len(), true),
+            (Mode::Ticks, _) => {
+                self.ticks = (self.ticks + 1) % 40;
+                self.term += u32::from(self.ticks == 0);
+            }
             (Mode::Gossips, _) => context.broadcast(0),
             (Mode::Retries, _) if context.choose(5) > 0 => return,
             (Mode::Retries, _) => self.term += 1,
@@ -176,6 +183,15 @@ fn timer_is_found_through_its_messages() {
 #[test]
 fn growth_is_found_behind_unlikely_choices() {
     assert_hint(Mode::Retries, &["`term` of a keeps growing", "stop that"]);
+}
+
+#[test]
+fn slow_growth_is_told_from_the_counter_that_drives_it() {
+    let hint = applied_hint(Mode::Ticks);
+    assert!(
+        hint.contains("`term` of a") && !hint.contains("`ticks`"),
+        "{hint}"
+    );
 }
 
 #[test]
