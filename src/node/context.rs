@@ -107,24 +107,37 @@ impl<N: Node> Context<N> {
     /// With a `Duration`, it fires after that time, within the scenario's clock drift. With `None`, it can fire at any
     /// time.
     pub fn set_timer(&mut self, timer: N::Timer, after: impl Into<Option<Duration>>) {
+        self.cancel_timer(timer.clone());
+        self.add_timer(timer, after);
+    }
+
+    /// Like [`Context::set_timer`], but equal timers that are already set keep running, and each of them fires.
+    ///
+    /// This suits a library that schedules events and never cancels them. Further copies are named `Retry #2` and so on.
+    pub fn add_timer(&mut self, timer: N::Timer, after: impl Into<Option<Duration>>) {
         let duration = after.into();
         if duration > Some(MAX_DURATION) {
             self.invalid(format_args!("the timer {timer:?} is longer than ten years"));
         }
-        let name = self.register(timer);
-        let timers = &mut self.answer.status.timers;
-        timers.retain(|timer| timer.name != name);
-        let position = timers.partition_point(|timer| timer.name < name);
+        let mut name = self.register(&timer, 1);
+        let mut copy = 1;
+        while (self.answer.status.timers.iter()).any(|timer| timer.name == name) {
+            copy += 1;
+            name = self.register(&timer, copy);
+        }
         if duration.is_some() {
             self.answer.resets.push(name.clone());
         }
+        let timers = &mut self.answer.status.timers;
+        let position = timers.partition_point(|timer| timer.name < name);
         timers.insert(position, Timer { name, duration });
     }
 
-    /// Cancels a timer, if it is set.
+    /// Cancels a timer and its [copies](Context::add_timer), if it is set.
     pub fn cancel_timer(&mut self, timer: N::Timer) {
-        let name = self.register(timer);
-        self.answer.status.timers.retain(|timer| timer.name != name);
+        let values = self.timers.lock().unwrap_or_else(PoisonError::into_inner);
+        let timers = &mut self.answer.status.timers;
+        timers.retain(|set| values.get(&set.name) != Some(&timer));
     }
 
     /// Replaces the value on the node's disk, which survives a crash.
@@ -242,12 +255,15 @@ impl<N: Node> Context<N> {
         values[name].clone()
     }
 
-    /// Returns the name of a timer, and records its value.
-    fn register(&mut self, timer: N::Timer) -> Option<String> {
+    /// Returns the name of a timer's copy with this number, from 1, and records its value.
+    fn register(&mut self, timer: &N::Timer, copy: usize) -> Option<String> {
         let text = format!("{timer:?}");
-        let name = (text != "()").then(|| text.trim_matches('"').to_owned());
+        let mut name = (text != "()").then(|| text.trim_matches('"').to_owned());
+        if copy > 1 {
+            name = Some(format!("{} #{copy}", name.as_deref().unwrap_or("timer")));
+        }
         let mut values = self.timers.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_unique = *values.entry(name.clone()).or_insert_with(|| timer.clone()) == timer;
+        let is_unique = *values.entry(name.clone()).or_insert_with(|| timer.clone()) == *timer;
         drop(values);
         if !is_unique {
             self.invalid(format_args!("two timers have the `Debug` text {text}"));

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
+use std::time::Duration;
 
 use concord_checker::history::Model as DataType;
 use concord_checker::{Checked, Verdict};
@@ -271,5 +272,46 @@ fn invalid_keys_of_time_and_bounds_are_named() {
             .expect(text)
             .to_string();
         assert!(error.contains(why), "{text}: {error}");
+    }
+}
+
+/// Schedules two equal events, and counts their firings. With the configuration `true`, it then sets that timer.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Events(u8);
+
+impl Node for Events {
+    type Call = ();
+    type Reply = ();
+    type Message = ();
+    type Timer = ();
+    type View = u8;
+
+    fn start(context: &mut Context<Self>) -> Self {
+        for seconds in [1, 2] {
+            context.add_timer((), Duration::from_secs(seconds));
+        }
+        if *context.config() {
+            context.set_timer((), None);
+        }
+        Events(0)
+    }
+
+    fn receive(&mut self, _: usize, (): (), _: &mut Context<Self>) {}
+
+    fn timer(&mut self, (): (), _: &mut Context<Self>) {
+        self.0 += 1;
+    }
+
+    fn view(&self) -> u8 {
+        self.0
+    }
+}
+
+#[test]
+fn added_timers_each_fire_unless_the_timer_is_set_again() {
+    for (sets_again, firings) in [(false, 2), (true, 1)] {
+        let scenario = Scenario::without_faults().nodes(1).calls(0).expect(firings);
+        let nodes = Nodes::<Events>::cloned(scenario).config(sets_again);
+        nodes.run().assert_holds();
     }
 }
