@@ -11,7 +11,7 @@
 use super::bfs::Explored;
 use super::components::{NONE, Partition};
 use super::cycle::fair_cycle;
-use super::edges::{Edge, Edges};
+use super::edges::Edges;
 use super::fairness::{Constraints, Strength};
 use super::limits::{Clock, Stop};
 use super::pool::ThreadPool;
@@ -77,6 +77,11 @@ fn violation(
         .expect("a search for liveness stores its edges");
     let bit = |state: u32, bit: u32| explored.bits.get(state, bit);
     let initial = |state| explored.is_initial(state);
+    if let Expectation::Stays(goal) = question.compiled
+        && (0..edges.rows()).all(|state| bit(state, goal))
+    {
+        return Ok(None);
+    }
     let (region, goal) = match question.compiled {
         Expectation::LeadsTo(None, to) => {
             let inside = |state| !bit(state, to);
@@ -283,9 +288,9 @@ impl<'a> Tally<'a> {
         states: &[u32],
     ) -> ComponentVerdict {
         let set = partition.set(states[0]);
-        let inner = |edge: Edge| partition.is_in(edge.target, set);
-        let is_cyclic = states.len() > 1 || edges.row(states[0]).any(inner);
-        if !is_cyclic {
+        if let [state] = *states
+            && self.must_leave(edges, state)
+        {
             return ComponentVerdict::Unfair;
         }
         self.count(partition, edges, states, set);
@@ -311,6 +316,22 @@ impl<'a> Tally<'a> {
         };
         self.clear();
         judgement
+    }
+
+    /// Returns whether a state has no self-loop, or enables a fairness constraint while its self-loops take none. With
+    /// stuttering, nearly every component is such a state, and needs no count.
+    fn must_leave(&self, edges: &Edges, state: u32) -> bool {
+        let mut has_loop = false;
+        let mut enables_constraint = false;
+        for edge in edges.row(state) {
+            let is_constrained = self.constraints.of(edge.label).next().is_some();
+            if edge.target == state && is_constrained {
+                return false;
+            }
+            has_loop |= edge.target == state;
+            enables_constraint |= is_constrained;
+        }
+        !has_loop || enables_constraint
     }
 
     fn count(&mut self, partition: &Partition, edges: &Edges, states: &[u32], set: u32) {
