@@ -1,3 +1,4 @@
-//! A survey of public CRDT libraries with `concord::crdt`.
+//! The glue of the surveyed CRDT libraries, which the example shares with the survey.
 
+#[cfg(feature = "crdt")]
 pub mod glue;

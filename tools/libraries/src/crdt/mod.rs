@@ -1,38 +1,20 @@
-//! Runs the survey and writes `reports/libraries.md`. With arguments, only prints the rows whose library and type contain
-//! all of them.
+//! The survey of CRDT libraries with `concord::crdt`.
 
 mod findings;
 mod markdown;
-mod plain;
 mod survey;
 
 use std::error::Error;
-use std::process::ExitCode;
 
 use markdown::Checked;
 
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
-const REPORT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../reports/libraries.md");
-
-fn main() -> ExitCode {
-    match run() {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("error: {error}");
-            ExitCode::FAILURE
-        }
-    }
-}
-
-fn run() -> Result<(), Box<dyn Error>> {
-    let filters = Vec::from_iter(std::env::args().skip(1));
+/// Checks the selected rows, and returns their section of the report, or `None` if there are none.
+pub fn section(is_selected: &dyn Fn(&str) -> bool) -> Result<Option<String>, Box<dyn Error>> {
     let threads = std::thread::available_parallelism()?.get();
     let (mut checked, mut mismatches) = (Vec::new(), Vec::new());
     for row in survey::rows() {
         let name = format!("{} {}", row.library, row.data_type);
-        if !filters.iter().all(|filter| name.contains(filter)) {
+        if !is_selected(&name) {
             continue;
         }
         let report = (row.run)(threads);
@@ -42,21 +24,12 @@ fn run() -> Result<(), Box<dyn Error>> {
         mismatches.extend(mismatch(&row).map(|why| format!("{name}, {}: {why}", row.row.delivery)));
         checked.push(row);
     }
-    if checked.is_empty() {
-        return Err("no library or type matches the arguments".into());
-    }
     if !mismatches.is_empty() {
         return Err(mismatches.join("\n").into());
     }
-    if filters.is_empty() {
-        let mut text = String::new();
-        markdown::write(&mut text, &checked)?;
-        let old = std::fs::read_to_string(REPORT)
-            .map_err(|error| format!("cannot read {REPORT}: {error}"))?;
-        text.push_str(markdown::yjs_section(&old));
-        std::fs::write(REPORT, text).map_err(|error| format!("cannot write {REPORT}: {error}"))?;
-    }
-    Ok(())
+    let mut text = String::new();
+    markdown::write(&mut text, &checked)?;
+    Ok((!checked.is_empty()).then_some(text))
 }
 
 /// Returns how the checker and the plain program disagree. Only confirmed findings are published.

@@ -4,7 +4,7 @@ use concord::crdt::Delivery::{Any, Causal, Never, PerSender};
 use concord::crdt::{Convergence, Delivery, Replicated, Report};
 use concord_libraries::glue::{automerge, crdts, loro, yrs};
 
-use crate::findings::{self, Finding};
+use super::findings::{self, Finding};
 use crate::plain::{self, Reads};
 
 /// Random walks after each search that holds.

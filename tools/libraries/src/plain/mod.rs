@@ -1,31 +1,19 @@
 //! Programs that confirm each finding. They use only the library, and neither concord nor the glue.
 
+#[cfg(feature = "crdt")]
 pub mod crdts;
+pub mod foca;
+pub mod raft;
+#[cfg(feature = "crdt")]
+mod reads;
+#[cfg(feature = "crdt")]
 pub mod yrs;
 
-use std::fmt::Debug;
+#[cfg(feature = "crdt")]
+pub use reads::Reads;
 
-/// Two reads that must be equal, before and after a further full sync.
-pub struct Reads {
-    pub before: [String; 2],
-    pub after: [String; 2],
-}
-
-impl Reads {
-    /// Reads two replicas, syncs them in both directions twice, and reads them again.
-    fn of<R, V: Debug>(
-        mut replicas: [R; 2],
-        read: impl Fn(&R) -> V,
-        sync: impl Fn(&R, &mut R),
-    ) -> Self {
-        let reads = |replicas: &[R; 2]| replicas.each_ref().map(|it| format!("{:?}", read(it)));
-        let before = reads(&replicas);
-        let [one, other] = &mut replicas;
-        for _ in 0..2 {
-            sync(one, other);
-            sync(other, one);
-        }
-        let after = reads(&replicas);
-        Reads { before, after }
-    }
+/// The result of a program for a protocol.
+pub struct Observation {
+    pub text: String,
+    pub is_violation: bool,
 }
