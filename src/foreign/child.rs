@@ -79,7 +79,7 @@ impl Node for Child {
     }
 
     fn key(&self) -> Option<Key> {
-        self.status.key.clone().map(Key)
+        self.status.key.clone().map(|key| Key(Some(key)))
     }
 }
 

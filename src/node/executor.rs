@@ -4,6 +4,7 @@ use std::any::{Any, TypeId};
 use std::sync::Arc;
 
 use concord_checker::checker::catch_panic;
+use foldhash::HashSet;
 
 use crate::context::TimerValues;
 use crate::json::Json;
@@ -79,7 +80,7 @@ impl<N: Node> Driver<N> {
     }
 
     /// Records the node's status in the context's answer.
-    fn observe(&mut self, node: N, context: &mut Context<N>) {
+    fn observe(&mut self, node: N, steps: &[&Step], context: &mut Context<N>) {
         if TypeId::of::<N::View>() != TypeId::of::<()>() {
             let view = context.encode(&node.view(), "view");
             context.answer.status.view = Some(Json::view(&view));
@@ -90,7 +91,9 @@ impl<N: Node> Driver<N> {
         ops.dedup();
         let status = &mut context.answer.status;
         status.ops = ops;
-        status.key = node.key().map(|key| key.0);
+        // The steps of a node with snapshots are not its whole history.
+        let inputs = || self.snapshots.is_none().then(|| distinct_inputs(steps));
+        status.key = node.key().and_then(|key| key.0.or_else(inputs));
         if let Some(snapshots) = &mut self.snapshots {
             snapshots.save(node, status);
         }
@@ -116,7 +119,7 @@ impl<N: Node> Executor for Driver<N> {
                     return;
                 }
             }
-            self.observe(node.expect("there is a step"), &mut context);
+            self.observe(node.expect("there is a step"), steps, &mut context);
         });
         let is_replay = context.is_replay();
         conclude(context.answer, context.error, result.err(), is_replay)
@@ -126,6 +129,18 @@ impl<N: Node> Executor for Driver<N> {
         let message = message.decode("message").ok()?;
         catch_panic(|| N::describe(&message)).ok()?
     }
+}
+
+/// Returns the value of [`Key::inputs`](crate::Key::inputs) after a history.
+fn distinct_inputs(history: &[&Step]) -> Json {
+    let mut received = HashSet::default();
+    let inputs = history.iter().map(|step| &step.input).filter(|input| {
+        if !matches!(input.event, Event::Receive { .. }) {
+            received.clear();
+        }
+        received.insert(*input)
+    });
+    Json::new(format!("{:?}", Vec::from_iter(inputs)))
 }
 
 fn handle<N: Node>(node: Option<N>, event: &Event, context: &mut Context<N>) -> N {

@@ -71,11 +71,24 @@ pub trait Node: Sized + 'static {
 
 /// The identity of a node's state; see [`Node::key`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Key(#[doc(hidden)] pub Json);
+pub struct Key(
+    /// The value, or `None` for [`Key::inputs`].
+    #[doc(hidden)]
+    pub Option<Json>,
+);
 
 impl Key {
     /// Creates a key from the `Debug` text of a value. Hash tables in it must be sorted first.
     pub fn new(value: impl Debug) -> Self {
-        Key(Json::new(format!("{value:?}")))
+        Key(Some(Json::new(format!("{value:?}"))))
+    }
+
+    /// Creates the key of a node whose state is private: its inputs in order, without each message that it has already
+    /// received since its last call, timer or start.
+    ///
+    /// It merges few states, but an endless exchange of equal messages becomes a cycle, which liveness properties need.
+    #[must_use]
+    pub fn inputs() -> Self {
+        Key(None)
     }
 }

@@ -315,3 +315,46 @@ fn added_timers_each_fire_unless_the_timer_is_set_again() {
         nodes.run().assert_holds();
     }
 }
+
+/// Returns each message to its sender. With the configuration `true`, it counts them in private, and stops at the third.
+struct Echo(u8);
+
+impl Node for Echo {
+    type Call = ();
+    type Reply = ();
+    type Message = ();
+    type Timer = ();
+    type View = ();
+
+    fn start(context: &mut Context<Self>) -> Self {
+        context.broadcast(());
+        Echo(0)
+    }
+
+    fn receive(&mut self, from: usize, (): (), context: &mut Context<Self>) {
+        self.0 += u8::from(*context.config::<bool>() && self.0 < 3);
+        if self.0 < 3 {
+            context.send(from, ());
+        }
+    }
+
+    fn view(&self) {}
+
+    fn key(&self) -> Option<Key> {
+        Some(Key::inputs())
+    }
+}
+
+#[test]
+fn key_of_inputs_closes_an_endless_exchange_and_is_audited() {
+    let scenario = Scenario::without_faults().calls(0).converges(false);
+    let run = |counts: bool| {
+        let nodes = Nodes::<Echo>::replayed(scenario.clone().quiesces(true));
+        nodes.config(counts).run()
+    };
+    let endless = run(false);
+    assert_eq!(endless.verdict("quiesces"), Verdict::Violated, "{endless}");
+    let counting = run(true);
+    let is_coarse = counting.error().is_some_and(|why| why.contains("key"));
+    assert!(is_coarse, "{counting}");
+}
