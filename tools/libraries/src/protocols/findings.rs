@@ -38,7 +38,8 @@ pub const FINDINGS: [Finding; 3] = [
         name: "lease",
         title: "raft: a lease-based read is stale although no clock drifts",
         text: "A leader checks its quorum once per election timeout, so it can serve reads for up to two timeouts after its \
-            last contact. The followers may elect a successor after one.\n\n\
+            last contact. The followers may elect a successor after one. The shortest counterexample has ticks out of phase; \
+            the plain program ticks all nodes in lockstep.\n\n\
             Contract: `ReadOnlyOption::LeaseBased` ensures linearizability by the leader's lease, and warns of unbounded \
             clock drift.\n\n\
             Arguable: The option is not the default, and the documentation suggests `Safe`. The same timing is \

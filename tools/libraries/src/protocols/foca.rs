@@ -1,17 +1,13 @@
 //! A member of a foca cluster. `releases.rs` includes this file once for each release.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use concord::node::{Context, Key, Node};
 
 use super::foca::{self, Codec, Config, Foca, NoCustomBroadcast, PostcardCodec, Timer};
 use super::{Id, SeedableRng, SmallRng};
 
-pub struct Swim {
-    foca: Foca<Id, PostcardCodec, SmallRng, NoCustomBroadcast>,
-    /// The number of fired timers, and the distinct packets. They stand for foca's private state.
-    inputs: (u8, BTreeSet<Vec<u8>>),
-}
+pub struct Swim(Foca<Id, PostcardCodec, SmallRng, NoCustomBroadcast>);
 
 impl foca::Runtime<Id> for Context<Swim> {
     fn notify(&mut self, _: foca::Notification<Id>) {}
@@ -40,27 +36,23 @@ impl Node for Swim {
         if context.node() > 0 {
             foca.announce(Id(0, 0), context).unwrap();
         }
-        let inputs = Default::default();
-        Swim { foca, inputs }
+        Swim(foca)
     }
 
     fn receive(&mut self, _: usize, packet: Vec<u8>, context: &mut Context<Self>) {
-        self.foca.handle_data(&packet, context).unwrap();
-        self.inputs.1.insert(packet);
+        self.0.handle_data(&packet, context).unwrap();
     }
 
     fn timer(&mut self, timer: Timer<Id>, context: &mut Context<Self>) {
-        self.foca.handle_timer(timer, context).unwrap();
-        self.inputs.0 += 1;
+        self.0.handle_timer(timer, context).unwrap();
     }
 
     fn view(&self) -> Self::View {
-        let members = self.foca.iter_members().cloned();
-        (*self.foca.identity(), members.collect())
+        (*self.0.identity(), self.0.iter_members().cloned().collect())
     }
 
     fn key(&self) -> Option<Key> {
-        Some(Key::new(&self.inputs))
+        Some(Key::inputs())
     }
 
     fn describe(packet: &Vec<u8>) -> Option<String> {

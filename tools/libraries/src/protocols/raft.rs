@@ -1,6 +1,6 @@
 //! A register on raft's `RawNode`. A crash keeps its `MemStorage`.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use concord::node::{Context, Key, Node};
 use protobuf::Message as _;
@@ -118,9 +118,12 @@ impl Node for Server {
     fn key(&self) -> Option<Key> {
         let raft = &self.0.raft;
         let state = (raft.hard_state(), raft.soft_state(), raft.election_elapsed);
-        let peers = (Vec::from_iter(raft.prs().iter()), raft.prs().votes());
+        let progress = BTreeMap::from_iter(raft.prs().iter());
+        let votes = BTreeMap::from_iter(raft.prs().votes());
+        let pending = BTreeMap::from_iter(&raft.read_only.pending_read_index);
+        let reads = (&raft.read_only.read_index_queue, pending);
         let log = raft.raft_log.all_entries();
-        Some(Key::new((state, peers, log, &raft.read_only, &self.1)))
+        Some(Key::new((state, progress, votes, reads, log, &self.1)))
     }
 
     fn describe(bytes: &Vec<u8>) -> Option<String> {

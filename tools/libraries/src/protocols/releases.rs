@@ -1,5 +1,7 @@
 //! The parts of the glue for foca that differ between its releases.
 
+#![allow(clippy::duplicate_mod, reason = "each release has its own types")]
+
 use serde::{Deserialize, Serialize};
 
 /// The index of a node, and the number of times that it has rejoined.
@@ -42,7 +44,6 @@ pub mod foca_2 {
     use super::Id;
 
     #[path = "foca.rs"]
-    #[expect(clippy::duplicate_mod, reason = "each release has its own types")]
     pub mod glue;
 
     impl foca::Identity for Id {
