@@ -24,8 +24,6 @@ pub use crate::counterexample::sequence::Sequence;
 pub use crate::counterexample::text::{Line, States, tell, tell_path};
 pub use crate::counterexample::walk::{Enabled, Walk};
 pub use crate::digest::digest;
-#[doc(hidden)]
-pub use crate::engine::diagnostics::{AuditReport, Diagnosis, Diagnostics};
 pub use crate::engine::findings::{Job, Outcome};
 pub use crate::engine::report::{Judgement, PropertyVerdict, Reference, Report, Run};
 pub use crate::engine::simulation::{Coverage, Simulated, Walks};
@@ -40,6 +38,8 @@ pub use crate::model::{
 };
 pub use crate::search::assurance::{Assurance, Comparison};
 pub use crate::search::backend::SearchError;
+#[doc(hidden)]
+pub use crate::search::diagnostics::{AuditReport, Diagnosis, Diagnostics};
 pub use crate::search::disk::Disk;
 #[cfg(feature = "distributed")]
 pub use crate::search::distributed::Process;

@@ -280,7 +280,7 @@ impl Adapter {
             }
         }
         self.table.abort(format_args!(
-            "the search would be endless: a timer stays set, and the node answers neither `state` nor `key`\n{}\n  give it a key, or bound the timer with `timer_firings`",
+            "the search would be endless: a timer stays set, and the node has neither a snapshot nor a key\n{}\n  give it one of them, or bound the timer with `timer_firings`",
             inputs(&first_step.history())
         ))
     }

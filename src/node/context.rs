@@ -93,7 +93,7 @@ impl<N: Node> Context<N> {
         }
     }
 
-    /// Answers the call with this id. A reply to a call that is not open is ignored.
+    /// Answers the call with this id, which may have been made at another node. A reply to a call that is not open is ignored.
     pub fn reply(&mut self, id: u32, reply: N::Reply) {
         if !self.is_replay {
             let reply = self.encode(&reply, "reply");

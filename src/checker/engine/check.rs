@@ -9,7 +9,6 @@ use stateright::{Model, Representative};
 
 use super::checked::Checked;
 use super::deepening::RunSearch;
-use super::diagnostics::{Diagnosis, Diagnostics};
 use super::findings::Job;
 use super::run::Search;
 #[cfg(feature = "logs")]
@@ -21,6 +20,7 @@ use crate::model::{
     Options, Parameter, Premise, Property, PropertyInfo, Searchable, Settings, Stated, Typed,
 };
 use crate::search::backend::{Backend, SearchError};
+use crate::search::diagnostics::{Diagnosis, Diagnostics};
 use crate::search::disk::Disk;
 #[cfg(feature = "distributed")]
 use crate::search::distributed::Process;

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use super::diagnostics::Diagnosis;
 use super::findings::Findings;
 use super::run::Search;
 use super::vacuity::NO_WARNINGS;
 use crate::model::{Description, Verdict};
 use crate::search::backend::SearchError;
+use crate::search::diagnostics::Diagnosis;
 use crate::search::limits::{Limits, Stop};
 
 /// Returns the model, with one bound changed if there is one. The previous result has been dropped.

@@ -1,78 +1,22 @@
-//! The checks of a model that memoizes other code, which the search cannot see behind its table.
+//! Applies a model's [`Diagnostics`] to a run.
 
 use std::cell::Cell;
 use std::io::{self, Write as _};
 use std::sync::Arc;
 
-use serde_json::Value;
-
 use super::findings::{Findings, Job};
 use crate::counterexample::path::Path;
 use crate::model::{Bounds, Description, Verdict};
 use crate::search::backend::{Backend, SearchError};
+use crate::search::diagnostics::{Diagnosis, Diagnostics};
 use crate::search::invalid::catch_mistake;
 use crate::search::limits::{Limits, Notice, Observer, Progress};
 use crate::search::progress::Estimate;
 
-/// Audits the code behind a model before any verdict, and explains why its search does not finish.
-#[doc(hidden)]
-pub trait Diagnostics: Send + Sync {
-    /// Calls `replay`, which takes the steps of a counterexample, so that the next audit covers them.
-    fn trace(&self, replay: &dyn Fn());
-
-    /// Repeats the memoized steps.
-    ///
-    /// # Errors
-    ///
-    /// If a step gives another result, or the code has failed before.
-    fn audit(&self, limits: &Limits) -> Result<AuditReport, String>;
-
-    /// Returns a hint for a search under these bounds that a limit has ended.
-    fn growth(&self, bounds: &Bounds) -> Option<String>;
-
-    /// Returns a hint if a running search has become large and seems endless.
-    fn early_growth(&self, bounds: &Bounds, progress: &Progress) -> Option<String>;
-}
-
-/// The coverage of a passed audit.
-#[doc(hidden)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AuditReport {
-    /// A one-line summary.
-    pub text: String,
-    /// The value of the JSON field `audit`.
-    pub json: Value,
-}
-
-/// The audit that a run still needs, and the hint if it has not finished.
-#[doc(hidden)]
-#[derive(Default)]
-pub struct Diagnosis {
-    /// The distinct diagnostics of the run's models. A deeper search may have built a second model.
-    sources: Vec<Arc<dyn Diagnostics>>,
-    /// The bounds of the run, if a limit has ended it.
-    unfinished: Option<Bounds>,
-}
+/// The number of steps for which an audit follows the cycle of a counterexample.
+const CYCLE_STEPS: usize = 256;
 
 impl Diagnosis {
-    /// Returns a [`Notice::Audit`] for each audit.
-    ///
-    /// # Errors
-    ///
-    /// If an audit fails. The run then has no verdict.
-    pub fn audit(&self, limits: &Limits) -> Result<Vec<Notice>, SearchError> {
-        let audits = self.sources.iter().map(|source| source.audit(limits));
-        let notices = audits.map(|audit| audit.map(Notice::Audit).map_err(SearchError::invalid));
-        notices.collect()
-    }
-
-    /// Returns a [`Notice::Growth`] if the run has not finished.
-    #[must_use]
-    pub fn growth(&self) -> Option<Notice> {
-        let hint = self.sources.last()?.growth(self.unfinished.as_ref()?);
-        hint.map(Notice::Growth)
-    }
-
     pub(crate) fn of<'a, 'm: 'a>(models: impl IntoIterator<Item = &'a Description<'m>>) -> Self {
         let mut diagnosis = Diagnosis::default();
         models.into_iter().for_each(|model| diagnosis.add(model));
@@ -106,9 +50,12 @@ impl Diagnosis {
             return Ok(findings);
         };
         let violated = (findings.properties.iter()).filter(|it| it.verdict == Verdict::Violated);
-        for path in violated.filter_map(|finding| finding.path.as_ref()) {
-            // The audit reports an error of these steps.
-            let _ = catch_mistake(|| source.trace(&|| retake(model, path)));
+        for finding in violated {
+            if let Some(path) = &finding.path {
+                let replay = || retake(model, path, finding.cycle_start);
+                // The audit reports an error of these steps.
+                let _ = catch_mistake(|| source.trace(&replay));
+            }
         }
         let is_invalid = matches!(findings.notices.last(), Some(Notice::Invalid(_)));
         let diagnosis = observer.defer(self).unwrap_or_default();
@@ -131,10 +78,14 @@ impl Diagnosis {
     }
 }
 
-/// Computes the states of a path again.
-fn retake(model: &Description<'_>, path: &Path) {
+/// Computes the states of a path again. Its cycle is repeated, which shows a counter that the states leave out.
+fn retake(model: &Description<'_>, path: &Path, cycle_start: Option<usize>) {
     model.model.initial();
-    for (state, action) in path.states.iter().zip(&path.actions) {
+    let steps = path.states.iter().zip(&path.actions);
+    let cycle = steps
+        .clone()
+        .skip(cycle_start.unwrap_or(path.actions.len()));
+    for (state, action) in steps.chain(cycle.cycle().take(CYCLE_STEPS)) {
         if let Some((state, action)) = state.value().zip(action.value()) {
             model.model.successor(state, action);
         }

@@ -3,7 +3,7 @@
 pub(crate) mod check;
 pub(crate) mod checked;
 pub(crate) mod deepening;
-pub(crate) mod diagnostics;
+mod diagnostics;
 mod exploration;
 pub(crate) mod findings;
 pub(crate) mod report;

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use super::deepening::{self, Describe, RunSearch};
-use super::diagnostics::{Diagnosis, GrowthWatch};
+use super::diagnostics::GrowthWatch;
 use super::exploration::explore;
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::report::Run;
@@ -15,6 +15,7 @@ use crate::readable;
 use crate::search::assurance::{Assurance, Comparison};
 use crate::search::backend::{Backend, SearchError};
 use crate::search::bfs::{Explored, SearchContext};
+use crate::search::diagnostics::Diagnosis;
 use crate::search::disk::Disk;
 use crate::search::identifier::{SMALL_SPACE, restarting};
 use crate::search::invalid::{panic_message, refusal};

@@ -13,7 +13,7 @@ use super::{
     Action, Assumption, Bound, Breach, Checkable, Goal, Predicate, Property, PropertyInfo, State,
     Stated,
 };
-use crate::engine::diagnostics::Diagnostics;
+use crate::search::diagnostics::Diagnostics;
 use crate::search::fairness::Strength;
 use crate::search::identifier::Identifier;
 

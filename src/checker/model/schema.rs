@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::declared::Declared;
 use super::{Bounds, COMPUTABLE, Kind, NO_DEADLOCK, Property, PropertyInfo};
-use crate::engine::diagnostics::Diagnostics;
+use crate::search::diagnostics::Diagnostics;
 
 /// The maximum number of predicates in one check, because their values in a state are the bits of one `u64`.
 pub(super) const MAX_PREDICATES: u32 = u64::BITS;

@@ -10,7 +10,6 @@ use crate::counterexample::format::{CORRECT, Counterexample};
 use crate::counterexample::rerun::{Reproduction, RerunVerdict, decode};
 use crate::counterexample::walk::{explain_found, logged_states};
 use crate::engine::check::Check;
-use crate::engine::diagnostics::Diagnosis;
 use crate::engine::findings::{Job, Outcome};
 use crate::engine::reproduce;
 use crate::engine::run::Search;
@@ -20,6 +19,7 @@ use crate::model::{
 };
 use crate::readable;
 use crate::search::backend::{Backend, SearchError};
+use crate::search::diagnostics::Diagnosis;
 use crate::search::invalid::{in_model, refuse};
 use crate::search::limits::{Limits, Observer};
 

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 
 use super::assurance::Assurance;
+use super::diagnostics::{AuditReport, Diagnosis};
 use super::memory::Memory;
 use super::progress::Estimate;
 use super::visited::MAX_STATES;
-use crate::engine::diagnostics::{AuditReport, Diagnosis};
 
 /// The thread count and resource limits of a run. Reaching a limit ends it before the state space is fully explored.
 #[derive(Clone, Debug)]

@@ -15,6 +15,7 @@ pub(crate) mod defects;
     not(feature = "distributed"),
     allow(unused, reason = "parts serve only that search")
 )]
+pub(crate) mod diagnostics;
 pub(crate) mod disk;
 #[cfg(feature = "distributed")]
 pub(crate) mod distributed;

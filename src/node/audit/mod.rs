@@ -193,11 +193,16 @@ fn repeat_all(node: &Diagnostics, traces: &[Vec<Step>], limits: &Limits) -> Resu
             let earlier = step.before.as_ref().and_then(|state| histories.get(state));
             let history =
                 earlier.map_or_else(|| step.history(), |earlier| [earlier, &[step][..]].concat());
-            for _ in 0..if auditor.is_rust { MAX_ROUNDS } else { 1 } {
+            let is_new = steps.insert(step);
+            let rounds = if auditor.is_rust && is_new {
+                MAX_ROUNDS
+            } else {
+                1
+            };
+            for _ in 0..rounds {
                 auditor.repeat(&history)?;
             }
             histories.extend(reaction.after.as_ref().map(|after| (after, history)));
-            steps.insert(step);
         }
     }
     let traced = steps.len();

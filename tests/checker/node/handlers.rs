@@ -316,8 +316,8 @@ fn added_timers_each_fire_unless_the_timer_is_set_again() {
     }
 }
 
-/// Returns each message to its sender. With the configuration `true`, it counts them in private, and stops at the third.
-struct Echo(u8);
+/// Returns a message until it has done so as often as its configuration says.
+struct Echo(u32);
 
 impl Node for Echo {
     type Call = ();
@@ -327,13 +327,15 @@ impl Node for Echo {
     type View = ();
 
     fn start(context: &mut Context<Self>) -> Self {
-        context.broadcast(());
-        Echo(0)
+        if context.node() == 0 {
+            context.send(1, ());
+        }
+        Echo(*context.config())
     }
 
     fn receive(&mut self, from: usize, (): (), context: &mut Context<Self>) {
-        self.0 += u8::from(*context.config::<bool>() && self.0 < 3);
-        if self.0 < 3 {
+        if self.0 > 0 {
+            self.0 -= 1;
             context.send(from, ());
         }
     }
@@ -346,15 +348,22 @@ impl Node for Echo {
 }
 
 #[test]
-fn key_of_inputs_closes_an_endless_exchange_and_is_audited() {
-    let scenario = Scenario::without_faults().calls(0).converges(false);
-    let run = |counts: bool| {
-        let nodes = Nodes::<Echo>::replayed(scenario.clone().quiesces(true));
-        nodes.config(counts).run()
+fn key_of_inputs_closes_an_endless_exchange_but_not_a_long_one() {
+    let scenario = Scenario::without_faults()
+        .calls(0)
+        .converges(false)
+        .quiesces(true);
+    let check = |echoes: u32| {
+        Nodes::<Echo>::replayed(scenario.clone())
+            .config(echoes)
+            .run()
     };
-    let endless = run(false);
-    assert_eq!(endless.verdict("quiesces"), Verdict::Violated, "{endless}");
-    let counting = run(true);
-    let is_coarse = counting.error().is_some_and(|why| why.contains("key"));
-    assert!(is_coarse, "{counting}");
+    assert_eq!(check(u32::MAX).verdict("quiesces"), Verdict::Violated);
+    let checked = check(100);
+    assert!(
+        checked
+            .error()
+            .is_some_and(|why| why.contains("too coarse")),
+        "{checked}"
+    );
 }

@@ -11,13 +11,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use serde::Serialize;
 
-use super::diagnostics::Diagnosis;
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::report::Run;
 use super::run::DIVERGED;
 use super::vacuity;
 use crate::model::{Description, Kind, Verdict};
 use crate::search::backend::{Backend, SearchError};
+use crate::search::diagnostics::Diagnosis;
 use crate::search::limits::{Clock, Limits, Observer, Progress, Stop};
 use crate::search::pool::ThreadPool;
 use coverage::WalkCoverage;

@@ -1,0 +1,70 @@
+//! The checks of a model that memoizes other code, which the search cannot see behind its table.
+
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::backend::SearchError;
+use super::limits::{Limits, Notice, Progress};
+
+type Bounds = serde_json::Map<String, Value>;
+
+/// Audits the code behind a model before any verdict, and explains why its search does not finish.
+#[doc(hidden)]
+pub trait Diagnostics: Send + Sync {
+    /// Calls `replay`, which takes the steps of a counterexample, so that the next audit covers them.
+    fn trace(&self, replay: &dyn Fn());
+
+    /// Repeats the memoized steps.
+    ///
+    /// # Errors
+    ///
+    /// If a step gives another result, or the code has failed before.
+    fn audit(&self, limits: &Limits) -> Result<AuditReport, String>;
+
+    /// Returns a hint for a search under these bounds that a limit has ended.
+    fn growth(&self, bounds: &Bounds) -> Option<String>;
+
+    /// Returns a hint if a running search has become large and seems endless.
+    fn early_growth(&self, bounds: &Bounds, progress: &Progress) -> Option<String>;
+}
+
+/// The coverage of a passed audit.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AuditReport {
+    /// A one-line summary.
+    pub text: String,
+    /// The value of the JSON field `audit`.
+    pub json: Value,
+}
+
+/// The audit that a run still needs, and the hint if it has not finished.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct Diagnosis {
+    /// The distinct diagnostics of the run's models. A deeper search may have built a second model.
+    pub(crate) sources: Vec<Arc<dyn Diagnostics>>,
+    /// The bounds of the run, if a limit has ended it.
+    pub(crate) unfinished: Option<Bounds>,
+}
+
+impl Diagnosis {
+    /// Returns a [`Notice::Audit`] for each audit.
+    ///
+    /// # Errors
+    ///
+    /// If an audit fails. The run then has no verdict.
+    pub fn audit(&self, limits: &Limits) -> Result<Vec<Notice>, SearchError> {
+        let audits = self.sources.iter().map(|source| source.audit(limits));
+        let notices = audits.map(|audit| audit.map(Notice::Audit).map_err(SearchError::invalid));
+        notices.collect()
+    }
+
+    /// Returns a [`Notice::Growth`] if the run has not finished.
+    #[must_use]
+    pub fn growth(&self) -> Option<Notice> {
+        let hint = self.sources.last()?.growth(self.unfinished.as_ref()?);
+        hint.map(Notice::Growth)
+    }
+}
