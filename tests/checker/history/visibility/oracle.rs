@@ -382,9 +382,9 @@ impl Oracle<'_> {
                 let differences_have_causes = members(reads).all(|at| {
                     let other = self.operations[at];
                     let lacks = other.key == read.key && finds(other, element) == Some(false);
-                    !(is_present && lacks)
-                        || !is_subset(adds, view(at))
-                        || !is_subset(view(at) & updates("remove"), removes)
+                    let is_unexplained = is_subset(adds, view(at))
+                        && is_subset(view(at) & updates("remove"), removes);
+                    !(is_present && lacks && is_unexplained)
                 });
                 BTreeSet::from([add_wins, remove_wins]).contains(&is_present)
                     && differences_have_causes
