@@ -11,11 +11,11 @@ mod cgroup;
 pub(crate) mod components;
 pub(crate) mod cycle;
 pub(crate) mod defects;
+pub(crate) mod diagnostics;
 #[cfg_attr(
     not(feature = "distributed"),
     allow(unused, reason = "parts serve only that search")
 )]
-pub(crate) mod diagnostics;
 pub(crate) mod disk;
 #[cfg(feature = "distributed")]
 pub(crate) mod distributed;
