@@ -122,6 +122,10 @@ pub struct Ghost {
     pub(crate) operations: Operations,
     /// Whether a crash has abandoned a call that may or may not take effect.
     pub(crate) has_unknown_outcome: bool,
+    /// Whether a handler has failed, if `quiesces` is checked. A predicate that reads both the network and the nodes would
+    /// need a table of all their combinations.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_failed: bool,
     #[serde(skip_serializing_if = "Clocks::is_empty")]
     pub(crate) clocks: Clocks,
 }
@@ -557,6 +561,8 @@ impl Protocol for Adapter {
 
     fn observe(&self, ghost: &mut Ghost, seen: &Seen<'_, Self>) {
         self.advance(&mut ghost.clocks, seen);
+        let has_failed = |machine: &Machine| matches!(machine.phase, Phase::Failed(_));
+        ghost.has_failed |= self.scenario.quiesces && seen.after.is_some_and(has_failed);
         if self.records_unknown_outcomes {
             let is_unknown = |id: &u32| !(self.is_simplified && self.would_reply(seen, *id));
             ghost.has_unknown_outcome |= seen.abandoned.iter().any(is_unknown);
@@ -727,6 +733,9 @@ impl Debug for Ghost {
         let mut fields = f.debug_struct("Ghost");
         fields.field("operations", &self.operations);
         fields.field("has_unknown_outcome", &self.has_unknown_outcome);
+        if self.has_failed {
+            fields.field("has_failed", &true);
+        }
         if !self.clocks.is_empty() {
             fields.field("clocks", &self.clocks);
         }

@@ -164,7 +164,7 @@ pub fn check(
     if scenario.quiesces {
         check = check
             .eventually_always(QUIESCES, |model, state| {
-                model.nothing_in_flight(state) || has_failed(state)
+                model.nothing_in_flight(state) || state.ghost().has_failed
             })
             .stated("Eventually no message is in flight any more.")
             .explains(|model, state| {

@@ -49,7 +49,8 @@ impl Diagnosis {
         let Some(source) = &model.schema().diagnostics else {
             return Ok(findings);
         };
-        let violated = (findings.properties.iter()).filter(|it| it.verdict == Verdict::Violated);
+        let violated =
+            (findings.properties.iter()).filter(|finding| finding.verdict == Verdict::Violated);
         for finding in violated {
             if let Some(path) = &finding.path {
                 let replay = || retake(model, path, finding.cycle_start);
@@ -105,7 +106,8 @@ pub(super) struct GrowthWatch<'a> {
 impl GrowthWatch<'_> {
     fn watch(&self, progress: &Progress) {
         let diagnostics = self.diagnostics.get();
-        let Some(hint) = diagnostics.and_then(|it| it.early_growth(self.bounds, progress)) else {
+        let Some(hint) = diagnostics.and_then(|source| source.early_growth(self.bounds, progress))
+        else {
             return;
         };
         self.diagnostics.set(None);

@@ -189,7 +189,9 @@ impl Analysis<'_> {
         text += "; raise the limit, or use fewer nodes, calls or faults";
         let evaluations = &self.node.table.memo().evaluations;
         if probe.model.protocol.records_operations
-            || evaluations.keys().any(|it| it.operations.is_some())
+            || evaluations
+                .keys()
+                .any(|evaluation| evaluation.operations.is_some())
         {
             text += ". A property reads the history of calls, so each order of calls and replies is a state of its own";
         }

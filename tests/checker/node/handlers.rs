@@ -137,6 +137,13 @@ fn failing_handlers_violate_their_property() {
 }
 
 #[test]
+fn message_to_a_failed_node_does_not_violate_quiescence() {
+    let scenario = Scenario::without_faults().duplicates(1).quiesces(true);
+    let checked = ids(Mode::Panics, scenario);
+    assert_eq!(checked.verdict("quiesces"), Verdict::Holds, "{checked}");
+}
+
+#[test]
 fn unknown_recipient_is_an_error_with_the_inputs() {
     let checked = ids(Mode::Misaddresses, Scenario::without_faults());
     let error = checked.error().unwrap();
