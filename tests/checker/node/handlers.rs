@@ -374,3 +374,46 @@ fn key_of_inputs_closes_an_endless_exchange_but_not_a_long_one() {
         "{checked}"
     );
 }
+
+/// Counts the messages that it receives. Node 0 sends one to node 1.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Tally(u8);
+
+impl Node for Tally {
+    type Call = ();
+    type Reply = ();
+    type Message = ();
+    type Timer = ();
+    type View = u8;
+
+    fn start(context: &mut Context<Self>) -> Self {
+        if context.node() == 0 {
+            context.send(1, ());
+        }
+        Tally(0)
+    }
+
+    fn receive(&mut self, _: usize, (): (), _: &mut Context<Self>) {
+        self.0 += 1;
+    }
+
+    fn view(&self) -> u8 {
+        self.0
+    }
+}
+
+#[test]
+fn link_fails_only_if_one_of_its_ends_is_faulty() {
+    for fault in [Scenario::losses, Scenario::duplicates, Scenario::partitions] {
+        for faulty in 0..3 {
+            let scenario = Scenario::without_faults()
+                .nodes(3)
+                .calls(0)
+                .converges(false);
+            let checked = Nodes::<Tally>::cloned(fault(scenario, 1).faulty_nodes([faulty]))
+                .eventually_always("once", |views| views[1] == Some(1))
+                .run();
+            assert_eq!(checked.holds(), faulty == 2, "{checked}");
+        }
+    }
+}
