@@ -225,9 +225,7 @@ impl Adapter {
     fn advance(&self, clocks: &mut Clocks, seen: &Seen<'_, Self>) {
         let timing = self.scenario.timing();
         let node = seen.node as u8;
-        let running = seen
-            .after
-            .filter(|after| !matches!(after.phase, Phase::Failed(_)));
+        let running = seen.after.filter(|after| !after.has_failed());
         let state = running.and_then(|after| after.state.as_ref());
         let timers = state.map_or(&[][..], |state| &state.timers);
         let has_durations = timers.iter().any(|timer| timer.duration.is_some());
@@ -329,6 +327,10 @@ fn input(event: cluster::Event<Adapter>) -> Option<Input> {
 }
 
 impl Machine {
+    fn has_failed(&self) -> bool {
+        matches!(self.phase, Phase::Failed(_))
+    }
+
     fn has_offers(&self) -> bool {
         self.state
             .as_ref()
@@ -561,8 +563,7 @@ impl Protocol for Adapter {
 
     fn observe(&self, ghost: &mut Ghost, seen: &Seen<'_, Self>) {
         self.advance(&mut ghost.clocks, seen);
-        let has_failed = |machine: &Machine| matches!(machine.phase, Phase::Failed(_));
-        ghost.has_failed |= self.scenario.quiesces && seen.after.is_some_and(has_failed);
+        ghost.has_failed |= self.scenario.quiesces && seen.after.is_some_and(Machine::has_failed);
         if self.records_unknown_outcomes {
             let is_unknown = |id: &u32| !(self.is_simplified && self.would_reply(seen, *id));
             ghost.has_unknown_outcome |= seen.abandoned.iter().any(is_unknown);

@@ -280,7 +280,8 @@ impl<'a> Auditor<'a> {
 
     /// Returns an alternative input sequence that ends in `step`, by a random walk backwards through the known steps.
     fn other_history(&mut self, step: &'a Step, max_detour: usize) -> Vec<&'a Step> {
-        let (mut first, mut rest) = (step, Vec::new());
+        let mut first = step;
+        let mut rest = Vec::new();
         for _ in 0..self.random.random_range(1..=max_detour) {
             let Some(incoming) = first
                 .before

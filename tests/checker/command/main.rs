@@ -3,14 +3,12 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod bounds;
+mod console;
 mod reports;
 mod rerun;
 
-use std::ffi::OsString;
-
 use concord_checker::Check;
 use concord_checker::check::Named;
-use concord_cli::{Console, command_with};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
@@ -56,24 +54,9 @@ fn queue(items: u32, capacity: u32) -> Check<Queue> {
         .parameter("capacity", |queue| &mut queue.capacity)
 }
 
-/// Runs the command, asserts its exit code, and returns its output followed by its diagnostics.
 #[track_caller]
 fn command(models: &[Named], arguments: &str, code: u8) -> String {
-    let words = ["queues"].into_iter().chain(arguments.split_whitespace());
-    let mut output = Vec::new();
-    let mut errors = Vec::new();
-    let mut console = Console {
-        input: &mut std::io::empty(),
-        output: &mut output,
-        errors: &mut errors,
-        width: None,
-        interrupt: Default::default(),
-        owns_process: false,
-    };
-    let found = command_with(models.to_vec(), words.map(OsString::from), &mut console);
-    let text = String::from_utf8([output, errors].concat()).unwrap();
-    assert_eq!(found, code, "{arguments}\n{text}");
-    text
+    console::run_command("queues", models.to_vec(), arguments, code)
 }
 
 #[track_caller]

@@ -3,33 +3,17 @@
 #![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
 
 mod audit;
+#[path = "../command/console.rs"]
+mod console;
 mod growth;
 mod handlers;
 mod lease;
 mod ticks;
 mod twin;
 
-use std::ffi::OsString;
-
 use concord_checker::check::Named;
-use concord_cli::{Console, command_with};
 
-/// Runs the command, asserts its exit code, and returns its output followed by its diagnostics.
 #[track_caller]
 fn command(models: Vec<Named>, arguments: &str, code: u8) -> String {
-    let words = ["nodes"].into_iter().chain(arguments.split_whitespace());
-    let mut output = Vec::new();
-    let mut errors = Vec::new();
-    let mut console = Console {
-        input: &mut std::io::empty(),
-        output: &mut output,
-        errors: &mut errors,
-        width: None,
-        interrupt: Default::default(),
-        owns_process: false,
-    };
-    let found = command_with(models, words.map(OsString::from), &mut console);
-    let text = String::from_utf8([output, errors].concat()).unwrap();
-    assert_eq!(found, code, "{arguments}\n{text}");
-    text
+    console::run_command("nodes", models, arguments, code)
 }

@@ -11,7 +11,8 @@ use markdown::Checked;
 /// Checks the selected rows, and returns their section of the report, or `None` if there are none.
 pub fn section(is_selected: &dyn Fn(&str) -> bool) -> Result<Option<String>, Box<dyn Error>> {
     let threads = std::thread::available_parallelism()?.get();
-    let (mut checked, mut mismatches) = (Vec::new(), Vec::new());
+    let mut checked = Vec::new();
+    let mut mismatches = Vec::new();
     for row in survey::rows() {
         let name = format!("{} {}", row.library, row.data_type);
         if !is_selected(&name) {

@@ -14,7 +14,7 @@ pub struct Finding {
     pub text: &'static str,
     /// The program that must show the violation.
     pub program: Program,
-    /// The same program without the cause, which must show none.
+    /// The control: a program without the cause, which must show no violation.
     pub control: Program,
 }
 
