@@ -188,9 +188,10 @@ fn only_sync_module_uses_concurrency_primitives() {
 
 #[test]
 fn checker_folders_import_only_from_lower_layers() {
-    const LAYERS: [&str; 13] = [
+    const LAYERS: [&str; 14] = [
         "readable",
         "search",
+        "simulator",
         "model",
         "counterexample",
         "cluster",

@@ -25,6 +25,8 @@ pub use crate::counterexample::text::{Line, States, tell, tell_path};
 pub use crate::counterexample::walk::{Enabled, Walk};
 pub use crate::digest::digest;
 pub use crate::engine::findings::{Job, Outcome};
+#[doc(hidden)]
+pub use crate::engine::open_bound::OpenCheck;
 pub use crate::engine::report::{Judgement, PropertyVerdict, Reference, Report, Run};
 pub use crate::engine::simulation::{Coverage, Simulated, Walks};
 #[cfg(feature = "graphs")]
@@ -48,6 +50,7 @@ pub use crate::search::limits::{Limits, Notice, Observer, Progress, Stop};
 #[doc(hidden)]
 pub use crate::search::panics::catch_panic;
 pub use crate::search::progress::Estimate;
+pub use crate::search::sampling::{FindingGroup, Sampling};
 
 /// A deprecated alias of [`SearchError`].
 #[deprecated(note = "renamed to `SearchError`")]
@@ -62,7 +65,15 @@ pub fn simulate<M: Checkable>(
     limits: &Limits,
     observer: &dyn Observer,
 ) -> Simulated {
-    simulation::simulate(&Description::of(model), job, walks, limits, observer)
+    let simulation = simulation::Simulation {
+        job,
+        walks,
+        limits,
+        observer,
+        selected: &[],
+        fixed: Vec::new(),
+    };
+    simulation.outcome(&Description::of(model))
 }
 
 /// Replays a counterexample on the model that it was found on.

@@ -47,6 +47,8 @@ mod reads;
 #[cfg(feature = "registry")]
 pub mod registry;
 mod search;
+#[doc(hidden)]
+pub mod simulator;
 
 pub use check::{Check, Checked};
 #[cfg(feature = "registry")]

@@ -1,10 +1,11 @@
 //! The models of a program, and their selection by name.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail, ensure};
 use concord_checker::check::Named;
-use concord_checker::checker::CORRECT;
+use concord_checker::checker::{CORRECT, OpenCheck};
 use concord_checker::registry::{Budget, CheckOptions, Listing, Subject, System, Target};
 use strsim::{damerau_levenshtein, jaro_winkler};
 use wildmatch::WildMatch;
@@ -213,6 +214,15 @@ pub(crate) fn check_names<'a>(subjects: impl Iterator<Item = &'a dyn Subject>) -
         }
     }
     Ok(())
+}
+
+/// Lets the checks of CRDTs and nodes without explicit bounds search further and simulate. The runs share the timeout.
+pub(crate) fn open(selected: &mut [Selected], timeout: Option<Duration>, seed: u64) {
+    let runs: usize = selected.iter().map(|it| it.variants.len()).sum();
+    let budget = timeout.map(|timeout| timeout / runs.max(1) as u32);
+    for Selected { subject, .. } in selected {
+        subject.open(OpenCheck { budget, seed });
+    }
 }
 
 /// Sets the options of every model. Fails if none of the runs has one of the selected properties.

@@ -11,7 +11,7 @@ use concord_checker::registry::Budget;
 use crate::check::{Backend, Next, OnOutcome, Runner, verdict};
 use crate::options::cores;
 use crate::page::{self, ModelView};
-use crate::registry::{Registry, Selected, Which};
+use crate::registry::{Registry, Selected, Which, open};
 use crate::{Console, exit, files};
 
 /// The options of `report --html`.
@@ -32,7 +32,8 @@ impl Page {
         let Some(file) = &self.html else {
             return Ok(None);
         };
-        let selected = registry.select(&self.names, Which::All)?;
+        let mut selected = registry.select(&self.names, Which::All)?;
+        open(&mut selected, None, 0);
         files::create(file)?;
         let mut shown: Vec<ModelView<'_>> = Vec::new();
         let mut worst = exit::HOLDS;

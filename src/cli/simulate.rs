@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use clap::{Args, value_parser};
 use concord_checker::checker::{
-    Coverage, Kind, Limits, Notice, Observer, Progress, Report, Run, Simulated, Stop, Verdict,
-    Walks,
+    Coverage, Kind, Limits, Notice, Observer, Progress, Report, Run, Sampling, Simulated, Stop,
+    Verdict, Walks,
 };
 use concord_checker::registry::CheckOptions;
 
@@ -20,7 +20,10 @@ use crate::registry::{Registry, Selected, set_options};
 use crate::text::{self, BOLD, Layout, MAX_NAMES, counted, grouped};
 use crate::{Console, exit};
 
-/// Check safety properties on random walks through a model, and shrink the counterexamples.
+/// Take random walks through a model, and shrink the counterexamples.
+///
+/// A CRDT or a node runs on live replicas, and each walk ends with fair steps and a check of liveness. Of any other
+/// model, only safety is checked.
 ///
 /// The exit code is 1 if a correct model is violated, 0 if a variant is caught, and otherwise 3.
 #[derive(Args)]
@@ -37,9 +40,13 @@ pub struct RandomWalks {
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = value_parser!(u64).range(1..))]
     walks: u64,
 
-    /// Maximum number of steps in a walk.
-    #[arg(long, value_name = "D", default_value_t = 100, value_parser = value_parser!(u32).range(1..=100_000))]
-    depth: u32,
+    /// Maximum number of steps in a walk (default: 60 to 2000 for a CRDT or a node, and otherwise 100).
+    #[arg(long, value_name = "D", value_parser = value_parser!(u32).range(1..=100_000))]
+    depth: Option<u32>,
+
+    /// Continue after a violation. The findings of a CRDT or a node are grouped by cause.
+    #[arg(long)]
+    keep_going: bool,
 
     /// Preset bounds, which --bound can change.
     #[arg(long, value_enum, default_value_t)]
@@ -103,14 +110,18 @@ impl RandomWalks {
             interrupt: Some(console.interrupt.clone()),
             ..Limits::default()
         };
-        let walks = Walks::new(self.seed, self.walks, self.depth as usize);
+        let walks = match self.depth {
+            Some(depth) => Walks::new(self.seed, self.walks, depth as usize),
+            None => Walks::mixed(self.seed, self.walks),
+        };
+        let walks = walks.keep_going(self.keep_going);
         let notices = RefCell::default();
         let simulated = subject.simulate(
             variant,
             self.budget.budget(),
             walks,
             &limits,
-            &Watcher(Bar::start(console), &notices),
+            &Watcher(Bar::start(console), &notices, RefCell::new(console)),
         );
         let mut audit = None;
         for notice in notices.take() {
@@ -123,42 +134,65 @@ impl RandomWalks {
         let Simulated {
             mut outcome,
             coverage,
+            sampled,
+            findings,
             ..
         } = simulated.with_context(|| format!("{} cannot be simulated", subject.name()))?;
 
-        let explanations = saved::explain(&*subject, &outcome);
-        if let Some(directory) = &self.out {
-            saved::save(directory, &mut outcome, &explanations)?;
-        }
+        let findings = match sampled {
+            Some(_) => findings,
+            None => saved::of(&outcome, &saved::explain(&*subject, &outcome)),
+        };
+        let files = self
+            .out
+            .as_deref()
+            .map(|directory| saved::save_all(directory, &mut outcome, &findings));
+        let files = files.transpose()?.unwrap_or_default();
         let report = Report::new(vec![outcome.run.clone()], outcome.run.seconds);
         match self.format {
             Format::Json => {
                 let mut document = serde_json::to_value(&report)?;
                 document["simulation"] = serde_json::to_value(coverage)?;
                 document["simulation"]["seed"] = self.seed.into();
+                if let Some(sampled) = &sampled {
+                    let mut sampled = serde_json::to_value(sampled)?;
+                    for (index, finding) in findings.iter().enumerate() {
+                        let steps = finding.counterexample.steps.iter();
+                        let group = &mut sampled["findings"][index];
+                        group["steps"] = steps.map(|step| step.text.as_str()).collect();
+                        group["file"] = files.get(index).cloned().into();
+                    }
+                    document["simulation"]["sampled"] = sampled;
+                }
                 if let Some(audit) = audit {
                     document["audit"] = audit.json;
                 }
                 console.print_document(&document)?;
             }
             Format::Human => {
-                console.print(self.covered(&outcome.run, coverage, console.width))?;
-                for found in &outcome.counterexamples {
-                    let explanation = explanations.get(&found.property);
+                console.print(self.covered(
+                    &outcome.run,
+                    coverage,
+                    sampled.as_ref(),
+                    console.width,
+                ))?;
+                for (index, finding) in findings.iter().enumerate() {
+                    let file = self.out.as_ref().zip(files.get(index));
                     let output = violation(
                         &registry.rerun_command(),
-                        found,
-                        explanation,
+                        &finding.counterexample,
+                        finding.explanation.as_ref(),
                         Layout {
                             states: self.states.states(),
                             filter: &self.filter,
                             terminal: console.width,
                         },
-                        self.out.as_deref(),
+                        file.map(|(directory, name)| directory.join(name)),
                     );
                     console.print(format_args!("\n{output}"))?;
                 }
-                self.filter.warn_unmatched(explanations.values(), console);
+                let explanations = findings.iter().filter_map(|it| it.explanation.as_ref());
+                self.filter.warn_unmatched(explanations, console);
                 let audit = audit
                     .map(|audit| summary::audit(&audit.text))
                     .unwrap_or_default();
@@ -172,7 +206,13 @@ impl RandomWalks {
     }
 
     /// Renders the coverage of the walks.
-    fn covered(&self, run: &Run, coverage: Coverage, terminal: Option<usize>) -> String {
+    fn covered(
+        &self,
+        run: &Run,
+        coverage: Coverage,
+        sampled: Option<&Sampling>,
+        terminal: Option<usize>,
+    ) -> String {
         let mut output = format!(
             "{BOLD}{}{BOLD:#}, seed {}\n  {}, {}, {}{}, {} of actions\n",
             run.name(),
@@ -201,7 +241,20 @@ impl RandomWalks {
                 text::some(silent.map(|(kind, _)| kind.as_str()), MAX_NAMES),
             ),
             ("never reached", open(|kind| kind == Kind::Sometimes)),
-            ("liveness is not checked", open(Kind::is_liveness)),
+            (
+                "liveness is not checked",
+                sampled.map_or_else(|| open(Kind::is_liveness), |_| String::new()),
+            ),
+            (
+                "sampled",
+                sampled.map(Sampling::to_string).unwrap_or_default(),
+            ),
+            (
+                "restrictions",
+                sampled
+                    .map(|it| it.restrictions.join("; "))
+                    .unwrap_or_default(),
+            ),
         ] {
             if !names.is_empty() {
                 output += &(text::wrap(&format!("  {what}: {names}"), 4, terminal) + "\n");
@@ -211,15 +264,19 @@ impl RandomWalks {
     }
 }
 
-struct Watcher<'a>(Bar, &'a RefCell<Vec<Notice>>);
+struct Watcher<'a, 'c>(Bar, &'a RefCell<Vec<Notice>>, RefCell<&'a mut Console<'c>>);
 
-impl Observer for Watcher<'_> {
+impl Observer for Watcher<'_, '_> {
     fn notice(&self, notice: &Notice) {
-        self.1.borrow_mut().push(notice.clone());
+        if let Notice::Found(_) = notice {
+            self.0.0.suspend(|| self.2.borrow_mut().note(notice));
+        } else {
+            self.1.borrow_mut().push(notice.clone());
+        }
     }
 
     fn progress(&self, progress: &Progress) {
-        let Watcher(Bar(bar), _) = self;
+        let Watcher(Bar(bar), ..) = self;
         bar.set_message(format!(
             "{} steps, {} states, {} walks to go",
             grouped(progress.transitions),

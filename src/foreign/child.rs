@@ -9,7 +9,7 @@ use concord_node::internal::{Answer, Evaluation, Input, Json, Runtime, Snapshots
 use concord_node::{Context, Error, Key, Node};
 
 use crate::process::Process;
-use crate::protocol;
+use crate::protocol::{self, StepRequest};
 
 /// The maximum number of lines of standard error in an error message.
 const MAX_LINES: usize = 20;
@@ -31,7 +31,8 @@ impl Child {
         }
         let node = context.node() as u8;
         let nodes = context.nodes() as u8;
-        let request = protocol::step_request(node, nodes, self.status.state.as_ref(), &self.inputs);
+        let inputs = self.inputs.iter().map(|input| (input, None));
+        let request = StepRequest::new([node, nodes], self.status.state.as_ref(), inputs).to_line();
         match context.config::<Connection>().step(request, nodes) {
             Ok(answer) => {
                 self.status.clone_from(&answer.status);
@@ -117,7 +118,7 @@ impl Connection {
         }
     }
 
-    fn process(&self) -> MutexGuard<'_, Process> {
+    pub(crate) fn process(&self) -> MutexGuard<'_, Process> {
         self.process.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -152,15 +153,19 @@ impl Runtime for Connection {
     }
 
     fn stop_after_error(&self) -> String {
-        let stderr = self.stop();
-        let lines = Vec::from_iter(stderr.trim_end().lines());
-        let mut text = String::new();
-        if !lines.is_empty() {
-            text += "\n  its standard error ends with:";
-        }
-        for line in &lines[lines.len().saturating_sub(MAX_LINES)..] {
-            let _ = write!(text, "\n    {}", visible(&line.replace('\t', "    ")));
-        }
-        text
+        stderr_lines(&self.stop())
     }
+}
+
+/// Returns the end of a program's standard error, as further lines of an error message.
+pub(crate) fn stderr_lines(stderr: &str) -> String {
+    let lines = Vec::from_iter(stderr.trim_end().lines());
+    let mut text = String::new();
+    if !lines.is_empty() {
+        text += "\n  its standard error ends with:";
+    }
+    for line in &lines[lines.len().saturating_sub(MAX_LINES)..] {
+        let _ = write!(text, "\n    {}", visible(&line.replace('\t', "    ")));
+    }
+    text
 }

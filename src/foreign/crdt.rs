@@ -1,22 +1,29 @@
 //! Adapts a node program, which runs as a child process, to the CRDT check.
 
 use std::panic::resume_unwind;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, Once};
 
 use concord_checker::Check;
-use concord_checker::checker::{Checkable as _, set_bound};
+use concord_checker::checker::{Checkable as _, abort_check};
+use concord_checker::cluster::letter;
 use concord_checker::crdt::{self, Convergence, ConvergenceModel, Replicated};
 use concord_node::internal::{
-    CrdtOptions, Delivery, Evaluation, Event, Failure, Features, Json, NodeState, Reaction, Step,
-    Table, excerpt, inputs,
+    CrdtOptions, Delivery, Evaluation, Event, Failure, Features, Json, LiveRuntime as _, NodeState,
+    Reaction, Step, Table, inputs, with_facts,
 };
 
+use crate::live_crdt::{self, Offer, Validated, View};
+use crate::session::Sessions;
 use crate::side_messages::{Point, SideMessages};
 use crate::{Scenario, specifications};
 
+/// The size of the search that precedes the walks.
+const VALIDATED_OPERATIONS: usize = 2;
+const VALIDATED_STATES: usize = 1_000;
+
 pub(crate) fn check(
     table: &Arc<Table>,
+    sessions: &Arc<Sessions>,
     scenario: &Scenario,
     options: &CrdtOptions,
     features: &Features,
@@ -28,70 +35,154 @@ pub(crate) fn check(
     calls.sort();
     calls.dedup();
     let fixed_ops: Option<Arc<[Json]>> = (!features.has_ops).then(|| calls.into());
-    // The constructor gets only an index, but requests carry the number of nodes, which `--bound` can change.
-    let nodes = Arc::new(AtomicU8::new(scenario.node_count()));
-    let (for_new, for_get) = (Arc::clone(&nodes), Arc::clone(&nodes));
-    let syncs = options.merges.or(options.requests).is_some();
-    let delivery = match options.delivery {
+    let mut searched = bounded(
+        memoized(table, options, fixed_ops.clone()),
+        scenario,
+        options,
+    );
+    let live = live_crdt::convergence(sessions, options, fixed_ops);
+    let mut live = bounded(live, scenario, options).audit(scenario.audit);
+    for name in options.specifications() {
+        let specification = specifications::named(table, name.as_str().unwrap_or_default());
+        let body = |op: &Offer| Some(op.body());
+        live = live.satisfies(
+            specification
+                .clone()
+                .project(body, |view: &View| view.json().clone()),
+        );
+        searched = searched.satisfies(specification);
+    }
+    for name in invariants(features) {
+        let sessions = Arc::clone(sessions);
+        live = live.walk_invariant(name, move |views| {
+            let views = views.iter().map(|view| view.json().clone());
+            violation(name, views.collect(), |evaluation| {
+                sessions.violation(&evaluation)
+            })
+        });
+    }
+    let timers = if options.merges.or(options.requests).is_some() {
+        "timers fire only to sync, all at once"
+    } else {
+        "no timers"
+    };
+    let mut restrictions = vec![
+        "atomic sends, which arrive together",
+        "messages of starts and restarts are lost",
+    ];
+    restrictions.extend(
+        options
+            .merges
+            .map(|_| "a merge leaves its sender unchanged"),
+    );
+    restrictions.push(timers);
+    let mut check = with_invariants(searched.model(), table, features);
+    for restriction in &restrictions {
+        check = check.restriction(*restriction);
+    }
+    for steps in live.walk_only_steps() {
+        check = check.restriction(steps);
+    }
+    let small = searched.operations(VALIDATED_OPERATIONS).model();
+    let table = Arc::clone(table);
+    let validate = move || {
+        // A violation is left to the walks.
+        let _ = small.clone().check().max_states(VALIDATED_STATES).run();
+        table
+            .error()
+            .into_iter()
+            .for_each(|error| abort_check(error));
+    };
+    check.simulator(Arc::new(Validated {
+        simulator: live.simulator(),
+        validate: Box::new(validate),
+        restrictions,
+        once: Once::new(),
+    }))
+}
+
+fn delivery(options: &CrdtOptions) -> crdt::Delivery {
+    match options.delivery {
         None if options.merges.max(options.requests) > Some(0) => crdt::Delivery::Never,
         None | Some(Delivery::Causal) => crdt::Delivery::Causal,
         Some(Delivery::PerSender) => crdt::Delivery::PerSender,
         Some(Delivery::Any) => crdt::Delivery::Any,
         Some(Delivery::Never) => crdt::Delivery::Never,
-    };
+    }
+}
+
+/// Sets the bounds that need no callback.
+fn bounded<R: Replicated + 'static>(
+    check: Convergence<R>,
+    scenario: &Scenario,
+    options: &CrdtOptions,
+) -> Convergence<R> {
+    let replicas = scenario.node_count().into();
+    let mut check = check
+        .default_replicas(replicas)
+        .duplicates(options.duplicates);
+    if !scenario.has_open_nodes() {
+        check = check.replicas(replicas);
+    }
+    if let Some(operations) = options.operations {
+        check = check.operations(operations);
+    }
+    check.delivery(delivery(options))
+}
+
+/// Returns the check of replicas whose steps the table memoizes, with the callbacks that the options need.
+fn memoized(
+    table: &Arc<Table>,
+    options: &CrdtOptions,
+    fixed_ops: Option<Arc<[Json]>>,
+) -> Convergence<Replica> {
+    let syncs = options.merges.or(options.requests).is_some();
+    let is_causal = delivery(options) == crdt::Delivery::Causal;
     let side_messages = Arc::new(SideMessages::new(Arc::clone(table)));
-    let shared = Arc::clone(table);
-    let new = move |node: usize| {
-        let start = Step::start(node as u8, for_new.load(Ordering::Relaxed));
-        Replica {
-            table: Arc::clone(&shared),
-            state: react(&shared, &start).0,
-            side_messages: Arc::clone(&side_messages),
-            calls: 0,
-            fixed_ops: fixed_ops.clone(),
-            syncs,
-            is_causal: delivery == crdt::Delivery::Causal,
-        }
+    let table = Arc::clone(table);
+    let new = move |node: usize, nodes: usize| Replica {
+        table: Arc::clone(&table),
+        state: react(&table, &Step::start(node as u8, nodes as u8)).0,
+        side_messages: Arc::clone(&side_messages),
+        calls: 0,
+        fixed_ops: fixed_ops.clone(),
+        syncs,
+        is_causal,
     };
-    let mut check = Convergence::new(new)
-        .replicas(scenario.node_count().into())
-        .operations(options.operations.unwrap_or(3))
-        .duplicates(options.duplicates)
-        .delivery(delivery)
-        .reloads(options.reloads, |mut replica: Replica| {
-            replica.take(&replica.state.restart());
-            replica
-        });
+    let mut check = Convergence::sized(new).reloads(options.reloads, |mut replica: Replica| {
+        replica.take(&replica.state.restart());
+        replica
+    });
     if let Some(count) = options.merges {
         check = check.merges(count, Replica::send_state);
     }
     if let Some(count) = options.requests {
         check = check.requests(count, Replica::fire_timers, Replica::reply);
     }
-    for name in options.specifications() {
-        check = check.satisfies(specifications::named(
-            table,
-            name.as_str().unwrap_or_default(),
-        ));
-    }
-    let set = move |model: &mut ConvergenceModel, count| {
-        set_bound(model, "replicas", count)?;
-        nodes.store(count as u8, Ordering::Relaxed);
-        Ok(())
-    };
-    let get = move |_: &ConvergenceModel| for_get.load(Ordering::Relaxed).into();
-    let mut check = with_invariants(check.model(), table, features)
-        .parameter_fn("replicas", get, set)
-        .restriction("atomic sends, which arrive together")
-        .restriction("messages of starts and restarts are lost");
-    if options.merges.is_some() {
-        check = check.restriction("a merge leaves its sender unchanged");
-    }
-    check.restriction(if syncs {
-        "timers fire only to sync, all at once"
-    } else {
-        "no timers"
-    })
+    check
+}
+
+/// Returns the names of the node's invariants that read only the views.
+fn invariants(features: &Features) -> Vec<&'static str> {
+    let predicates = features.predicates.iter();
+    let invariants = predicates.filter(|predicate| !predicate.reads_calls);
+    invariants.map(|predicate| predicate.name).collect()
+}
+
+/// Returns why the views violate an invariant, if `evaluate` says that they do.
+fn violation(
+    name: &'static str,
+    views: Vec<Json>,
+    evaluate: impl FnOnce(Evaluation) -> Option<String>,
+) -> Option<String> {
+    let why = evaluate(Evaluation {
+        name,
+        views: views.iter().cloned().map(Some).collect(),
+        operations: None,
+    })?;
+    let readings = (0..).zip(views);
+    let readings = readings.map(|(node, view)| format!("{} reads {view}", letter(node)));
+    Some(with_facts(&why, Vec::from_iter(readings).join(", ")))
 }
 
 /// Returns the check of the model and of the node's invariants.
@@ -100,9 +191,7 @@ fn with_invariants(
     table: &Arc<Table>,
     features: &Features,
 ) -> Check<ConvergenceModel> {
-    let predicates = features.predicates.iter();
-    let invariants = predicates.filter(|predicate| !predicate.reads_calls);
-    let names = Vec::from_iter(invariants.map(|predicate| predicate.name));
+    let names = invariants(features);
     if !names.is_empty() {
         // An invariant reads all nodes at once, so it needs every interleaving.
         model = model.unreduced();
@@ -111,24 +200,11 @@ fn with_invariants(
     for name in names {
         let table = Arc::clone(table);
         let violation = move |model: &ConvergenceModel, state: &_| {
-            let readings = model.views(state);
             // A node that has failed has no view, and violates `no_panic` instead.
-            let views = readings
-                .iter()
-                .map(|(_, text)| serde_json::from_str(text).ok().map(Some));
-            let why = table.violation(Evaluation {
-                name,
-                views: views.collect::<Option<_>>()?,
-                operations: None,
-            })?;
-            let readings = readings
-                .iter()
-                .map(|(node, text)| format!("{node} reads {}", excerpt(text)));
-            let readings = Vec::from_iter(readings).join(", ");
-            Some(if why.is_empty() {
-                readings
-            } else {
-                format!("{why} ({readings})")
+            let views = model.views(state).into_iter();
+            let views = views.map(|(_, text)| serde_json::from_str(&text).ok());
+            violation(name, views.collect::<Option<_>>()?, |evaluation| {
+                table.violation(evaluation)
             })
         };
         let explanation = violation.clone();

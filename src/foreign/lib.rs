@@ -6,30 +6,36 @@
 mod child;
 mod crdt;
 mod group;
+mod live_crdt;
 mod process;
 mod protocol;
+mod session;
 mod side_messages;
 mod specifications;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use concord_checker::check::Named;
 use concord_checker::checker::Limits;
 use concord_checker::model;
 pub use concord_node::internal::Audit;
-use concord_node::internal::{Diagnostics, Driver, Features, Language, Table, check};
+use concord_node::internal::{
+    Diagnostics, Driver, Features, Language, NodeSimulator, Table, check,
+};
 pub use concord_node::{Error, Scenario};
 
 use child::{Connection, JsonSnapshots};
 use process::Program;
+use session::Sessions;
 
 /// A running program with its scenario. Dropping it ends the program.
 pub struct ForeignNode {
     interrupt: Arc<AtomicBool>,
     diagnostics: Arc<Diagnostics>,
     connection: Connection,
+    sessions: Arc<Sessions>,
     table: Arc<Table>,
     scenario: Scenario,
 }
@@ -53,6 +59,13 @@ impl ForeignNode {
         };
         let connection = Connection::new(program.start()?);
         let table = new_table(connection.clone());
+        let sessions = Arc::new(Sessions {
+            program: program.clone(),
+            connection: connection.clone(),
+            nodes: scenario.node_count(),
+            stderr: Default::default(),
+            replays: Default::default(),
+        });
         let second = move || {
             let mut program = program.clone();
             // After an interrupt of the search, a counterexample still needs its audit, and the report its hint.
@@ -66,6 +79,7 @@ impl ForeignNode {
             diagnostics: Diagnostics::new(&table, &scenario, Language::Any, second),
             table,
             connection,
+            sessions,
             scenario,
         })
     }
@@ -86,10 +100,12 @@ impl ForeignNode {
                 check(table, scenario, &features, is_simplified)
                     .diagnostics(self.diagnostics.clone())
             };
-            models.push(model("node/cluster", check(false)).former(check(true)));
+            let simulator = NodeSimulator::new(table, self.sessions.clone(), scenario, &features);
+            let real = check(false).simulator(simulator);
+            models.push(model("node/cluster", real).former(check(true)));
         }
         if let Some(options) = &scenario.crdt {
-            let check = crdt::check(table, scenario, options, &features);
+            let check = crdt::check(table, &self.sessions, scenario, options, &features);
             models.push(model(
                 "node/crdt",
                 check.diagnostics(self.diagnostics.clone()),
@@ -132,9 +148,19 @@ impl ForeignNode {
         self.table.error()
     }
 
-    /// Stops the node program, and returns the last part of its standard error.
+    /// Stops the node program, and returns the last part of its standard error, or of that of the last walk.
     pub fn stop(&self) -> String {
-        self.connection.stop()
+        let searched = self.connection.stop();
+        let walked = self
+            .sessions
+            .stderr
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        if walked.trim().is_empty() {
+            searched
+        } else {
+            walked.clone()
+        }
     }
 }
 

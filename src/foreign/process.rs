@@ -115,15 +115,26 @@ impl Program {
 impl Process {
     /// Sends a request and returns the answer. The process is unusable after an error.
     pub(crate) fn ask(&mut self, request: String) -> Result<Vec<u8>, Error> {
-        let invalid = |why| Err(Error::Invalid(why));
+        self.send(request)?;
+        self.receive()
+    }
+
+    /// Sends one or more lines of requests. All earlier ones must be answered.
+    pub(crate) fn send(&mut self, request: String) -> Result<(), Error> {
         if let Ok(line) = self.answers.try_recv() {
-            return invalid(format!(
+            return Err(Error::Invalid(format!(
                 "the node printed a line that nothing requested: {}\n  write debug output to standard error",
                 excerpt(String::from_utf8_lossy(&line).trim_end())
-            ));
+            )));
         }
         // A closed input shows as the end of the output, or as a timeout.
         let _ = self.requests.as_ref().map(|it| it.send(request + "\n"));
+        Ok(())
+    }
+
+    /// Returns the next answer.
+    pub(crate) fn receive(&mut self) -> Result<Vec<u8>, Error> {
+        let invalid = |why| Err(Error::Invalid(why));
         let started = Instant::now();
         while let Some(left) = self.timeout.checked_sub(started.elapsed()) {
             match self.answers.recv_timeout(left.min(POLL)) {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use concord_node::internal::{
-    Answer, Evaluation, Event, Failure, Input, Json, MAX_OPTIONS, MAX_OUTPUTS, Ordered, Status,
-    Timer, duration_from_millis, excerpt,
+    Answer, Evaluation, Event, Failure, Input, Json, MAX_OPTIONS, MAX_OUTPUTS, Moment, NEEDS_TIME,
+    Ordered, Status, Timer, Wanted, duration_from_millis, excerpt,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -15,14 +15,31 @@ const VERSION: u64 = 1;
 
 /// A request for a step. It is no `Value`, which would sort the keys of the node's own data.
 #[derive(Serialize)]
-struct StepRequest<'a> {
+pub(crate) struct StepRequest<'a> {
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     choices: &'a [u8],
     inputs: Vec<InputFields<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    instance: Option<u8>,
     node: u8,
     nodes: u8,
     protocol: u64,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    resume: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    seed: Option<u32>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    skip: Vec<&'static str>,
     state: Option<&'a Json>,
+}
+
+/// The part of a request that addresses a live instance.
+#[derive(Clone, Copy)]
+pub(crate) struct Live {
+    pub(crate) instance: u8,
+    /// Whether the inputs continue the instance, instead of replacing it.
+    pub(crate) resume: bool,
+    pub(crate) wanted: Wanted,
 }
 
 /// An input in a request. The fields are sorted, because a node that matches text may rely on their order.
@@ -40,13 +57,20 @@ struct InputFields<'a> {
     id: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    seed: Option<u32>,
+    /// In milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    time: Option<f64>,
     r#type: &'static str,
 }
 
 impl<'a> InputFields<'a> {
-    fn new(input: &'a Input) -> Self {
+    fn new(input: &'a Input, moment: Option<Moment>) -> Self {
         let mut fields = InputFields {
             choices: &input.choices,
+            seed: moment.map(|moment| moment.seed),
+            time: moment.map(|moment| moment.time.as_nanos() as f64 / 1e6),
             ..InputFields::default()
         };
         fields.r#type = match &input.event {
@@ -74,21 +98,47 @@ impl<'a> InputFields<'a> {
     }
 }
 
-/// Returns the request to apply inputs to a snapshot. Without one, the first input is a start or a restart.
-pub(crate) fn step_request(node: u8, nodes: u8, state: Option<&Json>, inputs: &[Input]) -> String {
-    let (choices, inputs) = match inputs {
-        [start, rest @ ..] if start.event == Event::Start => (&start.choices[..], rest),
-        all => (&[][..], all),
-    };
-    let request = StepRequest {
-        choices,
-        inputs: inputs.iter().map(InputFields::new).collect(),
-        node,
-        nodes,
-        protocol: VERSION,
-        state,
-    };
-    serde_json::to_string(&request).expect("all keys are strings")
+impl<'a> StepRequest<'a> {
+    /// Creates the request to apply inputs to a snapshot. Without one, the first input is a start or a restart.
+    pub(crate) fn new(
+        [node, nodes]: [u8; 2],
+        state: Option<&'a Json>,
+        inputs: impl Iterator<Item = (&'a Input, Option<Moment>)>,
+    ) -> Self {
+        let mut inputs = inputs.peekable();
+        let start = inputs.next_if(|(input, _)| input.event == Event::Start);
+        StepRequest {
+            choices: start.map_or(&[], |(start, _)| &start.choices),
+            inputs: inputs
+                .map(|(input, moment)| InputFields::new(input, moment))
+                .collect(),
+            instance: None,
+            node,
+            nodes,
+            protocol: VERSION,
+            resume: false,
+            seed: start.and_then(|(_, moment)| Some(moment?.seed)),
+            skip: Vec::new(),
+            state,
+        }
+    }
+
+    pub(crate) fn live(mut self, live: Live) -> Self {
+        let Wanted { view, ops, state } = live.wanted;
+        let fields = [("ops", ops), ("state", state), ("view", view)];
+        self.skip = fields
+            .into_iter()
+            .filter(|it| !it.1)
+            .map(|it| it.0)
+            .collect();
+        self.instance = Some(live.instance);
+        self.resume = live.resume;
+        self
+    }
+
+    pub(crate) fn to_line(&self) -> String {
+        serde_json::to_string(self).expect("all keys are strings")
+    }
 }
 
 pub(crate) fn invariant_request(evaluation: &Evaluation) -> String {
@@ -108,7 +158,28 @@ pub(crate) fn invariant_request(evaluation: &Evaluation) -> String {
 
 /// Parses the answer to a step. With `keeps_order`, it counts as `ordered`.
 pub(crate) fn parse_answer(line: &[u8], nodes: u8, keeps_order: bool) -> Result<Answer, String> {
+    parse_fields(Fields::parse(line)?, line, nodes, keeps_order)
+}
+
+/// Parses the answer to a request for a live instance. Also returns the instance, if the program has kept it.
+pub(crate) fn parse_live_answer(line: &[u8], nodes: u8) -> Result<(Answer, Option<u8>), String> {
     let mut fields = Fields::parse(line)?;
+    let instance = fields.take("instance", "the request's `instance`")?;
+    let choices = fields.take("choices", "a list of numbers")?;
+    let mut answer = parse_fields(fields, line, nodes, false)?;
+    answer.choices = choices.unwrap_or_default();
+    Ok((answer, instance))
+}
+
+fn parse_fields(
+    mut fields: Fields<'_>,
+    line: &[u8],
+    nodes: u8,
+    keeps_order: bool,
+) -> Result<Answer, String> {
+    if fields.take("needs_time", "true or false")? == Some(true) {
+        return Err(NEEDS_TIME.to_owned());
+    }
     let error = fields.take("error", "a string")?;
     let assertion = fields.take("assertion", "a string")?;
     let failure = (error.map(Failure::Error)).or(assertion.map(Failure::Assertion));
@@ -131,14 +202,21 @@ pub(crate) fn parse_answer(line: &[u8], nodes: u8, keeps_order: bool) -> Result<
         let names: Option<Vec<String>> = fields.take(field, "a list of names")?;
         invariants.extend(names.into_iter().flatten().map(|name| (name, reads_calls)));
     }
-    let ops: Option<Vec<Json>> = fields.take("ops", "a list")?;
+    let ops = match fields.0.remove("ops").unwrap_or_default() {
+        Value::Null => None,
+        Value::Array(ops) => Some(Vec::from_iter(ops.into_iter().map(Json::new))),
+        _ => return Err(fields.invalid("`ops` must be a list")),
+    };
     let is_ordered = fields.take("ordered", "true or false")? == Some(true);
     let mut answer = Answer {
         has_ops: ops.is_some(),
         status: Status {
             state: fields.take("state", "any value")?,
             key: fields.take("key", "any value")?,
-            view: fields.0.remove("view").as_ref().map(Json::view),
+            view: fields
+                .0
+                .remove("view")
+                .map(|view| Json::new(view).into_view()),
             durable: fields.0.remove("durable").map(Json::new),
             timers,
             ops: sorted_set(ops.unwrap_or_default()),
@@ -208,18 +286,18 @@ fn sorted_set<T: Ord>(mut items: Vec<T>) -> Vec<T> {
     items
 }
 
-/// A parser for a node's answer: the fields that are not yet read, and the start of the line for error messages.
-struct Fields(Map<String, Value>, String);
+/// A parser for a node's answer: the fields that are not yet read, and the line for error messages.
+struct Fields<'a>(Map<String, Value>, &'a [u8]);
 
-impl Fields {
-    fn parse(line: &[u8]) -> Result<Self, String> {
+impl<'a> Fields<'a> {
+    fn parse(line: &'a [u8]) -> Result<Self, String> {
         let line = trim(line);
-        let mut fields = Fields(Map::new(), excerpt(&String::from_utf8_lossy(line)));
+        let mut fields = Fields(Map::new(), line);
         let value: Value = match serde_json::from_slice(line) {
             _ if !line.starts_with(b"{") => {
                 return Err(format!(
                     "the node printed a line that is not an answer: {}\n  write debug output to standard error",
-                    fields.1
+                    fields.excerpt()
                 ));
             }
             Ok(value) => value,
@@ -319,7 +397,14 @@ impl Fields {
     }
 
     fn invalid(&self, why: impl Display) -> String {
-        format!("the node's answer is invalid: {why}\n  answer: {}", self.1)
+        format!(
+            "the node's answer is invalid: {why}\n  answer: {}",
+            self.excerpt()
+        )
+    }
+
+    fn excerpt(&self) -> String {
+        excerpt(&String::from_utf8_lossy(self.1))
     }
 }
 

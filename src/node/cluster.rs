@@ -19,7 +19,7 @@ use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
 use crate::properties::{CLOCK_DRIFT, QUIESCES};
 use crate::scenario::stem;
-use crate::step::{Event, Failure, Input, Timer};
+use crate::step::{Event, Failure, Input, Status, Timer};
 use crate::table::{NodeState, Step, Table, inputs};
 
 /// The maximum number of consecutive firings of a timer at a node that reports neither `state` nor `key`.
@@ -324,6 +324,38 @@ fn input(event: cluster::Event<Adapter>) -> Option<Input> {
         _ => return None,
     };
     Some(event.into())
+}
+
+fn readable_status(state: &Status) -> Value {
+    let mut snapshot = state.state.as_deref().cloned().unwrap_or_default();
+    // A snapshot usually repeats the durable state and the timers, which are shown apart.
+    if let Some(fields) = snapshot.as_object_mut() {
+        fields.retain(|name, value| {
+            name != "timers" && (name != "durable" || state.durable.as_deref() != Some(value))
+        });
+    }
+    let timers = state.timers.iter().map(|timer| {
+        let name = timer.name.as_deref().unwrap_or("timer");
+        match timer.duration {
+            Some(duration) => format!("{name} ({duration:?})"),
+            None => name.to_owned(),
+        }
+    });
+    readable::parts([
+        ("view", state.view.as_ref().map(Json::text).into()),
+        ("state", snapshot),
+        ("timers", timers.collect()),
+    ])
+}
+
+/// Returns a node's view, snapshot and timers, as reports show them.
+pub(crate) fn displayed_status(status: &Status) -> Value {
+    let mut memory = readable_status(status);
+    // The readable form omits an empty list, which would look like null.
+    if let Some(list @ Value::Array(_)) = status.state.as_deref() {
+        memory["state"] = list.clone();
+    }
+    memory
 }
 
 impl Machine {
@@ -644,38 +676,17 @@ impl Protocol for Adapter {
     }
 
     fn readable_memory(&self, machine: &Machine) -> Value {
-        let Some(state) = &machine.state else {
-            return Value::Null;
-        };
-        let mut snapshot = state.state.as_deref().cloned().unwrap_or_default();
-        // A snapshot usually repeats the durable state and the timers, which are shown apart.
-        if let Some(fields) = snapshot.as_object_mut() {
-            fields.retain(|name, value| {
-                name != "timers" && (name != "durable" || state.durable.as_deref() != Some(value))
-            });
-        }
-        let timers = state.timers.iter().map(|timer| {
-            let name = timer.name.as_deref().unwrap_or("timer");
-            match timer.duration {
-                Some(duration) => format!("{name} ({duration:?})"),
-                None => name.to_owned(),
-            }
-        });
-        readable::parts([
-            ("view", state.view.as_ref().map(Json::text).into()),
-            ("state", snapshot),
-            ("timers", timers.collect()),
-        ])
+        machine
+            .state
+            .as_deref()
+            .map_or(Value::Null, readable_status)
     }
 
     fn displayed_memory(&self, machine: &Machine) -> Value {
-        let mut memory = self.readable_memory(machine);
-        let snapshot = machine.state.as_ref().and_then(|it| it.state.as_deref());
-        // The readable form omits an empty list, which would look like null.
-        if let Some(list @ Value::Array(_)) = snapshot {
-            memory["state"] = list.clone();
-        }
-        memory
+        machine
+            .state
+            .as_deref()
+            .map_or(Value::Null, displayed_status)
     }
 
     fn readable_history(&self, ghost: &Ghost) -> Value {

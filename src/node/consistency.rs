@@ -23,6 +23,26 @@ pub(crate) enum Level {
 pub(crate) struct Consistency {
     pub(crate) level: Level,
     pub(crate) model: Model,
+    /// The maximum number of states that the check of one history may search.
+    pub(crate) max_states: Option<usize>,
+}
+
+/// The reason why a history has no verdict.
+#[derive(Debug, thiserror::Error)]
+#[error("{why}")]
+pub(crate) struct Unchecked {
+    why: String,
+    /// Whether the history is valid, but a limit has ended its check.
+    pub(crate) is_limit: bool,
+}
+
+impl From<String> for Unchecked {
+    fn from(why: String) -> Self {
+        Unchecked {
+            why,
+            is_limit: false,
+        }
+    }
 }
 
 /// A condition on the successful operations. A level is vacuous if no execution meets it.
@@ -101,10 +121,18 @@ impl Level {
 }
 
 impl Consistency {
+    pub(crate) fn within(self, max_states: usize) -> Self {
+        let max_states = Some(max_states);
+        Consistency { max_states, ..self }
+    }
+
     /// Returns why the operations so far violate the level, if they do. Fails if one does not fit the data type.
-    pub(crate) fn violation(self, operations: &Operations) -> Result<Option<String>, String> {
-        let violation = operations.history().and_then(|history| self.check(history));
-        violation.map_err(|why| format!("a call does not fit `{self}`: {why}"))
+    pub(crate) fn violation(self, operations: &Operations) -> Result<Option<String>, Unchecked> {
+        let violation = self.check(operations.history());
+        violation.map_err(|error| Unchecked {
+            why: format!("a call does not fit `{self}`: {error}"),
+            ..error
+        })
     }
 
     /// Like [`Consistency::violation`], for an execution that ends with `view` at every node.
@@ -112,22 +140,29 @@ impl Consistency {
         self,
         operations: &Operations,
         view: &Json,
-    ) -> Result<Option<String>, String> {
-        let history = operations.final_history(view);
-        history
-            .and_then(|history| self.check(history))
-            .or_else(|why| {
-                self.violation(operations)?;
-                Err(format!("the view {view} does not fit `{self}`: {why}"))
+    ) -> Result<Option<String>, Unchecked> {
+        self.check(operations.final_history(view)).or_else(|error| {
+            self.violation(operations)?;
+            Err(Unchecked {
+                why: format!("the view {view} does not fit `{self}`: {error}"),
+                ..error
             })
+        })
     }
 
-    fn check(self, operations: Vec<Operation>) -> Result<Option<String>, String> {
+    fn check(
+        self,
+        operations: Result<Vec<Operation>, String>,
+    ) -> Result<Option<String>, Unchecked> {
+        let operations = operations?;
         if operations.is_empty() {
             return Ok(None);
         }
         let history = History::from_iter(operations);
-        let limits = Limits::default();
+        let limits = Limits {
+            max_states: self.max_states,
+            ..Limits::default()
+        };
         // The last read of a node is not final: messages may still be in flight.
         let report = match self.level {
             Level::Linearizable => history.check(self.model, &limits),
@@ -148,7 +183,10 @@ impl Consistency {
         };
         let report = report.map_err(|error| error.why)?;
         if report.limit.is_some() {
-            return Err(report.to_string().trim_end().to_owned());
+            return Err(Unchecked {
+                why: report.to_string().trim_end().to_owned(),
+                is_limit: true,
+            });
         }
         Ok(report.violation.map(|violation| match violation.pattern {
             Some(pattern) => format!("{pattern}: {}", violation.message),

@@ -12,7 +12,10 @@ use serde::de::DeserializeOwned;
 
 use crate::executor::Runtime;
 use crate::json::Json;
-use crate::step::{Answer, Event, Failure, Input, MAX_DURATION, MAX_OPTIONS, Status, Timer};
+use crate::simulation::Moment;
+use crate::step::{
+    Answer, Event, Failure, Input, MAX_DURATION, MAX_OPTIONS, NEEDS_TIME, Status, Timer,
+};
 use crate::{Error, Node};
 
 /// The value of each timer that any node has set, by its name.
@@ -31,6 +34,8 @@ pub struct Context<N: Node> {
     /// The number of the input's choices that the handler has taken.
     chosen: usize,
     is_replay: bool,
+    /// The time and the seed of the current step, if it is simulated.
+    pub(crate) moment: Option<Moment>,
     /// The outputs of the current step, with the timers and the durable value so far.
     pub(crate) answer: Answer,
     /// The reason why the current step cannot be checked.
@@ -68,6 +73,18 @@ impl<N: Node> Context<N> {
             panic!("`Nodes::config` was given no {}", type_name::<T>());
         };
         config
+    }
+
+    /// Returns the virtual time since the node's first start. A crash does not reset it, but a data loss does. The clocks
+    /// of different nodes have different origins, and drift as the timers do.
+    ///
+    /// Only a [simulation](concord_checker::Check::simulate) has a time. In a search, this ends the check with an error.
+    pub fn now(&mut self) -> Duration {
+        match self.moment {
+            Some(moment) => moment.time,
+            None if self.input.event == Event::Start => Duration::ZERO,
+            None => self.invalid(NEEDS_TIME),
+        }
     }
 
     /// Sends a message to a node, which may be this one.
@@ -151,12 +168,17 @@ impl<N: Node> Context<N> {
         Some(self.decode(&durable, "saved value"))
     }
 
-    /// Returns a number below `options`, which is at most 100. The check explores every one.
+    /// Returns a number below `options`, which is at most 100. A search explores every one, and a walk draws one.
     pub fn choose(&mut self, options: usize) -> usize {
         if !(1..=MAX_OPTIONS.into()).contains(&options) {
             self.invalid(format_args!(
                 "`choose` needs 1 to {MAX_OPTIONS} options, got {options}"
             ));
+        }
+        if let Some(moment) = self.moment {
+            let choice = moment.choice(self.answer.choices.len(), options as u8);
+            self.answer.choices.push(choice);
+            return choice.into();
         }
         let choice = self.input.choices.get(self.chosen).copied();
         let Some(choice) = choice.map(usize::from).filter(|choice| *choice < options) else {
@@ -226,6 +248,7 @@ impl<N: Node> Context<N> {
             input: Event::Start.into(),
             chosen: 0,
             is_replay: false,
+            moment: None,
             answer,
             error: None,
         }

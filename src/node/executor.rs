@@ -7,8 +7,9 @@ use concord_checker::checker::catch_panic;
 use foldhash::HashSet;
 
 use crate::context::TimerValues;
-use crate::json::Json;
+use crate::json::{Json, excerpt};
 use crate::operations::Operations;
+use crate::simulation::Wanted;
 use crate::snapshots::Snapshots;
 use crate::step::{Answer, Event, Failure, MAX_OUTPUTS, Status};
 use crate::table::Step;
@@ -25,6 +26,16 @@ pub struct Evaluation {
     pub views: Vec<Option<Json>>,
     /// The calls so far, if the predicate reads them.
     pub operations: Option<Operations>,
+}
+
+impl Evaluation {
+    /// Returns a line that names the predicate and its arguments, for an error message.
+    #[must_use]
+    pub fn context(&self) -> String {
+        let views = Json::new(serde_json::json!(self.views));
+        let name = excerpt(self.name);
+        format!("  in the invariant `{name}`, for the views {views}")
+    }
 }
 
 /// The place in which nodes and predicates run: this process, or a child.
@@ -81,16 +92,13 @@ impl<N: Node> Driver<N> {
 
     /// Records the node's status in the context's answer.
     fn observe(&mut self, node: N, steps: &[&Step], context: &mut Context<N>) {
-        if TypeId::of::<N::View>() != TypeId::of::<()>() {
-            let view = context.encode(&node.view(), "view");
-            context.answer.status.view = Some(Json::view(&view));
-        }
-        let ops = node.ops();
-        let mut ops = Vec::from_iter(ops.iter().map(|call| context.encode(call, "call")));
-        ops.sort();
-        ops.dedup();
+        let wanted = Wanted {
+            view: true,
+            ops: true,
+            state: false,
+        };
+        observe(&node, wanted, context);
         let status = &mut context.answer.status;
-        status.ops = ops;
         // The steps of a node with snapshots are not its whole history.
         let inputs = || self.snapshots.is_none().then(|| distinct_inputs(steps));
         status.key = node.key().and_then(|key| key.0.or_else(inputs));
@@ -143,7 +151,22 @@ fn distinct_inputs(history: &[&Step]) -> Json {
     Json::new(format!("{:?}", Vec::from_iter(inputs)))
 }
 
-fn handle<N: Node>(node: Option<N>, event: &Event, context: &mut Context<N>) -> N {
+/// Records a node's view and its offered calls in the context's answer.
+pub(crate) fn observe<N: Node>(node: &N, wanted: Wanted, context: &mut Context<N>) {
+    if wanted.view && TypeId::of::<N::View>() != TypeId::of::<()>() {
+        let view = context.encode(&node.view(), "view");
+        context.answer.status.view = Some(view.into_view());
+    }
+    if wanted.ops {
+        let ops = node.ops();
+        let mut ops = Vec::from_iter(ops.iter().map(|call| context.encode(call, "call")));
+        ops.sort();
+        ops.dedup();
+        context.answer.status.ops = ops;
+    }
+}
+
+pub(crate) fn handle<N: Node>(node: Option<N>, event: &Event, context: &mut Context<N>) -> N {
     let Some(mut node) = node else {
         return N::start(context);
     };
@@ -159,7 +182,7 @@ fn handle<N: Node>(node: Option<N>, event: &Event, context: &mut Context<N>) -> 
 }
 
 /// Returns the result of a run that ended with this answer, error or panic, in a replayed step or in the last one.
-fn conclude(
+pub(crate) fn conclude(
     mut answer: Answer,
     error: Option<Error>,
     panic: Option<String>,

@@ -68,9 +68,24 @@ impl Json {
         }))
     }
 
+    /// Returns the value as a [view](Json::view), without a copy if it has no fraction or exponent to normalize.
+    #[must_use]
+    pub fn into_view(self) -> Self {
+        if has_float(&self) {
+            Json::view(&self)
+        } else {
+            self
+        }
+    }
+
+    /// Returns whether the value may have the placeholder `"$fresh"`.
+    pub fn has_fresh(&self) -> bool {
+        self.text().contains(FRESH)
+    }
+
     /// Returns the value with each `"$fresh"` replaced.
     pub fn with_fresh(&self, fresh: char) -> Self {
-        if !self.text().contains(FRESH) {
+        if !self.has_fresh() {
             return self.clone();
         }
         let replace = |scalar: &Value| (scalar == FRESH).then(|| fresh.to_string().into());
@@ -113,6 +128,14 @@ pub fn excerpt(text: &str) -> String {
 /// Deserializes a field whose null differs from its absence.
 pub(crate) fn present<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Json>, D::Error> {
     Json::deserialize(field).map(Some)
+}
+
+fn has_float(value: &Value) -> bool {
+    match value {
+        Value::Array(elements) => elements.iter().any(has_float),
+        Value::Object(fields) => fields.values().any(has_float),
+        scalar => scalar.is_f64(),
+    }
 }
 
 fn map_scalars(value: &Value, replace: &dyn Fn(&Value) -> Option<Value>) -> Value {

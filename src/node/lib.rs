@@ -63,11 +63,13 @@ mod operations;
 mod ordered;
 mod properties;
 mod scenario;
+mod simulation;
 mod snapshots;
 mod step;
 mod table;
 mod zone;
 
+pub use concord_checker::checker::Walks;
 pub use context::Context;
 pub use node::{Key, Node};
 pub use nodes::{Model, Nodes, Operation};
@@ -92,12 +94,13 @@ pub mod internal {
     pub use crate::executor::{Driver, Evaluation, Runtime};
     pub use crate::json::{Json, excerpt};
     pub use crate::ordered::Ordered;
-    pub use crate::properties::{Features, Predicate, check};
+    pub use crate::properties::{Features, Predicate, check, with_facts};
     pub use crate::scenario::{CrdtOptions, Delivery, SPECIFICATIONS};
+    pub use crate::simulation::{Instance, LiveRuntime, Moment, NodeSimulator, Wanted};
     pub use crate::snapshots::Snapshots;
     pub use crate::step::{
-        Answer, Event, Failure, Input, MAX_OPTIONS, MAX_OUTPUTS, Status, Timer,
-        duration_from_millis,
+        Answer, Event, Failure, Input, MAX_CHOICES, MAX_OPTIONS, MAX_OUTPUTS, NEEDS_TIME, Status,
+        Timer, duration_from_millis,
     };
     pub use crate::table::{NodeState, Reaction, Step, Table, inputs};
 }

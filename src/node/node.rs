@@ -10,8 +10,8 @@ use crate::json::Json;
 
 /// A node of a distributed system: a deterministic state machine that handles calls, messages and timers.
 ///
-/// Each handler is one atomic step, and acts only through its [`Context`]. It must not read a clock, draw random numbers
-/// or depend on the order of a `HashMap`; an audit after the search reports such a node. A panic violates the property
+/// Each handler is one atomic step, and acts only through its [`Context`]. It must not read a real clock, draw random
+/// numbers or depend on the order of a `HashMap`; an audit after the search reports such a node. A panic violates the property
 /// `no_exception`.
 ///
 /// Calls, replies, messages and views travel as JSON. Use `()` for a type that the node does not need.

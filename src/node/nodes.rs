@@ -5,15 +5,17 @@ use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::sync::Arc;
 
-use concord_checker::checker::{Kind, catch_panic};
+use concord_checker::checker::{Kind, Walks, abort_check, catch_panic};
 use concord_checker::cluster::Cluster;
 use concord_checker::{Check, Checked};
 
 use crate::cluster::Adapter;
 use crate::diagnostics::{Diagnostics, Language};
 use crate::executor::{Driver, Evaluation, Runtime};
+use crate::json::Json;
 use crate::properties::{self, Features, Predicate};
-use crate::snapshots::Clones;
+use crate::simulation::{Instance, LiveRuntime, Local, NodeSimulator};
+use crate::snapshots::{Clones, show};
 use crate::table::Table;
 use crate::{Error, Node, Scenario};
 
@@ -66,10 +68,10 @@ impl<N: Node<Call: Debug, Reply: Debug>> Debug for Operation<N> {
 impl<N: Node + Clone + Eq + Hash + Debug + Send> Nodes<N> {
     /// Creates a cluster whose nodes are cloned for each step, and compared with `==`. They need no key.
     pub fn cloned(scenario: Scenario) -> Self {
-        Nodes {
-            new_driver: || Driver::new(Some(Box::new(Clones::default()))),
-            ..Nodes::replayed(scenario)
-        }
+        let mut nodes = Nodes::replayed(scenario);
+        nodes.new_driver = || Driver::new(Some(Box::new(Clones::default())));
+        nodes.runtime.show = Some(show);
+        nodes
     }
 }
 
@@ -82,6 +84,7 @@ impl<N: Node> Nodes<N> {
             runtime: InProcess {
                 config: Box::new(()),
                 predicates: Vec::new(),
+                show: None,
             },
         }
     }
@@ -162,12 +165,20 @@ impl<N: Node> Nodes<N> {
         let predicates = self.runtime.predicates.iter();
         let predicates = predicates.map(|(predicate, _)| *predicate).collect();
         let new_driver = self.new_driver;
-        let runtime: Arc<dyn Runtime> = Arc::new(self.runtime);
+        let live = Arc::new(self.runtime);
+        let runtime: Arc<dyn Runtime> = live.clone();
         let new_table = Box::new(move || Table::new(new_driver(), Arc::clone(&runtime)));
-        check(type_name::<N>(), new_table, &self.scenario, predicates)
+        check(
+            type_name::<N>(),
+            new_table,
+            live,
+            &self.scenario,
+            predicates,
+        )
     }
 
-    /// Runs the [check](Nodes::check) without limits, and returns its result.
+    /// Runs the [check](Nodes::check) without limits, and returns its result. If the scenario sets no calls, larger
+    /// searches and random walks follow for the rest of 10 seconds.
     ///
     /// # Panics
     ///
@@ -177,11 +188,23 @@ impl<N: Node> Nodes<N> {
     pub fn run(self) -> Checked<Model> {
         run(self.check())
     }
+
+    /// Takes random walks on live nodes instead of searching; see [`Check::simulate`].
+    ///
+    /// # Panics
+    ///
+    /// If the scenario is invalid.
+    #[must_use = "a violation is reported only through this result"]
+    #[track_caller]
+    pub fn simulate(self, walks: Walks) -> Checked<Model> {
+        simulate(self.check(), walks)
+    }
 }
 
 fn check(
     type_name: &str,
     new_table: Box<dyn Fn() -> Arc<Table> + Send + Sync>,
+    live: Arc<dyn LiveRuntime>,
     scenario: &Scenario,
     predicates: Vec<Predicate>,
 ) -> Check<Model> {
@@ -193,7 +216,11 @@ fn check(
     let name = path.rsplit("::").next().unwrap_or(path);
     let diagnostics = Diagnostics::new(&table, scenario, Language::Rust, move || Ok(new_table()));
     let check = properties::check(&table, scenario, &features, false);
-    check.named(name).diagnostics(diagnostics)
+    let simulator = NodeSimulator::new(&table, live, scenario, &features);
+    check
+        .named(name)
+        .diagnostics(diagnostics)
+        .simulator(simulator)
 }
 
 /// Runs a check. It is not generic, so the search is compiled once, in this crate.
@@ -202,9 +229,28 @@ fn run(check: Check<Model>) -> Checked<Model> {
     check.run()
 }
 
+#[inline(never)]
+fn simulate(check: Check<Model>, walks: Walks) -> Checked<Model> {
+    check.simulate(walks)
+}
+
 struct InProcess<N: Node> {
     config: Box<dyn Any + Send + Sync>,
     predicates: Vec<(Predicate, Test<N>)>,
+    /// Returns the readable form of a node, if the type has one.
+    show: Option<fn(&N) -> Json>,
+}
+
+impl<N: Node> LiveRuntime for InProcess<N> {
+    fn instance(self: Arc<Self>, node: u8, nodes: u8) -> Box<dyn Instance> {
+        let show = self.show;
+        Box::new(Local::new([node, nodes], self, show))
+    }
+
+    fn violation(&self, evaluation: &Evaluation) -> Option<String> {
+        self.evaluate(evaluation)
+            .unwrap_or_else(|error| abort_check(error))
+    }
 }
 
 impl<N: Node> Runtime for InProcess<N> {

@@ -80,6 +80,11 @@ impl Operations {
         calls
     }
 
+    /// Returns the number of invocations and replies.
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
     /// Records a call, which belongs to the session of `node` if that is given.
     pub(crate) fn invoke(&mut self, id: u32, body: Json, node: Option<u8>) {
         self.insert(Record {
@@ -96,8 +101,8 @@ impl Operations {
 
     /// Records the first reply to a call that was invoked.
     pub(crate) fn complete(&mut self, id: u32, body: &Json) {
-        let mut records = self.0.iter().filter(|record| record.id == id);
-        if let (Some(call), None) = (records.next(), records.next())
+        if let Some(call) = self.0.iter().rfind(|record| record.id == id)
+            && !call.is_reply
             && !call.session.is_some_and(|session| session.is_abandoned)
         {
             self.insert(Record {
@@ -120,7 +125,9 @@ impl Operations {
     /// Records that a node has lost its data.
     pub(crate) fn end_session(&mut self, node: u8) {
         for session in self.0.iter_mut().filter_map(|call| call.session.as_mut()) {
-            session.data_losses += u8::from(session.node == node);
+            session.data_losses = session
+                .data_losses
+                .saturating_add((session.node == node).into());
         }
     }
 
@@ -138,7 +145,9 @@ impl Operations {
         calls.map(move |call| {
             (
                 call,
-                records().find(|(_, it)| it.is_reply && it.id == call.1.id),
+                (call.0..)
+                    .zip(&self.0[call.0 as usize..])
+                    .find(|(_, it)| it.is_reply && it.id == call.1.id),
             )
         })
     }

@@ -22,7 +22,12 @@ use crate::{Error, Model, Scenario};
 
 /// The name of the bound on clock drift, in parts per million.
 pub(crate) const CLOCK_DRIFT: &str = "clock_drift_ppm";
+pub(crate) const NO_EXCEPTION: &str = "no_exception";
+pub(crate) const ASSERTIONS: &str = "assertions";
+pub(crate) const CONVERGES: &str = "converges";
+pub(crate) const EXPECTED_VALUE: &str = "expected_value";
 pub(crate) const QUIESCES: &str = "quiesces";
+pub(crate) const CALLS_RETURN: &str = "calls_return";
 
 type State = cluster::State<Adapter>;
 
@@ -47,7 +52,7 @@ impl Predicate {
 }
 
 /// The features that the nodes use at their start.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Features {
     pub has_ops: bool,
     /// Whether some node's `ops` are not empty.
@@ -106,12 +111,12 @@ pub fn check(
             ActionOf::Start { .. } | ActionOf::Heal { .. } => !is_simplified,
             _ => false,
         })
-        .always("no_exception", |_, state| exception(state).is_none())
+        .always(NO_EXCEPTION, |_, state| exception(state).is_none())
         .stated("No handler raises an exception.")
         // A node that has failed takes no more steps, which could hide any other violation.
         .required()
         .explains(|_, state| exception(state).unwrap_or_default())
-        .always("assertions", |_, state| assertion(state).is_none())
+        .always(ASSERTIONS, |_, state| assertion(state).is_none())
         .stated("No assertion of a node fails.")
         .required()
         .explains(|_, state| assertion(state).unwrap_or_default());
@@ -141,7 +146,7 @@ pub fn check(
     // A node that has failed takes no more steps. That is reported once, not as a failure of liveness too.
     if scenario.converges && features.has_view {
         check = check
-            .eventually_always("converges", |_, state| {
+            .eventually_always(CONVERGES, |_, state| {
                 has_failed(state) || agreed_view(state).is_some()
             })
             .stated("Eventually all nodes run and have equal views forever.")
@@ -153,7 +158,7 @@ pub fn check(
     if let Some(expected) = scenario.expect.as_deref().map(Json::view) {
         let text = expected.to_string();
         check = check
-            .eventually_always("expected_value", move |_, state| {
+            .eventually_always(EXPECTED_VALUE, move |_, state| {
                 state.ghost().has_unknown_outcome
                     || has_failed(state)
                     || agreed_view(state) == Some(&expected)
@@ -183,11 +188,11 @@ pub fn check(
     }
     check = if has_free_calls {
         // A node need not offer as many calls as the scenario allows.
-        check.eventually_always("calls_return", |model, state| {
+        check.eventually_always(CALLS_RETURN, |model, state| {
             !model.some_client_waits(state) || has_failed(state)
         })
     } else {
-        check.eventually("calls_return", |model, state| {
+        check.eventually(CALLS_RETURN, |model, state| {
             model.clients_done(state) || has_failed(state)
         })
     };
@@ -252,11 +257,17 @@ fn with_predicate(check: Check<Model>, predicate: Predicate) -> Check<Model> {
         } else {
             readings(state)
         };
-        match violation(model, state).unwrap_or_default() {
-            why if why.is_empty() => facts,
-            why => format!("{why} ({facts})"),
-        }
+        with_facts(&violation(model, state).unwrap_or_default(), facts)
     })
+}
+
+/// Returns the explanation of a predicate, which may be empty, with the values that it has read.
+pub fn with_facts(why: &str, facts: String) -> String {
+    if why.is_empty() {
+        facts
+    } else {
+        format!("{why} ({facts})")
+    }
 }
 
 /// Adds the properties of a consistency level. No read of a client is known to be final, so the view on which the nodes
@@ -457,19 +468,20 @@ fn has_failed(state: &State) -> bool {
 }
 
 fn exception(state: &State) -> Option<String> {
-    failures(state).find_map(|(node, failure)| match failure {
-        Failure::Error(text) => Some(format!("{node} raises an exception: {}", text.trim_end())),
-        Failure::Assertion(_) => None,
-    })
+    let (node, failure) = failures(state).find(|(_, it)| matches!(it, Failure::Error(_)))?;
+    Some(failure_text(node, failure))
 }
 
 fn assertion(state: &State) -> Option<String> {
-    failures(state).find_map(|(node, failure)| match failure {
-        Failure::Assertion(text) => {
-            Some(format!("an assertion fails at {node}: {}", text.trim_end()))
-        }
-        Failure::Error(_) => None,
-    })
+    let (node, failure) = failures(state).find(|(_, it)| matches!(it, Failure::Assertion(_)))?;
+    Some(failure_text(node, failure))
+}
+
+pub(crate) fn failure_text(node: char, failure: &Failure) -> String {
+    match failure {
+        Failure::Error(text) => format!("{node} raises an exception: {}", text.trim_end()),
+        Failure::Assertion(text) => format!("an assertion fails at {node}: {}", text.trim_end()),
+    }
 }
 
 /// Returns the view of a node, unless it is down or still starting.
@@ -492,12 +504,17 @@ fn agreed_view(state: &State) -> Option<&Json> {
 
 /// Returns a text such as `a reads 2, b reads 1`.
 fn readings(state: &State) -> String {
-    let reading = |node: usize| match (letter(node as u8), view(state, node)) {
-        (name, Some(view)) => format!("{name} reads {view}"),
-        (name, None) if state.machine(node).is_some() => format!("{name} has no view"),
-        (name, None) => format!("{name} is down"),
-    };
+    let reading = |node| reading(node as u8, view(state, node), state.machine(node).is_some());
     Vec::from_iter((0..state.hosts.len()).map(reading)).join(", ")
+}
+
+pub(crate) fn reading(node: u8, view: Option<&Json>, is_running: bool) -> String {
+    let name = letter(node);
+    match view {
+        Some(view) => format!("{name} reads {view}"),
+        None if is_running => format!("{name} has no view"),
+        None => format!("{name} is down"),
+    }
 }
 
 fn unanswered(model: &Model, state: &State) -> String {

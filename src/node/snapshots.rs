@@ -19,6 +19,11 @@ pub trait Snapshots<N>: Send {
     fn restore(&self, status: &Status) -> N;
 }
 
+/// Returns the readable form of a node.
+pub(crate) fn show<N: Debug>(node: &N) -> Json {
+    Json::new(readable::unnamed(readable::lossless(|| readable::of(node))))
+}
+
 /// The distinct nodes so far, each with its readable form.
 pub(crate) struct Clones<N>(IndexMap<N, Json, RandomState>);
 
@@ -33,10 +38,7 @@ impl<N: Clone + Eq + Hash + Debug + Send> Snapshots<N> for Clones<N> {
         let hash = stable_hash(&node);
         let entry = self.0.entry(node);
         let index = entry.index();
-        let state = entry.or_insert_with_key(|node| {
-            let state = readable::lossless(|| readable::of(node));
-            Json::new(readable::unnamed(state))
-        });
+        let state = entry.or_insert_with_key(show);
         status.state = Some(state.clone());
         status.snapshot = Some(Snapshot { index, hash });
         status.key = None;

@@ -14,9 +14,13 @@ pub const MAX_OUTPUTS: usize = 200;
 /// The maximum number of options of a random choice.
 pub const MAX_OPTIONS: u8 = 100;
 /// The maximum number of random choices in one step. A handler that retries a choice would never finish.
-pub(crate) const MAX_CHOICES: usize = 32;
+pub const MAX_CHOICES: usize = 32;
 /// The maximum duration of a timer or a delay. Sums of a few such durations fit into an `i64` of nanoseconds.
 pub(crate) const MAX_DURATION: Duration = Duration::from_secs(10 * 366 * 24 * 3600);
+
+/// The error for a node that reads the time in a search.
+pub const NEEDS_TIME: &str =
+    "the node reads the time, but a search knows only the order of timers; use `simulate`";
 
 /// Converts a number of milliseconds, unless it is negative or more than ten years.
 #[must_use]
@@ -121,6 +125,8 @@ pub struct Answer {
     /// The names of the timers whose durations start again in this step.
     pub resets: Vec<Option<String>>,
     pub has_ops: bool,
+    /// The random choices that a simulated step has made.
+    pub choices: Vec<u8>,
     /// The names of the node's own invariants, each with whether it reads the calls.
     pub invariants: Vec<(String, bool)>,
 }

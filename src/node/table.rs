@@ -228,14 +228,8 @@ pub(crate) fn evaluate(
     runtime: &Arc<dyn Runtime>,
     evaluation: &Evaluation,
 ) -> Result<Option<String>, Error> {
-    runtime.evaluate(evaluation).map_err(|error| {
-        let views = Json::new(serde_json::json!(evaluation.views));
-        let context = format!(
-            "  in the invariant `{}`, for the views {views}",
-            excerpt(evaluation.name)
-        );
-        failure(runtime, error, &context)
-    })
+    let result = runtime.evaluate(evaluation);
+    result.map_err(|error| failure(runtime, error, &evaluation.context()))
 }
 
 /// Stops the runtime, and adds the context and its diagnostics to the message.

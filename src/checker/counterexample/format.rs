@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::path::Path;
 use crate::model::{Bounds, COMPUTABLE, Description, FairKinds, Kind, PropertyInfo};
+use crate::simulator::{EventKind, SEED};
 
 /// The variant name of the correct model.
 pub const CORRECT: &str = "correct";
@@ -90,6 +91,19 @@ impl Counterexample {
     /// indices.
     pub(crate) fn is_failure(&self) -> bool {
         self.property == COMPUTABLE
+    }
+
+    /// Returns whether the steps are the events of a simulation of live replicas, instead of actions of the model.
+    pub(crate) fn is_simulated(&self) -> bool {
+        self.bounds.contains_key(SEED)
+    }
+
+    /// Returns whether the last step stands for fair steps after which a simulated system has not settled. Such a
+    /// violation of liveness has neither a cycle nor a terminal state.
+    #[must_use]
+    pub fn is_suspected_livelock(&self) -> bool {
+        let last = self.steps.last().filter(|_| self.is_simulated());
+        last.is_some_and(|step| step.action["kind"] == EventKind::Settle.name())
     }
 
     /// Returns the index of the violated property among the model's properties.

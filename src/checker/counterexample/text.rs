@@ -145,7 +145,11 @@ pub fn tell_path(
         return lines;
     }
     if found.kind.is_liveness() && found.cycle_start.is_none() {
-        let end = format!("terminal state (no action is enabled{violating})");
+        let end = if found.is_suspected_livelock() {
+            format!("suspected livelock (the system has not settled{violating})")
+        } else {
+            format!("terminal state (no action is enabled{violating})")
+        };
         lines.push(Line::Then(end));
     }
     if let Some(Explanation { conclusion, .. }) = explanation

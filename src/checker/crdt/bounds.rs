@@ -2,6 +2,8 @@
 
 use std::fmt::{self, Display};
 
+use serde_json::{Map, Value};
+
 use crate::readable::counted;
 
 pub(super) const MAX_REPLICAS: usize = 8;
@@ -99,6 +101,20 @@ impl Bounds {
         ];
         let present = |(name, number): (_, Option<_>)| Some((name, number?));
         numbers.into_iter().filter_map(present).collect()
+    }
+
+    /// Returns these bounds, with the values of those that a report or a counterexample names.
+    pub(super) fn with(mut self, named: &Map<String, Value>) -> Self {
+        for (name, number) in self.numbers() {
+            let saved = named.get(name).and_then(Value::as_u64);
+            *number = saved.map_or(*number, |saved| saved.try_into().unwrap_or(usize::MAX));
+        }
+        let saved = named.get("delivery").and_then(Value::as_str);
+        let mut orders = Delivery::ALL.into_iter();
+        self.delivery = orders
+            .find(|it| Some(it.name()) == saved)
+            .unwrap_or(self.delivery);
+        self
     }
 
     pub(super) fn validate(mut self) -> Result<(), String> {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::bounds::{Bounds, Delivery};
 use super::executor::Callbacks;
+use super::live::{Reach, WalkOptions};
 use super::model::ConvergenceModel;
 use super::networks::NetworkTable;
 use super::report::Report;
@@ -18,6 +19,7 @@ use crate::counterexample::rerun::Rerun;
 use crate::engine::check::Check;
 use crate::model::short_type_name;
 use crate::search::invalid::catch_mistake;
+use crate::simulator::Simulator;
 
 /// A check that a [`Replicated`] type converges, does not panic, and satisfies its specifications.
 ///
@@ -27,6 +29,7 @@ pub struct Convergence<R: Replicated> {
     name: String,
     callbacks: Callbacks<R>,
     bounds: Bounds,
+    options: WalkOptions,
     plan: Plan,
 }
 
@@ -34,17 +37,38 @@ impl<R: Replicated + 'static> Convergence<R> {
     /// Creates a check of 3 replicas under causal delivery. `new` constructs a replica from its index, counted from 0.
     #[must_use]
     pub fn new(new: impl Fn(usize) -> R + Send + Sync + 'static) -> Self {
+        let mut check = Self::sized(move |index, _| new(index));
+        check.callbacks.takes_count = false;
+        check.options.has_open_replicas = false;
+        check
+    }
+
+    /// Like [`Convergence::new`], but `new` also gets the number of replicas. Walks vary it, unless it is set.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sized(new: impl Fn(usize, usize) -> R + Send + Sync + 'static) -> Self {
         Convergence {
             name: short_type_name::<R>(),
+            options: WalkOptions {
+                has_open_replicas: true,
+                ..WalkOptions::default()
+            },
             callbacks: Callbacks {
                 new: Arc::new(new),
+                takes_count: true,
                 state: None,
                 delta: None,
                 request: None,
                 reply: None,
                 session: None,
                 reload: None,
+                begin: None,
+                commit: None,
+                batch: None,
+                collect: None,
+                flush: None,
                 specifications: Vec::new(),
+                invariants: Vec::new(),
             },
             bounds: Bounds::default(),
             plan: Plan::default(),
@@ -62,6 +86,7 @@ impl<R: Replicated + 'static> Convergence<R> {
     #[must_use]
     pub fn replicas(mut self, replicas: usize) -> Self {
         self.bounds.replicas = replicas;
+        self.options.has_open_replicas = false;
         self
     }
 
@@ -165,6 +190,48 @@ impl<R: Replicated + 'static> Convergence<R> {
         self
     }
 
+    /// Lets walks group operations into transactions. Between `begin` and `commit`, a replica only applies operations,
+    /// and its value must show them. Their messages and that of `commit` arrive together.
+    #[must_use]
+    pub fn transactions(
+        mut self,
+        begin: impl Fn(&mut R) + Send + Sync + 'static,
+        commit: impl Fn(&mut R) -> Option<R::Message> + Send + Sync + 'static,
+    ) -> Self {
+        self.options.has_transactions = true;
+        self.callbacks.begin = Some(Arc::new(begin));
+        self.callbacks.commit = Some(Arc::new(commit));
+        self
+    }
+
+    /// Lets walks merge consecutive operations of one author into one message before their delivery.
+    #[must_use]
+    pub fn batches(
+        mut self,
+        batch: impl Fn(&[&R::Message]) -> R::Message + Send + Sync + 'static,
+    ) -> Self {
+        self.options.has_batches = true;
+        self.callbacks.batch = Some(Arc::new(batch));
+        self
+    }
+
+    /// Lets walks call `collect` on a replica whenever all replicas have all operations. No earlier message reaches the
+    /// replica afterwards. Collecting must not change its value.
+    #[must_use]
+    pub fn garbage_collection(mut self, collect: impl Fn(&mut R) + Send + Sync + 'static) -> Self {
+        self.options.collects = true;
+        self.callbacks.collect = Some(Arc::new(collect));
+        self
+    }
+
+    /// Lets walks offer characters beyond ASCII as [`fresh`](Replicated::ops), so that any number of operations can
+    /// insert one.
+    #[must_use]
+    pub fn unicode(mut self) -> Self {
+        self.options.is_unicode = true;
+        self
+    }
+
     /// Adds a [specification](super::spec) of the values that replicas must read. A check can have at most 8.
     #[must_use]
     pub fn satisfies(mut self, specification: Specification<R::Op, R::Value>) -> Self {
@@ -204,12 +271,29 @@ impl<R: Replicated + 'static> Convergence<R> {
         self
     }
 
-    /// Sets the maximum number of random walks after the search. Walks have more operations and syncs than the bounds.
+    /// Sets the maximum number of random walks after the search. Walks run on live replicas, and exceed the bounds.
     ///
     /// The default is 10,000 without [`operations`](Convergence::operations), and 0 with it.
     #[must_use]
     pub fn walks(mut self, count: u64) -> Self {
         self.plan.walks = Some(count);
+        self
+    }
+
+    /// Sets the maximum number of operations of a walk.
+    ///
+    /// With [`operations`](Convergence::operations), the default is 64 divided by the number of replicas. Otherwise only
+    /// the length of a walk limits its operations, syncs, duplicates and reloads.
+    #[must_use]
+    pub fn walk_operations(mut self, operations: usize) -> Self {
+        self.plan.walk_operations = Some(operations);
+        self
+    }
+
+    /// Takes all walks even after a violation, and reports [one for each cause](Report::violations).
+    #[must_use]
+    pub fn keep_going(mut self) -> Self {
+        self.plan.keeps_going = true;
         self
     }
 
@@ -271,16 +355,74 @@ impl<R: Replicated + 'static> Convergence<R> {
             data_type: Arc::new(self.callbacks.clone()),
             specifications: specifications.map(|it| it.info).collect(),
             bounds: self.bounds,
+            options: self.options.clone(),
             is_reduced: true,
             reactions: Arc::default(),
         }
     }
 }
 
+/// The methods for replicas in another process.
+#[doc(hidden)]
+impl<R: Replicated + 'static> Convergence<R> {
+    /// Sets a function that waits until a replica has processed its inputs, and panics if one has failed.
+    #[must_use]
+    pub fn flush(mut self, flush: impl Fn(&R) + Send + Sync + 'static) -> Self {
+        self.callbacks.flush = Some(Arc::new(flush));
+        self
+    }
+
+    /// Lets walks check an invariant on the values of all replicas. `violation` explains why it does not hold.
+    #[must_use]
+    pub fn walk_invariant(
+        mut self,
+        name: &'static str,
+        violation: impl Fn(&[&R::Value]) -> Option<String> + Send + Sync + 'static,
+    ) -> Self {
+        self.options.invariants.push(name);
+        self.callbacks.invariants.push((name, Arc::new(violation)));
+        self
+    }
+
+    /// Sets the number of replicas of the search, which walks may exceed.
+    #[must_use]
+    pub fn default_replicas(mut self, replicas: usize) -> Self {
+        self.bounds.replicas = replicas;
+        self
+    }
+
+    /// Sets whether some walks are repeated, to check that the type is deterministic.
+    #[must_use]
+    pub fn audit(mut self, enabled: bool) -> Self {
+        self.options.skips_audit = !enabled;
+        self
+    }
+
+    /// Returns a restriction for each kind of step that the search does not take.
+    #[must_use]
+    pub fn walk_only_steps(&self) -> Vec<String> {
+        self.options.restrictions()
+    }
+
+    /// Returns the source of the walks for the command line. They exceed the bounds unless `operations` is set.
+    #[must_use]
+    pub fn simulator(&self) -> Arc<dyn Simulator> {
+        let default = self
+            .plan
+            .operations
+            .map_or(Reach::Unlimited, |_| Reach::Bounds);
+        let reach = self.plan.walk_operations.map_or(default, Reach::Operations);
+        Arc::new(self.model().simulator(reach))
+    }
+}
+
 /// Lets `concord::model` register a `Convergence`, so that the command line can check it.
 impl<R: Replicated + 'static> From<Convergence<R>> for Check<ConvergenceModel> {
     fn from(convergence: Convergence<R>) -> Self {
-        let check = convergence.model().check();
+        let check = convergence
+            .model()
+            .check()
+            .simulator(convergence.simulator());
         if convergence.plan.is_strict {
             check.strict()
         } else {

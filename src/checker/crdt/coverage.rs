@@ -10,6 +10,7 @@ use super::history::{Histories, HistoryId, Input};
 use super::model::ConvergenceModel;
 use super::properties::{CONVERGES, comparable};
 use super::reduction::{are_deliverable, reaches};
+use super::spec::SpecificationInfo;
 use super::state::State;
 use crate::model::{Condition, Predicate, Premise};
 use crate::readable::counted;
@@ -21,12 +22,23 @@ pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<String> {
     let limits = limits.filter(|(_, count)| **count > 0);
     let limits = limits.map(|(name, count)| counted(*count, name.trim_end_matches('s')));
     let limits = format!("at most {}", Vec::from_iter(limits).join(", "));
-    let allows = |kind: Kind| kind.budget(&bounds) > 0;
+    let mut restrictions = Vec::from_iter((bounds.operations > 0).then_some(limits));
+    restrictions.extend(network_restrictions(&bounds, &model.specifications));
+    restrictions.push("a read after every input".to_owned());
+    restrictions.extend(model.options.restrictions());
+    restrictions
+}
+
+/// Returns the restrictions that the search and the walks share.
+pub(super) fn network_restrictions(
+    bounds: &Bounds,
+    specifications: &[SpecificationInfo],
+) -> Vec<String> {
+    let allows = |kind: Kind| kind.budget(bounds) > 0;
     let delivery = bounds.delivery;
     let has_gaps = matches!(delivery, Delivery::PerSender | Delivery::Any);
-    let uses_visibility = model.specifications.iter().any(|it| it.uses_visibility);
+    let uses_visibility = specifications.iter().any(|it| it.uses_visibility);
     let restrictions = [
-        (allows(Kind::Apply), &*limits),
         (delivery == Delivery::Causal, "causal delivery"),
         (delivery == Delivery::PerSender, "FIFO delivery"),
         (
@@ -46,7 +58,6 @@ pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<String> {
             has_gaps && uses_visibility,
             "specifications skip operations of unknown visibility",
         ),
-        (true, "a read after every input"),
     ];
     let applying = restrictions.into_iter().filter(|(applies, _)| *applies);
     applying.map(|(_, text)| text.to_owned()).collect()

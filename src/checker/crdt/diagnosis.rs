@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::action::{Action, Kind, MessageName};
 use super::bounds::Delivery;
-use super::history::{Histories, History, HistoryId, Input};
+use super::history::{Histories, HistoryId, Input};
 use super::model::ConvergenceModel;
 use super::networks::Network;
 use super::properties::{Divergence, divergence};
@@ -15,12 +15,15 @@ use crate::model::Checkable as _;
 const DETERMINISM: &str = "Derive identifiers, timestamps and random seeds from the replica's index, share no state \
     between replicas, and do not depend on the iteration order of a `HashMap`";
 
+/// The text in place of the value of a replica that has panicked.
+pub(super) const PANICKED: &str = "(panicked)";
+
 /// The maximum length of a one-line message with both diverging values. Longer values get a line each.
 const MAX_SENTENCE: usize = 96;
 
 /// The number of rounds of a full sync, in each of which every replica sends to every other. The second round shows
 /// that the result is stable.
-const SYNC_ROUNDS: usize = 2;
+pub(super) const SYNC_ROUNDS: usize = 2;
 
 /// Returns the error message for a replica that behaved differently when its inputs were replayed.
 pub(super) fn nondeterminism(table: &Histories, id: HistoryId, replay: &str) -> String {
@@ -66,12 +69,26 @@ pub(super) fn conclusion(
         return lines;
     }
     lines.extend(unsent_operation(states, actions));
-    lines.push("histories:".to_owned());
-    let history = |r| format!("  {} {}", letter(r), inputs(table, last.id(r)));
-    lines.extend(last.replicas().map(history));
-    let network = network(states, actions);
+    let histories = Vec::from_iter(last.replicas().map(|r| inputs(table, last.id(r))));
+    lines.extend(epilogue(
+        &histories,
+        network(states, actions),
+        heal(model, last),
+    ));
+    lines
+}
+
+/// Returns the lines on each replica's history, the network, and the result of a full sync.
+pub(super) fn epilogue(
+    histories: &[String],
+    network: Network,
+    healing: Option<Healing>,
+) -> Vec<String> {
+    let mut lines = vec!["histories:".to_owned()];
+    let histories = (0..).zip(histories);
+    lines.extend(histories.map(|(replica, history)| format!("  {} {history}", letter(replica))));
     lines.push(format!("network needed: {network}"));
-    lines.extend(heal(model, last).map(|healing| healing.text));
+    lines.extend(healing.map(|healing| healing.text));
     lines
 }
 
@@ -102,11 +119,13 @@ pub(super) fn mismatch(model: &ConvergenceModel, state: &State, index: usize) ->
     let specification = model.specifications[index].name;
     let mut lines = Vec::new();
     for replica in state.replicas() {
-        let (name, value) = (letter(replica), state.text(replica));
         for (violated, why) in state.history(replica).violated() {
             if *violated == index {
-                lines.push(format!(
-                    "{name} reads {value}, which violates {specification}: {why}"
+                lines.push(mismatch_text(
+                    replica,
+                    state.text(replica),
+                    specification,
+                    why,
                 ));
             }
         }
@@ -114,27 +133,42 @@ pub(super) fn mismatch(model: &ConvergenceModel, state: &State, index: usize) ->
     lines.join("\n")
 }
 
-/// Returns the cause of a violation of `converges`, or an empty string. Long values are aligned on separate lines.
+pub(super) fn mismatch_text(replica: u8, value: &str, specification: &str, why: &str) -> String {
+    let name = letter(replica);
+    format!("{name} reads {value}, which violates {specification}: {why}")
+}
+
+/// Returns the cause of a violation of `converges`, or an empty string.
 pub(super) fn diverging_values(state: &State) -> String {
     let table = &*state.table;
-    let reads = |replica| format!("{} reads {}", letter(replica), state.text(replica));
-    let (subject, replica, first, second) = match divergence(state) {
-        Some(Divergence::Between(a, b)) => {
-            let subject = format!("{} and {} both have", letter(a), letter(b));
-            (subject, a, reads(a), reads(b))
-        }
+    let (first, second) = match divergence(state) {
+        Some(Divergence::Between(a, b)) => ((a, state.id(a)), b),
         Some(Divergence::Within(replica)) => {
-            let (name, before) = (letter(replica), state.history(replica).inputs.parent);
-            let read = format!("{name} read {}", table.text(before));
-            (format!("{name} still has"), replica, read, reads(replica))
+            ((replica, state.history(replica).inputs.parent), replica)
         }
         None => return String::new(),
     };
-    let start = format!("{subject} {}, but", operations(table, state.id(replica)));
+    let values = [first, (second, state.id(second))];
+    let values = values.map(|(replica, id)| (replica, table.text(id).to_owned()));
+    divergence_text(&operations(table, state.id(second)), values)
+}
+
+/// Describes an earlier and a later value that have the same operations. Long values are aligned on separate lines.
+pub(super) fn divergence_text(operations: &str, values: [(u8, String); 2]) -> String {
+    let [(one, first), (other, second)] = values.map(|(replica, value)| (letter(replica), value));
+    let (subject, verb) = if one == other {
+        (format!("{one} still has"), "read")
+    } else {
+        (format!("{one} and {other} both have"), "reads")
+    };
+    let start = format!("{subject} {operations}, but");
+    let first = format!("{one} {verb} {first}");
+    let second = format!("{other} reads {second}");
     let sentence = format!("{start} {first} and {second}");
-    match sentence.chars().count() <= MAX_SENTENCE {
-        true => sentence,
-        false => format!("{start}\n  {first}\n  {second}"),
+    if sentence.chars().count() <= MAX_SENTENCE {
+        sentence
+    } else {
+        format!("{start}\n  {first}\n  {second}")
     }
 }
 
@@ -143,9 +177,15 @@ fn operations(table: &Histories, id: HistoryId) -> String {
     let names = table.operations(id).into_iter();
     let mut names = Vec::from_iter(names.map(|id| MessageName::of(table, id)));
     names.sort_by_key(|name| (name.sender, name.number));
-    match names.is_empty() {
-        true => "no operation".to_owned(),
-        false => Vec::from_iter(names.iter().map(MessageName::to_string)).join(", "),
+    operations_text(names.iter().map(MessageName::to_string))
+}
+
+pub(super) fn operations_text(names: impl Iterator<Item = String>) -> String {
+    let text = Vec::from_iter(names).join(", ");
+    if text.is_empty() {
+        "no operation".to_owned()
+    } else {
+        text
     }
 }
 
@@ -156,9 +196,14 @@ fn inputs(table: &Histories, id: HistoryId) -> String {
         Action::new(table, Kind::of(input), parent, input).predicate()
     }));
     texts.reverse();
-    match texts.is_empty() {
-        true => "has no input".to_owned(),
-        false => texts.join("; "),
+    inputs_text(&texts)
+}
+
+pub(super) fn inputs_text(texts: &[String]) -> String {
+    if texts.is_empty() {
+        "has no input".to_owned()
+    } else {
+        texts.join("; ")
     }
 }
 
@@ -200,32 +245,47 @@ pub(super) fn heal(model: &ConvergenceModel, last: &State) -> Option<Healing> {
     }
     // Nondeterminism that shows only now must not hide the counterexample.
     let synced = catch_unwind(AssertUnwindSafe(|| sync_all(model, last))).ok()?;
-    let method = match last.bounds().has_sync_callback() {
-        true => "a further full sync",
-        false => "delivering every operation again",
-    };
-    let first = synced.history(0);
-    let is_healed = |it: &History| it.value == first.value && it.failure.get().is_none();
-    let heals = synced.replicas().all(|r| is_healed(synced.history(r)));
-    let reads = |r| format!("{} reads {}", letter(r), synced.text(r));
-    let text = match heals {
-        true => format!("{method} heals it: all read {}", synced.text(0)),
-        false
-            if synced
-                .replicas()
-                .all(|r| synced.history(r).value == first.value) =>
-        {
-            let value = synced.text(0);
-            format!(
+    let histories = || synced.replicas().map(|r| synced.history(r));
+    Some(Healing::new(
+        last.bounds().has_sync_callback(),
+        &Vec::from_iter(synced.replicas().map(|r| synced.text(r).to_owned())),
+        histories().all(|it| it.value == synced.history(0).value),
+        histories().any(|it| it.failure.get().is_some()),
+    ))
+}
+
+impl Healing {
+    /// Describes the replicas' values after a full sync or, without a sync mechanism, after repeated deliveries.
+    pub(super) fn new(
+        has_sync: bool,
+        values: &[String],
+        are_equal: bool,
+        has_failure: bool,
+    ) -> Self {
+        let method = if has_sync {
+            "a further full sync"
+        } else {
+            "delivering every operation again"
+        };
+        let value = &values[0];
+        let text = match (are_equal, has_failure) {
+            (true, false) => format!("{method} heals it: all read {value}"),
+            (true, true) => format!(
                 "{method} does not heal it: all read {value}, but a call fails or a specification is violated"
-            )
-        }
-        false => {
-            let values = Vec::from_iter(synced.replicas().map(reads)).join(", ");
-            format!("{method} does not heal it: {values}")
-        }
-    };
-    Some(Healing { heals, text })
+            ),
+            (false, _) => {
+                let reads = (0..)
+                    .zip(values)
+                    .map(|(r, value)| format!("{} reads {value}", letter(r)));
+                format!(
+                    "{method} does not heal it: {}",
+                    Vec::from_iter(reads).join(", ")
+                )
+            }
+        };
+        let heals = are_equal && !has_failure;
+        Healing { heals, text }
+    }
 }
 
 fn sync_all(model: &ConvergenceModel, last: &State) -> State {

@@ -9,6 +9,7 @@ use std::cell::RefCell;
 use std::hash::BuildHasher;
 use std::mem::ManuallyDrop;
 use std::rc::Rc;
+use std::slice;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -18,6 +19,7 @@ use foldhash::quality::FixedState;
 use super::history::{
     Failure, Histories, History, HistoryId, Input, Inputs, OpSet, Value, ValueId,
 };
+use super::live::{Replicas, TypedReplicas};
 use super::spec::{Event, Read, Specification};
 use super::{Replicated, diagnosis};
 use crate::search::invalid::refuse;
@@ -30,27 +32,46 @@ type Callback<F> = Option<Arc<F>>;
 /// The user's closures that were passed to a `Convergence`: the constructor, the sync callbacks and the specifications.
 #[expect(clippy::type_complexity, reason = "each signature occurs once")]
 pub(super) struct Callbacks<R: Replicated> {
-    pub(super) new: Arc<dyn Fn(usize) -> R + Send + Sync>,
+    /// Takes the index of a replica and the number of replicas.
+    pub(super) new: Arc<dyn Fn(usize, usize) -> R + Send + Sync>,
+    /// Whether `new` reads the number of replicas.
+    pub(super) takes_count: bool,
     pub(super) state: Callback<dyn Fn(&R) -> R::Message + Send + Sync>,
     pub(super) delta: Callback<dyn Fn(&mut R, &R) -> R::Message + Send + Sync>,
     pub(super) request: Callback<dyn Fn(&mut R) -> Box<dyn Any> + Send + Sync>,
     pub(super) reply: Callback<dyn Fn(&mut R, &dyn Any) -> R::Message + Send + Sync>,
     pub(super) session: Callback<dyn Fn(&mut R, &mut R) + Send + Sync>,
     pub(super) reload: Callback<dyn Fn(R) -> R + Send + Sync>,
+    pub(super) begin: Callback<dyn Fn(&mut R) + Send + Sync>,
+    pub(super) commit: Callback<dyn Fn(&mut R) -> Option<R::Message> + Send + Sync>,
+    pub(super) batch: Callback<dyn Fn(&[&R::Message]) -> R::Message + Send + Sync>,
+    pub(super) collect: Callback<dyn Fn(&mut R) + Send + Sync>,
+    pub(super) flush: Callback<dyn Fn(&R) + Send + Sync>,
     pub(super) specifications: Vec<Specification<R::Op, R::Value>>,
+    pub(super) invariants: Vec<(
+        &'static str,
+        Arc<dyn Fn(&[&R::Value]) -> Option<String> + Send + Sync>,
+    )>,
 }
 
 impl<R: Replicated> Clone for Callbacks<R> {
     fn clone(&self) -> Self {
         Callbacks {
             new: Arc::clone(&self.new),
+            takes_count: self.takes_count,
             state: self.state.clone(),
             delta: self.delta.clone(),
             request: self.request.clone(),
             reply: self.reply.clone(),
             session: self.session.clone(),
             reload: self.reload.clone(),
+            begin: self.begin.clone(),
+            commit: self.commit.clone(),
+            batch: self.batch.clone(),
+            collect: self.collect.clone(),
+            flush: self.flush.clone(),
             specifications: self.specifications.clone(),
+            invariants: self.invariants.clone(),
         }
     }
 }
@@ -58,6 +79,12 @@ impl<R: Replicated> Clone for Callbacks<R> {
 /// A type-erased [`Replicated`] type, which creates an executor for each thread.
 pub(super) trait DataType: Send + Sync {
     fn executor(self: Arc<Self>) -> Box<dyn Executor>;
+
+    /// Returns an empty set of live replicas, for one walk.
+    fn replicas(self: Arc<Self>) -> Box<dyn Replicas>;
+
+    /// Returns whether a replica depends on the number of replicas.
+    fn takes_count(&self) -> bool;
 }
 
 pub(super) trait Executor {
@@ -101,6 +128,14 @@ impl<R: Replicated + 'static> DataType for Callbacks<R> {
             op_texts: HashMap::default(),
             satisfying: Default::default(),
         })
+    }
+
+    fn replicas(self: Arc<Self>) -> Box<dyn Replicas> {
+        Box::new(TypedReplicas::new(self))
+    }
+
+    fn takes_count(&self) -> bool {
+        self.takes_count
     }
 }
 
@@ -201,7 +236,8 @@ impl<R: Replicated> TypedExecutor<R> {
         before: Option<Live<R>>,
     ) -> Result<Reaction<R>, String> {
         let Some(Live { replica, ops, .. }) = before else {
-            let replica = catch_panic(|| Box::new((self.callbacks.new)(inputs.replica.into())))?;
+            let new = || (self.callbacks.new)(inputs.replica.into(), table.bounds.replicas);
+            let replica = catch_panic(|| Box::new(new()))?;
             return Ok(Reaction {
                 live: read(table, inputs, replica)?,
                 output: None,
@@ -429,9 +465,9 @@ impl<R: Replicated> TypedExecutor<R> {
         }
         let values = Vec::from_iter(case.reads.iter().map(|read| self.value(table, read.2)));
         let reads = case.reads.iter().zip(&values);
-        let reads = Vec::from_iter(reads.map(|(&(visible, seen, _), value)| Read {
-            visible,
-            seen,
+        let reads = Vec::from_iter(reads.map(|((visible, seen, _), value)| Read {
+            visible: slice::from_ref(visible),
+            seen: slice::from_ref(seen),
             value: &**value,
         }));
         let mut parts = Vec::new();
@@ -450,8 +486,8 @@ impl<R: Replicated> TypedExecutor<R> {
                 op,
                 before: &**before,
                 after: &**after,
-                id: table.operation(inputs),
-                seen: table[inputs.parent].inputs.seen,
+                id: table.operation(inputs).trailing_zeros() as usize,
+                seen: slice::from_ref(&table[inputs.parent].inputs.seen),
             })
         });
         let (events, mut violated) = (Vec::from_iter(events), Vec::new());
@@ -478,7 +514,12 @@ impl<R: Replicated> TypedExecutor<R> {
 
     fn case(&self, table: &Histories, id: HistoryId) -> Case {
         let mut reads = Vec::new();
-        if self.callbacks.specifications.iter().any(|it| it.uses_reads) {
+        if self
+            .callbacks
+            .specifications
+            .iter()
+            .any(|it| it.info.uses_reads)
+        {
             reads.extend(table.reads(id).into_iter().filter_map(|id| {
                 Some((
                     table.visible(id),

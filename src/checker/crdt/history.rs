@@ -341,7 +341,7 @@ impl Histories {
     /// Returns the `Debug` text of the value that a replica with this history reads.
     pub(super) fn text(&self, id: HistoryId) -> &str {
         let value = self[id].value.get();
-        value.map_or("(panicked)", |value| &self.value(*value).text)
+        value.map_or(super::diagnosis::PANICKED, |value| &self.value(*value).text)
     }
 
     /// Returns the id of the `nth` interned value with this hash, counted from 0. Interns `new()` if there is none yet.

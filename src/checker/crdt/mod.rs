@@ -47,6 +47,7 @@ mod coverage;
 mod diagnosis;
 mod executor;
 mod history;
+mod live;
 mod model;
 mod networks;
 mod properties;
@@ -89,7 +90,8 @@ pub trait Replicated {
     /// Returns the operations that are possible now.
     ///
     /// `fresh` is an ASCII character that no other operation of the execution is offered. Use it as the inserted or
-    /// written item, so that values show which operation they came from.
+    /// written item, so that values show which operation they came from. After 62 such operations, a long walk applies
+    /// only those that do not depend on it, unless [`Convergence::unicode`] is set.
     fn ops(&self, fresh: char) -> Vec<Self::Op>;
 
     /// Applies a local operation, and returns the message for the other replicas.
@@ -101,6 +103,6 @@ pub trait Replicated {
     /// Applies a message from another replica.
     fn receive(&mut self, message: &Self::Message);
 
-    /// Returns the current value. The checker reads it after every input.
+    /// Returns the current value. The search reads it after every input, and walks also skip reads.
     fn value(&self) -> Self::Value;
 }

@@ -10,6 +10,7 @@ use super::action::{Action, Kind};
 use super::bounds::{Bounds, Delivery};
 use super::executor::{self, DataType};
 use super::history::{Histories, HistoryId, Input};
+use super::live::{LiveSimulator, Reach, WalkOptions};
 use super::properties::{COMPARED, NO_PANIC, SPECIFICATIONS, properties};
 use super::spec::SpecificationInfo;
 use super::state::{State, Step};
@@ -35,6 +36,7 @@ pub struct ConvergenceModel {
     pub(super) data_type: Arc<dyn DataType>,
     pub(super) specifications: Vec<SpecificationInfo>,
     pub(super) bounds: Bounds,
+    pub(super) options: WalkOptions,
     /// Whether partial-order reduction is enabled.
     pub(super) is_reduced: bool,
     pub(super) reactions: Arc<AtomicUsize>,
@@ -46,11 +48,22 @@ impl ConvergenceModel {
     pub fn check(self) -> Check<Self> {
         let name = self.name.clone();
         let premises = coverage::premises(&self);
-        let mut check = Check::new(self).named(name);
+        let simulator = Arc::new(self.simulator(Reach::Bounds));
+        let mut check = Check::new(self).named(name).simulator(simulator);
         check.definition.premises = premises;
         // A panic ends an execution, so no other property can hold without these.
         check.definition.required = &[NO_PANIC, COMPARED];
         check.documented(properties).fail_fast()
+    }
+
+    pub(super) fn simulator(&self, reach: Reach) -> LiveSimulator {
+        LiveSimulator {
+            data_type: Arc::clone(&self.data_type),
+            specifications: self.specifications.clone(),
+            bounds: self.bounds,
+            options: self.options.clone(),
+            reach,
+        }
     }
 
     /// Disables partial-order reduction, which preserves only the properties of the model itself.
@@ -69,15 +82,10 @@ impl ConvergenceModel {
     }
 
     pub(super) fn rerun(mut self, recorded: &Counterexample) -> Rerun {
-        for (name, number) in self.bounds.numbers() {
-            let saved = recorded.bounds.get(name).and_then(Value::as_u64);
-            *number = saved.map_or(*number, |saved| saved.try_into().unwrap_or(usize::MAX));
+        // A simulated counterexample is replayed within its own bounds.
+        if !recorded.is_simulated() {
+            self.bounds = self.bounds.with(&recorded.bounds);
         }
-        let saved = recorded.bounds.get("delivery").and_then(Value::as_str);
-        let delivery = Delivery::ALL
-            .into_iter()
-            .find(|it| Some(it.name()) == saved);
-        self.bounds.delivery = delivery.unwrap_or(self.bounds.delivery);
         match self.validate() {
             Ok(()) => self.check().rerun(recorded),
             Err(why) => Rerun::unusable(why),

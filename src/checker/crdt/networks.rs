@@ -5,7 +5,8 @@ use std::fmt::{self, Debug, Display};
 use super::bounds::Delivery;
 use super::model::ConvergenceModel;
 use super::report::Report;
-use super::run::{DEFAULT_TIME, Plan, run};
+use super::run::{Plan, run};
+use crate::engine::open_bound::DEFAULT_TIME;
 use crate::model::Verdict;
 use crate::readable::counted;
 

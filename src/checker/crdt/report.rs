@@ -6,6 +6,7 @@ use super::bounds::Bounds;
 use super::violation::Violation;
 use crate::model::Verdict;
 use crate::readable::counted;
+use crate::search::sampling::Sampling;
 
 /// The verdict on a replicated type, with the executions that it covers.
 #[derive(Clone)]
@@ -13,7 +14,9 @@ pub struct Report {
     pub(super) name: String,
     pub(super) bounds: Bounds,
     pub(super) exhaustive: Option<Exhaustive>,
-    pub(super) sampled: Option<Sampled>,
+    pub(super) sampling: Option<Sampling>,
+    /// The violations of a check that has kept going, or that a walk has ended.
+    pub(super) violations: Vec<Violation>,
     pub(super) restrictions: Vec<String>,
     pub(super) warnings: Vec<String>,
     pub(super) outcome: Outcome,
@@ -90,6 +93,15 @@ impl Report {
         }
     }
 
+    /// Returns one violation for each cause. Only a check that [keeps going](super::Convergence::keep_going) has several.
+    #[must_use]
+    pub fn violations(&self) -> &[Violation] {
+        match (&self.violations[..], self.violation()) {
+            ([], Some(violation)) => std::slice::from_ref(violation),
+            (all, _) => all,
+        }
+    }
+
     /// Returns why the type could not be checked, such as nondeterminism or unsupported bounds.
     #[must_use]
     pub fn error(&self) -> Option<&str> {
@@ -108,7 +120,11 @@ impl Report {
     /// Returns statistics of the random walks, if there were any.
     #[must_use]
     pub fn sampled(&self) -> Option<Sampled> {
-        self.sampled
+        self.sampling.as_ref().map(|sampling| Sampled {
+            walks: sampling.walks,
+            operations: sampling.max_operations,
+            seed: sampling.seed,
+        })
     }
 
     /// Returns the restrictions of the [exhaustive search](Report::exhaustive), such as its delivery order. A violation
@@ -163,18 +179,31 @@ impl Display for Report {
                 "  exhaustive: up to {operations} ({states}, {reactions})"
             )?;
         }
-        if let Some(sampled) = self.sampled {
-            let walks = counted(sampled.walks as usize, "random walk");
-            let (operations, seed) = (counted(sampled.operations, "operation"), sampled.seed);
-            writeln!(f, "  sampled: {walks} of up to {operations}, seed {seed}")?;
+        if let Some(sampling) = &self.sampling {
+            let walks = counted(sampling.walks as usize, "random walk");
+            let operations = counted(sampling.max_operations, "operation");
+            write!(
+                f,
+                "  sampled: {walks} of up to {operations}, seed {}",
+                sampling.seed
+            )?;
+            (sampling.findings.iter()).try_for_each(|group| write!(f, "; {group}"))?;
+            writeln!(f)?;
         }
         if !self.restrictions().is_empty() {
             writeln!(f, "  restrictions: {}", self.restrictions().join("; "))?;
         }
+        let sampling = self
+            .sampling
+            .as_ref()
+            .filter(|_| self.violation().is_none());
+        if let Some(line) = sampling.and_then(Sampling::restrictions_line) {
+            writeln!(f, "  {line}")?;
+        }
         for warning in self.warnings() {
             writeln!(f, "  warning: {warning}")?;
         }
-        self.violation().map_or(Ok(()), |it| writeln!(f, "{it}"))
+        (self.violations().iter()).try_for_each(|violation| writeln!(f, "{violation}"))
     }
 }
 

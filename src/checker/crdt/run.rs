@@ -3,36 +3,26 @@
 use std::cell::RefCell;
 use std::time::{Duration, Instant};
 
-use super::action::Kind;
 use super::bounds::Bounds;
+use super::live::Reach;
 use super::model::ConvergenceModel;
 use super::properties::COMPARED;
-use super::report::{Exhaustive, Outcome, Report, Sampled};
+use super::report::{Exhaustive, Outcome, Report};
 use super::violation::Violation;
 use crate::engine::findings::{self, Job};
+use crate::engine::open_bound::{DEFAULT_MEMORY, DEFAULT_TIME, DEFAULT_WALKS, SEARCH_SHARE, share};
 use crate::engine::run::Search;
-use crate::engine::simulation::{Walks, simulate};
+use crate::engine::simulation::Walks;
+use crate::engine::simulation::campaign::{Campaign, Sample, isolated, scope};
 use crate::model::{Description, Verdict};
 use crate::readable::counted;
 use crate::search::assurance::Assurance;
 use crate::search::invalid::catch_mistake;
 use crate::search::limits::{Limits, Notice, Observer, Progress, Stop};
+use crate::search::sampling::Sampling;
 
-pub(super) const DEFAULT_TIME: Duration = Duration::from_secs(10);
-const DEFAULT_MEMORY: usize = 4 << 30;
-const DEFAULT_WALKS: u64 = 10_000;
-/// The share of the time budget that searches may take. Walks get the rest.
-const SEARCH_SHARE: f64 = 0.7;
 /// The minimum number of operations that a search must cover to pass, so that two operations can be concurrent.
 const MIN_OPERATIONS: usize = 2;
-
-/// The number of random walks per batch. The timeout is checked only between batches, so it never interrupts shrinking.
-const BATCH: u64 = 32;
-/// The maximum number of operations per walk, for successive batches. Short walks matter because a later operation can
-/// hide a divergence.
-const WALK_OPERATIONS: [usize; 4] = [6, 10, 16, usize::MAX];
-/// The minimum budget of each enabled sync mechanism in a walk, so that replicas reach the same set of operations.
-const WALK_SYNCS: usize = 6;
 
 /// The settings of a run other than the model's bounds: limits, random walks and their seed.
 #[derive(Clone, Default)]
@@ -41,6 +31,9 @@ pub(super) struct Plan {
     pub(super) operations: Option<usize>,
     pub(super) limits: Limits,
     pub(super) walks: Option<u64>,
+    /// The maximum number of operations of a walk, if the user has set it.
+    pub(super) walk_operations: Option<usize>,
+    pub(super) keeps_going: bool,
     pub(super) seed: u64,
     pub(super) is_strict: bool,
 }
@@ -58,7 +51,8 @@ pub(super) fn run(model: &ConvergenceModel, plan: &Plan) -> Report {
         limits,
         started: Instant::now(),
         exhaustive: None,
-        sampled: None,
+        sampling: None,
+        violations: Vec::new(),
         restrictions: Vec::new(),
         warnings: Vec::new(),
     };
@@ -68,7 +62,8 @@ pub(super) fn run(model: &ConvergenceModel, plan: &Plan) -> Report {
         name: model.name.clone(),
         bounds: model.bounds,
         exhaustive: run.exhaustive,
-        sampled: run.sampled,
+        sampling: run.sampling,
+        violations: run.violations,
         restrictions: run.restrictions,
         warnings: run.warnings,
         outcome: result.err().unwrap_or(Outcome::Holds),
@@ -81,26 +76,35 @@ struct Run<'a> {
     limits: Limits,
     started: Instant,
     exhaustive: Option<Exhaustive>,
-    sampled: Option<Sampled>,
+    sampling: Option<Sampling>,
+    violations: Vec<Violation>,
     restrictions: Vec<String>,
     warnings: Vec<String>,
 }
 
-impl Run<'_> {
+impl<'a> Run<'a> {
     fn run(&mut self) -> Result<(), Outcome> {
         self.model.validate().map_err(Outcome::Error)?;
-        let doubt = self.deepen()?;
+        let doubt = match self.deepen() {
+            Err(Outcome::Violated(violation)) if self.plan.keeps_going => {
+                self.violations.push(violation);
+                None
+            }
+            result => result?,
+        };
         self.walk()?;
+        if let Some(first) = self.violations.first() {
+            return Err(Outcome::Violated(first.clone()));
+        }
         let is_denied = self.plan.is_strict && !self.warnings.is_empty();
         let doubt = doubt.or_else(|| is_denied.then(|| "a strict check has warnings".to_owned()));
         doubt.map_or(Ok(()), |why| Err(Outcome::Inconclusive(why)))
     }
 
     /// Returns the time until this share of the timeout has passed.
-    fn remaining(&self, share: f64) -> Option<Duration> {
-        let timeout = self.limits.timeout?;
-        let deadline = Duration::try_from_secs_f64(timeout.as_secs_f64() * share);
-        Some(deadline.ok()?.saturating_sub(self.started.elapsed()))
+    fn remaining(&self, fraction: f64) -> Option<Duration> {
+        let deadline = share(self.limits.timeout?, fraction);
+        Some(deadline.saturating_sub(self.started.elapsed()))
     }
 
     /// Runs searches with 1, 2, ... operations. Returns the reason if the result is inconclusive, and fails with a
@@ -116,17 +120,15 @@ impl Run<'_> {
                 break;
             }
             let before = self.model.reactions();
-            let limits = self.limits.clone();
+            let limits = Limits {
+                timeout,
+                ..self.limits.clone()
+            };
             let bounds = Bounds {
                 operations,
                 ..self.model.bounds
             };
-            let (outcome, assurance) = self.check(bounds, |model, job, observer| {
-                let limits = Limits { timeout, ..limits };
-                let mut search = Search::new(job, &limits, observer);
-                search.stops_at_once = true;
-                search.outcome_in_memory(model)
-            })?;
+            let (outcome, assurance) = self.check(bounds, &limits)?;
             match outcome.stop {
                 Some(stop) if is_required => return Ok(Some(stopped(stop, operations))),
                 Some(_) => break,
@@ -156,44 +158,70 @@ impl Run<'_> {
 
     fn walk(&mut self) -> Result<(), Outcome> {
         let default = self.plan.operations.map_or(DEFAULT_WALKS, |_| 0);
-        let (count, seed) = (self.plan.walks.unwrap_or(default), self.plan.seed);
+        let count = self.plan.walks.unwrap_or(default);
+        if count == 0 {
+            let steps = self.model.options.steps().into_iter();
+            self.warnings
+                .extend(steps.map(|steps| format!("never exercised without `walks`: {steps}")));
+            return Ok(());
+        }
+        let max = self
+            .plan
+            .operations
+            .map(|_| self.model.bounds.max_operations());
+        let reach = self
+            .plan
+            .walk_operations
+            .or(max)
+            .map_or(Reach::Unlimited, Reach::Operations);
+        let simulator = &self.model.simulator(reach);
+        let model = &describe(self.model);
+        let campaign = Campaign {
+            model,
+            simulator,
+            job: self.job(),
+            walks: Walks::mixed(self.plan.seed, count).keep_going(self.plan.keeps_going),
+            selected: &[],
+            fixed: Vec::new(),
+        };
         let limits = Limits {
             threads: self.limits.threads,
+            timeout: self.remaining(1.0),
             ..Limits::default()
         };
-        for (batch, operations) in (0..count.div_ceil(BATCH)).zip(WALK_OPERATIONS.iter().cycle()) {
-            let (made, longest) = self.sampled.map_or((0, 0), |it| (it.walks, it.operations));
-            if self.remaining(1.0).is_some_and(|time| time.is_zero()) {
-                // Without `operations`, the timeout is a budget that the walks are meant to use up.
-                if self.plan.operations.is_some() {
-                    self.warnings.push(format!(
-                        "the timeout ended the walks after {made} of {count}"
-                    ));
-                }
-                break;
-            }
-            let bounds = walk_bounds(self.model.bounds, *operations);
-            let size = BATCH.min(count - made);
-            self.sampled = Some(Sampled {
-                walks: made + size,
-                operations: longest.max(bounds.operations),
-                seed,
-            });
-            let sends = Kind::ALL.iter().filter(|kind| **kind != Kind::Receive);
-            let depth = sends.map(|kind| kind.budget(&bounds)).sum::<usize>() * bounds.replicas;
-            let walks = Walks::new(seed ^ batch.rotate_left(32), size, depth);
-            self.check(bounds, |model, job, observer| {
-                simulate(model, job, walks, &limits, observer).outcome
-            })?;
+        let Sample {
+            sampling,
+            findings,
+            stop,
+            ..
+        } = campaign.run(&limits, &());
+        let walks = sampling.walks;
+        // Without `operations`, the timeout is a budget that the walks are meant to use up.
+        if stop.is_some() && self.plan.operations.is_some() {
+            self.warnings.push(format!(
+                "the timeout ended the walks after {walks} of {count}"
+            ));
+        }
+        self.sampling = (walks > 0).then_some(sampling);
+        for saved in findings {
+            let violation = || Violation::simulated(simulator, scope(model, simulator), saved);
+            self.violations.extend(isolated(violation));
         }
         Ok(())
     }
 
-    /// Runs the engine on the model with these bounds. Fails with a violation or an error.
+    fn job(&self) -> Job<'a> {
+        Job {
+            model: &self.model.name,
+            variant: None,
+        }
+    }
+
+    /// Searches the model with these bounds. Fails with a violation or an error.
     fn check(
         &self,
         bounds: Bounds,
-        engine: impl FnOnce(&Description<'_>, Job<'_>, &dyn Observer) -> findings::Outcome,
+        limits: &Limits,
     ) -> Result<(findings::Outcome, Option<Assurance>), Outcome> {
         let model = ConvergenceModel {
             bounds,
@@ -201,11 +229,9 @@ impl Run<'_> {
         };
         let description = describe(&model);
         let recorder = Recorder::default();
-        let job = Job {
-            model: &model.name,
-            variant: None,
-        };
-        let outcome = engine(&description, job, &recorder);
+        let mut search = Search::new(self.job(), limits, &recorder);
+        search.stops_at_once = true;
+        let outcome = search.outcome_in_memory(&description);
         if let Some(why) = recorder.error.take() {
             return Err(Outcome::Error(why));
         }
@@ -238,18 +264,6 @@ pub(super) fn nothing_compared(bounds: &Bounds) -> String {
         }
     };
     format!("no two replicas were compared after an exchange; {remedy}")
-}
-
-fn walk_bounds(bounds: Bounds, operations: usize) -> Bounds {
-    let raise = |budget: Option<usize>| budget.map(|n| if n > 0 { n.max(WALK_SYNCS) } else { 0 });
-    Bounds {
-        operations: operations.min(bounds.max_operations()),
-        merges: raise(bounds.merges),
-        deltas: raise(bounds.deltas),
-        requests: raise(bounds.requests),
-        sessions: raise(bounds.sessions),
-        ..bounds
-    }
 }
 
 fn stopped(stop: Stop, operations: usize) -> String {

@@ -24,11 +24,31 @@ const HELPERS: &str = r#"    use concord::crdt::Replicated;
     }
 "#;
 
+/// The helper functions of a test whose statements include each read. A transaction has any number of messages.
+const HELPERS_WITHOUT_READS: &str = r#"    use concord::crdt::Replicated;
+
+    fn value<R: Replicated>(replica: &R) -> R::Value {
+        replica.value()
+    }
+    fn apply<R: Replicated>(replica: &mut R, fresh: char, op: &str) -> Option<R::Message> {
+        let mut ops = replica.ops(fresh).into_iter();
+        let op = ops.find(|it| format!("{it:?}") == op);
+        replica.apply(&op.expect("the operation is possible"))
+    }
+    fn receive<'a, R: Replicated<Message: 'a>>(
+        replica: &mut R,
+        all: impl IntoIterator<Item = &'a R::Message>,
+    ) {
+        all.into_iter().for_each(|message| replica.receive(message));
+    }
+"#;
+
 /// The source code of a generated test, into which the replica's constructor is inserted later.
 #[derive(Clone)]
 pub(super) struct TestCode {
     name: String,
     replicas: u8,
+    helpers: &'static str,
     statements: Vec<String>,
 }
 
@@ -69,10 +89,19 @@ impl TestCode {
                 }
             }
         }
+        TestCode {
+            helpers: HELPERS,
+            ..TestCode::with_reads(property, last.replicas().end, statements)
+        }
+    }
+
+    /// Creates a test from statements that include every read.
+    pub(super) fn with_reads(property: &str, replicas: u8, statements: Vec<String>) -> Self {
         let identifier = |c: char| if c.is_ascii_alphanumeric() { c } else { '_' };
         TestCode {
             name: property.chars().map(identifier).collect(),
-            replicas: last.replicas().end,
+            replicas,
+            helpers: HELPERS_WITHOUT_READS,
             statements,
         }
     }
@@ -83,7 +112,10 @@ impl TestCode {
         let lines = lines.chain(replicas).chain(self.statements.iter().cloned());
         let body: String = lines.map(|line| format!("    {line}\n")).collect();
         let (name, lint) = (&self.name, r#"#[allow(unused, reason = "generated")]"#);
-        format!("#[test]\n{lint}\nfn replay_{name}() {{\n{HELPERS}\n{body}}}\n")
+        format!(
+            "#[test]\n{lint}\nfn replay_{name}() {{\n{}\n{body}}}\n",
+            self.helpers
+        )
     }
 }
 

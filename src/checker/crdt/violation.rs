@@ -6,6 +6,7 @@ use serde::Deserialize as _;
 
 use super::action::Action;
 use super::diagnosis;
+use super::live::LiveSimulator;
 use super::model::ConvergenceModel;
 use super::networks::Network;
 use super::test_code::TestCode;
@@ -14,8 +15,11 @@ use crate::counterexample::format::Counterexample;
 use crate::counterexample::sequence::Sequence;
 use crate::counterexample::text::{States, tell};
 use crate::counterexample::walk::explain_found;
+use crate::engine::simulation::recording;
 use crate::model::Description;
 use crate::readable::visible;
+use crate::simulator::run::Run;
+use crate::simulator::{Execution as _, Matching, Scope, Setup};
 
 /// An execution that violates a property.
 ///
@@ -57,6 +61,33 @@ impl Violation {
             network: diagnosis::network(&states, &actions),
             heals: diagnosis::heal(model, last).map(|healing| healing.heals),
             test: TestCode::new(&counterexample.property, last, &actions),
+            counterexample,
+        })))
+    }
+
+    /// Builds the violation by replaying the counterexample of a walk. Returns `None` if that is invalid.
+    pub(super) fn simulated(simulator: &LiveSimulator, scope: Scope, saved: Saved) -> Option<Self> {
+        let counterexample = saved.counterexample;
+        let (scope, script) = recording::read(scope, &counterexample).ok()?;
+        let setup = Setup {
+            scope: &scope,
+            nodes: script.nodes,
+            seed: script.seed,
+            is_recorded: true,
+        };
+        let mut run = Run::new(&script, Box::new(simulator.execution(setup)));
+        for event in &script.events {
+            run.take(event.clone(), Matching::Exact);
+        }
+        let execution = &mut run.execution;
+        execution.check(true);
+        Some(Violation(Box::new(Details {
+            explanation: saved.explanation?,
+            values: execution.values(),
+            operations: execution.log().operations,
+            network: execution.network(),
+            test: execution.test_code(&counterexample.property),
+            heals: execution.heal().map(|healing| healing.heals),
             counterexample,
         })))
     }
@@ -119,7 +150,7 @@ impl Violation {
     ///
     /// `constructor` is Rust code for the argument of [`Convergence::new`](super::Convergence::new), such as
     /// `"MySet::new"`. If the execution needs other callbacks, the test calls them as the functions `state`, `delta`,
-    /// `request`, `reply`, `session` and `reload`.
+    /// `request`, `reply`, `session`, `reload`, `begin`, `commit`, `batch` and `collect`.
     #[must_use]
     pub fn to_test(&self, constructor: &str) -> String {
         self.0.test.render(constructor)

@@ -10,7 +10,9 @@ use stateright::{Model, Representative};
 use super::checked::Checked;
 use super::deepening::RunSearch;
 use super::findings::Job;
+use super::open_bound::{OpenCheck, open_bound};
 use super::run::Search;
+use super::simulation::{Simulation, Walks, recording};
 #[cfg(feature = "logs")]
 use crate::conformance::{Log, LogError, LogLine, Specification, Validated};
 use crate::counterexample::format::Counterexample;
@@ -26,6 +28,7 @@ use crate::search::disk::Disk;
 use crate::search::distributed::Process;
 use crate::search::fairness::Strength;
 use crate::search::limits::{Limits, Observer, Progress};
+use crate::simulator::Simulator;
 
 /// A model with its properties, fairness and search limits.
 ///
@@ -89,6 +92,14 @@ impl<M: Model + 'static> Check<M> {
     #[must_use]
     pub fn diagnostics(mut self, diagnostics: Arc<dyn Diagnostics>) -> Self {
         self.definition.diagnostics = Some(diagnostics);
+        self
+    }
+
+    /// Sets the source of the model's live executions, which replace walks through its states.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn simulator(mut self, simulator: Arc<dyn Simulator>) -> Self {
+        self.definition.simulator = Some(simulator);
         self
     }
 
@@ -668,12 +679,38 @@ impl<M: Model + 'static> Check<M> {
 impl<M: Searchable> Check<M> {
     /// Runs the check in memory, and returns its result. Explores every reachable state, unless a limit is reached or
     /// the model panics.
+    ///
+    /// A CRDT without `operations`, or nodes without `calls`, are then searched with larger bounds and
+    /// [simulated](Check::simulate) until the [timeout](Check::timeout) or 10 seconds have passed. A maximum number of
+    /// states or a maximum depth turns that off.
     #[must_use = "a violation is reported only through this result"]
     pub fn run(self) -> Checked<M> {
         let checked = self.search(&Backend::Memory, &|search, model| {
             Ok(search.run_in_memory(model))
         });
         checked.expect("errors of a search in memory are part of its result")
+    }
+
+    /// Takes random walks instead of searching. They can find violations, but the result never [holds](Checked::holds).
+    /// Only the thread count and the timeout apply.
+    #[must_use = "a violation is reported only through this result"]
+    pub fn simulate(self, walks: Walks) -> Checked<M> {
+        let name = self.definition.name.clone();
+        let selected = self.definition.only.clone();
+        let model = Description::new(Typed::owned(self.model, self.definition), self.options);
+        let simulation = Simulation {
+            job: Job {
+                model: &name,
+                variant: None,
+            },
+            walks,
+            limits: &self.limits,
+            observer: &*self.observer,
+            selected: &selected,
+            fixed: Vec::new(),
+        };
+        let model = model.guarded();
+        Checked::new(&model, simulation.job, simulation.run(&model).0)
     }
 
     /// Runs the check on disk, for a state space that exceeds [`Check::memory`] or for a resumable run.
@@ -713,7 +750,12 @@ impl<M: Searchable> Check<M> {
         search.max_depth = self.max_depth;
         search.wants_examples = true;
         search.prints_hint = true;
-        let describe = &mut |bound: Option<(&str, u64)>| describe(&mut model, self.options, bound);
+        let is_bounded = self.limits.max_states.or(self.max_depth).is_some();
+        search.open = (matches!(backend, Backend::Memory) && !is_bounded).then_some(OpenCheck {
+            budget: self.limits.timeout,
+            seed: 0,
+        });
+        let describe = &mut |bounds: &[_]| describe(&mut model, self.options, bounds);
         let (model, findings) = search.diagnosed(backend, describe, run)?;
         Ok(Checked::new(&model, job, findings))
     }
@@ -773,12 +815,21 @@ impl<M: Searchable> Check<M> {
     pub fn rerun(self, recorded: &Counterexample) -> Rerun {
         let (mut model, options) = self.erase();
         let deepenings = model.declared().map(|declared| declared.deepening());
-        let bound = deepenings.into_iter().flatten().find_map(|deepening| {
-            let value = recorded.bounds.get(deepening.bound)?;
-            let is_changed = model.schema().bounds.get(deepening.bound) != Some(value);
-            Some((deepening.bound, value.as_u64().filter(|_| is_changed)?))
+        let names = deepenings.into_iter().flatten().map(|it| it.bound);
+        let open = open_bound(&Description::new(Arc::clone(&model), options));
+        let bounds = names.chain(open.map(|(name, ..)| name)).filter_map(|name| {
+            let value = recorded.bounds.get(name)?;
+            let is_changed = model.schema().bounds.get(name) != Some(value);
+            Some((name, value.as_u64().filter(|_| is_changed)?))
         });
-        let model = describe(&mut model, options, bound);
+        let bounds = Vec::from_iter(bounds);
+        let mut model = describe(&mut model, options, &bounds);
+        if recorded.is_simulated() {
+            model = match recording::replayed(&model, recorded) {
+                Ok(replayed) => replayed,
+                Err(why) => return Rerun::unusable(why),
+            };
+        }
         let reproduction = super::reproduce(&model.guarded(), recorded, None);
         let audit = Diagnosis::of([&model]).audit(&Limits::default());
         audit.map_or_else(
@@ -801,14 +852,14 @@ impl<M: Searchable> Check<M> {
     }
 }
 
-/// Describes a model that nothing else refers to, with at most one bound changed.
+/// Describes a model that nothing else refers to, with these bounds changed.
 fn describe(
     model: &mut Arc<dyn DynModel>,
     options: Options,
-    bound: Option<(&str, u64)>,
+    bounds: &[(&'static str, u64)],
 ) -> Description<'static> {
     let settings = Settings {
-        bounds: Vec::from_iter(bound.map(|(name, to)| (name.to_owned(), to))),
+        bounds: Vec::from_iter(bounds.iter().map(|(name, to)| ((*name).to_owned(), *to))),
         ..Settings::default()
     };
     let owned = Arc::get_mut(model).expect("earlier descriptions are dropped");

@@ -6,13 +6,15 @@ use stateright::Model;
 
 use super::findings::{Findings, Job};
 use super::report::Run;
-use crate::counterexample::explanation::Explanation;
+use super::simulation::SIMULATION;
+use crate::counterexample::explanation::{Explanation, Saved};
 use crate::counterexample::format::Counterexample;
 use crate::counterexample::text::{States, tell_path};
 use crate::counterexample::walk::explain_violation;
 use crate::model::{COMPUTABLE, Description, Options, Property, Searchable, Verdict};
 use crate::search::assurance::Assurance;
 use crate::search::limits::{Notice, Stop};
+use crate::search::sampling::Sampling;
 
 /// The result of running a [`Check`](crate::Check): state counts, and each property's verdict and path.
 pub struct Checked<M: Model> {
@@ -31,6 +33,8 @@ struct Summary {
     properties: Vec<PropertyResult>,
     /// The note that liveness was checked without fairness, if no action is fair.
     assumption: Option<&'static str>,
+    sampled: Option<Sampling>,
+    findings: Vec<Saved>,
 }
 
 struct PropertyResult {
@@ -87,6 +91,18 @@ impl<M: Model> Checked<M> {
         self.summary.assurance.as_ref()
     }
 
+    /// Returns the extent of the random walks of a CRDT or of nodes, if there were any.
+    #[must_use]
+    pub fn sampled(&self) -> Option<&Sampling> {
+        self.summary.sampled.as_ref()
+    }
+
+    /// Returns the counterexample of each of the [walks' findings](Sampling::findings). They have no [`Checked::path`].
+    #[must_use]
+    pub fn findings(&self) -> &[Saved] {
+        &self.summary.findings
+    }
+
     /// Returns the verdict on a property.
     ///
     /// # Panics
@@ -110,7 +126,7 @@ impl<M: Model> Checked<M> {
         self.paths[self.summary.index(name)].as_ref()
     }
 
-    /// Returns the number of steps in [`Checked::path`].
+    /// Returns the number of steps in [`Checked::path`], or in the counterexample of a walk.
     ///
     /// # Panics
     ///
@@ -118,7 +134,8 @@ impl<M: Model> Checked<M> {
     #[must_use]
     #[track_caller]
     pub fn steps(&self, name: &str) -> Option<usize> {
-        self.path(name).map(|path| path.steps.len())
+        let walked = || Some(self.counterexample(name)?.steps.len());
+        self.path(name).map(|path| path.steps.len()).or_else(walked)
     }
 
     /// Returns the counterexample to a property, which can be saved and passed to [`Check::rerun`](crate::Check::rerun).
@@ -179,13 +196,20 @@ impl Summary {
             // Explaining the path to a witness, which is never shown, can cost more than a small search.
             let is_shown = matches!(finding.verdict, Verdict::Violated | Verdict::Unknown);
             let shown = finding.path.as_ref().filter(|_| is_shown);
+            let searched = shown.and_then(|path| {
+                let found = finding.record(model, job)?;
+                let explanation = explain_violation(model, path, &found);
+                Some((found, explanation))
+            });
+            let name = finding.property.doc.name;
+            let mut simulated = findings.simulated.iter();
+            let simulated = simulated.find(|saved| saved.counterexample.property == name);
             PropertyResult {
                 doc: finding.property.doc,
                 verdict: finding.verdict,
-                path: shown.and_then(|path| {
-                    let found = finding.record(model, job)?;
-                    let explanation = explain_violation(model, path, &found);
-                    Some((found, explanation))
+                path: searched.or_else(|| {
+                    let saved = simulated?.clone();
+                    Some((saved.counterexample, saved.explanation?))
                 }),
                 why: finding.why,
             }
@@ -200,6 +224,8 @@ impl Summary {
             assurance: findings.assurance,
             options: model.options,
             properties: properties.collect(),
+            sampled: findings.sampled,
+            findings: findings.simulated,
             assumption: (model.has_liveness && is_unfair).then_some(match model.options.may_stop {
                 true => "no fairness is assumed, and a path may stutter in any state",
                 false => "no fairness is assumed, but a path continues while an action is enabled",
@@ -256,6 +282,7 @@ impl Display for Summary {
             !matches!(notice, Notice::Growth(_) | Notice::Audit(_))
         })?;
         let has_failed = self.properties.iter().any(|p| p.doc.name == COMPUTABLE);
+        let is_simulation = self.run.strategy == SIMULATION;
         let end = match self.stop {
             _ if self.run.complete => None,
             Some(Stop::States) => Some("the state limit"),
@@ -265,6 +292,7 @@ impl Display for Summary {
             }
             Some(Stop::Memory) => Some("the memory limit"),
             Some(Stop::Interrupt) => Some("an interrupt"),
+            None if is_simulation => None,
             None if has_failed => Some("a step that cannot be computed"),
             None if self.options.fails_fast && self.has(Verdict::Violated) => {
                 Some("the first violation")
@@ -272,7 +300,19 @@ impl Display for Summary {
             None => Some("the depth limit"),
         };
         if let Some(end) = end {
-            writeln!(f, "not every state was covered: the search ended at {end}")?;
+            let method = if is_simulation {
+                "simulation"
+            } else {
+                "search"
+            };
+            writeln!(
+                f,
+                "not every state was covered: the {method} ended at {end}"
+            )?;
+        }
+        if let Some(sampled) = &self.sampled {
+            writeln!(f, "sampled: {sampled}")?;
+            (sampled.restrictions_line().iter()).try_for_each(|line| writeln!(f, "{line}"))?;
         }
         write_notices(f, |notice| matches!(notice, Notice::Growth(_)))?;
         for finding in &self.properties {

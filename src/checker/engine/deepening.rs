@@ -10,8 +10,8 @@ use crate::search::backend::SearchError;
 use crate::search::diagnostics::Diagnosis;
 use crate::search::limits::{Limits, Stop};
 
-/// Returns the model, with one bound changed if there is one. The previous result has been dropped.
-pub(crate) type Describe<'f, 'm> = dyn FnMut(Option<(&str, u64)>) -> Description<'m> + 'f;
+/// Returns the model, with these bounds changed. The previous result has been dropped.
+pub(crate) type Describe<'f, 'm> = dyn FnMut(&[(&'static str, u64)]) -> Description<'m> + 'f;
 
 /// Runs one search of a model.
 pub(crate) type RunSearch<'f> =
@@ -27,7 +27,7 @@ pub(super) fn search<'m>(
     run: &RunSearch<'_>,
     diagnosis: &mut Diagnosis,
 ) -> Result<(Description<'m>, Findings), SearchError> {
-    let model = describe(None);
+    let model = describe(&[]);
     diagnosis.add(&model);
     let mut first = run(search, &model)?;
     let deepening = model.deepening().into_iter().find(|deepening| {
@@ -49,7 +49,7 @@ pub(super) fn search<'m>(
         timeout: search.limits.timeout.map(|it| it.saturating_sub(elapsed)),
         ..search.limits.clone()
     };
-    let deeper = describe(Some((deepening.bound, deepening.to)));
+    let deeper = describe(&[(deepening.bound, deepening.to)]);
     diagnosis.add(&deeper);
     let mut second = search.within(&limits).run_in_memory(&deeper);
     second.run.seconds += first.run.seconds;
@@ -71,10 +71,10 @@ pub(super) fn search<'m>(
             deepening.bound, deepening.to
         ));
     }
-    Ok((describe(None), first))
+    Ok((describe(&[]), first))
 }
 
-fn has_violation(findings: &Findings) -> bool {
+pub(super) fn has_violation(findings: &Findings) -> bool {
     let mut properties = findings.properties.iter();
     properties.any(|it| it.verdict == Verdict::Violated && it.property.doc.name != NO_WARNINGS)
 }

@@ -1,12 +1,15 @@
 //! The per-property results of a search or a simulation, and their conversion into a report.
 
 use super::report::{PropertyVerdict, Reference, Run};
+use super::simulation::campaign::Sample;
+use crate::counterexample::explanation::Saved;
 use crate::counterexample::format::{CORRECT, Counterexample, Origin};
 use crate::counterexample::path::Path;
 use crate::model::{COMPUTABLE, Description, Kind, PropertyInfo, Verdict};
 use crate::search::assurance::Assurance;
 use crate::search::backend::SearchError;
 use crate::search::limits::{Notice, Observer, Stop};
+use crate::search::sampling::Sampling;
 
 /// The result of a run: its report, its counterexamples, and the limit that ended it.
 #[derive(Clone, Debug)]
@@ -55,6 +58,10 @@ pub(crate) struct Findings {
     /// The settings and caveats that qualify the verdicts. `None` for a simulation or an invalid model.
     pub(super) assurance: Option<Assurance>,
     pub(super) properties: Vec<Finding>,
+    /// The extent of a simulation of live replicas.
+    pub(super) sampled: Option<Sampling>,
+    /// Its counterexamples, which are no paths of the model.
+    pub(super) simulated: Vec<Saved>,
 }
 
 /// The verdict on one property, with its supporting path.
@@ -118,7 +125,27 @@ impl Findings {
             properties: properties
                 .map(|p| Finding::new(*p, Verdict::Unknown))
                 .collect(),
+            sampled: None,
+            simulated: Vec::new(),
         }
+    }
+
+    /// Adds the results of a simulation of live replicas.
+    pub(super) fn add(&mut self, sample: &Sample) {
+        for finding in &mut self.properties {
+            let name = finding.property.doc.name;
+            let mut groups = sample.sampling.findings.iter();
+            if groups.any(|group| group.property == name) {
+                *finding = Finding::new(finding.property, Verdict::Violated);
+            } else if finding.verdict != Verdict::Reached && sample.reached.contains(&name) {
+                *finding = Finding::new(finding.property, Verdict::Reached);
+            }
+        }
+        if let Some(assurance) = &mut self.assurance {
+            assurance.sampled = Some(sample.sampling.clone());
+        }
+        self.sampled = Some(sample.sampling.clone());
+        self.simulated.clone_from(&sample.findings);
     }
 
     /// Records that the model panicked or was nondeterministic, and makes every verdict that needs a complete search
@@ -149,7 +176,9 @@ impl Findings {
         let mut counterexamples = Vec::new();
         for finding in self.properties {
             let (property, name) = (&finding.property, finding.property.doc.name);
-            let mut found = finding.record(model, job);
+            let mut simulated = self.simulated.iter().map(|saved| &saved.counterexample);
+            let simulated = simulated.find(|found| found.property == name);
+            let mut found = finding.record(model, job).or(simulated.cloned());
             found.take_if(|_| finding.verdict != Verdict::Violated);
             match (found.as_mut().and_then(|f| f.steps.last_mut()), finding.why) {
                 (Some(last), Some(why)) => last.text = format!("{} ({why})", last.text),

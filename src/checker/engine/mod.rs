@@ -6,6 +6,7 @@ pub(crate) mod deepening;
 mod diagnostics;
 mod exploration;
 pub(crate) mod findings;
+pub(crate) mod open_bound;
 pub(crate) mod report;
 pub(crate) mod run;
 pub(crate) mod shape;

@@ -3,10 +3,11 @@
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use super::deepening::{self, Describe, RunSearch};
+use super::deepening::{Describe, RunSearch};
 use super::diagnostics::GrowthWatch;
 use super::exploration::explore;
 use super::findings::{Finding, Findings, Job, Outcome};
+use super::open_bound::{self, OpenCheck};
 use super::report::Run;
 use super::{symmetry, vacuity};
 use crate::counterexample::path::Path;
@@ -38,9 +39,9 @@ const USE_ACTORS: &str =
 
 /// The parameters of a check, apart from the model and the backend.
 pub(crate) struct Search<'a> {
-    job: Job<'a>,
+    pub(super) job: Job<'a>,
     pub(super) limits: &'a Limits,
-    observer: &'a dyn Observer,
+    pub(super) observer: &'a dyn Observer,
     pub(crate) max_depth: Option<usize>,
     /// Whether the search of a variant ends once its expected violations are found.
     pub(crate) stops_early: bool,
@@ -51,6 +52,8 @@ pub(crate) struct Search<'a> {
     pub(crate) wants_examples: bool,
     /// Whether a search that has no limit and seems endless says so on standard error.
     pub(super) prints_hint: bool,
+    /// The settings for a model with an open bound, unless the caller bounds the check itself.
+    pub(crate) open: Option<OpenCheck>,
 }
 
 impl<'a> Search<'a> {
@@ -64,6 +67,7 @@ impl<'a> Search<'a> {
             stops_at_once: false,
             wants_examples: false,
             prints_hint: false,
+            open: None,
         }
     }
 
@@ -71,7 +75,7 @@ impl<'a> Search<'a> {
         Search { limits, ..*self }
     }
 
-    /// Runs the check, followed by the model's [deeper search](deepening::search) and its [`Diagnosis`].
+    /// Runs the check, followed by the model's [larger searches and walks](open_bound::search) and its [`Diagnosis`].
     pub(super) fn diagnosed<'m>(
         &self,
         backend: &Backend,
@@ -79,7 +83,7 @@ impl<'a> Search<'a> {
         run: &RunSearch<'_>,
     ) -> Result<(Description<'m>, Findings), SearchError> {
         let mut diagnosis = Diagnosis::default();
-        let (model, findings) = deepening::search(self, describe, run, &mut diagnosis)?;
+        let (model, findings) = open_bound::search(self, describe, run, &mut diagnosis)?;
         let Run {
             complete, depth, ..
         } = findings.run;
@@ -350,6 +354,7 @@ impl Phases<'_> {
             warnings: vacuity::warnings(model, &explored, &run),
             restrictions: vacuity::restrictions(model, &run),
             partial_states: None,
+            sampled: None,
         };
         let has_diverged = properties
             .iter()
@@ -363,6 +368,8 @@ impl Phases<'_> {
             notices: explored.notices,
             assurance: Some(assurance),
             properties,
+            sampled: None,
+            simulated: Vec::new(),
         };
         if has_diverged && model.guard.is_none() {
             findings.fail(DIVERGED.to_owned());

@@ -16,6 +16,7 @@ use super::{
 use crate::search::diagnostics::Diagnostics;
 use crate::search::fairness::Strength;
 use crate::search::identifier::Identifier;
+use crate::simulator::Simulator;
 
 /// The name of the invariant that every state has an enabled action, unless the system has terminated.
 pub(crate) const NO_DEADLOCK: &str = "no_deadlock";
@@ -154,6 +155,7 @@ pub(crate) struct Definition<M: Model> {
     pub(crate) line_actions: Option<LineActions<M>>,
     pub(crate) line_constraints: Vec<LineConstraint<M>>,
     pub(crate) diagnostics: Option<Arc<dyn Diagnostics>>,
+    pub(crate) simulator: Option<Arc<dyn Simulator>>,
 }
 
 impl<M: Model + 'static> Definition<M> {
@@ -198,6 +200,7 @@ impl<M: Model + 'static> Definition<M> {
             line_actions: None,
             line_constraints: Vec::new(),
             diagnostics: None,
+            simulator: None,
         }
     }
 
@@ -221,6 +224,7 @@ impl<M: Model + 'static> Definition<M> {
         };
         schema.is_strict = self.is_strict;
         schema.diagnostics.clone_from(&self.diagnostics);
+        schema.simulator.clone_from(&self.simulator);
         schema.has_selectors =
             !(self.weak.is_empty() && self.strong.is_empty() && self.groups.is_empty());
         let is_actor_model = std::any::type_name::<M>().starts_with("stateright::actor::");

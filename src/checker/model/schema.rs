@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::declared::Declared;
 use super::{Bounds, COMPUTABLE, Kind, NO_DEADLOCK, Property, PropertyInfo};
 use crate::search::diagnostics::Diagnostics;
+use crate::simulator::Simulator;
 
 /// The maximum number of predicates in one check, because their values in a state are the bits of one `u64`.
 pub(super) const MAX_PREDICATES: u32 = u64::BITS;
@@ -38,6 +39,7 @@ pub(crate) struct Schema {
     /// names.
     pub(crate) is_strict: bool,
     pub(crate) diagnostics: Option<Arc<dyn Diagnostics>>,
+    pub(crate) simulator: Option<Arc<dyn Simulator>>,
 }
 
 impl Schema {

@@ -21,6 +21,7 @@ use crate::counterexample::format::Counterexample;
 use crate::counterexample::rerun::{Reproduction, Rerun, Trial};
 use crate::counterexample::walk::Walk;
 use crate::engine::findings::Outcome;
+use crate::engine::open_bound::OpenCheck;
 use crate::engine::simulation::{Simulated, Walks};
 use crate::graph::drawing::Drawing;
 use crate::graph::picture::Picture;
@@ -334,6 +335,9 @@ pub trait Subject: Send + Sync {
     fn set_options(&mut self, _options: &CheckOptions) -> Result<(), String> {
         Err(FIXED.to_owned())
     }
+    /// Lets later checks of a CRDT or of nodes exceed a default bound, and simulate.
+    #[doc(hidden)]
+    fn open(&mut self, _open: OpenCheck) {}
     /// Executes actions that were recorded on another variant.
     ///
     /// The actions of a plain stateright model are positions, which may mean other actions there. For such a model, set

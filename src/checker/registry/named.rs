@@ -11,8 +11,10 @@ use crate::counterexample::rerun::{Reproduction, RerunVerdict, decode};
 use crate::counterexample::walk::{explain_found, logged_states};
 use crate::engine::check::Check;
 use crate::engine::findings::{Job, Outcome};
+use crate::engine::open_bound::OpenCheck;
 use crate::engine::reproduce;
 use crate::engine::run::Search;
+use crate::engine::simulation::recording;
 use crate::model::{
     Description, DynModel, Frontiers, NO_DEADLOCK, Options, Property, SYMMETRY_WITH_LIVENESS,
     Searchable, Settings, Verdict,
@@ -40,6 +42,7 @@ pub struct Named {
     options: CheckOptions,
     may_stop: bool,
     safety_only: bool,
+    pub(super) open: Option<OpenCheck>,
 }
 
 /// Names a model, or a [`Check`] with properties and fairness. The command sets the limits.
@@ -86,6 +89,7 @@ impl Named {
             options: CheckOptions::default(),
             may_stop: false,
             safety_only: false,
+            open: None,
         }
     }
 
@@ -222,8 +226,10 @@ impl Named {
     ) -> Result<Outcome, SearchError> {
         let mut search = Search::new(self.job(variant), limits, observer);
         search.stops_early = matches!(self.source(variant, budget), Source::OnDemand(_));
+        let is_open = matches!(backend, Backend::Memory) && self.settings.bounds.is_empty();
+        search.open = self.open.filter(|_| is_open);
         search.deepened_outcome(
-            &mut |bound| self.describe_with(variant, budget, bound.as_slice()),
+            &mut |bounds| self.describe_with(variant, budget, bounds),
             backend,
         )
     }
@@ -296,7 +302,7 @@ impl Named {
             best.ok_or_else(|| format!("no budget of {} has these bounds", self.name))
         };
         let result = best(recorded).unwrap_or_else(Reproduction::unusable);
-        if is_confirmed(&result) {
+        if is_confirmed(&result) || recorded.is_simulated() {
             return result;
         }
         // A changed model may refuse the saved bounds or lose a step to them, as a cluster with more calls does.
@@ -377,6 +383,11 @@ impl Named {
                 return Err(format!("{} has no variant {variant}", self.name));
             }
         };
+        if found.is_simulated() {
+            let source = sources[0].unwrap_or(&self.quick);
+            let model = self.description(source.configured(&self.settings));
+            return Ok(vec![recording::replayed(&model, found)?]);
+        }
         let differences = |configured: &Configured| {
             let (bounds, mut differing) = (&configured.model.schema().bounds, found.bounds.clone());
             differing.retain(|name, value| bounds.get(name).is_some_and(|now| now != value));

@@ -15,7 +15,8 @@ use crate::counterexample::rerun::{Reproduction, Rerun, Trial};
 use crate::counterexample::walk::Walk;
 use crate::counterexample::{rerun, walk};
 use crate::engine::findings::Outcome;
-use crate::engine::simulation::{Simulated, Walks};
+use crate::engine::open_bound::OpenCheck;
+use crate::engine::simulation::{Simulated, Simulation, Walks};
 use crate::engine::{shape, simulation};
 use crate::graph::drawing::Drawing;
 use crate::graph::picture::Picture;
@@ -135,12 +136,23 @@ impl<T: Registered> Subject for T {
         observer: &dyn Observer,
     ) -> Option<Simulated> {
         let named = self.named();
-        // A walk costs no more under the larger bounds.
-        let deepenings = named.describe(variant, budget).deepening();
-        let bounds = Vec::from_iter(deepenings.iter().map(|larger| (larger.bound, larger.to)));
-        let model = named.describe_with(variant, budget, &bounds).guarded();
-        let job = named.job(variant);
-        Some(simulation::simulate(&model, job, walks, limits, observer))
+        let mut model = named.describe(variant, budget);
+        if simulation::simulator(&model).is_none() {
+            // A walk costs no more under the larger bounds.
+            let deepenings = model.deepening();
+            let bounds = Vec::from_iter(deepenings.iter().map(|larger| (larger.bound, larger.to)));
+            drop(model);
+            model = named.describe_with(variant, budget, &bounds);
+        }
+        let simulation = Simulation {
+            job: named.job(variant),
+            walks,
+            limits,
+            observer,
+            selected: &named.settings.only,
+            fixed: Vec::from_iter(named.settings.bounds.iter().map(|(name, _)| name.clone())),
+        };
+        Some(simulation.outcome(&model.guarded()))
     }
 
     fn specification(&self, variant: Option<&str>, budget: Budget) -> Option<Specification> {
@@ -204,6 +216,12 @@ impl<T: Registered> Subject for T {
     fn set_options(&mut self, options: &CheckOptions) -> Result<(), String> {
         self.named_mut().ok_or(FIXED)?.change_options(options);
         Ok(())
+    }
+
+    fn open(&mut self, open: OpenCheck) {
+        if let Some(named) = self.named_mut() {
+            named.open = Some(open);
+        }
     }
 
     fn trial(&self, variant: Option<&str>, budget: Budget, steps: &[Value]) -> Trial {

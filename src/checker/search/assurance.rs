@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
+use super::sampling::Sampling;
+
 /// How a search decided whether two states are equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -35,6 +37,9 @@ pub struct Assurance {
     pub restrictions: Vec<String>,
     /// The number of states of a further search under a larger bound, if it neither completed nor found a violation.
     pub partial_states: Option<usize>,
+    /// The random walks that followed the search of a CRDT or of nodes without an explicit bound.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sampled: Option<Sampling>,
 }
 
 impl Assurance {

@@ -11,6 +11,7 @@ use super::assurance::Assurance;
 use super::diagnostics::{AuditReport, Diagnosis};
 use super::memory::Memory;
 use super::progress::Estimate;
+use super::sampling::FindingGroup;
 use super::visited::MAX_STATES;
 
 /// The thread count and resource limits of a run. Reaching a limit ends it before the state space is fully explored.
@@ -100,6 +101,8 @@ pub enum Notice {
     Audit(AuditReport),
     /// The part of a node's state that keeps a search from finishing, and the bound that would stop it.
     Growth(String),
+    /// A simulation has found a violation with a new cause, and continues.
+    Found(FindingGroup),
 }
 
 impl fmt::Display for Notice {
@@ -120,6 +123,7 @@ impl fmt::Display for Notice {
                 "`Hash` does not tell these states apart, so all states were kept and compared:\n{states}"
             ),
             Notice::Hint(advice) | Notice::Growth(advice) => write!(f, "hint: {advice}"),
+            Notice::Found(group) => write!(f, "{group}; the simulation continues"),
             Notice::Audit(audit) => f.write_str(&audit.text),
             Notice::Invalid(why) => write!(f, "error: {why}"),
             Notice::Reason { property, why } => write!(f, "{property}: {why}"),

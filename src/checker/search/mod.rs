@@ -37,6 +37,7 @@ pub(crate) mod pool;
 pub(crate) mod predicates;
 pub(crate) mod progress;
 pub(crate) mod properties;
+pub(crate) mod sampling;
 pub(crate) mod signature;
 pub(crate) mod values;
 pub(crate) mod visited;

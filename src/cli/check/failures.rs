@@ -1,7 +1,7 @@
 //! Renders failed and inconclusive runs, with the commands that reproduce them.
 
 use std::fmt::{self, Write as _};
-use std::path::Path;
+use std::path::PathBuf;
 
 use concord_checker::checker::{
     Counterexample, Explanation, Judgement, Outcome, PropertyVerdict, Run, Stop, Verdict,
@@ -133,7 +133,7 @@ impl Renderer<'_> {
                 filter: &self.check.filter,
                 terminal: self.terminal,
             },
-            saved,
+            saved.map(|directory| directory.join(found.file_name())),
         ))
     }
 
@@ -173,7 +173,7 @@ pub(crate) fn violation(
     found: &Counterexample,
     explanation: Option<&Explanation>,
     layout: Layout<'_>,
-    saved: Option<&Path>,
+    file: Option<PathBuf>,
 ) -> String {
     let mut text = format!(
         "  {BOLD}{}{BOLD:#} ({})\n",
@@ -182,8 +182,7 @@ pub(crate) fn violation(
     );
     let violates = Some(&*found.property);
     text += &explained(found, explanation, layout, violates);
-    if let Some(directory) = saved {
-        let file = directory.join(found.file_name());
+    if let Some(file) = file {
         writeln!(text, "  execute:    {rerun} {}", file.display()).expect(WRITABLE);
     }
     text

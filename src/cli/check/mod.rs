@@ -34,7 +34,7 @@ use crate::options::{
     BoundChange, BudgetName, Format, Partition, StateFilter, StatesShown, cores, parse_seconds,
     parse_size,
 };
-use crate::registry::{Registry, Selected, Which, set_options};
+use crate::registry::{Registry, Selected, Which, open, set_options};
 use crate::text::counted;
 use crate::{Console, exit, files};
 
@@ -171,6 +171,11 @@ pub struct Check {
     #[arg(long, value_name = "S")]
     fingerprint_seed: Option<u64>,
 
+    /// Seed of the random walks that follow the search of a CRDT or a node without explicit bounds.
+    #[arg(long, value_name = "S", default_value_t)]
+    #[serde(default)]
+    seed: u64,
+
     /// Use 128-bit instead of 64-bit fingerprints.
     #[arg(long)]
     #[serde(default)]
@@ -302,6 +307,9 @@ impl Check {
         if let Some(partition) = self.partition {
             partition.take(&mut selected);
         }
+        if self.max_states.is_none() {
+            open(&mut selected, self.timeout, self.seed);
+        }
         let warning = selected
             .is_empty()
             .then_some("no run is selected: this partition is empty");
@@ -364,9 +372,13 @@ impl Check {
                     let explanations = done.iter().flat_map(|done| done.explanations.values());
                     self.filter.warn_unmatched(explanations, console);
                     console.print(summary::assurances(&done, verbosity == Verbosity::All))?;
+                    console.print(summary::samples(&done))?;
                     console.print(summary::audits(&done))?;
-                } else if let Some(line) = summary::restrictions(&done) {
-                    console.print(format_args!("{line}\n"))?;
+                } else {
+                    if let Some(line) = summary::restrictions(&done) {
+                        console.print(format_args!("{line}\n"))?;
+                    }
+                    console.print(summary::samples(&done))?;
                 }
                 let all = selected.iter().map(|selected| selected.variants.len());
                 console.print(summary::text(&report, all.sum()))?;
@@ -445,7 +457,8 @@ impl Check {
                     false => BTreeMap::new(),
                 };
                 if let Some(directory) = &self.out {
-                    saved::save(directory, &mut outcome, &explanations)?;
+                    let all = saved::of(&outcome, &explanations);
+                    saved::save_all(directory, &mut outcome, &all)?;
                 }
                 match verbosity {
                     Verbosity::Verdict => {}
@@ -657,6 +670,7 @@ impl Check {
             self.fingerprint_seed
                 .map(|seed| format!("--fingerprint-seed {seed}")),
         );
+        words.extend((self.seed > 0).then(|| format!("--seed {}", self.seed)));
         for (is_set, flag) in [
             (self.may_stop, "--may-stop"),
             (self.deadlock, "--deadlock"),

@@ -26,27 +26,45 @@ pub(crate) fn explain(subject: &dyn Subject, outcome: &Outcome) -> BTreeMap<Stri
     pairs.collect()
 }
 
-/// Saves the counterexamples of a run, and records their file names in `outcome`.
-pub(crate) fn save(
+/// Returns the counterexamples of a run with their explanations.
+pub(crate) fn of(outcome: &Outcome, explanations: &BTreeMap<String, Explanation>) -> Vec<Saved> {
+    let saved = outcome.counterexamples.iter().map(|counterexample| Saved {
+        counterexample: counterexample.clone(),
+        explanation: explanations.get(&counterexample.property).cloned(),
+    });
+    saved.collect()
+}
+
+/// Saves counterexamples, and returns their file names. `outcome` records the first name for each property, and later
+/// ones get a number.
+pub(crate) fn save_all(
     directory: &Path,
     outcome: &mut Outcome,
-    explanations: &BTreeMap<String, Explanation>,
-) -> Result<()> {
-    for counterexample in &outcome.counterexamples {
-        let name = counterexample.file_name();
-        let file = directory.join(&name);
-        let saved = Saved {
-            counterexample: counterexample.clone(),
-            explanation: explanations.get(&counterexample.property).cloned(),
+    all: &[Saved],
+) -> Result<Vec<String>> {
+    let mut names = Vec::new();
+    for (index, saved) in all.iter().enumerate() {
+        let found = &saved.counterexample;
+        let earlier = all[..index]
+            .iter()
+            .filter(|it| it.counterexample.property == found.property);
+        let name = match earlier.count() {
+            0 => found.file_name(),
+            count => format!(
+                "{}-{}.json",
+                found.file_name().trim_end_matches(".json"),
+                count + 1
+            ),
         };
-        write(&file, &saved)?;
+        write(&directory.join(&name), saved)?;
         let mut properties = outcome.run.properties.iter_mut();
-        let property = properties.find(|property| property.name == counterexample.property);
+        let property = properties.find(|property| property.name == found.property);
         if let Some(reference) = property.and_then(|property| property.counterexample.as_mut()) {
-            reference.file = Some(name);
+            reference.file.get_or_insert_with(|| name.clone());
         }
+        names.push(name);
     }
-    Ok(())
+    Ok(names)
 }
 
 pub(crate) fn write(file: &Path, saved: &Saved) -> Result<()> {

@@ -178,6 +178,36 @@ pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
     text
 }
 
+/// Returns the lines that keep the searched and the sampled part of each run apart, if it has both.
+pub(super) fn samples(done: &[Finished]) -> String {
+    let mut text = String::new();
+    for (run, assurance) in assured(done) {
+        let Some(sampled) = &assurance.sampled else {
+            continue;
+        };
+        let bounds = ["replicas", "calls", "operations"].into_iter();
+        let bounds = bounds.filter_map(|name| Some(format!("{name}={}", run.bounds.get(name)?)));
+        let bounds = Vec::from_iter(bounds).join(", ");
+        let extent = if run.complete {
+            "exhaustive"
+        } else {
+            "searched in part"
+        };
+        let states = counted(run.states, "state");
+        text += &format!(
+            "{DIM}{}:\n  {extent}: {bounds} ({states})\n  sampled: {sampled}\n",
+            run.name()
+        );
+        text.extend(
+            sampled
+                .restrictions_line()
+                .map(|line| format!("  {line}\n")),
+        );
+        text += &format!("{DIM:#}");
+    }
+    text
+}
+
 /// Returns the line about an audit.
 pub(crate) fn audit(text: &str) -> String {
     format!("{DIM}{text}{DIM:#}\n")

@@ -132,6 +132,9 @@ fn end(found: Option<&Counterexample>, at: usize, steps: usize) -> Option<String
             "✗ repeats forever from step {}: violates {property}",
             start + 1
         ),
+        (true, None) if found.is_suspected_livelock() => {
+            format!("✗ suspected livelock: violates {property}")
+        }
         (true, None) => format!("✗ terminal state: violates {property}"),
     })
 }

@@ -47,30 +47,35 @@ impl Scenario {
     /// Sets the maximum number of crashes.
     pub fn crashes(mut self, count: u8) -> Self {
         self.crashes = count;
+        self.has_default_faults = false;
         self
     }
 
     /// Sets the maximum number of lost messages.
     pub fn losses(mut self, count: u8) -> Self {
         self.losses = count;
+        self.has_default_faults = false;
         self
     }
 
     /// Sets the maximum number of duplicated messages.
     pub fn duplicates(mut self, count: u8) -> Self {
         self.duplicates = count;
+        self.has_default_faults = false;
         self
     }
 
     /// Sets the maximum number of partitions.
     pub fn partitions(mut self, count: u8) -> Self {
         self.partitions = count;
+        self.has_default_faults = false;
         self
     }
 
     /// Sets the maximum number of crashes that erase a disk.
     pub fn data_losses(mut self, count: u8) -> Self {
         self.data_losses = count;
+        self.has_default_faults = false;
         self
     }
 
@@ -187,6 +192,12 @@ impl Scenario {
     /// Sets whether the steps are repeated after the search, to test that the node is deterministic. The default is `true`.
     pub fn audit(mut self, enabled: bool) -> Self {
         self.audit = enabled;
+        self
+    }
+
+    /// Sets the number of fair steps after which a walk that has not settled is a suspected livelock, 10,000 by default.
+    pub fn settle_steps(mut self, steps: usize) -> Self {
+        self.settle_steps = Some(steps);
         self
     }
 }

@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use self::timers::Firings;
 pub(crate) use self::timers::stem;
 use crate::Error;
+use crate::clocks::MILLION;
 use crate::consistency::{Consistency, Level};
 use crate::json::Json;
 
@@ -76,7 +77,12 @@ pub struct Scenario {
     monotonic_reads: bool,
     #[doc(hidden)]
     pub crdt: Option<CrdtOptions>,
-    pub(crate) audit: bool,
+    pub(crate) settle_steps: Option<usize>,
+    #[doc(hidden)]
+    pub audit: bool,
+    /// Whether the faults are those of [`Scenario::standard`], which walks repeat at will.
+    #[serde(skip)]
+    pub(crate) has_default_faults: bool,
     timeout: f64,
 }
 
@@ -97,6 +103,10 @@ pub struct CrdtOptions {
     pub requests: Option<usize>,
     pub duplicates: usize,
     pub reloads: usize,
+    pub transactions: bool,
+    pub batches: bool,
+    pub garbage_collection: bool,
+    pub unicode: bool,
     specification: Option<Json>,
 }
 
@@ -138,7 +148,9 @@ impl Default for Scenario {
             read_your_writes: false,
             monotonic_reads: false,
             crdt: None,
+            settle_steps: None,
             audit: true,
+            has_default_faults: false,
             timeout: 10.0,
         }
     }
@@ -146,12 +158,13 @@ impl Default for Scenario {
 
 impl Scenario {
     /// Returns the scenario that applies without a file: two nodes take three calls, with one crash, one loss and one
-    /// duplicate.
+    /// duplicate. Unless the calls or a fault are set, walks have any number of these faults.
     pub fn standard() -> Self {
         Scenario {
             crashes: 1,
             losses: 1,
             duplicates: 1,
+            has_default_faults: true,
             ..Scenario::default()
         }
     }
@@ -224,6 +237,10 @@ impl Scenario {
             self.faulty_mask() != 0 && faulty.all(|node| *node < nodes),
             why,
         )?;
+        ensure(
+            self.settle_steps != Some(0),
+            "`settle_steps` must be at least 1".to_owned(),
+        )?;
         let why = "`timeout` must be a positive number of seconds".to_owned();
         ensure(!self.answer_timeout().is_zero(), why)?;
         let mut keys = self.levels().map(|(level, _)| level.name());
@@ -286,6 +303,20 @@ impl Scenario {
     pub fn node_count(&self) -> u8 {
         let listed = self.listed_calls().map(|lists| lists.len());
         self.nodes.or(listed).unwrap_or(2) as u8
+    }
+
+    /// Returns whether the scenario leaves the number of nodes to the default.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_open_nodes(&self) -> bool {
+        let has_per_node_keys =
+            self.faulty_nodes.is_some() || self.timer_firings.0.values().any(|it| it.len() > 1);
+        self.nodes.is_none() && self.listed_calls().is_none() && !has_per_node_keys
+    }
+
+    /// Returns whether the scenario leaves the number of calls to the default. An expected view depends on it.
+    pub(crate) fn has_open_calls(&self) -> bool {
+        self.calls.is_none() && self.expect.is_none()
     }
 
     /// Returns the calls of each node's client, if the scenario lists them.
@@ -362,6 +393,21 @@ impl Scenario {
         restrictions
     }
 
+    /// Returns the restrictions of walks with this clock drift. They lift the bound `timer_messages`.
+    pub(crate) fn walk_restrictions(&self, drift_ppm: u64, has_durations: bool) -> Vec<String> {
+        let walked = Scenario {
+            clock_drift: Some(drift_ppm as f64 / MILLION as f64),
+            timer_messages: None,
+            ..self.clone()
+        };
+        let mut restrictions = walked.restrictions(has_durations);
+        restrictions.extend(
+            self.slow_timers
+                .then(|| "timers wait for all messages".to_owned()),
+        );
+        restrictions
+    }
+
     fn faulty_names(&self) -> String {
         let nodes = (0..MAX_NODES as u8).filter(|node| self.faulty_mask() >> node & 1 == 1);
         Vec::from_iter(nodes.map(|node| letter(node).to_string())).join(", ")
@@ -386,8 +432,13 @@ impl Scenario {
     }
 
     pub(crate) fn consistencies(&self) -> impl Iterator<Item = Consistency> {
-        self.levels()
-            .filter_map(|(level, name)| model_named(name).map(|model| Consistency { level, model }))
+        self.levels().filter_map(|(level, name)| {
+            model_named(name).map(|model| Consistency {
+                level,
+                model,
+                max_states: None,
+            })
+        })
     }
 
     /// Returns the maximum time for one answer of a child process.

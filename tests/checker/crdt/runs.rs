@@ -22,8 +22,12 @@ fn unbounded_check_reports_search_and_walks_separately() {
     let report = check.max_states(500).walks(100).seed(7).run();
     report.assert_holds();
     assert_eq!(report.exhaustive().unwrap().operations, 3);
-    let sampled = "sampled: 100 random walks of up to 21 operations, seed 7";
-    assert!(report.to_string().contains(sampled), "{report}");
+    let operations = report.sampled().unwrap().operations;
+    let sampled = format!("sampled: 100 random walks of up to {operations} operations, seed 7");
+    assert!(
+        operations > 21 && report.to_string().contains(&sampled),
+        "{report}"
+    );
 }
 
 #[test]

@@ -76,11 +76,17 @@ fn check_order(events: &[ListEvent<'_>], reads: &[Read<'_, String>]) -> Result<(
     }
     pairs.sort_unstable();
     pairs.dedup();
-    let is_inner = |pairs: &[(char, char)], (left, right): (char, char)| {
-        pairs.iter().any(|pair| pair.1 == left) && pairs.iter().any(|pair| pair.0 == right)
-    };
-    while let Some(outer) = pairs.iter().position(|pair| !is_inner(&pairs, *pair)) {
-        pairs.remove(outer);
+    // Remove the pairs that lie on no cycle and between no two cycles, a layer at a time.
+    loop {
+        let lefts = Vec::from_iter(pairs.iter().map(|pair| pair.0));
+        let mut rights = Vec::from_iter(pairs.iter().map(|pair| pair.1));
+        rights.sort_unstable();
+        pairs.retain(|(left, right)| {
+            rights.binary_search(left).is_ok() && lefts.binary_search(right).is_ok()
+        });
+        if pairs.len() == lefts.len() || pairs.is_empty() {
+            break;
+        }
     }
     ensure(pairs.is_empty(), || {
         let pairs = pairs.iter().map(|(a, b)| format!("{a:?} before {b:?}"));

@@ -20,8 +20,6 @@ pub use map::{MapOp, map, multi_value_map};
 pub use register::{last_writer_wins, multi_value_register};
 pub use set::{SetOp, add_wins_set, remove_wins_set};
 
-use super::history::OpSet;
-
 /// An operation that a replica has applied or received.
 #[derive(Debug)]
 pub struct Event<'a, O, V> {
@@ -32,24 +30,31 @@ pub struct Event<'a, O, V> {
     pub before: &'a V,
     /// The value that the author read just after applying the operation.
     pub after: &'a V,
-    pub(super) id: OpSet,
-    pub(super) seen: OpSet,
+    /// The index of the operation's bit in a set of operations.
+    pub(super) id: usize,
+    pub(super) seen: &'a [u64],
 }
 
 impl<O, V> Event<'_, O, V> {
     /// Returns whether `other` is visible to this operation: its author had `other` when it applied this one.
     #[must_use]
     pub fn saw(&self, other: &Self) -> bool {
-        self.seen & other.id != 0
+        contains(self.seen, other.id)
     }
+}
+
+/// Returns whether a bit set has the operation with this index.
+pub(super) fn contains(set: &[u64], operation: usize) -> bool {
+    let word = set.get(operation / 64);
+    word.is_some_and(|word| word >> (operation % 64) & 1 == 1)
 }
 
 /// A value that a replica read, now or earlier in its causal past.
 pub(super) struct Read<'a, V> {
     /// The operations that the value must reflect.
-    pub(super) visible: OpSet,
+    pub(super) visible: &'a [u64],
     /// The operations that the replica had. Those that are not `visible` may have been buffered.
-    pub(super) seen: OpSet,
+    pub(super) seen: &'a [u64],
     pub(super) value: &'a V,
 }
 
@@ -63,6 +68,8 @@ pub(super) struct SpecificationInfo {
     pub(super) name: &'static str,
     pub(super) statement: &'static str,
     pub(super) uses_visibility: bool,
+    /// Whether the check needs the reads, which are expensive to collect.
+    pub(super) uses_reads: bool,
 }
 
 /// A condition on a replica's value, given its operations as [`Event`]s in an order that respects visibility.
@@ -72,8 +79,6 @@ pub(super) struct SpecificationInfo {
 /// [`non_interleaving`].
 pub struct Specification<O, V> {
     pub(super) info: SpecificationInfo,
-    /// Whether `check` needs the reads, which are expensive to collect.
-    pub(super) uses_reads: bool,
     pub(super) check: Arc<CheckFn<O, V>>,
 }
 
@@ -110,8 +115,8 @@ impl<O: 'static, V: 'static> Specification<O, V> {
                 name,
                 statement: "The value is correct for the operations that the replica has.",
                 uses_visibility: true,
+                uses_reads: false,
             },
-            uses_reads: false,
             check: Arc::new(check),
         }
     }
@@ -127,7 +132,7 @@ impl<O: 'static, V: 'static> Specification<O, V> {
         let mut specification = Self::partial(name, move |events, reads, value| {
             check(events, reads, value).map(|()| !events.is_empty())
         });
-        specification.uses_reads = true;
+        specification.info.uses_reads = true;
         specification
     }
 
@@ -193,7 +198,6 @@ impl<O: 'static, V: 'static> Specification<O, V> {
         };
         Specification {
             info: self.info,
-            uses_reads: self.uses_reads,
             check: Arc::new(check),
         }
     }
@@ -223,7 +227,13 @@ fn latest<'a, 'e, O, V>(
     events: &'a [Event<'e, O, V>],
     selects: impl Fn(&O) -> bool,
 ) -> Vec<&'a Event<'e, O, V>> {
-    let selected = || events.iter().filter(|event| selects(event.op));
-    let overwritten = selected().fold(0, |all, event| all | event.seen);
-    selected().filter(|it| overwritten & it.id == 0).collect()
+    // Visibility is transitive, and the events are in causal order.
+    let mut latest: Vec<&Event<'e, O, V>> = Vec::new();
+    for event in events.iter().rev().filter(|event| selects(event.op)) {
+        if !latest.iter().any(|later| later.saw(event)) {
+            latest.push(event);
+        }
+    }
+    latest.reverse();
+    latest
 }

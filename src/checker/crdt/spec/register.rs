@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
-use super::{Event, Read, Specification, ensure, latest};
+use super::{Event, Read, Specification, contains, ensure, latest};
 
 /// Returns the specification of a multi-value register, which holds the values of all causally latest writes.
 #[must_use]
@@ -30,17 +30,16 @@ fn has_write_order<T: PartialEq + Debug>(
     reads: &[Read<'_, Option<T>>],
     value: &Option<T>,
 ) -> Result<(), String> {
-    let mut unplaced = events.iter().fold(0, |all, event| all | event.id);
+    let mut unplaced = Vec::from_iter(events);
     // The reads that no placed write explains.
     let mut reads = Vec::from_iter(reads);
-    while unplaced != 0 {
-        let remaining = || events.iter().filter(|event| unplaced & event.id != 0);
+    while !unplaced.is_empty() {
         let can_be_last = |write: &&Event<'_, T, _>| {
-            let mut its_reads = reads.iter().filter(|read| read.visible & write.id != 0);
-            !remaining().any(|other| other.saw(write))
+            let mut its_reads = reads.iter().filter(|read| contains(read.visible, write.id));
+            !unplaced.iter().any(|other| other.saw(write))
                 && its_reads.all(|read| read.value.as_ref() == Some(write.op))
         };
-        let Some(last) = remaining().find(can_be_last) else {
+        let Some(last) = unplaced.iter().rposition(can_be_last) else {
             let latest = Vec::from_iter(latest(events, |_| true).iter().map(|write| write.op));
             return Err(match value {
                 Some(value) if latest.contains(&value) => {
@@ -49,8 +48,8 @@ fn has_write_order<T: PartialEq + Debug>(
                 _ => format!("expected one of {latest:?}"),
             });
         };
-        reads.retain(|read| read.seen & last.id == 0 || read.value.as_ref() != Some(last.op));
-        unplaced &= !last.id;
+        let last = unplaced.remove(last);
+        reads.retain(|read| !contains(read.seen, last.id) || read.value.as_ref() != Some(last.op));
     }
     // The reads omit that of a new replica.
     let is_preset = events.is_empty() && value.is_some();

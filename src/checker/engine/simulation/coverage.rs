@@ -3,14 +3,13 @@
 use foldhash::HashMap;
 
 use super::Coverage;
-use super::random_walk::RandomWalk;
 use crate::search::fingerprint::Fingerprint;
 use crate::search::visited::Visited;
 
 /// The maximum number of states counted, which bounds the memory of a simulation.
 const MAX_STATES: usize = 10_000_000;
 
-pub(super) struct WalkCoverage {
+pub(crate) struct WalkCoverage {
     walks: u64,
     states: Visited,
     /// The number of steps per action kind.
@@ -32,10 +31,11 @@ impl WalkCoverage {
         }
     }
 
-    pub(super) fn add(&mut self, walk: &RandomWalk) {
+    /// Counts a walk, given the hashes of its states and the kinds of its actions.
+    pub(super) fn add(&mut self, states: &[u64], kinds: &[u16]) {
         self.walks += 1;
-        self.longest = self.longest.max(walk.kinds.len());
-        for state in &walk.states {
+        self.longest = self.longest.max(kinds.len());
+        for state in states {
             if self.states() < MAX_STATES {
                 self.states.insert(Fingerprint {
                     low: *state,
@@ -43,10 +43,10 @@ impl WalkCoverage {
                 });
             }
         }
-        for kind in &walk.kinds {
+        for kind in kinds {
             self.actions[usize::from(*kind)] += 1;
         }
-        for pair in walk.kinds.array_windows() {
+        for pair in kinds.array_windows() {
             *self.pairs.entry(*pair).or_default() += 1;
         }
     }

@@ -1,10 +1,12 @@
-//! Random walks, for state spaces too large to search. They find safety violations, but prove nothing.
+//! Random walks, for state spaces too large to search. They find violations, but prove nothing.
 //!
-//! Walks run in batches. Each walk depends only on the seed, its index and the coverage of earlier batches, so the
-//! result is independent of the number of threads.
+//! A CRDT or a node runs on live replicas, in a [`campaign`]. Any other model is [walked](model_walks) state by state.
 
+pub(crate) mod campaign;
 mod coverage;
+mod model_walks;
 mod random_walk;
+pub(crate) mod recording;
 pub(crate) mod shrink;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -13,18 +15,20 @@ use serde::Serialize;
 
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::report::Run;
-use super::run::DIVERGED;
 use super::vacuity;
-use crate::model::{Description, Kind, Verdict};
-use crate::search::backend::{Backend, SearchError};
-use crate::search::diagnostics::Diagnosis;
-use crate::search::limits::{Clock, Limits, Observer, Progress, Stop};
-use crate::search::pool::ThreadPool;
+use crate::counterexample::explanation::Saved;
+use crate::model::{Description, Verdict};
+use crate::search::backend::SearchError;
+use crate::search::limits::{Clock, Limits, Notice, Observer};
+use crate::search::sampling::Sampling;
+use crate::simulator::Simulator;
+use campaign::Campaign;
 use coverage::WalkCoverage;
-use random_walk::{Policy, RandomWalk};
 
-/// The approximate maximum number of steps in one batch of walks.
-const BATCH: usize = 1 << 14;
+/// The [`Run::strategy`] of random walks.
+pub(super) const SIMULATION: &str = "simulation";
+/// The depth of [`Walks::mixed`] on a model that has no live replicas.
+const DEFAULT_DEPTH: usize = 100;
 
 /// The seed, number and length of a simulation's random walks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,15 +37,41 @@ pub struct Walks {
     pub seed: u64,
     /// The maximum number of walks.
     pub count: u64,
-    /// The maximum number of steps per walk.
+    /// The maximum number of steps per walk. The fair steps with which a CRDT or nodes settle do not count.
     pub depth: usize,
+    /// Whether each walk of a CRDT or of nodes draws its own length instead.
+    has_mixed_depths: bool,
+    keeps_going: bool,
 }
 
 impl Walks {
     /// Creates the parameters for `count` walks of at most `depth` steps.
     #[must_use]
     pub fn new(seed: u64, count: u64, depth: usize) -> Self {
-        Walks { seed, count, depth }
+        Walks {
+            seed,
+            count,
+            depth,
+            has_mixed_depths: false,
+            keeps_going: false,
+        }
+    }
+
+    /// Creates the parameters for `count` walks of the default length: 60 to 2,000 steps for a CRDT or for nodes, and
+    /// 100 for any other model.
+    #[must_use]
+    pub fn mixed(seed: u64, count: u64) -> Self {
+        Walks {
+            has_mixed_depths: true,
+            ..Walks::new(seed, count, DEFAULT_DEPTH)
+        }
+    }
+
+    /// Takes all walks even after a violation. The findings of a CRDT or of nodes are grouped by cause.
+    #[must_use]
+    pub fn keep_going(mut self, enabled: bool) -> Self {
+        self.keeps_going = enabled;
+        self
     }
 }
 
@@ -53,6 +83,10 @@ pub struct Simulated {
     /// no single step can be removed, unless a limit is reached.
     pub outcome: Outcome,
     pub coverage: Coverage,
+    /// The extent and the findings of the walks, if they ran on live replicas.
+    pub sampled: Option<Sampling>,
+    /// The counterexample of each of those findings. The outcome has only the first of each property.
+    pub findings: Vec<Saved>,
 }
 
 /// The coverage of a simulation, in addition to the state and action counts of its run.
@@ -63,151 +97,117 @@ pub struct Coverage {
     pub walks: u64,
     /// The number of distinct pairs of consecutive action kinds.
     pub pairs: usize,
-    /// Whether the run's state count includes all visited states. Counting stops at ten million.
+    /// Whether the run's state count includes all visited states. Counting stops at ten million, and live replicas
+    /// are told apart only by their views.
     pub counts_all_states: bool,
 }
 
-/// Runs random walks on a model, and returns their verdicts and coverage; see [`crate::checker::simulate`].
-pub(crate) fn simulate(
-    model: &Description<'_>,
-    job: Job<'_>,
-    walks: Walks,
-    limits: &Limits,
-    observer: &dyn Observer,
-) -> Simulated {
-    let run = || make_walks(model, job, walks, limits, observer);
-    catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
-        let error = SearchError::of_panic(&*panic).unwrap_or_else(|| resume_unwind(panic));
-        Simulated {
-            outcome: Findings::invalid(model, job, &error).outcome(model, job, observer),
-            coverage: WalkCoverage::new(0).coverage(),
-        }
-    })
+/// The parameters of a simulation, apart from the model.
+pub(crate) struct Simulation<'a> {
+    pub(crate) job: Job<'a>,
+    pub(crate) walks: Walks,
+    pub(crate) limits: &'a Limits,
+    pub(crate) observer: &'a dyn Observer,
+    /// The properties that the user has selected.
+    pub(crate) selected: &'a [String],
+    /// The names of the bounds that the command line has set.
+    pub(crate) fixed: Vec<String>,
 }
 
-/// Runs the random walks of a simulation. Unwinds if the model is invalid.
-fn make_walks(
-    model: &Description<'_>,
-    job: Job<'_>,
-    walks: Walks,
-    limits: &Limits,
-    observer: &dyn Observer,
-) -> Simulated {
-    vacuity::validate(model, job);
-    let model = &model.with(|options| options.symmetry = false);
-    let clock = &Clock::start(limits);
-    let mut simulation = Simulation {
-        model,
-        job,
-        walks,
-        clock,
-        covered: WalkCoverage::new(model.compiled.kinds),
-        deciding: vec![None; model.properties.len()],
-    };
-    let stop = simulation.run(limits.threads, observer);
-    let properties = (0..model.properties.len()).filter_map(|index| simulation.finding(index));
-    let (properties, covered) = (properties.collect(), &simulation.covered);
-    let (origin, seconds) = (job.origin(), clock.elapsed().as_secs_f64());
-    let (states, actions) = (covered.states(), &covered.actions);
-    let run = Run {
-        strategy: "simulation".to_owned(),
-        depth: covered.longest,
-        peak_bytes: clock.memory().look(),
-        ..Run::counted(model, &origin, limits.threads, states, actions, seconds)
-    };
-    let findings = Findings {
-        run,
-        stop: stop.or_else(|| clock.stop()),
-        notices: Vec::new(),
-        assurance: None,
-        properties,
-    };
-    let findings =
-        Diagnosis::of([model]).apply(model, job, findings, limits, observer, &Backend::Memory);
-    let findings = findings.expect("there is no other process to lose");
-    Simulated {
-        outcome: findings.outcome(model, job, observer),
-        coverage: covered.coverage(),
-    }
-}
-
-struct Simulation<'a> {
-    model: &'a Description<'a>,
-    job: Job<'a>,
-    walks: Walks,
-    clock: &'a Clock<'a>,
-    covered: WalkCoverage,
-    /// For each property, the [`RandomWalk::choices`] of the first walk that decided it, up to the deciding state.
-    deciding: Vec<Option<Vec<u32>>>,
+/// Returns the model's simulator, unless it cannot check a safety property that was added to the model.
+pub(crate) fn simulator<'m>(model: &'m Description<'_>) -> Option<&'m dyn Simulator> {
+    let simulator = model.schema().simulator.as_deref()?;
+    let mut properties = model.schema().properties.iter();
+    let checks_all = properties.all(|it| it.kind.is_liveness() || simulator.checks(it.doc.name));
+    checks_all.then_some(simulator)
 }
 
 impl Simulation<'_> {
-    fn run(&mut self, threads: usize, observer: &dyn Observer) -> Option<Stop> {
-        let Walks { seed, count, depth } = self.walks;
-        let batch = (BATCH / depth.max(1)).clamp(16, 256);
-        let mut found = vec![None; self.deciding.len()];
-        ThreadPool::run(threads, observer, |pool, observer| {
-            for first in (0..count).step_by(batch) {
-                if let Some(stop) = self.clock.stop() {
-                    return Some(stop);
-                }
-                let open = self.model.compiled.open(&found) & !self.model.compiled.live();
-                let made = pool.share((first..count).take(batch).collect(), |number| {
-                    let policy = Policy::new(seed, number, &self.covered);
-                    random_walk::make(self.model, policy, depth, open, self.clock)
-                });
-                for walk in made {
-                    self.take(&walk, &mut found);
-                    if self.is_enough() {
-                        return None;
-                    }
-                }
-                observer.progress(&Progress {
-                    states: self.covered.states(),
-                    transitions: self.covered.actions.iter().sum(),
-                    depth: self.covered.longest,
-                    queue: (count - self.covered.coverage().walks) as usize,
-                    elapsed: self.clock.elapsed(),
-                });
-            }
-            None
-        })
-    }
-
-    fn take(&mut self, walk: &RandomWalk, found: &mut [Option<u32>]) {
-        self.covered.add(walk);
-        for (index, found) in found.iter_mut().enumerate() {
-            if let (None, Some(steps)) = (*found, walk.found[index]) {
-                *found = Some(steps);
-                self.deciding[index] = Some(walk.choices[..=steps as usize].to_vec());
-            }
+    /// Runs the walks, and returns their verdicts and coverage; see [`crate::checker::simulate`].
+    pub(crate) fn outcome(&self, model: &Description<'_>) -> Simulated {
+        let (findings, coverage) = self.run(model);
+        Simulated {
+            coverage,
+            sampled: findings.sampled.clone(),
+            findings: findings.simulated.clone(),
+            outcome: findings.outcome(model, self.job, self.observer),
         }
     }
 
-    /// Returns whether the simulation can stop: some invariant is violated, and so is each one that is expected to be.
-    fn is_enough(&self) -> bool {
-        let properties = self.model.properties.iter().zip(&self.deciding);
-        let mut invariants = properties.filter(|(property, _)| property.kind == Kind::Always);
-        let is_awaited = |property| self.job.expected(property) == Some(Verdict::Violated);
-        invariants.clone().any(|(_, walk)| walk.is_some())
-            && invariants.all(|(property, walk)| walk.is_some() || !is_awaited(property))
+    pub(super) fn run(&self, model: &Description<'_>) -> (Findings, Coverage) {
+        let run = || {
+            vacuity::validate(model, self.job);
+            match simulator(model) {
+                Some(simulator) => self.run_live(model, simulator),
+                None => model_walks::run(self, model),
+            }
+        };
+        catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
+            let error = SearchError::of_panic(&*panic).unwrap_or_else(|| resume_unwind(panic));
+            let findings = Findings::invalid(model, self.job, &error);
+            (findings, WalkCoverage::new(0).coverage())
+        })
     }
 
-    /// Returns the simulation's result for a property, or `None` for the built-in panic invariant if it is not
-    /// violated.
-    fn finding(&self, index: usize) -> Option<Finding> {
-        let (model, property) = (&self.model.with(|_| ()), self.model.properties[index]);
-        let finding = |verdict| Finding::new(property, verdict);
-        Some(match &self.deciding[index] {
-            None if model.guard == Some(index) => return None,
-            None => finding(Verdict::Unknown),
-            Some(_) if property.kind == Kind::Sometimes => finding(Verdict::Reached),
-            Some(choices) => match shrink::shrink(model, index, choices, self.clock) {
-                Some(path) => {
-                    finding(Verdict::Violated).with_path(model, Some(path.completed(model, index)))
-                }
-                None => finding(Verdict::Violated).because(DIVERGED),
+    fn run_live(&self, model: &Description<'_>, simulator: &dyn Simulator) -> (Findings, Coverage) {
+        let clock = Clock::start(self.limits);
+        let campaign = Campaign {
+            model,
+            simulator,
+            job: self.job,
+            walks: self.walks,
+            selected: self.selected,
+            fixed: self.fixed.clone(),
+        };
+        let sample = campaign.run(self.limits, self.observer);
+        let mut findings = self.findings(
+            model,
+            &sample.covered,
+            &vec![0; model.compiled.kinds],
+            &clock,
+        );
+        let properties = model.properties.iter().enumerate();
+        let properties = properties.filter(|(index, _)| model.guard != Some(*index));
+        findings.properties = properties
+            .map(|(_, it)| Finding::new(*it, Verdict::Unknown))
+            .collect();
+        findings.add(&sample);
+        findings.stop = sample.stop;
+        findings.run.transitions = sample.sampling.steps;
+        findings.run.actions = sample.actions;
+        findings.notices.extend(sample.audit.map(Notice::Audit));
+        (findings.notices.iter()).for_each(|notice| self.observer.notice(notice));
+        let coverage = Coverage {
+            counts_all_states: false,
+            ..sample.covered.coverage()
+        };
+        (findings, coverage)
+    }
+
+    /// Returns the result of walks with this coverage, without verdicts.
+    fn findings(
+        &self,
+        model: &Description<'_>,
+        covered: &WalkCoverage,
+        actions: &[u64],
+        clock: &Clock<'_>,
+    ) -> Findings {
+        let origin = self.job.origin();
+        let seconds = clock.elapsed().as_secs_f64();
+        let threads = self.limits.threads;
+        Findings {
+            run: Run {
+                strategy: SIMULATION.to_owned(),
+                depth: covered.longest,
+                peak_bytes: clock.memory().look(),
+                ..Run::counted(model, &origin, threads, covered.states(), actions, seconds)
             },
-        })
+            stop: None,
+            notices: Vec::new(),
+            assurance: None,
+            properties: Vec::new(),
+            sampled: None,
+            simulated: Vec::new(),
+        }
     }
 }

@@ -11,7 +11,7 @@ use crate::search::limits::Clock;
 /// blocks.
 const FEW: usize = 6;
 
-/// Shrinks the walk with these [choices](super::RandomWalk::choices) to a path that violates the same property, and
+/// Shrinks the walk with these [choices](super::random_walk::RandomWalk::choices) to a path that violates the same property, and
 /// from which no single step can be removed.
 pub(crate) fn shrink(
     model: &Description<'_>,

@@ -1,0 +1,193 @@
+//! Simulates a replicated type on live replicas, for executions that are longer than a search can cover.
+
+mod execution;
+mod network;
+mod observer;
+mod operation_set;
+mod replicas;
+mod report;
+mod schedule;
+
+use std::sync::Arc;
+
+pub(super) use execution::LiveExecution;
+pub(super) use replicas::{Replicas, TypedReplicas};
+
+use super::bounds::{Bounds, Delivery};
+use super::executor::DataType;
+use super::properties::{COMPARED, CONVERGES, NO_PANIC};
+use super::spec::SpecificationInfo;
+use crate::readable::counted;
+use crate::simulator::{
+    ASCII_FRESH, EventKind, Execution, Profile, REPLICAS, Scope, Setup, Simulator,
+};
+
+const OPERATIONS: &str = "operations";
+/// The budget of a kind of step that only the length of a walk limits.
+const UNLIMITED: usize = usize::MAX;
+/// The minimum budget of each enabled sync mechanism in a walk beyond the bounds, so that replicas reach the same set of
+/// operations.
+const MIN_SYNCS: usize = 6;
+/// The maximum number of replicas in a walk, if the type takes any number and the user has set none.
+const MAX_DRAWN_REPLICAS: u8 = 4;
+
+/// The extent of walks, relative to the bounds of the search.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Reach {
+    Bounds,
+    /// At most this many operations, and more syncs.
+    Operations(usize),
+    /// Any number of the steps that the bounds allow at all.
+    Unlimited,
+}
+
+/// The steps of a type that only walks take, and its other options for them.
+#[derive(Clone, Default)]
+pub(super) struct WalkOptions {
+    pub(super) has_transactions: bool,
+    pub(super) has_batches: bool,
+    pub(super) collects: bool,
+    /// Whether `fresh` may be any character.
+    pub(super) is_unicode: bool,
+    /// Whether the constructor takes the number of replicas, which the user has not set.
+    pub(super) has_open_replicas: bool,
+    pub(super) skips_audit: bool,
+    pub(super) invariants: Vec<&'static str>,
+}
+
+impl WalkOptions {
+    /// Returns the names of the steps that the search does not take.
+    pub(super) fn steps(&self) -> Vec<&'static str> {
+        let steps = [
+            (self.has_transactions, "transactions"),
+            (self.has_batches, "batches"),
+            (self.collects, "garbage collection"),
+        ];
+        let enabled = steps.into_iter().filter(|(is_enabled, _)| *is_enabled);
+        enabled.map(|(_, name)| name).collect()
+    }
+
+    /// Returns the restrictions of the search that walks lift.
+    pub(super) fn restrictions(&self) -> Vec<String> {
+        let steps = self.steps().into_iter();
+        steps
+            .map(|steps| format!("{steps} only in walks"))
+            .collect()
+    }
+}
+
+/// The source of the live executions of a replicated type.
+#[derive(Clone)]
+pub(super) struct LiveSimulator {
+    pub(super) data_type: Arc<dyn DataType>,
+    pub(super) specifications: Vec<SpecificationInfo>,
+    pub(super) bounds: Bounds,
+    pub(super) options: WalkOptions,
+    pub(super) reach: Reach,
+}
+
+impl LiveSimulator {
+    fn reach(&self, scope: &Scope) -> Reach {
+        if scope.is_fixed(OPERATIONS) {
+            Reach::Bounds
+        } else {
+            self.reach
+        }
+    }
+
+    /// Returns the budgets of one walk.
+    fn budgets(&self, scope: &Scope) -> Bounds {
+        let mut bounds = self.bounds.with(&scope.bounds);
+        let reach = self.reach(scope);
+        for (name, count) in bounds.numbers().into_iter().skip(1) {
+            *count = match (reach, name) {
+                _ if scope.is_fixed(name) => *count,
+                (Reach::Operations(operations), OPERATIONS) => operations,
+                (Reach::Bounds, _) | (Reach::Operations(_), "duplicates" | "reloads") => *count,
+                _ if *count == 0 => 0,
+                (Reach::Operations(operations), _) => MIN_SYNCS.max(operations / 4).max(*count),
+                (Reach::Unlimited, _) => UNLIMITED,
+            };
+        }
+        bounds
+    }
+
+    pub(super) fn execution(&self, setup: Setup<'_>) -> LiveExecution {
+        LiveExecution::start(self, self.budgets(setup.scope), setup)
+    }
+}
+
+impl Simulator for LiveSimulator {
+    fn checks(&self, property: &str) -> bool {
+        [CONVERGES, NO_PANIC, COMPARED].contains(&property)
+            || self.specifications.iter().any(|it| it.name == property)
+            || self.options.invariants.contains(&property)
+    }
+
+    fn open_bound(&self, scope: &Scope) -> Option<(&'static str, u64)> {
+        let max = self.bounds.with(&scope.bounds).max_operations();
+        (self.reach(scope) == Reach::Unlimited).then_some((OPERATIONS, max as u64))
+    }
+
+    fn profile(&self, scope: &Scope) -> Profile {
+        let options = &self.options;
+        let mut budgets = self.budgets(scope);
+        let replicas = budgets.replicas as u8;
+        let is_open = options.has_open_replicas
+            && self.reach(scope) == Reach::Unlimited
+            && !scope.is_fixed(REPLICAS);
+        let allows = |count: Option<usize>| count > Some(0);
+        let kinds = [
+            (true, EventKind::Apply),
+            (budgets.delivery != Delivery::Never, EventKind::Receive),
+            (budgets.duplicates > 0, EventKind::Duplicate),
+            (allows(budgets.merges), EventKind::Merge),
+            (allows(budgets.deltas), EventKind::SendDelta),
+            (allows(budgets.requests), EventKind::Reply),
+            (allows(budgets.sessions), EventKind::Session),
+            (allows(budgets.reloads), EventKind::Reload),
+            (options.has_transactions, EventKind::Commit),
+            (options.has_batches, EventKind::Batch),
+            (options.collects, EventKind::Collect),
+        ];
+        let mut searched = self.bounds.with(&scope.bounds);
+        let pairs = budgets.numbers().into_iter().zip(searched.numbers());
+        let lifted = pairs.filter(|((_, walked), (_, searched))| **walked != **searched);
+        let lifted = lifted.map(|((name, _), _)| name).collect();
+        let limits = budgets.numbers().into_iter().skip(1);
+        let limits = limits.filter(|(_, count)| (1..UNLIMITED).contains(count));
+        let limits = limits.map(|(name, count)| counted(*count, name.trim_end_matches('s')));
+        let limits = Vec::from_iter(limits).join(", ");
+        let mut restrictions =
+            Vec::from_iter((!limits.is_empty()).then(|| format!("at most {limits}")));
+        restrictions.extend(super::coverage::network_restrictions(
+            &budgets,
+            &self.specifications,
+        ));
+        if !options.is_unicode && budgets.operations > ASCII_FRESH {
+            restrictions.push(format!("at most {ASCII_FRESH} fresh characters"));
+        }
+        Profile {
+            nodes: replicas..=if is_open {
+                replicas.max(MAX_DRAWN_REPLICAS)
+            } else {
+                replicas
+            },
+            // A replica without inputs makes no difference, unless the others wait for it.
+            min_nodes: if options.collects || !is_open && self.data_type.takes_count() {
+                replicas
+            } else {
+                1
+            },
+            kinds: kinds.into_iter().filter(|it| it.0).map(|it| it.1).collect(),
+            settle_steps: 0,
+            lifted,
+            is_audited: !options.skips_audit,
+            restrictions,
+        }
+    }
+
+    fn start(&self, setup: Setup<'_>) -> Box<dyn Execution> {
+        Box::new(self.execution(setup))
+    }
+}

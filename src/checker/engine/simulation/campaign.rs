@@ -1,0 +1,365 @@
+//! Runs the walks of a [`Simulator`] on all threads, and turns their failures into counterexamples.
+//!
+//! A walk depends only on the seed and its number, and walks are counted in the order of their numbers. So the result
+//! does not depend on the number of threads.
+
+use std::collections::BTreeMap;
+use std::panic::resume_unwind;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread::{self, Scope as ThreadScope, ScopedJoinHandle};
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::coverage::WalkCoverage;
+use super::{Walks, recording};
+use crate::counterexample::explanation::Saved;
+use crate::engine::findings::Job;
+use crate::model::{Description, Kind};
+use crate::readable::counted;
+use crate::search::diagnostics::AuditReport;
+use crate::search::invalid::{catch_mistake, refuse};
+use crate::search::limits::{Clock, Limits, Notice, Observer, Progress, Stop};
+use crate::search::sampling::{FindingGroup, Sampling};
+use crate::simulator::run::{Script, System, Walk, Walker, Witness};
+use crate::simulator::shrink::shrink;
+use crate::simulator::{EventKind, Scope, Simulator};
+
+/// The maximum number of groups of findings for one property. Further causes count as the last one.
+const MAX_GROUPS: usize = 8;
+/// The number of walks without a failure that the audit replays.
+const AUDITED_WALKS: usize = 4;
+/// The stack of a thread that runs nodes. A node may need as much as a main thread has.
+const STACK_BYTES: usize = 16 << 20;
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
+
+pub(super) const NONDETERMINISM: &str = "look for an iteration over a hash table, a random generator, a clock, or state that replicas share";
+
+/// The settings of a simulation of live replicas.
+pub(crate) struct Campaign<'a> {
+    pub(crate) model: &'a Description<'a>,
+    pub(crate) simulator: &'a dyn Simulator,
+    pub(crate) job: Job<'a>,
+    pub(crate) walks: Walks,
+    /// The properties whose violation ends the simulation; all if empty.
+    pub(crate) selected: &'a [String],
+    /// The bounds that the command line has set.
+    pub(crate) fixed: Vec<String>,
+}
+
+/// The result of a [`Campaign`].
+pub(crate) struct Sample {
+    pub(crate) sampling: Sampling,
+    /// The counterexample of each of the sampling's findings.
+    pub(crate) findings: Vec<Saved>,
+    pub(crate) reached: Vec<&'static str>,
+    pub(super) covered: WalkCoverage,
+    /// The number of events of each kind that has occurred or should have.
+    pub(super) actions: BTreeMap<String, u64>,
+    pub(super) audit: Option<AuditReport>,
+    pub(crate) stop: Option<Stop>,
+}
+
+/// A walk that has shown a failure first.
+struct FirstFailure {
+    walk: Walk,
+    witness: Witness,
+}
+
+/// The results of the walks so far.
+struct Tally {
+    sample: Sample,
+    failures: Vec<FirstFailure>,
+    /// The first walks without a failure.
+    passed: Vec<Walk>,
+}
+
+/// Returns the scope of a model's simulation: its bounds, and the properties that the simulator can check.
+pub(crate) fn scope(model: &Description<'_>, simulator: &dyn Simulator) -> Scope {
+    let names = model.properties.iter().map(|property| property.doc.name);
+    Scope {
+        bounds: model.schema().bounds.clone(),
+        fixed: Vec::new(),
+        properties: names.filter(|name| simulator.checks(name)).collect(),
+    }
+}
+
+/// Runs `work` on a new thread, so that it shares no thread-local state and no child process with earlier work.
+pub(crate) fn isolated<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    thread::scope(|threads| join(spawn(threads, work)))
+}
+
+fn spawn<'s, T: Send + 's>(
+    threads: &'s ThreadScope<'s, '_>,
+    work: impl FnOnce() -> T + Send + 's,
+) -> ScopedJoinHandle<'s, T> {
+    let builder = thread::Builder::new().stack_size(STACK_BYTES);
+    let thread = builder.spawn_scoped(threads, work);
+    thread.unwrap_or_else(|error| refuse(format_args!("cannot start a thread: {error}")))
+}
+
+fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+    thread.join().unwrap_or_else(|panic| resume_unwind(panic))
+}
+
+impl Campaign<'_> {
+    /// Runs the walks. Unwinds if the system cannot be checked. The timeout does not interrupt shrinking.
+    pub(crate) fn run(&self, limits: &Limits, observer: &dyn Observer) -> Sample {
+        let mut scope = scope(self.model, self.simulator);
+        scope.fixed.clone_from(&self.fixed);
+        let system = &System::new(self.simulator, scope);
+        let clock = &Clock::start(limits);
+        let is_interrupted = &|| clock.stop() == Some(Stop::Interrupt);
+        let mut tally = Tally::new(system, self.walks.seed);
+        let result = catch_mistake(|| {
+            self.walk(system, limits.threads, clock, observer, &mut tally);
+            if system.profile.is_audited && !is_interrupted() {
+                let failed = tally.failures.iter().map(|failure| &failure.walk);
+                let walks = Vec::from_iter(tally.passed.iter().chain(failed));
+                tally.sample.audit = Some(isolated(|| audit(system, &walks)));
+            }
+            for failure in &tally.failures {
+                let script = isolated(|| minimize(system, failure, is_interrupted));
+                let cause = &failure.witness.failure.cause;
+                let saved = recording::save(self.model, system, self.job, &script, cause.property);
+                tally.sample.findings.push(saved);
+            }
+        });
+        let mut sample = tally.sample;
+        // An interrupt also ends the wait for a child process.
+        match result {
+            _ if is_interrupted() => sample.stop = Some(Stop::Interrupt),
+            Err(error) => refuse(error),
+            Ok(()) => {}
+        }
+        sample.sampling.findings.truncate(sample.findings.len());
+        sample
+    }
+
+    fn walk(
+        &self,
+        system: &System<'_>,
+        threads: usize,
+        clock: &Clock<'_>,
+        observer: &dyn Observer,
+        tally: &mut Tally,
+    ) {
+        let count = self.walks.count;
+        let next = &AtomicU64::new(0);
+        let is_done = &AtomicBool::new(false);
+        let walker = Walker {
+            seed: self.walks.seed,
+            steps: (!self.walks.has_mixed_depths).then_some(self.walks.depth),
+            keeps_going: self.walks.keeps_going
+                || self.job.variant.is_some()
+                || !self.selected.is_empty(),
+            is_cancelled: &|| is_done.load(Ordering::Relaxed) || clock.stop().is_some(),
+        };
+        let (sender, results) = mpsc::channel();
+        thread::scope(|scope| {
+            let worker = |_| {
+                let sender = sender.clone();
+                spawn(scope, move || {
+                    loop {
+                        let number = next.fetch_add(1, Ordering::Relaxed);
+                        if number >= count || (walker.is_cancelled)() {
+                            return;
+                        }
+                        let walk = std::panic::AssertUnwindSafe(|| system.walk(walker, number));
+                        let result = std::panic::catch_unwind(walk);
+                        let has_failed = result.is_err();
+                        if sender.send((number, result)).is_err() || has_failed {
+                            return;
+                        }
+                    }
+                })
+            };
+            let workers = Vec::from_iter((0..count.min(threads.max(1) as u64)).map(worker));
+            drop(sender);
+            let mut early = BTreeMap::new();
+            let mut shown = Duration::ZERO;
+            let mut error = None;
+            while tally.sample.sampling.walks < count && !self.is_enough(tally) {
+                match early.remove(&tally.sample.sampling.walks) {
+                    Some(Ok(Some(walk))) => self.add(tally, walk, observer),
+                    Some(Ok(None)) => break,
+                    Some(Err(panic)) => {
+                        error = Some(panic);
+                        break;
+                    }
+                    None => match results.recv_timeout(PROGRESS_INTERVAL) {
+                        Ok((number, result)) => _ = early.insert(number, result),
+                        Err(RecvTimeoutError::Timeout) => {}
+                        Err(RecvTimeoutError::Disconnected) => break,
+                    },
+                }
+                if clock.elapsed() >= shown + PROGRESS_INTERVAL {
+                    shown = clock.elapsed();
+                    observer.progress(&tally.progress(count, shown));
+                }
+            }
+            is_done.store(true, Ordering::Relaxed);
+            if tally.sample.sampling.walks < count && !self.is_enough(tally) {
+                tally.sample.stop = clock.stop();
+            }
+            // A scope does not wait for the destructors of thread-local values, which end child processes.
+            workers.into_iter().for_each(join);
+            error.into_iter().for_each(|panic| resume_unwind(panic));
+        });
+    }
+
+    fn add(&self, tally: &mut Tally, walk: Walk, observer: &dyn Observer) {
+        let known = tally.failures.len();
+        tally.add(walk);
+        for group in &tally.sample.sampling.findings[known..] {
+            if !self.is_enough(tally) {
+                observer.notice(&Notice::Found(group.clone()));
+            }
+        }
+    }
+
+    /// Returns whether the awaited violations are found: all that a variant expects, or else any selected one.
+    fn is_enough(&self, tally: &Tally) -> bool {
+        let found = &tally.sample.sampling.findings;
+        let is_found = |name: &str| found.iter().any(|group| group.property == name);
+        let properties = self.model.properties.iter();
+        let mut checked = properties.filter(|property| property.kind != Kind::Sometimes);
+        match self.job.variant {
+            _ if self.walks.keeps_going || found.is_empty() => false,
+            Some((_, violates)) => checked.all(|property| {
+                !violates.contains(&property.doc.name) || is_found(property.doc.name)
+            }),
+            None => self.selected.is_empty() || self.selected.iter().any(|name| is_found(name)),
+        }
+    }
+}
+
+impl Tally {
+    fn new(system: &System<'_>, seed: u64) -> Self {
+        let kinds = system.profile.kinds.iter();
+        let sample = Sample {
+            sampling: Sampling {
+                seed,
+                settle_steps: system.profile.settle_steps,
+                restrictions: system.profile.restrictions.clone(),
+                ..Sampling::default()
+            },
+            findings: Vec::new(),
+            reached: Vec::new(),
+            covered: WalkCoverage::new(EventKind::COUNT),
+            actions: kinds.map(|kind| (kind.name(), 0)).collect(),
+            audit: None,
+            stop: None,
+        };
+        Tally {
+            sample,
+            failures: Vec::new(),
+            passed: Vec::new(),
+        }
+    }
+
+    fn add(&mut self, walk: Walk) {
+        let Sample {
+            sampling,
+            reached,
+            covered,
+            actions,
+            ..
+        } = &mut self.sample;
+        let events = &walk.script.events;
+        sampling.walks += 1;
+        sampling.steps += events.len() as u64;
+        sampling.operations += walk.log.operations as u64;
+        sampling.max_operations = sampling.max_operations.max(walk.log.operations);
+        sampling.max_nodes = sampling.max_nodes.max(walk.script.nodes.into());
+        sampling.undecided += u64::from(walk.log.is_undecided);
+        reached.extend(&walk.log.reached);
+        reached.sort_unstable();
+        reached.dedup();
+        let kinds = Vec::from_iter(events.iter().map(|event| event.kind as u16));
+        covered.add(&walk.log.states, &kinds);
+        let mut is_counted = [false; EventKind::COUNT];
+        for event in events {
+            if !std::mem::replace(&mut is_counted[event.kind as usize], true) {
+                actions.insert(event.kind.name(), covered.actions[event.kind as usize]);
+            }
+        }
+        for witness in &walk.witnesses {
+            let cause = &witness.failure.cause;
+            let groups = sampling.findings.iter_mut();
+            let groups = groups.filter(|group| group.property == cause.property);
+            let mut groups = (1..).zip(groups);
+            let known = groups.find(|(count, it)| it.cause == cause.origin || *count == MAX_GROUPS);
+            if let Some((_, group)) = known {
+                group.walks += 1;
+                continue;
+            }
+            sampling.findings.push(FindingGroup {
+                property: cause.property.to_owned(),
+                cause: cause.origin.clone(),
+                walks: 1,
+                first_walk: sampling.walks,
+                steps_to_find: sampling.steps,
+            });
+            self.failures.push(FirstFailure {
+                walk: walk.clone(),
+                witness: witness.clone(),
+            });
+        }
+        if walk.witnesses.is_empty() && self.passed.len() < AUDITED_WALKS {
+            self.passed.push(walk);
+        }
+    }
+
+    fn progress(&self, count: u64, elapsed: Duration) -> Progress {
+        Progress {
+            states: self.sample.covered.states(),
+            transitions: self.sample.sampling.steps,
+            depth: self.sample.covered.longest,
+            queue: (count - self.sample.sampling.walks) as usize,
+            elapsed,
+        }
+    }
+}
+
+/// Replays walks, and unwinds if one differs. The report has the fields of a search's audit.
+fn audit(system: &System<'_>, walks: &[&Walk]) -> AuditReport {
+    walks.iter().for_each(|walk| repeat(system, walk));
+    let steps: usize = walks.iter().map(|walk| walk.script.events.len()).sum();
+    let walks = counted(walks.len(), "walk");
+    AuditReport {
+        text: format!("audit: {walks} repeated on new nodes"),
+        json: json!({
+            "steps": steps,
+            "repeated": steps,
+            "after_other_histories": 0,
+            "evaluations": 0,
+            "repeated_evaluations": 0,
+            "cut_short": false,
+        }),
+    }
+}
+
+fn repeat(system: &System<'_>, walk: &Walk) {
+    if let Some(step) = system.first_difference(walk) {
+        let text = recording::step_text(system, &walk.script, step);
+        refuse(format_args!(
+            "no verdict: the code is not deterministic: {text} gave other outputs when its walk was repeated\n  {NONDETERMINISM}"
+        ));
+    }
+}
+
+fn minimize(
+    system: &System<'_>,
+    failure: &FirstFailure,
+    is_interrupted: &dyn Fn() -> bool,
+) -> Script {
+    let script = shrink(
+        system,
+        &failure.walk.script,
+        &failure.witness,
+        is_interrupted,
+    );
+    script.unwrap_or_else(|| recording::refuse_unrepeatable(&failure.witness.failure.text))
+}

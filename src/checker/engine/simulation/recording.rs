@@ -1,0 +1,382 @@
+//! Turns the script of a simulation into a model with one path, so that its counterexample is an ordinary one.
+
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use serde::{Deserialize as _, Serialize, Serializer};
+use serde_json::Value;
+use stateright::Model;
+
+use super::campaign::{NONDETERMINISM, isolated, scope};
+use crate::cluster::letter;
+use crate::counterexample::explanation::Saved;
+use crate::counterexample::format::Counterexample;
+use crate::counterexample::path::Path;
+use crate::counterexample::walk::explain_violation;
+use crate::engine::check::Check;
+use crate::engine::findings::Job;
+use crate::model::{Bounds, Checkable, Claim, Description, Kind, Lane, Mark, MarkKind};
+use crate::readable::counted;
+use crate::search::invalid::{catch_mistake, refuse};
+use crate::simulator::run::{End, Script, System};
+use crate::simulator::{Effect, Event, EventKind, Failure, Frame, Matching, REPLICAS, SEED, Scope};
+
+/// The steps of one execution, with the states between them.
+struct Recording {
+    bounds: Bounds,
+    nodes: u8,
+    events: Vec<Event>,
+    /// The initial state, and then each event with the state after it.
+    frames: Vec<Arc<Frame>>,
+    /// Each failure, with the index of the first frame that has it.
+    failures: Vec<(usize, Failure)>,
+    conclusion: Vec<String>,
+}
+
+/// The state after a number of a recording's events.
+#[derive(Clone)]
+struct Position {
+    index: usize,
+    frame: Arc<Frame>,
+}
+
+/// Returns the counterexample of a script that violates a property. Unwinds if it does not do so on new nodes.
+pub(super) fn save(
+    model: &Description<'_>,
+    system: &System<'_>,
+    job: Job<'_>,
+    script: &Script,
+    property: &str,
+) -> Saved {
+    let mut bounds = system.scope.bounds.clone();
+    // A walk may exceed the bounds of the search.
+    bounds.retain(|name, _| !system.profile.lifted.contains(&name.as_str()));
+    bounds.insert(REPLICAS.to_owned(), script.nodes.into());
+    bounds.insert(SEED.to_owned(), script.seed.into());
+    let recording = record(model, system, script, bounds, property);
+    if recording.failure(property).is_none() {
+        refuse_unrepeatable(&format!("`{property}` is violated"));
+    }
+    let choices = vec![0; recording.frames.len()];
+    let model = &recording.describe(model);
+    let path = Path::of_listed(model, &choices).expect("each state has one action");
+    let mut properties = model.properties.iter();
+    let property = properties.find(|known| known.doc.name == property);
+    let property = property.expect("only checked properties fail");
+    let counterexample = Counterexample::new(model, &job.origin(), property, &path, None);
+    let mut explanation = explain_violation(model, &path, &counterexample);
+    explanation.statement = property.doc.statement.to_owned();
+    Saved {
+        counterexample,
+        explanation: Some(explanation),
+    }
+}
+
+pub(super) fn refuse_unrepeatable(violation: &str) -> ! {
+    refuse(format_args!(
+        "no verdict: the code is not deterministic: a violation does not recur on new nodes: {violation}\n  {NONDETERMINISM}"
+    ))
+}
+
+/// Returns the scope and the script of a simulated counterexample, or why it is invalid.
+pub(crate) fn read(mut scope: Scope, found: &Counterexample) -> Result<(Scope, Script), String> {
+    scope.bounds.extend(found.bounds.clone());
+    scope.fixed = found.bounds.keys().cloned().collect();
+    let nodes = scope
+        .bound(REPLICAS)
+        .filter(|nodes| (1..=8).contains(nodes));
+    let seed = scope.bound(SEED).and_then(|seed| seed.try_into().ok());
+    let events = found
+        .steps
+        .iter()
+        .map(|step| Event::deserialize(&step.action));
+    let events = events.collect::<Result<_, _>>();
+    let script = Script {
+        nodes: nodes.ok_or("a simulation has 1 to 8 replicas")? as u8,
+        seed: seed.ok_or_else(|| format!("`{SEED}` must be a number below 2^32"))?,
+        events: events.map_err(|error| format!("a step is no event of a simulation: {error}"))?,
+    };
+    Ok((scope, script))
+}
+
+/// Replays a simulated counterexample on the current code, and returns the execution as a model.
+pub(crate) fn replayed(
+    model: &Description<'_>,
+    found: &Counterexample,
+) -> Result<Description<'static>, String> {
+    let simulator = model.schema().simulator.as_deref();
+    let simulator = simulator
+        .ok_or("it comes from a simulation of a CRDT or of nodes, and the model is neither")?;
+    let (scope, script) = read(scope(model, simulator), found)?;
+    let replay = || {
+        let system = System::new(simulator, scope);
+        record(
+            model,
+            &system,
+            &script,
+            found.bounds.clone(),
+            &found.property,
+        )
+    };
+    let recording = catch_mistake(replay).map_err(|error| error.to_string())?;
+    Ok(recording.describe(model))
+}
+
+/// Describes the step with this number, or the start for 0.
+pub(super) fn step_text(system: &System<'_>, script: &Script, step: usize) -> String {
+    if step == 0 {
+        return "the start".to_owned();
+    }
+    let mut run = system.start(script, true);
+    for event in script.events.iter().take(step) {
+        run.take(event.clone(), Matching::Exact);
+    }
+    let step = run.script.events.len();
+    format!("step {step}, `{}`,", run.execution.frame().text)
+}
+
+/// Takes the events of a script until one is not enabled or `property` is violated. For a liveness property, fair steps
+/// follow.
+fn record(
+    model: &Description<'_>,
+    system: &System<'_>,
+    script: &Script,
+    bounds: Bounds,
+    property: &str,
+) -> Recording {
+    let mut properties = model.properties.iter();
+    let is_liveness = properties.any(|it| it.doc.name == property && it.kind.is_liveness());
+    isolated(|| {
+        let mut run = system.start(script, true);
+        let mut recording = Recording {
+            bounds,
+            nodes: script.nodes,
+            events: Vec::new(),
+            frames: Vec::new(),
+            failures: Vec::new(),
+            conclusion: Vec::new(),
+        };
+        let mut events = script.events.iter();
+        let rest = loop {
+            run.execution.check(true);
+            recording.frames.push(run.execution.frame().into());
+            recording.note(&run.execution.log().failures);
+            let next = events.next();
+            let is_violated = run.execution.log().violates(property);
+            match next {
+                Some(event)
+                    if !is_violated
+                        && run.take(event.clone(), Matching::Exact) != Effect::Disabled =>
+                {
+                    recording.events.push(event.clone());
+                }
+                rest => break rest,
+            }
+        };
+        if is_liveness && rest.is_none_or(|event| event.kind == EventKind::Settle) {
+            let end = run.settle(system.profile.settle_steps, &mut |_| true);
+            run.execution.check(true);
+            run.check_liveness(end);
+            if let Some(event) = rest {
+                let steps = run.script.events.len() - recording.events.len();
+                let ending = if end == End::Settled {
+                    "until it has settled"
+                } else {
+                    "without faults"
+                };
+                recording.frames.push(Arc::new(Frame {
+                    text: format!("the system takes {} {ending}", counted(steps, "fair step")),
+                    messages: Vec::new(),
+                    ..run.execution.frame()
+                }));
+                recording.events.push(event.clone());
+            }
+            recording.note(&run.execution.log().failures);
+        }
+        if !recording.failures.is_empty() {
+            recording.conclusion = run.execution.conclusion();
+        }
+        recording
+    })
+}
+
+impl Recording {
+    fn note(&mut self, failures: &[Failure]) {
+        let index = self.events.len();
+        let new = failures[self.failures.len()..].iter();
+        self.failures
+            .extend(new.map(|failure| (index, failure.clone())));
+    }
+
+    fn failure(&self, property: &str) -> Option<&(usize, Failure)> {
+        let mut failures = self.failures.iter();
+        failures.find(|(_, failure)| failure.cause.property == property)
+    }
+
+    fn position(&self, index: usize) -> Position {
+        let frame = Arc::clone(&self.frames[index]);
+        Position { index, frame }
+    }
+
+    /// Returns the recording with the properties of the model that was simulated.
+    fn describe(self, original: &Description<'_>) -> Description<'static> {
+        let mut check = Check::declared(self).named(&original.schema().name);
+        for property in &original.schema().properties {
+            let name = property.doc.name;
+            let holds = move |recording: &Recording, position: &Position| {
+                let failure = recording.failure(name);
+                failure.is_none_or(|(index, _)| position.index < *index)
+            };
+            check = match property.kind {
+                Kind::Sometimes => continue,
+                Kind::Always => check.always(name, holds),
+                Kind::Eventually | Kind::LeadsTo => check.eventually_always(name, holds),
+            };
+            check = check
+                .stated(property.doc.statement)
+                .explains(move |recording, _| {
+                    let failure = recording.failure(name);
+                    failure.map_or_else(String::new, |(_, failure)| failure.text.clone())
+                });
+        }
+        let (model, options) = check.erase_with(None);
+        Description::new(model, options)
+    }
+
+    fn marks_of(&self, event: &Event, frame: &Frame) -> Vec<Mark> {
+        let kind = match event.kind {
+            EventKind::Duplicate => MarkKind::Repeated,
+            EventKind::Lose | EventKind::Drop => MarkKind::Lost,
+            _ if !event.messages.is_empty() => MarkKind::Message,
+            EventKind::Crash | EventKind::LoseData => MarkKind::Crash,
+            EventKind::Start => MarkKind::Start,
+            EventKind::Partition => MarkKind::Fault,
+            EventKind::Reload | EventKind::Collect => MarkKind::Write,
+            EventKind::Session => MarkKind::Answer,
+            _ => MarkKind::Local,
+        };
+        let mark = Mark::new(kind, letter(event.node));
+        if kind == MarkKind::Answer {
+            return vec![mark.from(letter(event.peer))];
+        }
+        if event.messages.is_empty() {
+            return vec![mark];
+        }
+        let messages = event.messages.iter().zip(&frame.messages);
+        let arrows = messages.map(|(message, text)| {
+            let arrow = mark.clone().from(letter(event.peer));
+            arrow.saying(text).sent(message.step as usize)
+        });
+        arrows.collect()
+    }
+}
+
+/// An event with its index in the recording, which files omit.
+#[derive(Clone, Debug, Serialize, serde::Deserialize)]
+#[serde(transparent)]
+struct Step {
+    event: Event,
+    #[serde(skip)]
+    index: usize,
+}
+
+impl PartialEq for Step {
+    fn eq(&self, other: &Self) -> bool {
+        self.event == other.event
+    }
+}
+
+impl Eq for Step {}
+
+impl Model for Recording {
+    type State = Position;
+    type Action = Step;
+
+    fn init_states(&self) -> Vec<Position> {
+        vec![self.position(0)]
+    }
+
+    fn actions(&self, position: &Position, actions: &mut Vec<Step>) {
+        let index = position.index;
+        let event = self.events.get(index).cloned();
+        actions.extend(event.map(|event| Step { event, index }));
+    }
+
+    fn next_state(&self, position: &Position, _: Step) -> Option<Position> {
+        Some(self.position(position.index + 1))
+    }
+}
+
+impl Checkable for Recording {
+    fn bounds(&self) -> Bounds {
+        self.bounds.clone()
+    }
+
+    fn kinds(&self) -> Vec<&'static str> {
+        vec!["event"]
+    }
+
+    fn kind_of(&self, _: &Step) -> &'static str {
+        "event"
+    }
+
+    fn describe(&self, step: &Step) -> String {
+        self.frames[step.index + 1].text.clone()
+    }
+
+    fn claims(&self) -> Vec<Claim<Self>> {
+        Vec::new()
+    }
+
+    fn readable(&self, position: &Position) -> Value {
+        position.frame.state.clone()
+    }
+
+    fn views(&self, position: &Position) -> Vec<(String, String)> {
+        position.frame.views.clone()
+    }
+
+    fn lanes(&self, _: &Position) -> Vec<Lane> {
+        let lane = |node| Lane {
+            name: letter(node).into(),
+            runs: true,
+        };
+        (0..self.nodes).map(lane).collect()
+    }
+
+    fn marks(&self, _: &[Position], steps: &[Step]) -> Vec<Vec<Mark>> {
+        let marks = |step: &Step| self.marks_of(&step.event, &self.frames[step.index + 1]);
+        steps.iter().map(marks).collect()
+    }
+
+    fn conclusion(&self, _: &[Position], _: &[Step]) -> Vec<String> {
+        self.conclusion.clone()
+    }
+}
+
+impl PartialEq for Position {
+    fn eq(&self, other: &Self) -> bool {
+        self.index == other.index
+    }
+}
+
+impl Eq for Position {}
+
+impl Hash for Position {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.index.hash(hasher);
+    }
+}
+
+impl std::fmt::Debug for Position {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}", self.frame.state)
+    }
+}
+
+/// Writes the displayed state, so that a saved digest shows when a replay differs.
+impl Serialize for Position {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.frame.state.serialize(serializer)
+    }
+}

@@ -1,0 +1,94 @@
+//! The extent and the findings of a simulation of live replicas.
+
+use std::fmt::{self, Display};
+
+use serde::Serialize;
+
+use crate::readable::counted;
+
+/// The random walks of a CRDT or of nodes. They can find violations, but prove nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Sampling {
+    pub seed: u64,
+    /// The number of walks that ended with a verdict.
+    pub walks: u64,
+    /// The number of steps of all walks, including the fair ones at their ends.
+    pub steps: u64,
+    /// The number of operations or calls of all walks.
+    pub operations: u64,
+    /// The maximum number of operations or calls in one walk.
+    pub max_operations: usize,
+    /// The maximum number of nodes in one walk.
+    pub max_nodes: usize,
+    /// The number of fair steps, beyond the pending deliveries, within which a walk must settle.
+    pub settle_steps: usize,
+    /// The number of walks in which a bound left a property undecided.
+    pub undecided: u64,
+    /// The ways in which the walks are gentler than reality.
+    pub restrictions: Vec<String>,
+    /// The violations, grouped by cause, in the order of discovery.
+    pub findings: Vec<FindingGroup>,
+}
+
+/// The violations of one property that have one cause.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct FindingGroup {
+    pub property: String,
+    /// The beginning and the source location of an exception or an explanation. It may be empty.
+    pub cause: String,
+    /// The number of walks that had such a violation.
+    pub walks: u64,
+    /// The number of the first of them, from 1.
+    pub first_walk: u64,
+    /// The number of steps of all walks up to and including that one.
+    pub steps_to_find: u64,
+}
+
+impl Sampling {
+    /// Returns the line that lists the restrictions, or `None` if there are none.
+    #[must_use]
+    pub fn restrictions_line(&self) -> Option<String> {
+        let line = || {
+            format!(
+                "restrictions of the walks: {}",
+                self.restrictions.join("; ")
+            )
+        };
+        (!self.restrictions.is_empty()).then(line)
+    }
+}
+
+/// Writes the extent of the walks on one line.
+impl Display for Sampling {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let walks = counted(self.walks as usize, "random walk");
+        let operations = counted(self.max_operations, "operation");
+        let nodes = counted(self.max_nodes, "node");
+        write!(
+            f,
+            "{walks} of up to {operations} and {nodes}, seed {}",
+            self.seed
+        )?;
+        if self.undecided > 0 {
+            write!(f, "; a bound left {} undecided", self.undecided)?;
+        }
+        self.findings
+            .iter()
+            .try_for_each(|group| write!(f, "; {group}"))
+    }
+}
+
+impl Display for FindingGroup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.walks {
+            1 => write!(f, "walk {} violates {}", self.first_walk, self.property)?,
+            walks => write!(f, "{walks} walks violate {}", self.property)?,
+        }
+        match &*self.cause {
+            "" => Ok(()),
+            cause => write!(f, " ({})", crate::readable::visible(cause)),
+        }
+    }
+}

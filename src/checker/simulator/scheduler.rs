@@ -1,0 +1,313 @@
+//! Picks the events of one run.
+//!
+//! This is swarm testing (Groce et al., 2012): each run draws its own weights, so that some runs have many crashes,
+//! some a single author, and some no deletions. A uniform mix rarely repeats any pattern for long enough.
+//!
+//! Invariant: every enabled event has a positive weight, so every schedule is possible.
+
+use std::ops::RangeInclusive;
+
+use rand::{RngExt as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+
+use super::event::EventKind;
+
+/// The random source of a run.
+pub type Random = ChaCha8Rng;
+
+/// The weight that nearly disables an event.
+const RARE: f64 = 1e-4;
+/// The usual numbers of steps of a run. Short runs matter, because a later step can hide a violation.
+const STEPS: [usize; 5] = [60, 120, 120, 240, 500];
+/// One in this many runs is four times as long.
+const LONG_RUNS: u32 = 16;
+
+/// A group of enabled events of one kind, such as the deliveries on one link.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Candidate {
+    pub kind: EventKind,
+    pub node: u8,
+    pub peer: u8,
+    /// A hash that tells apart the timers of a node.
+    pub label: u64,
+    /// The number of messages to choose from, or the index of a timer.
+    pub count: usize,
+    /// The remaining number of events of this kind, if it has a maximum.
+    pub budget: Option<usize>,
+}
+
+impl Candidate {
+    /// Creates a candidate at one node, without a budget.
+    #[must_use]
+    pub fn new(kind: EventKind, node: u8) -> Self {
+        Candidate {
+            kind,
+            node,
+            peer: node,
+            label: 0,
+            count: 1,
+            budget: None,
+        }
+    }
+}
+
+/// A property of a run's mix.
+#[derive(Clone, Copy)]
+enum Parameter {
+    /// The probability that the held links change in a step.
+    Flapping,
+    /// That probability after a delivery that has changed a view.
+    FlappingOnChange,
+    /// The probability that the weights change together with the held links.
+    Phases,
+    Holding,
+    Kind,
+    Pace,
+    Author,
+    Link,
+    Operation,
+    Order,
+    Reads,
+    Latency,
+}
+
+/// The way in which a run selects the links whose messages wait.
+#[derive(Clone, Copy)]
+enum Holding {
+    /// Each link with this probability.
+    Links(f64),
+    /// The links between two groups.
+    Groups,
+    /// The links of one node.
+    Node,
+}
+
+/// The random choices of one run.
+pub struct Scheduler {
+    random: Random,
+    /// The seed of the run's parameters.
+    mix: u64,
+    /// The seed of the current weights.
+    phase: u64,
+    pub(crate) nodes: u8,
+    /// The maximum number of steps.
+    pub(crate) steps: usize,
+    step: usize,
+    /// The links whose messages wait, with one bit for each sender and receiver.
+    held: u64,
+    /// The bit mask of the nodes that have ignored a call, and have not changed since.
+    ignoring: u8,
+    weights: Vec<f64>,
+}
+
+impl Scheduler {
+    pub(crate) fn new(seed: u64, run: u64, nodes: RangeInclusive<u8>) -> Self {
+        let mut random = Random::seed_from_u64(seed);
+        random.set_stream(run);
+        let factor = if random.random_ratio(1, LONG_RUNS) {
+            4
+        } else {
+            1
+        };
+        // Most bugs need few nodes, and each further node dilutes the steps.
+        let draws = [nodes.clone(), nodes].map(|nodes| random.random_range(nodes));
+        Scheduler {
+            mix: random.random(),
+            phase: 0,
+            nodes: draws[0].min(draws[1]),
+            steps: factor * STEPS[random.random_range(0..STEPS.len())],
+            step: 0,
+            held: 0,
+            ignoring: 0,
+            weights: Vec::new(),
+            random,
+        }
+    }
+
+    /// Returns the source of the choices that have no weights.
+    pub fn random(&mut self) -> &mut Random {
+        &mut self.random
+    }
+
+    /// Returns one of `options`, and the same one for an equal parameter and key throughout the run.
+    fn parameter<T: Copy>(&self, parameter: Parameter, key: u64, options: &[T]) -> T {
+        let hash = mix(mix(self.mix ^ parameter as u64) ^ key);
+        options[(((hash >> 32) * options.len() as u64) >> 32) as usize]
+    }
+
+    /// Returns true with one of these probabilities, which is the same throughout the run.
+    fn happens(&mut self, parameter: Parameter, probabilities: &[f64]) -> bool {
+        let probability = self.parameter(parameter, 0, probabilities);
+        self.random.random_bool(probability)
+    }
+
+    /// Returns the group of the next event, or `None` if there are no candidates.
+    pub(crate) fn pick(&mut self, candidates: &[Candidate]) -> Option<Candidate> {
+        self.step += 1;
+        if self.happens(Parameter::Flapping, &[0.01, 0.03, 0.1, 0.1, 0.15]) {
+            self.flap();
+        }
+        let mut weights = std::mem::take(&mut self.weights);
+        weights.clear();
+        weights.extend(candidates.iter().map(|candidate| self.share(candidate)));
+        // A kind does not become more likely with the number of its candidates.
+        let mut totals = [0.0; EventKind::COUNT];
+        for (candidate, share) in candidates.iter().zip(&weights) {
+            totals[candidate.kind as usize] += share;
+        }
+        for (candidate, weight) in candidates.iter().zip(&mut weights) {
+            *weight *= self.weight(candidate) / totals[candidate.kind as usize].max(1.0);
+        }
+        let index = draw(&mut self.random, &weights);
+        self.weights = weights;
+        Some(candidates[index?])
+    }
+
+    /// Records whether the event of a candidate had a visible effect.
+    pub(crate) fn observe(&mut self, candidate: &Candidate, is_visible: bool) {
+        if is_visible {
+            self.ignoring &= !(1 << candidate.node);
+        } else if candidate.kind == EventKind::Call {
+            self.ignoring |= 1 << candidate.node;
+        }
+        // A node that has just changed is the most likely to be in a transient state.
+        if is_visible
+            && candidate.kind == EventKind::Deliver
+            && self.happens(Parameter::FlappingOnChange, &[0.1, 0.3, 0.5])
+        {
+            self.flap();
+        }
+    }
+
+    /// Changes the links that are held and, in some runs, the weights.
+    fn flap(&mut self) {
+        use Holding::{Groups, Links, Node};
+        if self.happens(Parameter::Phases, &[0.0, 0.3, 0.3]) {
+            self.phase = self.random.random();
+        }
+        let options = [Links(0.2), Links(0.4), Groups, Groups, Node, Node];
+        let holding = self.parameter(Parameter::Holding, 0, &options);
+        let group: u8 = match holding {
+            Node => 1 << self.random.random_range(0..self.nodes),
+            Groups | Links(_) => self.random.random(),
+        };
+        self.held = 0;
+        for from in 0..self.nodes {
+            for to in 0..self.nodes {
+                let is_held = match holding {
+                    Links(probability) => self.random.random_bool(probability),
+                    Groups | Node => (group >> from ^ group >> to) & 1 == 1,
+                };
+                self.held |= u64::from(is_held) << (8 * from + to);
+            }
+        }
+    }
+
+    /// Returns a candidate's weight relative to the others of its kind.
+    fn share(&self, candidate: &Candidate) -> f64 {
+        use EventKind::{Apply, Batch, Begin, Call, Deliver, Duplicate, Merge, Receive, Reply};
+        let link = 8 * candidate.peer + candidate.node;
+        match candidate.kind {
+            Receive | Merge | Batch | Deliver | Duplicate | Reply => {
+                if self.held >> link & 1 == 1 {
+                    return RARE;
+                }
+                let speeds = [0.2, 1.0, 1.0, 1.0];
+                candidate.count as f64 * self.parameter(Parameter::Link, link.into(), &speeds)
+            }
+            Apply | Begin => {
+                self.parameter(Parameter::Author, candidate.node.into(), &[0.01, 0.2, 1.0])
+            }
+            Call if self.ignoring >> candidate.node & 1 == 1 => 0.1,
+            _ => 1.0,
+        }
+    }
+
+    /// Returns the weight of a candidate's kind, relative to deliveries.
+    fn weight(&self, candidate: &Candidate) -> f64 {
+        use EventKind as Kind;
+        let options: &[f64] = match candidate.kind {
+            Kind::Receive | Kind::Merge | Kind::Deliver | Kind::Reply => return 1.0,
+            Kind::Clock | Kind::Settle => return 10.0,
+            Kind::Apply => &[0.1, 0.5, 1.5, 20.0],
+            Kind::SendState | Kind::SendDelta | Kind::Request | Kind::Session => &[0.03, 0.3, 1.0],
+            Kind::Batch | Kind::Begin | Kind::Collect | Kind::Reload => &[RARE, 0.03, 0.3, 1.0],
+            Kind::Commit => &[0.3, 1.0, 3.0],
+            Kind::Read => &[RARE, 0.03],
+            Kind::Call => &[0.05, 0.2, 0.5],
+            Kind::Timer => &[0.02, 0.05, 0.1, 0.2],
+            Kind::Timeout => &[0.03, 0.1, 0.3, 1.0],
+            Kind::Duplicate | Kind::Lose => &[RARE, 0.01, 0.05, 0.2],
+            Kind::Crash | Kind::LoseData | Kind::Partition => &[RARE, 0.01, 0.05],
+            Kind::Drop => &[RARE, 0.3, 3.0],
+            Kind::Start => &[0.1, 1.0, 10.0],
+            Kind::Heal => &[0.01, 0.03, 0.1],
+        };
+        let kind = candidate.kind as u64;
+        let key = kind ^ candidate.label ^ self.phase;
+        let weight = self.parameter(Parameter::Kind, key, options);
+        let Some(budget) = candidate.budget else {
+            return weight;
+        };
+        // Otherwise a small budget would be spent before anything has happened.
+        let rate = budget as f64 / self.steps.saturating_sub(self.step).max(1) as f64;
+        weight.min(rate * self.parameter(Parameter::Pace, kind, &[2.0, 8.0, 1000.0]))
+    }
+
+    /// Returns the index of an operation, given the [`shape`](super::shape) of each.
+    pub fn operation(&mut self, shapes: &[u64]) -> Option<usize> {
+        let mut kinds: Vec<(u64, usize)> = Vec::new();
+        for shape in shapes {
+            match kinds.iter_mut().find(|(known, _)| known == shape) {
+                Some((_, count)) => *count += 1,
+                None => kinds.push((*shape, 1)),
+            }
+        }
+        let options = [0.02, 0.3, 1.0, 1.0];
+        let weights = kinds.iter().map(|(shape, _)| shape ^ self.phase);
+        let weights = weights.map(|key| self.parameter(Parameter::Operation, key, &options));
+        let weights = Vec::from_iter(weights);
+        let (shape, count) = kinds[draw(&mut self.random, &weights)?];
+        let mut alike = (0..shapes.len()).filter(|index| shapes[*index] == shape);
+        alike.nth(self.random.random_range(0..count))
+    }
+
+    /// Returns the index of a message among `count` on a link, oldest first.
+    pub fn message(&mut self, count: usize) -> usize {
+        let any = self.random.random_range(0..count);
+        let usual = self.parameter(Parameter::Order, 0, &[0, any, any, count - 1]);
+        if self.random.random_bool(0.9) {
+            usual
+        } else {
+            any
+        }
+    }
+
+    /// Returns whether the read after an input is skipped.
+    pub fn skips_read(&mut self) -> bool {
+        self.happens(Parameter::Reads, &[0.0, 0.5, 0.9, 1.0])
+    }
+
+    /// Returns the time before the next event, as a multiple of the system's shortest timer.
+    pub fn latency(&mut self) -> f64 {
+        let mean = self.parameter(Parameter::Latency, 0, &[0.001, 0.03, 0.3]);
+        2.0 * mean * self.random.random::<f64>()
+    }
+}
+
+/// The finalizer of SplitMix64.
+fn mix(value: u64) -> u64 {
+    let value = (value ^ value >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let value = (value ^ value >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+    value ^ value >> 31
+}
+
+/// Returns an index with a probability that is proportional to its weight.
+fn draw(random: &mut Random, weights: &[f64]) -> Option<usize> {
+    let mut rest = random.random::<f64>() * weights.iter().sum::<f64>();
+    let index = weights.iter().position(|weight| {
+        rest -= weight;
+        rest < 0.0
+    });
+    index.or(weights.len().checked_sub(1))
+}

@@ -1,0 +1,392 @@
+//! The process of one simulating thread, and the nodes that it runs.
+//!
+//! A program that speaks the live part of the protocol keeps its nodes, and gets its requests in batches. Any other
+//! program gets one request at a time, with a snapshot or with all inputs. Requests wait until an answer is needed.
+
+use std::cell::{OnceCell, RefCell};
+use std::rc::Rc;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+
+use concord_checker::checker::abort_check;
+use concord_node::internal::{
+    Answer, Evaluation, Event, Input, Instance, LiveRuntime, MAX_CHOICES, Moment, Step, Wanted,
+    inputs,
+};
+
+use crate::Error;
+use crate::child::{Connection, stderr_lines};
+use crate::process::{Process, Program};
+use crate::protocol::{self, Live, StepRequest};
+
+/// The instance that a copy of a node gets, after those of the eight nodes.
+const FORK: u8 = 8;
+
+thread_local! {
+    static SESSION: RefCell<Option<Guard>> = const { RefCell::new(None) };
+}
+
+/// Starts a program once for each thread that simulates.
+pub(crate) struct Sessions {
+    pub(crate) program: Program,
+    /// The process of the search, and the number of its nodes.
+    pub(crate) connection: Connection,
+    pub(crate) nodes: u8,
+    /// The end of the standard error of the last process that has stopped.
+    pub(crate) stderr: Mutex<String>,
+    /// Whether the program has neither live instances nor snapshots, once that is known.
+    pub(crate) replays: OnceLock<bool>,
+}
+
+/// Stops the process when its thread ends, even if a replica that has failed still refers to it.
+struct Guard(Arc<Sessions>, Rc<RefCell<Session>>);
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        let stderr = self.1.borrow_mut().process.stop();
+        *self.0.stderr.lock().unwrap_or_else(PoisonError::into_inner) = stderr;
+    }
+}
+
+struct Session {
+    process: Process,
+    nodes: [Node; FORK as usize + 1],
+    /// The requests that are not yet sent, in order.
+    outbox: Vec<Request>,
+}
+
+/// The state of an instance, as far as its requests need it.
+#[derive(Clone, Default)]
+struct Node {
+    place: [u8; 2],
+    /// The inputs since the start, or since the last restart from a durable value, which is the first.
+    inputs: Vec<(Input, Option<Moment>)>,
+    /// The number of inputs that the program has processed.
+    answered: usize,
+    is_live: bool,
+    /// The answer after the processed inputs.
+    last: Option<Rc<Answer>>,
+}
+
+struct Request {
+    instance: u8,
+    /// The number of the node's inputs after it.
+    end: usize,
+    wanted: Wanted,
+    slot: Rc<OnceCell<Rc<Answer>>>,
+}
+
+/// A node in the process of this thread.
+pub(crate) struct Remote {
+    session: Rc<RefCell<Session>>,
+    instance: u8,
+}
+
+/// An answer that may not have been requested yet.
+#[derive(Clone)]
+pub(crate) struct Pending {
+    session: Rc<RefCell<Session>>,
+    slot: Rc<OnceCell<Rc<Answer>>>,
+}
+
+impl Pending {
+    /// Waits for the answer. Aborts the check if the program misbehaves.
+    pub(crate) fn get(&self) -> &Rc<Answer> {
+        if self.slot.get().is_none() {
+            self.session.borrow_mut().flush();
+        }
+        self.slot.get().expect("a flush answers every request")
+    }
+}
+
+impl Sessions {
+    fn session(self: &Arc<Self>) -> Rc<RefCell<Session>> {
+        SESSION.with_borrow_mut(|current| {
+            current.take_if(|guard| !Arc::ptr_eq(&guard.0, self));
+            let guard = current.get_or_insert_with(|| {
+                let session = Session {
+                    process: self
+                        .program
+                        .start()
+                        .unwrap_or_else(|error| abort_check(error)),
+                    nodes: Default::default(),
+                    outbox: Vec::new(),
+                };
+                Guard(Arc::clone(self), Rc::new(session.into()))
+            });
+            Rc::clone(&guard.1)
+        })
+    }
+
+    /// Returns whether the answer to a start has neither an instance nor a snapshot.
+    fn probe(&self) -> Option<bool> {
+        let start = Input::from(Event::Start);
+        let inputs = [(&start, Some(Moment::default()))].into_iter();
+        let live = Live {
+            instance: 0,
+            resume: false,
+            wanted: Wanted::default(),
+        };
+        let request = StepRequest::new([0, self.nodes], None, inputs).live(live);
+        let line = self.connection.process().ask(request.to_line()).ok()?;
+        let (answer, instance) = protocol::parse_live_answer(&line, self.nodes).ok()?;
+        Some(instance.is_none() && answer.status.state.is_none())
+    }
+
+    /// Returns a node without inputs, which replaces this thread's earlier one with that index.
+    pub(crate) fn remote(self: &Arc<Self>, node: u8, nodes: u8) -> Remote {
+        let place = [node, nodes];
+        Remote::new(
+            self.session(),
+            node,
+            Node {
+                place,
+                ..Node::default()
+            },
+        )
+    }
+}
+
+impl LiveRuntime for Sessions {
+    fn instance(self: Arc<Self>, node: u8, nodes: u8) -> Box<dyn Instance> {
+        Box::new(self.remote(node, nodes))
+    }
+
+    fn violation(&self, evaluation: &Evaluation) -> Option<String> {
+        let session = SESSION.with_borrow(|current| Some(Rc::clone(&current.as_ref()?.1)));
+        let session = session.expect("the thread has started its nodes");
+        let mut session = session.borrow_mut();
+        let line = session.process.ask(protocol::invariant_request(evaluation));
+        let result = line.and_then(|line| protocol::parse_violation(&line).map_err(Error::Invalid));
+        result.unwrap_or_else(|error| session.abort(&error, &evaluation.context()))
+    }
+
+    fn replays(&self) -> bool {
+        *self.replays.get_or_init(|| self.probe() == Some(true))
+    }
+}
+
+impl Remote {
+    fn new(session: Rc<RefCell<Session>>, instance: u8, node: Node) -> Self {
+        let mut inner = session.borrow_mut();
+        inner.outbox.retain(|request| request.instance != instance);
+        inner.nodes[usize::from(instance)] = node;
+        drop(inner);
+        Remote { session, instance }
+    }
+
+    /// Adds an input, which the next request carries. A restart gets the node's durable value.
+    pub(crate) fn push(&self, mut event: Event, moment: Option<Moment>) {
+        if let Event::Restart { durable } = &mut event {
+            durable.clone_from(&self.snapshot().status.durable);
+        }
+        let node = &mut self.session.borrow_mut().nodes[usize::from(self.instance)];
+        if matches!(event, Event::Restart { durable: Some(_) }) {
+            *node = Node {
+                place: node.place,
+                ..Node::default()
+            };
+        }
+        node.inputs.push((event.into(), moment));
+    }
+
+    /// Requests the outputs of the last input, and the node's status after it.
+    pub(crate) fn request(&self, wanted: Wanted) -> Pending {
+        let mut session = self.session.borrow_mut();
+        let Session { nodes, outbox, .. } = &mut *session;
+        let end = nodes[usize::from(self.instance)].inputs.len();
+        let is_same =
+            |request: &&mut Request| (request.instance, request.end) == (self.instance, end);
+        let slot = if let Some(request) = outbox.iter_mut().rfind(is_same) {
+            request.wanted.view |= wanted.view;
+            request.wanted.ops |= wanted.ops;
+            request.wanted.state |= wanted.state;
+            Rc::clone(&request.slot)
+        } else {
+            let instance = self.instance;
+            let slot = Rc::default();
+            outbox.push(Request {
+                instance,
+                end,
+                wanted,
+                slot: Rc::clone(&slot),
+            });
+            slot
+        };
+        let session = Rc::clone(&self.session);
+        Pending { session, slot }
+    }
+
+    /// Waits until the node has processed its inputs, and returns its last answer.
+    pub(crate) fn finish(&self) -> Rc<Answer> {
+        let node = |session: &Session| {
+            let node = &session.nodes[usize::from(self.instance)];
+            node.last
+                .clone()
+                .filter(|_| node.answered == node.inputs.len())
+        };
+        let last = node(&self.session.borrow());
+        last.unwrap_or_else(|| Rc::clone(self.request(Wanted::default()).get()))
+    }
+
+    fn snapshot(&self) -> Rc<Answer> {
+        let wanted = Wanted {
+            state: true,
+            ..Wanted::default()
+        };
+        Rc::clone(self.request(wanted).get())
+    }
+
+    /// Returns a copy of the node, from its snapshot or else from its inputs. It replaces the previous copy.
+    pub(crate) fn fork(&self) -> Remote {
+        self.snapshot();
+        let mut node = self.session.borrow().nodes[usize::from(self.instance)].clone();
+        node.is_live = false;
+        Remote::new(Rc::clone(&self.session), FORK, node)
+    }
+
+    /// Aborts the check, because the node does not fit the model.
+    pub(crate) fn abort(&self, why: &str) -> ! {
+        let mut session = self.session.borrow_mut();
+        let context = session.nodes[usize::from(self.instance)].context(usize::MAX);
+        session.abort(&Error::Invalid(why.to_owned()), &context)
+    }
+}
+
+impl Instance for Remote {
+    fn step(&mut self, event: Option<Event>, moment: Moment, wanted: Wanted) -> Rc<Answer> {
+        event
+            .into_iter()
+            .for_each(|event| self.push(event, Some(moment)));
+        Rc::clone(self.request(wanted).get())
+    }
+}
+
+impl Node {
+    /// Returns the last of the first `end` inputs, for an error message.
+    fn context(&self, end: usize) -> String {
+        let [node, nodes] = self.place;
+        let steps = self.inputs.iter().take(end).map(|(input, _)| Step {
+            input: input.clone(),
+            ..Step::start(node, nodes)
+        });
+        inputs(&Vec::from_iter(&Vec::from_iter(steps)))
+    }
+
+    /// Returns the line of a request. It continues the live instance from `resumed` inputs, if that is given.
+    fn line(&self, request: &Request, resumed: Option<usize>) -> String {
+        let last = self.last.as_ref().filter(|_| !self.is_live);
+        let state = last.and_then(|last| last.status.state.as_ref());
+        let first = resumed.or(state.map(|_| self.answered)).unwrap_or(0);
+        let inputs = self.inputs[first..request.end].iter();
+        let inputs = inputs.map(|(input, moment)| (input, *moment));
+        let live = Live {
+            instance: request.instance,
+            resume: resumed.is_some(),
+            wanted: request.wanted,
+        };
+        StepRequest::new(self.place, state, inputs)
+            .live(live)
+            .to_line()
+    }
+}
+
+impl Session {
+    /// Sends the waiting requests, and reads their answers.
+    fn flush(&mut self) {
+        let requests = std::mem::take(&mut self.outbox);
+        let is_live = |request: &Request| self.nodes[usize::from(request.instance)].is_live;
+        if !requests.iter().all(is_live) {
+            return requests.iter().for_each(|request| self.exchange(request));
+        }
+        let mut resumed = self.nodes.each_ref().map(|node| node.answered);
+        let lines = requests.iter().map(|request| {
+            let instance = usize::from(request.instance);
+            let first = std::mem::replace(&mut resumed[instance], request.end);
+            self.nodes[instance].line(request, Some(first))
+        });
+        let lines = Vec::from_iter(lines).join("\n");
+        let sent = self.process.send(lines);
+        sent.unwrap_or_else(|error| self.fail(&error, &requests[0]));
+        requests.iter().for_each(|request| self.receive(request));
+    }
+
+    /// Sends one request, and reads its answer. A program without live instances has said everything in its last one.
+    fn exchange(&mut self, request: &Request) {
+        let node = &self.nodes[usize::from(request.instance)];
+        let is_known = |last: &Rc<Answer>| {
+            last.failure.is_some() || !node.is_live && node.answered == request.end
+        };
+        if let Some(last) = node.last.clone().filter(is_known) {
+            request.slot.get_or_init(|| last);
+            return;
+        }
+        let sent = self
+            .process
+            .send(node.line(request, node.is_live.then_some(node.answered)));
+        sent.unwrap_or_else(|error| self.fail(&error, request));
+        self.receive(request);
+    }
+
+    /// Reads the answer to a request, and repeats the request while it needs a random choice.
+    fn receive(&mut self, request: &Request) {
+        let instance = usize::from(request.instance);
+        loop {
+            let line = self.process.receive();
+            let node = &mut self.nodes[instance];
+            // The instance is undefined after a failure.
+            if let (Ok(_), Some(failed)) = (
+                &line,
+                node.last.as_ref().filter(|last| last.failure.is_some()),
+            ) {
+                request.slot.get_or_init(|| Rc::clone(failed));
+                return;
+            }
+            let parse = |line: Vec<u8>| {
+                protocol::parse_live_answer(&line, node.place[1]).map_err(Error::Invalid)
+            };
+            let (mut answer, echo) = line
+                .and_then(parse)
+                .unwrap_or_else(|error| self.fail(&error, request));
+            let node = &mut self.nodes[instance];
+            let (input, moment) = &mut node.inputs[request.end - 1];
+            let Some(options) = answer.choose else {
+                answer.choices.splice(..0, input.choices.iter().copied());
+                node.is_live =
+                    echo == Some(request.instance) || node.is_live && answer.failure.is_some();
+                node.answered = request.end;
+                node.last = Some(Rc::clone(request.slot.get_or_init(|| Rc::new(answer))));
+                return;
+            };
+            let why = match moment {
+                None => {
+                    "the CRDT check supports no random choices; remove the scenario's table `crdt`"
+                        .to_owned()
+                }
+                Some(_) if input.choices.len() == MAX_CHOICES => {
+                    format!("one step makes more than {MAX_CHOICES} random choices")
+                }
+                Some(moment) => {
+                    input
+                        .choices
+                        .push(moment.choice(input.choices.len(), options));
+                    let sent = self.process.send(node.line(request, None));
+                    sent.unwrap_or_else(|error| self.fail(&error, request));
+                    continue;
+                }
+            };
+            self.fail(&Error::Invalid(why), request)
+        }
+    }
+
+    fn fail(&mut self, error: &Error, request: &Request) -> ! {
+        let context = self.nodes[usize::from(request.instance)].context(request.end);
+        self.abort(error, &context)
+    }
+
+    fn abort(&mut self, error: &Error, context: &str) -> ! {
+        abort_check(format_args!(
+            "{error}\n{context}{}",
+            stderr_lines(&self.process.stop())
+        ))
+    }
+}

@@ -1,0 +1,636 @@
+//! One execution of a cluster of live nodes, with the network, the faults and the clocks of the search.
+//!
+//! Invariant: the virtual time never passes the deadline of a timer or, under a maximum delay, of a message.
+
+use std::collections::VecDeque;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use concord_checker::cluster::token;
+use concord_checker::simulator::{
+    Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching, MessageId, Random,
+    Scheduler, Setup, find_operation,
+};
+use foldhash::HashMap;
+
+use super::{Budgets, Instance, Moment, Plan, Wanted, Workload};
+use crate::clocks::MILLION;
+use crate::cluster::Call;
+use crate::json::{Json, stable_hash};
+use crate::operations::Operations;
+use crate::scenario::stem;
+use crate::step::{self, Answer, Timer};
+
+pub(super) struct Cluster {
+    pub(super) plan: Arc<Plan>,
+    pub(super) properties: Vec<&'static str>,
+    pub(super) hosts: Vec<Host>,
+    /// The messages in flight, by sender and then by receiver, oldest first.
+    pub(super) links: Vec<VecDeque<Packet>>,
+    /// The links that a partition has cut, by their index.
+    pub(super) cuts: u64,
+    pub(super) budgets: Budgets,
+    /// The virtual time in nanoseconds.
+    pub(super) now: u64,
+    pub(super) step: u32,
+    /// Whether no event has happened, other than the setting of clocks.
+    pub(super) is_new: bool,
+    pub(super) operations: Operations,
+    /// Whether a crash has abandoned a call that may or may not take effect.
+    pub(super) has_unknown_outcome: bool,
+    /// The number of fair deliveries that may follow before a timer or a call gets its turn.
+    pub(super) turn: Option<usize>,
+    /// The length of the history when its consistency was last checked.
+    pub(super) checked_records: usize,
+    pub(super) log: Log,
+    /// The last event with its input, if the execution is recorded.
+    pub(super) last: Option<Last>,
+    pub(super) is_recorded: bool,
+}
+
+/// The details of an event that its text needs.
+pub(super) struct Last {
+    pub(super) event: Event,
+    pub(super) body: Option<Json>,
+    pub(super) has_waited: bool,
+}
+
+pub(super) struct Host {
+    instance: Box<dyn Instance>,
+    /// The node's last answer.
+    pub(super) answer: Rc<Answer>,
+    /// The node's view, or `None` if it was not read since the last step.
+    pub(super) view: Option<Option<Json>>,
+    pub(super) is_running: bool,
+    /// Whether the next start is that of a new node.
+    is_blank: bool,
+    pub(super) starts: usize,
+    /// The deadline of each timer in `answer` that has a duration.
+    pub(super) deadlines: Vec<(Timer, u64)>,
+    /// The number of times that the bounded timers with each stem have fired since the start.
+    firings: HashMap<String, u8>,
+    /// The millionths by which the node's timers take longer.
+    drift: i32,
+    /// The virtual time at which the node's clock showed zero.
+    origin: i64,
+    pub(super) has_clock: bool,
+    pub(super) calls: usize,
+    /// The id and the body of the call that waits for a reply.
+    pub(super) open_call: Option<(u32, Json)>,
+    /// The number of the node's last step. A crash may have kept its messages from leaving.
+    last_step: u32,
+}
+
+pub(super) struct Packet {
+    pub(super) id: MessageId,
+    pub(super) body: Json,
+    pub(super) deadline: Option<u64>,
+}
+
+impl Host {
+    /// Returns the length of a million nanoseconds of the node's clock.
+    fn scale(&self) -> u128 {
+        MILLION
+            .saturating_add_signed(self.drift.into())
+            .max(1)
+            .into()
+    }
+
+    fn real_nanos(&self, duration: Duration) -> u64 {
+        (duration.as_nanos() * self.scale()).div_ceil(MILLION.into()) as u64
+    }
+
+    fn clock(&self, now: u64) -> Duration {
+        let elapsed = u128::from(now.saturating_add_signed(-self.origin));
+        let nanos = elapsed * u128::from(MILLION) / self.scale();
+        Duration::from_nanos(nanos.try_into().unwrap_or(u64::MAX))
+    }
+
+    pub(super) fn timers(&self) -> &[Timer] {
+        if self.is_running {
+            &self.answer.status.timers
+        } else {
+            &[]
+        }
+    }
+}
+
+impl Cluster {
+    pub(super) fn start(plan: Arc<Plan>, setup: Setup<'_>) -> Self {
+        let count = usize::from(setup.nodes);
+        let host = |node| Host {
+            instance: Arc::clone(&plan.runtime).instance(node, setup.nodes),
+            answer: Rc::default(),
+            view: None,
+            is_running: false,
+            is_blank: true,
+            starts: 0,
+            deadlines: Vec::new(),
+            firings: HashMap::default(),
+            drift: 0,
+            origin: 0,
+            has_clock: false,
+            calls: 0,
+            open_call: None,
+            last_step: 0,
+        };
+        let mut cluster = Cluster {
+            properties: setup.scope.properties.clone(),
+            hosts: (0..setup.nodes).map(host).collect(),
+            links: (0..count * count).map(|_| VecDeque::new()).collect(),
+            cuts: 0,
+            budgets: plan.faults,
+            now: 0,
+            step: 0,
+            is_new: true,
+            operations: Operations::default(),
+            has_unknown_outcome: false,
+            turn: None,
+            checked_records: 0,
+            log: Log::default(),
+            last: None,
+            is_recorded: setup.is_recorded,
+            plan,
+        };
+        for node in 0..setup.nodes {
+            let event = Event {
+                seed: setup.seed.wrapping_add(node.into()),
+                ..Event::new(EventKind::Start, node)
+            };
+            if !cluster.log.has_ended {
+                cluster.restart(&event);
+            }
+        }
+        cluster.check_views();
+        cluster
+    }
+
+    pub(super) fn count(&self) -> u8 {
+        self.hosts.len() as u8
+    }
+
+    pub(super) fn host(&self, node: u8) -> &Host {
+        &self.hosts[usize::from(node)]
+    }
+
+    fn host_mut(&mut self, node: u8) -> &mut Host {
+        &mut self.hosts[usize::from(node)]
+    }
+
+    pub(super) fn link_index(&self, from: u8, to: u8) -> usize {
+        usize::from(from * self.count() + to)
+    }
+
+    pub(super) fn link(&self, from: u8, to: u8) -> &VecDeque<Packet> {
+        &self.links[self.link_index(from, to)]
+    }
+
+    pub(super) fn is_quiet(&self) -> bool {
+        self.links.iter().all(VecDeque::is_empty)
+    }
+
+    /// Returns whether a link is intact and its receiver runs.
+    pub(super) fn delivers(&self, from: u8, to: u8) -> bool {
+        self.cuts >> self.link_index(from, to) & 1 == 0 && self.host(to).is_running
+    }
+
+    /// Returns whether a crash of the sender may have kept a message from leaving.
+    pub(super) fn may_be_unsent(&self, from: u8, packet: &Packet) -> bool {
+        let sender = self.host(from);
+        !sender.is_running && packet.id.step == sender.last_step && packet.id.step > 0
+    }
+
+    /// Returns the earliest deadline of any timer or message.
+    pub(super) fn deadline(&self) -> Option<u64> {
+        let timers = self.hosts.iter().flat_map(|host| &host.deadlines);
+        let messages = self.links.iter().filter_map(|link| link.front()?.deadline);
+        timers.map(|(_, deadline)| *deadline).chain(messages).min()
+    }
+
+    /// Returns whether a timer has fired as often as the scenario allows.
+    pub(super) fn is_exhausted(&self, node: u8, timer: &Timer) -> bool {
+        let max = self.plan.scenario.max_firings(node, &timer.name);
+        let fired = || self.host(node).firings.get(stem(&timer.name)).copied();
+        max.is_some_and(|max| fired().unwrap_or(0) >= max)
+    }
+
+    /// Returns whether a timer that is set can fire now, given the earliest [deadline](Cluster::deadline).
+    pub(super) fn can_fire(&self, node: u8, timer: &Timer, earliest: Option<u64>) -> bool {
+        let mut deadlines = self.host(node).deadlines.iter();
+        let deadline = deadlines.find(|(set, _)| set == timer);
+        deadline.is_none_or(|(_, deadline)| Some(*deadline) == earliest)
+            && !self.is_exhausted(node, timer)
+            && (!self.plan.scenario.slow_timers || self.is_quiet())
+    }
+
+    /// Returns the call that a node's client can make now.
+    pub(super) fn next_call(&self, node: u8) -> Option<&Call> {
+        let host = self.host(node);
+        let call = match &self.plan.workload {
+            _ if !host.is_running || host.open_call.is_some() => return None,
+            Workload::Listed(lists) => lists[usize::from(node)].get(host.calls)?,
+            Workload::Free(call, _) => (self.calls_left() != Some(0)).then_some(call)?,
+        };
+        (*call != Call::Offered || !host.answer.status.ops.is_empty()).then_some(call)
+    }
+
+    /// Returns the number of calls that remain, if it has a maximum.
+    pub(super) fn calls_left(&self) -> Option<usize> {
+        let total = match &self.plan.workload {
+            Workload::Listed(lists) => lists.iter().map(Vec::len).sum(),
+            Workload::Free(_, max) => (*max)?,
+        };
+        Some(total.saturating_sub(self.log.operations))
+    }
+
+    /// Gives an input to a node, or only reads it, and carries out the effects. Returns whether it has sent a message.
+    fn handle(&mut self, event: &Event, input: Option<step::Event>) -> bool {
+        let node = event.node;
+        let wanted = Wanted {
+            view: !event.is_unread,
+            ops: matches!(self.plan.workload, Workload::Free(Call::Offered, _)),
+            state: self.is_recorded,
+        };
+        let is_input = input.is_some();
+        let call = match input {
+            Some(step::Event::Call { id, .. }) => Some(id),
+            _ => None,
+        };
+        let host = &mut self.hosts[usize::from(node)];
+        let moment = Moment {
+            time: host.clock(self.now),
+            seed: event.seed,
+        };
+        let answer = host.instance.step(input, moment, wanted);
+        if let Some(failure) = &answer.failure {
+            self.fail(node, failure);
+            return false;
+        }
+        host.view = wanted.view.then(|| answer.status.view.clone());
+        let outputs = (
+            node,
+            &host.view,
+            &answer.sends,
+            &answer.replies,
+            &answer.status.timers,
+        );
+        self.log.outputs.push((self.step, stable_hash(&outputs)));
+        host.answer = Rc::clone(&answer);
+        if !is_input {
+            return false;
+        }
+        host.last_step = self.step;
+        self.set_deadlines(node, &answer);
+        self.send(node, &answer.sends);
+        match (&answer.replies, call) {
+            (None, Some(id)) => self.reply(id, &Json::new(())),
+            (replies, _) => replies
+                .iter()
+                .flatten()
+                .for_each(|(id, body)| self.reply(*id, body)),
+        }
+        !answer.sends.is_empty()
+    }
+
+    fn set_deadlines(&mut self, node: u8, answer: &Answer) {
+        let now = self.now;
+        let host = self.host_mut(node);
+        let timers = &answer.status.timers;
+        (host.deadlines)
+            .retain(|(timer, _)| timers.contains(timer) && !answer.resets.contains(&timer.name));
+        for timer in timers {
+            let is_new = self
+                .host(node)
+                .deadlines
+                .iter()
+                .all(|(set, _)| set != timer);
+            // A timer that can never fire again must not stop the time.
+            if let Some(duration) = timer
+                .duration
+                .filter(|_| is_new && !self.is_exhausted(node, timer))
+            {
+                let host = self.host_mut(node);
+                let deadline = now.saturating_add(host.real_nanos(duration));
+                host.deadlines.push((timer.clone(), deadline));
+            }
+        }
+    }
+
+    fn send(&mut self, from: u8, sends: &[(u8, Json)]) {
+        let max_delay = self.plan.scenario.timing().max_delay;
+        let deadline = max_delay.map(|delay| self.now.saturating_add(delay.as_nanos() as u64));
+        let mut indices = [0; 8];
+        for (to, body) in sends {
+            let index = &mut indices[usize::from(*to)];
+            let id = MessageId {
+                step: self.step,
+                index: *index,
+            };
+            *index += 1;
+            let link = self.link_index(from, *to);
+            let body = body.clone();
+            self.links[link].push_back(Packet { id, body, deadline });
+        }
+    }
+
+    fn reply(&mut self, id: u32, body: &Json) {
+        for host in &mut self.hosts {
+            host.open_call.take_if(|(open, _)| *open == id);
+        }
+        if self.plan.records_operations {
+            self.operations.complete(id, body);
+        }
+    }
+
+    fn restart(&mut self, event: &Event) {
+        let now = self.now;
+        let host = self.host_mut(event.node);
+        host.is_running = true;
+        host.starts += 1;
+        let input = if std::mem::take(&mut host.is_blank) {
+            host.origin = now.try_into().unwrap_or(i64::MAX);
+            step::Event::Start
+        } else {
+            step::Event::Restart { durable: None }
+        };
+        self.handle(event, Some(input));
+    }
+
+    fn crash(&mut self, node: u8, loses_data: bool) {
+        let host = &mut self.hosts[usize::from(node)];
+        host.is_running = false;
+        host.deadlines.clear();
+        host.firings.clear();
+        if let Some((id, _)) = host.open_call.take() {
+            self.has_unknown_outcome = true;
+            self.operations.abandon(&[id]);
+        }
+        if loses_data {
+            host.is_blank = true;
+            host.answer = Rc::default();
+            self.operations.end_session(node);
+            let instance = Arc::clone(&self.plan.runtime).instance(node, self.count());
+            self.host_mut(node).instance = instance;
+        }
+    }
+
+    /// Returns the body of the call that an event makes, and updates the event's text.
+    fn call_body(&self, event: &mut Event, matching: Matching) -> Option<Json> {
+        let body = match self.next_call(event.node)? {
+            Call::Body(body) => body,
+            Call::Offered => {
+                let ops = &self.host(event.node).answer.status.ops;
+                let text = |index: usize| ops[index].text().to_owned();
+                let body =
+                    &ops[find_operation(event.name.as_deref()?, matching, ops.len(), &text)?];
+                event.name = Some(body.text().into());
+                body
+            }
+        };
+        Some(
+            event
+                .fresh
+                .map_or_else(|| body.clone(), |fresh| body.with_fresh(fresh)),
+        )
+    }
+
+    fn call(&mut self, event: &Event, body: Json) -> bool {
+        let node = event.node;
+        let host = self.host_mut(node);
+        // The first 256 ids of a node are those of the search.
+        let id = token(node.into(), host.calls % 256) | ((host.calls / 256) << 16) as u32;
+        host.calls += 1;
+        host.open_call = Some((id, body.clone()));
+        self.log.operations += 1;
+        if self.plan.records_operations {
+            let session = self.plan.records_sessions.then_some(node);
+            self.operations.invoke(id, body.clone(), session);
+        }
+        self.handle(event, Some(step::Event::Call { id, body }))
+    }
+
+    fn fire(&mut self, event: &Event, timer: &Timer) {
+        let is_bounded = self
+            .plan
+            .scenario
+            .max_firings(event.node, &timer.name)
+            .is_some();
+        let host = self.host_mut(event.node);
+        host.deadlines.retain(|(set, _)| set != timer);
+        if is_bounded {
+            *host
+                .firings
+                .entry(stem(&timer.name).to_owned())
+                .or_default() += 1;
+            let mut deadlines = std::mem::take(&mut host.deadlines);
+            deadlines.retain(|(timer, _)| !self.is_exhausted(event.node, timer));
+            self.host_mut(event.node).deadlines = deadlines;
+        }
+        let name = timer.name.clone();
+        self.handle(event, Some(step::Event::Timer { name }));
+    }
+
+    /// Sets a node's drift, and moves its start back by up to `event.time`.
+    fn set_clock(&mut self, event: &mut Event) {
+        let count = self.hosts.len();
+        let host = &mut self.hosts[usize::from(event.node)];
+        host.has_clock = true;
+        host.drift = event.drift;
+        for index in 0..host.deadlines.len() {
+            host.deadlines[index].1 =
+                host.real_nanos(host.deadlines[index].0.duration.unwrap_or_default());
+        }
+        let links = &mut self.links[usize::from(event.node) * count..][..count];
+        let messages = links
+            .iter_mut()
+            .flatten()
+            .filter_map(|it| it.deadline.as_mut());
+        let timers = host.deadlines.iter_mut().map(|(_, deadline)| deadline);
+        let deadlines = Vec::from_iter(timers.chain(messages));
+        event.time = deadlines.iter().fold(event.time, |lead, it| lead.min(**it));
+        deadlines
+            .into_iter()
+            .for_each(|deadline| *deadline -= event.time);
+        host.origin = -event.time.try_into().unwrap_or(i64::MAX);
+    }
+
+    /// Returns the index of an event's message on its link, if the event can happen to it.
+    fn position(&self, event: &Event) -> Option<usize> {
+        let Event {
+            kind, node, peer, ..
+        } = *event;
+        let link = self.link(peer, node);
+        let index = link
+            .binary_search_by_key(event.messages.first()?, |packet| packet.id)
+            .ok()?;
+        let is_fifo = self.plan.scenario.is_fifo();
+        let is_unsent =
+            || self.may_be_unsent(peer, &link[index]) && (!is_fifo || index + 1 == link.len());
+        let is_enabled = match kind {
+            EventKind::Lose => true,
+            EventKind::Drop => !self.delivers(peer, node) || is_unsent(),
+            _ => self.delivers(peer, node) && (!is_fifo || index == 0),
+        };
+        is_enabled.then_some(index)
+    }
+
+    /// Lets time pass until the event's time or the earliest deadline, whichever comes first.
+    fn advance(&mut self, event: &mut Event) {
+        self.now = event
+            .time
+            .max(self.now)
+            .min(self.deadline().unwrap_or(u64::MAX));
+        event.time = self.now;
+        self.step += 1;
+        self.is_new = false;
+    }
+
+    /// Takes an event. Returns `None` if it is not enabled, and otherwise the body of its call or message.
+    fn try_take(&mut self, event: &mut Event, matching: Matching) -> Option<(Option<Json>, bool)> {
+        let Event {
+            kind, node, peer, ..
+        } = *event;
+        let host = self.host(node);
+        match kind {
+            EventKind::Call => {
+                let body = self.call_body(event, matching)?;
+                self.advance(event);
+                let has_sent = self.call(event, body.clone());
+                return Some((Some(body), has_sent));
+            }
+            EventKind::Deliver | EventKind::Duplicate | EventKind::Lose | EventKind::Drop => {
+                let index = self.position(event)?;
+                self.advance(event);
+                let link = self.link_index(peer, node);
+                let body = self.links[link][index].body.clone();
+                if kind != EventKind::Duplicate {
+                    self.links[link].remove(index);
+                }
+                if matches!(kind, EventKind::Deliver | EventKind::Duplicate) {
+                    let body = body.clone();
+                    self.handle(event, Some(step::Event::Receive { from: peer, body }));
+                }
+                return Some((Some(body), false));
+            }
+            EventKind::Timer | EventKind::Timeout => {
+                let mut timers = host.timers().iter();
+                let timer = timers.find(|timer| timer.name.as_deref() == event.name.as_deref());
+                let earliest = self.deadline();
+                let timer = timer
+                    .filter(|timer| self.can_fire(node, timer, earliest))?
+                    .clone();
+                if timer.duration.is_some() {
+                    event.time = u64::MAX;
+                }
+                self.advance(event);
+                self.fire(event, &timer);
+            }
+            EventKind::Crash | EventKind::LoseData
+                if host.is_running || kind == EventKind::LoseData && !host.is_blank =>
+            {
+                self.advance(event);
+                self.crash(node, kind == EventKind::LoseData);
+            }
+            EventKind::Start if !host.is_running => {
+                self.advance(event);
+                self.restart(event);
+            }
+            EventKind::Read if host.is_running && host.view.is_none() => {
+                self.advance(event);
+                self.handle(event, None);
+            }
+            EventKind::Partition | EventKind::Heal => {
+                let cuts = if kind == EventKind::Heal {
+                    0
+                } else {
+                    self.cuts | self.cut_links(event)
+                };
+                (cuts != self.cuts || kind == EventKind::Partition && cuts != 0).then_some(())?;
+                self.advance(event);
+                self.cuts = cuts;
+            }
+            EventKind::Clock if self.is_new && !host.has_clock => {
+                self.step += 1;
+                self.set_clock(event);
+            }
+            _ => return None,
+        }
+        Some((None, false))
+    }
+
+    fn cut_links(&self, partition: &Event) -> u64 {
+        let is_member = |node: u8| partition.group >> node & 1 == 1;
+        let pairs = (0..self.count()).flat_map(|from| (0..self.count()).map(move |to| (from, to)));
+        let cut = pairs.filter(|(from, to)| {
+            is_member(*from) != is_member(*to) && (is_member(*from) || !partition.is_one_way)
+        });
+        cut.fold(0, |cuts, (from, to)| cuts | 1 << self.link_index(from, to))
+    }
+}
+
+impl Execution for Cluster {
+    fn candidates(&self, candidates: &mut Vec<Candidate>) {
+        self.add_candidates(candidates);
+    }
+
+    fn draw(&mut self, candidate: &Candidate, scheduler: &mut Scheduler) -> Event {
+        self.draw_event(candidate, scheduler)
+    }
+
+    fn fair_event(&mut self, random: &mut Random) -> Option<Event> {
+        self.next_fair_event(random)
+    }
+
+    fn take(&mut self, event: &mut Event, matching: Matching) -> Effect {
+        event.is_unread &= !self.reads_every_view();
+        let before = self.now;
+        let old_view = self.host(event.node).view.clone();
+        let was_running = self.host(event.node).is_running;
+        let Some((body, has_sent)) = self.try_take(event, matching) else {
+            return Effect::Disabled;
+        };
+        self.budgets.spend(event.kind);
+        let host = self.host(event.node);
+        let has_changed = host.view != old_view || host.is_running != was_running;
+        let is_visible = has_changed || has_sent || host.view.is_none();
+        if self.is_recorded {
+            let event = event.clone();
+            let has_waited = self.now > before;
+            self.last = Some(Last {
+                event,
+                body,
+                has_waited,
+            });
+        }
+        if has_changed {
+            self.check_views();
+        }
+        if is_visible {
+            Effect::Visible
+        } else {
+            Effect::Invisible
+        }
+    }
+
+    fn backlog(&self) -> usize {
+        let messages: usize = self.links.iter().map(VecDeque::len).sum();
+        messages + self.calls_left().unwrap_or(0) + 2 * self.hosts.len()
+    }
+
+    fn check(&mut self, is_final: bool) {
+        self.check_history(is_final);
+    }
+
+    fn check_liveness(&mut self, limit: Option<usize>) {
+        self.check_goals(limit);
+    }
+
+    fn log(&self) -> &Log {
+        &self.log
+    }
+
+    fn frame(&self) -> Frame {
+        self.describe()
+    }
+}

@@ -1,0 +1,122 @@
+//! A live node of a simulation, which is never copied or rebuilt.
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use concord_checker::checker::{abort_check, catch_panic};
+
+use crate::context::TimerValues;
+use crate::executor::{Evaluation, Runtime, conclude, handle, observe};
+use crate::json::{Json, stable_hash};
+use crate::step::{Answer, Event, Status};
+use crate::{Context, Node};
+
+/// The circumstances of a simulated step.
+#[derive(Clone, Copy, Default)]
+pub struct Moment {
+    /// The time on the node's own clock.
+    pub time: Duration,
+    /// The seed of the step's random choices.
+    pub seed: u32,
+}
+
+impl Moment {
+    /// Returns the step's random choice with this index, which is below `options`.
+    #[must_use]
+    pub fn choice(self, index: usize, options: u8) -> u8 {
+        (stable_hash(&[u64::from(self.seed), index as u64]) % u64::from(options)) as u8
+    }
+}
+
+/// The optional parts of an answer that the simulation needs.
+#[derive(Clone, Copy, Default)]
+pub struct Wanted {
+    pub view: bool,
+    pub ops: bool,
+    /// The snapshot and the durable value.
+    pub state: bool,
+}
+
+/// A running node. Its methods abort the check if it cannot be checked.
+pub trait Instance {
+    /// Handles an event, or only describes the node if there is none. A restart uses the node's last durable value.
+    fn step(&mut self, event: Option<Event>, moment: Moment, wanted: Wanted) -> Rc<Answer>;
+}
+
+/// The place in which live nodes and their predicates run.
+pub trait LiveRuntime: Send + Sync {
+    /// Returns a node whose first event is a start. It replaces this thread's earlier one with that index.
+    fn instance(self: Arc<Self>, node: u8, nodes: u8) -> Box<dyn Instance>;
+
+    /// Returns an explanation, which may be empty, if a predicate does not hold.
+    fn violation(&self, evaluation: &Evaluation) -> Option<String>;
+
+    /// Returns whether each step repeats all earlier inputs of its node.
+    fn replays(&self) -> bool {
+        false
+    }
+}
+
+/// A live node in this process.
+pub(crate) struct Local<N: Node> {
+    node: Option<N>,
+    /// The node's timers and durable value.
+    status: Status,
+    place: [u8; 2],
+    runtime: Arc<dyn Runtime>,
+    timers: TimerValues<N>,
+    /// Returns the readable form of a node, if the type has one.
+    show: Option<fn(&N) -> Json>,
+}
+
+impl<N: Node> Local<N> {
+    pub(crate) fn new(
+        place: [u8; 2],
+        runtime: Arc<dyn Runtime>,
+        show: Option<fn(&N) -> Json>,
+    ) -> Self {
+        Local {
+            node: None,
+            status: Status::default(),
+            place,
+            runtime,
+            timers: TimerValues::<N>::default(),
+            show,
+        }
+    }
+}
+
+impl<N: Node> Instance for Local<N> {
+    fn step(&mut self, mut event: Option<Event>, moment: Moment, wanted: Wanted) -> Rc<Answer> {
+        let runtime = Arc::clone(&self.runtime);
+        let mut context = Context::new(
+            self.place,
+            Some(&self.status),
+            runtime,
+            Arc::clone(&self.timers),
+        );
+        context.moment = Some(moment);
+        if let Some(Event::Restart { durable }) = &mut event {
+            durable.clone_from(&self.status.durable);
+            self.node.take_if(|_| durable.is_some());
+        }
+        let result = catch_panic(|| {
+            if let Some(event) = event {
+                let input = event.into();
+                context.begin(&input, false);
+                self.node = Some(handle(self.node.take(), &input.event, &mut context));
+            }
+            if let Some(node) = self.node.as_ref().filter(|_| context.answer.is_done()) {
+                observe(node, wanted, &mut context);
+                context.answer.status.state =
+                    self.show.filter(|_| wanted.state).map(|show| show(node));
+            }
+        });
+        let answer = conclude(context.answer, context.error, result.err(), false);
+        let answer = answer.unwrap_or_else(|error| abort_check(error));
+        self.status.timers.clone_from(&answer.status.timers);
+        self.status.durable.clone_from(&answer.status.durable);
+        Rc::new(answer)
+    }
+}

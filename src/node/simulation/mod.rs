@@ -1,0 +1,234 @@
+//! Simulates a cluster of live nodes, for executions that are longer than a search can cover.
+
+mod execution;
+mod instance;
+mod properties;
+mod report;
+mod schedule;
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use concord_checker::checker::Bounds;
+use concord_checker::cluster::Faults;
+use concord_checker::readable::counted;
+use concord_checker::simulator::{EventKind, Execution, Profile, Scope, Setup, Simulator};
+
+pub(crate) use instance::Local;
+pub use instance::{Instance, LiveRuntime, Moment, Wanted};
+
+use self::execution::Cluster;
+use crate::Scenario;
+use crate::clocks::MILLION;
+use crate::cluster::Call;
+use crate::properties::{CLOCK_DRIFT, Features, bounded_model};
+use crate::scenario::MAX_CALLS;
+use crate::table::Table;
+
+const CALLS: &str = "calls";
+/// The maximum number of nodes in a walk, if the scenario does not set it.
+const MAX_DRAWN_NODES: u8 = 5;
+/// The default number of fair steps within which a walk must settle.
+const SETTLE_STEPS: usize = 10_000;
+/// That number for a node whose steps take quadratic time.
+const REPLAYED_SETTLE_STEPS: usize = 1_000;
+
+/// The source of the live executions of a scenario.
+pub struct NodeSimulator {
+    table: Arc<Table>,
+    runtime: Arc<dyn LiveRuntime>,
+    scenario: Scenario,
+    features: Features,
+    /// The last plan, with the bounds and the fixed names that it is for.
+    plan: Mutex<Option<(Bounds, Vec<String>, Arc<Plan>)>>,
+}
+
+/// The parts of a walk that follow from the scenario and the bounds.
+struct Plan {
+    table: Arc<Table>,
+    runtime: Arc<dyn LiveRuntime>,
+    scenario: Scenario,
+    features: Features,
+    workload: Workload,
+    /// The maximum number of each fault. `None` is no maximum.
+    faults: Budgets,
+    drift_ppm: u64,
+    /// Whether a property reads the calls and replies.
+    records_operations: bool,
+    records_sessions: bool,
+}
+
+enum Workload {
+    /// The calls of each node's client.
+    Listed(Vec<Vec<Call>>),
+    /// Any node takes this call, up to a maximum for all together.
+    Free(Call, Option<usize>),
+}
+
+#[derive(Clone, Copy)]
+struct Budgets([(EventKind, &'static str, Option<usize>); 5]);
+
+impl Budgets {
+    /// Returns the budgets of these faults, or no maximum for those that `lifts` accepts and that can occur at all.
+    fn new(faults: Faults, lifts: impl Fn(&str) -> bool) -> Self {
+        let budgets = [
+            (EventKind::Crash, "crashes", faults.crashes),
+            (EventKind::Lose, "losses", faults.losses),
+            (EventKind::Duplicate, "duplicates", faults.duplicates),
+            (EventKind::Partition, "partitions", faults.partitions),
+            (EventKind::LoseData, "data_losses", faults.data_losses),
+        ];
+        Budgets(budgets.map(|(kind, name, count)| {
+            (
+                kind,
+                name,
+                (count == 0 || !lifts(name)).then_some(count.into()),
+            )
+        }))
+    }
+
+    /// Returns the remaining number of events of a kind, or `None` if it has no maximum.
+    fn left(&self, kind: EventKind) -> Option<usize> {
+        self.0.iter().find(|budget| budget.0 == kind)?.2
+    }
+
+    fn spend(&mut self, kind: EventKind) {
+        for (_, _, left) in self.0.iter_mut().filter(|budget| budget.0 == kind) {
+            *left = left.map(|left| left.saturating_sub(1));
+        }
+    }
+}
+
+impl NodeSimulator {
+    /// Creates the simulator of the nodes that a table memoizes for the search.
+    pub fn new(
+        table: &Arc<Table>,
+        runtime: Arc<dyn LiveRuntime>,
+        scenario: &Scenario,
+        features: &Features,
+    ) -> Arc<Self> {
+        Arc::new(NodeSimulator {
+            table: Arc::clone(table),
+            runtime,
+            scenario: scenario.clone(),
+            features: features.clone(),
+            plan: Mutex::default(),
+        })
+    }
+
+    fn is_open(&self, scope: &Scope) -> bool {
+        self.scenario.has_open_calls() && !scope.is_fixed(CALLS)
+    }
+
+    fn plan(&self, scope: &Scope) -> Arc<Plan> {
+        let mut last = self.plan.lock().unwrap_or_else(PoisonError::into_inner);
+        last.take_if(|(bounds, fixed, _)| (&*bounds, &*fixed) != (&scope.bounds, &scope.fixed));
+        let new = || {
+            (
+                scope.bounds.clone(),
+                scope.fixed.clone(),
+                Arc::new(self.new_plan(scope)),
+            )
+        };
+        Arc::clone(&last.get_or_insert_with(new).2)
+    }
+
+    fn new_plan(&self, scope: &Scope) -> Plan {
+        let scenario = &self.scenario;
+        let model = bounded_model(&self.table, scenario, &self.features, &scope.bounds);
+        let adapter = &model.protocol;
+        let is_open = self.is_open(scope);
+        let workload = match adapter.max_calls {
+            Some(count) => Workload::Free(adapter.any_call.clone(), (!is_open).then_some(count)),
+            None => {
+                let mut lists = vec![Vec::new(); 8];
+                for client in &model.bounds.clients {
+                    lists[client.node].extend_from_slice(&client.calls);
+                }
+                Workload::Listed(lists)
+            }
+        };
+        let is_default_drift = scenario.clock_drift.is_none() && !scope.is_fixed(CLOCK_DRIFT);
+        let drift_ppm = scope.bound(CLOCK_DRIFT).filter(|_| !is_default_drift);
+        let lifts = |name: &str| is_open && scenario.has_default_faults && !scope.is_fixed(name);
+        Plan {
+            table: Arc::clone(&self.table),
+            runtime: Arc::clone(&self.runtime),
+            scenario: scenario.clone(),
+            features: self.features.clone(),
+            workload,
+            faults: Budgets::new(model.bounds.faults, lifts),
+            drift_ppm: drift_ppm.unwrap_or(MILLION / 100),
+            records_operations: adapter.records_operations,
+            records_sessions: adapter.records_sessions,
+        }
+    }
+}
+
+impl Simulator for NodeSimulator {
+    fn checks(&self, property: &str) -> bool {
+        properties::is_known(&self.scenario, &self.features, property)
+    }
+
+    fn open_bound(&self, scope: &Scope) -> Option<(&'static str, u64)> {
+        self.is_open(scope).then_some((CALLS, MAX_CALLS as u64))
+    }
+
+    fn profile(&self, scope: &Scope) -> Profile {
+        let plan = self.plan(scope);
+        let scenario = &self.scenario;
+        let nodes = scope.bound("replicas").unwrap_or(1) as u8;
+        let has_open_nodes =
+            self.is_open(scope) && scenario.has_open_nodes() && !scope.is_fixed("replicas");
+        let faults = plan
+            .faults
+            .0
+            .into_iter()
+            .filter(|budget| budget.2 != Some(0));
+        let mut kinds = Vec::from_iter(faults.clone().map(|(kind, ..)| kind));
+        kinds.extend((nodes > 1).then_some(EventKind::Deliver));
+        let unlimited = faults.clone().filter(|budget| budget.2.is_none());
+        let mut lifted = Vec::from_iter(unlimited.map(|(_, name, _)| name));
+        lifted.extend([CLOCK_DRIFT, "timer_messages"]);
+        let mut limits =
+            Vec::from_iter(faults.filter_map(|(_, name, max)| Some(format!("{name}={}", max?))));
+        match plan.workload {
+            Workload::Free(_, None) => lifted.push(CALLS),
+            Workload::Free(_, Some(count)) => limits.insert(0, format!("{CALLS}={count}")),
+            Workload::Listed(_) => limits.insert(0, "the listed calls".to_owned()),
+        }
+        if !matches!(plan.workload, Workload::Free(_, Some(0))) {
+            kinds.push(EventKind::Call);
+        }
+        let default = if self.runtime.replays() {
+            REPLAYED_SETTLE_STEPS
+        } else {
+            SETTLE_STEPS
+        };
+        let settle_steps = scenario.settle_steps.unwrap_or(default);
+        let mut restrictions =
+            Vec::from_iter((!limits.is_empty()).then(|| format!("at most {}", limits.join(", "))));
+        restrictions.push("one open call per node".to_owned());
+        restrictions.extend(scenario.walk_restrictions(plan.drift_ppm, self.table.has_durations()));
+        restrictions.push(format!(
+            "a livelock is suspected after {}",
+            counted(settle_steps, "fair step")
+        ));
+        Profile {
+            nodes: nodes..=if has_open_nodes {
+                nodes.max(MAX_DRAWN_NODES)
+            } else {
+                nodes
+            },
+            min_nodes: nodes,
+            kinds,
+            settle_steps,
+            lifted,
+            is_audited: scenario.audit,
+            restrictions,
+        }
+    }
+
+    fn start(&self, setup: Setup<'_>) -> Box<dyn Execution> {
+        Box::new(Cluster::start(self.plan(setup.scope), setup))
+    }
+}

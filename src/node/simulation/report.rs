@@ -1,0 +1,127 @@
+//! Describes the events and the states of a live cluster, in the words of the search.
+
+use std::time::Duration;
+
+use concord_checker::cluster::letter;
+use concord_checker::readable;
+use concord_checker::simulator::{EventKind, Frame};
+use serde_json::Value;
+
+use super::execution::{Cluster, Host, Last};
+use crate::cluster::displayed_status;
+use crate::step::{Event, Input};
+
+impl Cluster {
+    pub(super) fn describe(&self) -> Frame {
+        let name = |node: u8| letter(node).to_string();
+        let hosts = (0..).zip(&self.hosts);
+        let pairs = (0..self.count()).flat_map(|to| (0..self.count()).map(move |from| (from, to)));
+        let in_flight = pairs.clone().flat_map(|(from, to)| {
+            let packets = self.link(from, to).iter();
+            packets.map(move |packet| link_text(&self.plan.table.describe(&packet.body), from, to))
+        });
+        let cut = pairs.filter(|(from, to)| self.cuts >> self.link_index(*from, *to) & 1 == 1);
+        let cut = cut.map(|(from, to)| format!("{} -/-> {}", letter(from), letter(to)));
+        let unanswered = hosts.clone().filter_map(|(node, host)| {
+            Some(format!(
+                "call {} at {}",
+                host.open_call.as_ref()?.1,
+                letter(node)
+            ))
+        });
+        let others = [
+            ("in flight", in_flight.collect()),
+            ("isolated", cut.collect()),
+            ("unanswered", unanswered.collect()),
+            (
+                "history",
+                readable::parts([("replies", self.operations.replies().collect())]),
+            ),
+        ];
+        let nodes = hosts
+            .clone()
+            .map(|(node, host)| (name(node), describe_host(host)));
+        let others = others.map(|(name, part)| (name.to_owned(), part));
+        let running = hosts.filter(|(_, host)| host.is_running);
+        let views =
+            running.filter_map(|(node, host)| Some((name(node), host.view.clone()??.to_string())));
+        let last = self.last.as_ref();
+        let message = last.filter(|last| !last.event.messages.is_empty());
+        let message = message.and_then(|last| Some(self.plan.table.describe(last.body.as_ref()?)));
+        Frame {
+            text: last.map_or_else(String::new, |last| self.text(last, message.as_deref())),
+            messages: Vec::from_iter(message),
+            state: readable::parts(nodes.chain(others)),
+            views: views.collect(),
+        }
+    }
+
+    fn text(&self, last: &Last, message: Option<&str>) -> String {
+        let event = &last.event;
+        let node = letter(event.node);
+        let time = Duration::from_nanos(event.time);
+        let mut text = match (event.kind, &last.body, message) {
+            (kind, _, Some(message)) => format!(
+                "{} {}",
+                kind.name(),
+                link_text(message, event.peer, event.node)
+            ),
+            (_, Some(body), _) => format!("call {body} at {node}"),
+            (EventKind::Timer | EventKind::Timeout, ..) => {
+                let name = event.name.as_deref().map(str::to_owned);
+                format!("{} at {node}", Input::from(Event::Timer { name }))
+            }
+            (EventKind::Partition, ..) => {
+                let [inside, outside] = [1, 0].map(|bit| {
+                    let members = (0..self.count()).filter(|node| event.group >> node & 1 == bit);
+                    Vec::from_iter(members.map(|node| letter(node).to_string())).join(", ")
+                });
+                let arrow = if event.is_one_way { "-/->" } else { "<-/->" };
+                format!("partition {inside} {arrow} {outside}")
+            }
+            (EventKind::Heal, ..) => event.kind.name(),
+            (EventKind::Clock, ..) => {
+                let percent = f64::from(event.drift) / 1e4;
+                return format!(
+                    "{node} has started {time:?} ago, and its timers are off by {percent:+}%"
+                );
+            }
+            (kind, ..) => format!("{} {node}", kind.name()),
+        };
+        let choices = &self.host(event.node).answer.choices;
+        let has_handler = !matches!(
+            event.kind,
+            EventKind::Lose
+                | EventKind::Drop
+                | EventKind::Crash
+                | EventKind::Partition
+                | EventKind::Heal
+                | EventKind::Read
+        );
+        if has_handler && !choices.is_empty() && !self.log.has_ended {
+            text += &format!(", choosing {choices:?}");
+        }
+        if event.is_unread {
+            text += ", without a read";
+        }
+        if last.has_waited {
+            text += &format!(" (at {time:?})");
+        }
+        text
+    }
+}
+
+fn describe_host(host: &Host) -> Value {
+    let status = &host.answer.status;
+    let (runs, memory) = if host.is_running {
+        (format!("life {}", host.starts), displayed_status(status))
+    } else {
+        ("no".to_owned(), "(lost)".into())
+    };
+    let disk = status.durable.as_deref().cloned().unwrap_or_default();
+    readable::parts([("runs", runs.into()), ("memory", memory), ("disk", disk)])
+}
+
+fn link_text(message: &str, from: u8, to: u8) -> String {
+    format!("{message} {} -> {}", letter(from), letter(to))
+}

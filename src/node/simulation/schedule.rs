@@ -1,0 +1,252 @@
+//! The events that are enabled in a live cluster, and the fair schedule that ends its execution.
+
+use std::time::Duration;
+
+use concord_checker::simulator::{Candidate, Event, EventKind, Random, Scheduler, fresh, shape};
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
+
+use super::execution::Cluster;
+use crate::cluster::Call;
+use crate::json::stable_hash;
+use crate::scenario::stem;
+
+/// The unit of latencies while no timer has a duration.
+const DEFAULT_PERIOD: Duration = Duration::from_millis(100);
+/// The number of fair deliveries, beyond the backlog, after which a timer or a call gets its turn in an exchange that
+/// does not end.
+const MAX_TURN: usize = 64;
+
+impl Cluster {
+    fn is_faulty(&self, nodes: u8) -> bool {
+        self.plan.scenario.faulty_mask() & nodes != 0
+    }
+
+    /// Returns the groups that a partition may cut off. Every cut link must have a faulty end.
+    fn groups(&self) -> impl Iterator<Item = u8> {
+        let all = u8::MAX >> (8 - self.count());
+        let healthy = !self.plan.scenario.faulty_mask();
+        (1..all).filter(move |group| group & healthy == 0 || !group & all & healthy == 0)
+    }
+
+    /// Appends the calls and the timers that are enabled.
+    fn add_local_candidates(&self, candidates: &mut Vec<Candidate>) {
+        let earliest = self.deadline();
+        for (node, host) in (0..).zip(&self.hosts) {
+            candidates.extend(self.next_call(node).map(|_| Candidate {
+                budget: self.calls_left(),
+                ..Candidate::new(EventKind::Call, node)
+            }));
+            for (index, timer) in host.timers().iter().enumerate() {
+                let kind = timer
+                    .duration
+                    .map_or(EventKind::Timer, |_| EventKind::Timeout);
+                candidates.extend(self.can_fire(node, timer, earliest).then(|| Candidate {
+                    label: stable_hash(&stem(&timer.name)),
+                    count: index,
+                    ..Candidate::new(kind, node)
+                }));
+            }
+        }
+    }
+
+    pub(super) fn add_candidates(&self, candidates: &mut Vec<Candidate>) {
+        self.add_local_candidates(candidates);
+        let mut add = |kind, node, peer, count| {
+            let budget = self.budgets.left(kind);
+            if count > 0 && budget != Some(0) {
+                candidates.push(Candidate {
+                    kind,
+                    node,
+                    peer,
+                    label: 0,
+                    count,
+                    budget,
+                });
+            }
+        };
+        for (node, host) in (0..).zip(&self.hosts) {
+            let is_faulty = self.is_faulty(1 << node);
+            for (kind, is_enabled) in [
+                (EventKind::Clock, self.is_new && !host.has_clock),
+                (EventKind::Start, !host.is_running),
+                (EventKind::Read, host.is_running && host.view.is_none()),
+                (EventKind::Crash, host.is_running && is_faulty),
+                (EventKind::LoseData, host.is_running && is_faulty),
+            ] {
+                add(kind, node, node, is_enabled.into());
+            }
+            for peer in 0..self.count() {
+                let link = self.link(peer, node);
+                let Some(newest) = link.back() else {
+                    continue;
+                };
+                if !self.delivers(peer, node) {
+                    add(EventKind::Drop, node, peer, link.len());
+                    continue;
+                }
+                let next = if self.plan.scenario.is_fifo() {
+                    1
+                } else {
+                    link.len()
+                };
+                add(EventKind::Deliver, node, peer, next);
+                add(
+                    EventKind::Drop,
+                    node,
+                    peer,
+                    self.may_be_unsent(peer, newest).into(),
+                );
+                if self.is_faulty(1 << node | 1 << peer) {
+                    add(EventKind::Duplicate, node, peer, next);
+                    add(EventKind::Lose, node, peer, link.len());
+                }
+            }
+        }
+        add(EventKind::Partition, 0, 0, self.groups().take(1).count());
+        add(EventKind::Heal, 0, 0, (self.cuts != 0).into());
+    }
+
+    pub(super) fn draw_event(&self, candidate: &Candidate, scheduler: &mut Scheduler) -> Event {
+        let Candidate {
+            kind,
+            node,
+            peer,
+            count,
+            ..
+        } = *candidate;
+        let mut event = self.local_event(candidate, &mut |shapes| scheduler.operation(shapes));
+        let timers = self.hosts.iter().flat_map(|host| &host.deadlines);
+        let period = timers.filter_map(|(timer, _)| timer.duration).min();
+        let period = period.unwrap_or(DEFAULT_PERIOD).as_nanos() as f64;
+        event.time = self
+            .now
+            .saturating_add((scheduler.latency() * period) as u64);
+        match kind {
+            EventKind::Deliver | EventKind::Duplicate | EventKind::Lose | EventKind::Drop => {
+                let link = self.link(peer, node);
+                // The candidate of an intact link has only the message that a crash has kept from leaving.
+                let is_unsent = kind == EventKind::Drop && self.delivers(peer, node);
+                let index = if is_unsent {
+                    link.len() - 1
+                } else {
+                    scheduler.message(count)
+                };
+                event.peer = peer;
+                event.messages.push(link[index].id);
+            }
+            EventKind::Partition => {
+                let groups = Vec::from_iter(self.groups());
+                event.group = groups.choose(scheduler.random()).copied().unwrap_or(0);
+                event.is_one_way = scheduler.random().random_ratio(1, 3);
+            }
+            EventKind::Clock => {
+                let random = scheduler.random();
+                let max = self.plan.drift_ppm as i32;
+                let drifts = [-max, max, random.random_range(-max..=max)];
+                event.drift = drifts[random.random_range(0..drifts.len())];
+                let own = self
+                    .host(node)
+                    .deadlines
+                    .iter()
+                    .map(|(_, deadline)| *deadline);
+                event.time = random.random_range(0..=own.min().unwrap_or(period as u64));
+            }
+            _ => {}
+        }
+        let is_input = matches!(
+            kind,
+            EventKind::Call
+                | EventKind::Deliver
+                | EventKind::Duplicate
+                | EventKind::Timer
+                | EventKind::Timeout
+        );
+        if is_input || kind == EventKind::Start {
+            event.seed = scheduler.random().random();
+        }
+        event.is_unread = is_input && scheduler.skips_read();
+        event
+    }
+
+    /// Returns the event of a candidate, with its timer or with the call that `pick` selects by its shape.
+    fn local_event(
+        &self,
+        candidate: &Candidate,
+        pick: &mut dyn FnMut(&[u64]) -> Option<usize>,
+    ) -> Event {
+        let host = self.host(candidate.node);
+        let mut event = Event::new(candidate.kind, candidate.node);
+        match candidate.kind {
+            EventKind::Timer | EventKind::Timeout => {
+                event.name = host.timers()[candidate.count]
+                    .name
+                    .as_deref()
+                    .map(Into::into);
+            }
+            EventKind::Call => {
+                let ops = &host.answer.status.ops;
+                let body = match self.next_call(candidate.node) {
+                    Some(Call::Body(body)) => body,
+                    _ => {
+                        let shapes = Vec::from_iter(ops.iter().map(|op| shape(op)));
+                        let body = &ops[pick(&shapes).unwrap_or(0)];
+                        event.name = Some(body.text().into());
+                        body
+                    }
+                };
+                event.fresh = body.has_fresh().then(|| fresh(self.log.operations));
+            }
+            _ => {}
+        }
+        event
+    }
+
+    /// Repairs the faults, and then delivers the oldest messages. While a liveness property does not hold, it fires
+    /// random timers and makes the calls that the workload still has.
+    pub(super) fn next_fair_event(&mut self, random: &mut Random) -> Option<Event> {
+        let seed = random.random();
+        let first = |selects: &dyn Fn(u8) -> bool, kind| {
+            let node = (0..self.count()).find(|node| selects(*node))?;
+            Some(Event {
+                seed,
+                ..Event::new(kind, node)
+            })
+        };
+        let repair = first(&|_| self.cuts != 0, EventKind::Heal)
+            .or_else(|| first(&|node| !self.host(node).is_running, EventKind::Start))
+            .or_else(|| first(&|node| self.host(node).view.is_none(), EventKind::Read));
+        if repair.is_some() {
+            return repair;
+        }
+        let pairs = (0..self.count()).flat_map(|from| (0..self.count()).map(move |to| (from, to)));
+        let fronts =
+            pairs.filter_map(|(from, to)| Some((self.link(from, to).front()?.id, from, to)));
+        let delivery = fronts.min().map(|(id, from, to)| Event {
+            seed,
+            ..Event::with_message(EventKind::Deliver, to, from, id)
+        });
+        let backlog = self.links.iter().map(|link| link.len()).sum::<usize>();
+        let turn = self.turn.get_or_insert(backlog + MAX_TURN);
+        if delivery.is_some() && *turn > 0 {
+            *turn -= 1;
+            return delivery;
+        }
+        self.turn = None;
+        if self.unmet_goals().next().is_none() {
+            return None;
+        }
+        let mut candidates = Vec::new();
+        self.add_local_candidates(&mut candidates);
+        // Endless calls would keep the system from settling.
+        candidates
+            .retain(|candidate| candidate.kind != EventKind::Call || candidate.budget.is_some());
+        let Some(candidate) = candidates.choose(random) else {
+            return delivery;
+        };
+        let event = self.local_event(candidate, &mut |shapes| {
+            Some(random.random_range(0..shapes.len()))
+        });
+        Some(Event { seed, ..event })
+    }
+}
