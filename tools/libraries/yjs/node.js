@@ -2,65 +2,21 @@
 // A yjs document that speaks the node protocol: `node node.js PACKAGE TYPE SYNC`.
 'use strict';
 
-const readline = require('node:readline');
+const fs = require('node:fs');
+const { StringDecoder } = require('node:string_decoder');
+
+const { TYPES } = require('./types');
 
 /**
- * @typedef {import('yjs').Doc} Doc
- * @typedef {{type: 'insert', index: number, value: string} | {type: 'delete', index: number}} ListOp
- * @typedef {{type: 'write', key: string, value: string} | {type: 'delete', key: string}} MapOp
- * @typedef {{update: string} | {vector: string}} Message
- * @typedef {{type: 'call', body: unknown} | {type: 'receive', from: number, body: Message} | {type: 'timer' | 'restart'}} Input
- * @typedef {{view: () => unknown, ops: () => unknown[], apply: (op: unknown) => void}} Shared
+ * @typedef {import('./types').Op} Op
+ * @typedef {{update: string}} Update
+ * @typedef {Update | {vector: string} | {type: 'batch', messages: Update[]}} Message
+ * @typedef {{type: 'call', body: Op} | {type: 'receive', from: number, body: Message} | {type: 'timer' | 'restart'}} Input
+ * @typedef {{node: number, nodes: number, inputs: Input[], instance?: number, resume?: boolean, skip?: string[]}} Request
  */
 
-/**
- * Adapts a sequence to the protocol's list operations.
- * @param {{length: number, delete: (index: number, length: number) => void}} list
- * @param {(index: number, value: string) => void} insert
- * @param {() => string} view
- * @returns {Shared}
- */
-function sequence(list, insert, view) {
-  return {
-    view,
-    ops: () => [
-      ...Array.from({ length: list.length + 1 }, (_, index) => ({ type: 'insert', index, value: '$fresh' })),
-      ...Array.from({ length: list.length }, (_, index) => ({ type: 'delete', index })),
-    ],
-    apply(body) {
-      const op = /** @type {ListOp} */ (body);
-      if (op.type === 'insert') insert(op.index, op.value);
-      else list.delete(op.index, 1);
-    },
-  };
-}
-
-/** @type {Record<string, (doc: Doc) => Shared>} */
-const TYPES = {
-  text(doc) {
-    const text = doc.getText('root');
-    return sequence(text, (index, value) => text.insert(index, value), () => text.toString());
-  },
-  array(doc) {
-    const array = doc.getArray('root');
-    return sequence(array, (index, value) => array.insert(index, [value]), () => array.toArray().join(''));
-  },
-  map(doc) {
-    const map = doc.getMap('root');
-    return {
-      view: () => map.toJSON(),
-      ops: () => [
-        ...['x', 'y'].map((key) => ({ type: 'write', key, value: '$fresh' })),
-        ...[...map.keys()].sort().map((key) => ({ type: 'delete', key })),
-      ],
-      apply(body) {
-        const op = /** @type {MapOp} */ (body);
-        if (op.type === 'write') map.set(op.key, op.value);
-        else map.delete(op.key);
-      },
-    };
-  },
-};
+// The origin of received updates. An undo manager tracks only edits without an origin.
+const PEER = 'peer';
 
 // Every edit is broadcast once. With `document` or `log`, a timer also broadcasts a state vector, and peers answer with the
 // difference. Both are computed from the document, or from a log of merged updates.
@@ -90,7 +46,8 @@ class Replica {
     /** @type {[number, Message][]} */
     this.sends = [];
     this.doc = this.open();
-    this.log = Y.encodeStateAsUpdate(this.doc);
+    this.shared = TYPES[type](Y, this.doc);
+    this.log = sync === 'log' ? Y.encodeStateAsUpdate(this.doc) : null;
   }
 
   /** @param {Uint8Array} [saved] */
@@ -99,36 +56,62 @@ class Replica {
     // The default is random. It is set after loading, because yjs draws a new one if it receives its own updates.
     if (saved) Y.applyUpdate(doc, saved);
     doc.clientID = this.id + 1;
+    // A receipt can cause an update too: rich text deletes formats that have become redundant.
+    doc.on('update', (update, origin) => {
+      if (origin === PEER) return;
+      this.record(update);
+      this.broadcast({ update: encode(update) });
+    });
     return doc;
   }
 
   /** @param {Message} message */
   broadcast(message) {
-    this.sends = this.peers.map((peer) => [peer, message]);
+    for (const peer of this.peers) this.sends.push([peer, message]);
   }
 
   /** @param {Uint8Array} update */
   record(update) {
-    if (sync === 'log') this.log = Y.mergeUpdates([this.log, update]);
+    if (this.log) this.log = Y.mergeUpdates([this.log, update]);
   }
 
   /** @param {Input} input */
   handle(input) {
-    this.sends = [];
     if (input.type === 'call') {
-      this.doc.once('update', (update) => {
-        this.record(update);
-        this.broadcast({ update: encode(update) });
-      });
-      TYPES[type](this.doc).apply(input.body);
+      this.call(input.body);
     } else if (input.type === 'receive') {
       this.receive(input.from, input.body);
     } else if (input.type === 'timer') {
-      const vector = sync === 'log' ? Y.encodeStateVectorFromUpdate(this.log) : Y.encodeStateVector(this.doc);
+      const vector = this.log ? Y.encodeStateVectorFromUpdate(this.log) : Y.encodeStateVector(this.doc);
       this.broadcast({ vector: encode(vector) });
     } else {
       this.doc = this.open(Y.encodeStateAsUpdate(this.doc));
+      this.shared = TYPES[type](Y, this.doc);
     }
+  }
+
+  /** @param {Op} op */
+  call(op) {
+    if (op.type === 'begin') this.begin();
+    else if (op.type === 'commit') this.commit();
+    else this.shared.apply(op);
+  }
+
+  // `doc.transact` takes a callback, which cannot span requests. Edits join the transaction in this private field.
+  begin() {
+    this.doc._transaction = new Y.Transaction(this.doc, null, true);
+  }
+
+  // The open transaction takes the place of an empty one, so that yjs itself finishes it.
+  commit() {
+    const { doc } = this;
+    const open = doc._transaction;
+    if (!open) throw new Error('no transaction is open');
+    doc._transaction = null;
+    doc.transact(() => {
+      doc._transaction = open;
+      doc._transactionCleanups[0] = open;
+    });
   }
 
   /**
@@ -136,37 +119,76 @@ class Replica {
    * @param {Message} message
    */
   receive(from, message) {
-    if ('update' in message) {
-      const update = decode(message.update);
-      this.record(update);
-      Y.applyUpdate(this.doc, update);
-    } else {
+    if ('vector' in message) {
       const vector = decode(message.vector);
-      const update = sync === 'log' ? Y.diffUpdate(this.log, vector) : Y.encodeStateAsUpdate(this.doc, vector);
-      this.sends = [[from, { update: encode(update) }]];
+      const update = this.log ? Y.diffUpdate(this.log, vector) : Y.encodeStateAsUpdate(this.doc, vector);
+      this.sends.push([from, { update: encode(update) }]);
+    } else {
+      const update =
+        'messages' in message ? Y.mergeUpdates(message.messages.map((part) => decode(part.update))) : decode(message.update);
+      this.record(update);
+      Y.applyUpdate(this.doc, update, PEER);
     }
   }
 
-  answer() {
-    const shared = TYPES[type](this.doc);
+  ops() {
+    const ops = this.shared.ops();
+    // An undo manager recognizes its own transactions by their origin, so it cannot work inside another one.
+    return this.doc._transaction ? ops.filter((op) => op.type !== 'undo' && op.type !== 'redo') : ops;
+  }
+
+  key() {
+    // The encoding lacks the undo stacks. Without a key, the inputs identify the state.
+    if (this.shared.undoManager) return undefined;
     // Before 13.5.11, only the second encoding contains pending updates. Neither says which updates they wait for.
     const awaited = [...(this.doc.store.pendingStructs?.missing ?? [])].sort();
-    const key = [encode(Y.encodeStateAsUpdateV2(this.doc)), awaited, encode(this.log)];
-    return { key, view: shared.view(), ops: shared.ops(), sends: this.sends, timer: sync !== 'none' };
+    return [encode(Y.encodeStateAsUpdateV2(this.doc)), awaited, this.log && encode(this.log)];
+  }
+
+  /** @param {Request} request */
+  answer({ inputs, instance, skip = [] }) {
+    this.sends = [];
+    for (const input of inputs) {
+      this.sends = [];
+      this.handle(input);
+    }
+    return {
+      instance,
+      key: skip.includes('state') ? undefined : this.key(),
+      view: skip.includes('view') ? undefined : this.shared.view(),
+      ops: skip.includes('ops') ? undefined : this.ops(),
+      sends: this.sends,
+      timer: sync !== 'none',
+    };
   }
 }
 
-/** @param {{node: number, nodes: number, inputs: Input[]}} request */
-function step({ node, nodes, inputs }) {
+/** @type {Replica[]} */
+const instances = [];
+
+/** @param {Request} request */
+function step(request) {
+  const { node, nodes, instance, resume } = request;
   try {
-    const replica = new Replica(node, nodes);
-    for (const input of inputs) replica.handle(input);
-    return replica.answer();
+    const replica = resume ? instances[Number(instance)] : new Replica(node, nodes);
+    if (instance !== undefined) instances[instance] = replica;
+    return replica.answer(request);
   } catch (error) {
     return { error: String(error) };
   }
 }
 
-readline.createInterface({ input: process.stdin }).on('line', (line) => {
-  process.stdout.write(`${JSON.stringify(step(JSON.parse(line)))}\n`);
-});
+/** Answers all requests of one read with one write. Blocking calls cost less than streams and the event loop. */
+function serve() {
+  const buffer = Buffer.alloc(1 << 16);
+  const decoder = new StringDecoder();
+  let partial = '';
+  for (let size; (size = fs.readSync(0, buffer)) > 0; ) {
+    const lines = (partial + decoder.write(buffer.subarray(0, size))).split('\n');
+    partial = lines.pop() ?? '';
+    const answers = lines.map((line) => `${JSON.stringify(step(JSON.parse(line)))}\n`);
+    fs.writeFileSync(1, answers.join(''));
+  }
+}
+
+serve();
