@@ -7,6 +7,7 @@ mod child;
 mod crdt;
 mod group;
 mod live_crdt;
+mod pipes;
 mod process;
 mod protocol;
 mod session;

@@ -1,10 +1,10 @@
 //! A child process that answers each line of its input with one line.
 
 use std::collections::VecDeque;
-use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
+use std::io::{ErrorKind, Read};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::sync::mpsc::RecvTimeoutError;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -14,9 +14,8 @@ use concord_node::internal::excerpt;
 
 use crate::Error;
 use crate::group::Group;
+use crate::pipes::{MAX_ANSWER, Pipes};
 
-/// The maximum size of an answer in bytes.
-const MAX_ANSWER: usize = 16 << 20;
 /// The number of bytes of standard error that are kept.
 const STDERR_BYTES: usize = 16 << 10;
 /// The time that a program gets to exit, or to flush, once its input is closed.
@@ -37,10 +36,7 @@ pub(crate) struct Program {
 pub(crate) struct Process {
     child: Child,
     group: Option<Group>,
-    /// The channel to the thread that writes the program's input, so that every wait has a timeout. Dropping it closes
-    /// that input.
-    requests: Option<Sender<String>>,
-    answers: Receiver<Vec<u8>>,
+    pipes: Pipes,
     stderr: Arc<Mutex<VecDeque<u8>>>,
     stderr_reader: JoinHandle<()>,
     timeout: Duration,
@@ -71,23 +67,9 @@ impl Program {
                 return Err(Error::Invalid(format!("cannot start `{program}`: {why}")));
             }
         };
-        let (requests, pending) = mpsc::channel::<String>();
-        let mut input = child.stdin.take().expect(PIPED);
-        thread::spawn(move || (pending.iter()).try_for_each(|it| input.write_all(it.as_bytes())));
-
-        let (answered, answers) = mpsc::sync_channel(1);
-        let mut output = BufReader::new(child.stdout.take().expect(PIPED));
-        thread::spawn(move || {
-            loop {
-                let (mut line, max) = (Vec::new(), MAX_ANSWER as u64 + 2);
-                let length = output.by_ref().take(max).read_until(b'\n', &mut line);
-                let is_blank = line.trim_ascii().is_empty();
-                if !matches!(length, Ok(1..)) || !is_blank && answered.send(line).is_err() {
-                    return;
-                }
-            }
-        });
-
+        let pipes = Pipes::of(&mut child);
+        let pipes =
+            pipes.map_err(|error| Error::Invalid(format!("cannot talk to the node: {error}")))?;
         let stderr = Arc::<Mutex<VecDeque<u8>>>::default();
         let (mut errors, tail) = (child.stderr.take().expect(PIPED), Arc::clone(&stderr));
         let stderr_reader = thread::spawn(move || {
@@ -102,8 +84,7 @@ impl Program {
         Ok(Process {
             child,
             group,
-            requests: Some(requests),
-            answers,
+            pipes,
             stderr,
             stderr_reader,
             timeout: self.timeout,
@@ -121,14 +102,13 @@ impl Process {
 
     /// Sends one or more lines of requests. All earlier ones must be answered.
     pub(crate) fn send(&mut self, request: String) -> Result<(), Error> {
-        if let Ok(line) = self.answers.try_recv() {
+        if let Ok(line) = self.pipes.line(Duration::ZERO) {
             return Err(Error::Invalid(format!(
                 "the node printed a line that nothing requested: {}\n  write debug output to standard error",
                 excerpt(String::from_utf8_lossy(&line).trim_end())
             )));
         }
-        // A closed input shows as the end of the output, or as a timeout.
-        let _ = self.requests.as_ref().map(|it| it.send(request + "\n"));
+        self.pipes.streams.write((request + "\n").into_bytes());
         Ok(())
     }
 
@@ -137,7 +117,7 @@ impl Process {
         let invalid = |why| Err(Error::Invalid(why));
         let started = Instant::now();
         while let Some(left) = self.timeout.checked_sub(started.elapsed()) {
-            match self.answers.recv_timeout(left.min(POLL)) {
+            match self.pipes.line(left.min(POLL)) {
                 Ok(line) if line.trim_ascii_end().len() > MAX_ANSWER => {
                     let max = MAX_ANSWER >> 20;
                     return invalid(format!("the node's answer is larger than {max} MiB"));
@@ -151,7 +131,7 @@ impl Process {
                 }
                 Err(_) if self.interrupt.load(Ordering::Relaxed) => return Err(Error::Interrupted),
                 Err(_) if self.group.as_ref().is_some_and(Group::awaits_terminal) => {
-                    self.requests = None;
+                    self.pipes.streams.close();
                     return invalid(
                         "the node was stopped, because it tried to use the terminal\n  \
                          it runs in the background and cannot prompt: use `sudo -n`, `ssh -o BatchMode=yes`, or `docker run` without `-t`"
@@ -162,8 +142,8 @@ impl Process {
             }
         }
         let seconds = self.timeout.as_secs_f64();
-        self.requests = None;
-        invalid(match self.answers.recv_timeout(GRACE) {
+        self.pipes.streams.close();
+        invalid(match self.pipes.line(GRACE) {
             Ok(_) => format!(
                 "the node gave no answer within {seconds} s, but did once its input was closed\n  \
                  end each answer with a newline and flush standard output; if it is merely slow, raise --node-timeout"
@@ -180,7 +160,7 @@ impl Process {
 
     /// Stops the process and its children, and returns the last part of its standard error.
     pub(crate) fn stop(&mut self) -> String {
-        if self.requests.take().is_some() {
+        if self.pipes.streams.close() {
             self.wait(GRACE);
         }
         self.group = None;

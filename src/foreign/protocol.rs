@@ -7,8 +7,10 @@ use concord_node::internal::{
     Answer, Evaluation, Event, Failure, Input, Json, MAX_OPTIONS, MAX_OUTPUTS, Moment, NEEDS_TIME,
     Ordered, Status, Timer, Wanted, duration_from_millis, excerpt,
 };
+use foldhash::HashMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 const VERSION: u64 = 1;
@@ -161,13 +163,49 @@ pub(crate) fn parse_answer(line: &[u8], nodes: u8, keeps_order: bool) -> Result<
     parse_fields(Fields::parse(line)?, line, nodes, keeps_order)
 }
 
+/// The calls that a program has offered, by their text. Most recur in every answer, and parsing them would cost more
+/// than the rest of a step.
+#[derive(Default)]
+pub(crate) struct KnownOps(HashMap<Box<str>, Json>);
+
+impl KnownOps {
+    const CAPACITY: usize = 1 << 16;
+
+    fn parse(&mut self, list: &RawValue) -> Option<Vec<Json>> {
+        if self.0.len() > Self::CAPACITY {
+            self.0.clear();
+        }
+        let texts: Vec<&RawValue> = serde_json::from_str(list.get()).ok()?;
+        let ops = texts.into_iter().map(RawValue::get).map(|text| {
+            if let Some(op) = self.0.get(text) {
+                return Some(op.clone());
+            }
+            let op = serde_json::from_str(text)
+                .ok()
+                .filter(|op| !has_rounded_integer(op));
+            Some(self.0.entry(text.into()).or_insert(Json::new(op?)).clone())
+        });
+        ops.collect()
+    }
+}
+
 /// Parses the answer to a request for a live instance. Also returns the instance, if the program has kept it.
-pub(crate) fn parse_live_answer(line: &[u8], nodes: u8) -> Result<(Answer, Option<u8>), String> {
-    let mut fields = Fields::parse(line)?;
+pub(crate) fn parse_live_answer(
+    line: &[u8],
+    nodes: u8,
+    known: &mut KnownOps,
+) -> Result<(Answer, Option<u8>), String> {
+    let (mut fields, ops) = match Fields::with_known_ops(line, known) {
+        Some((fields, ops)) => (fields.validated()?, ops),
+        None => (Fields::parse(line)?, None),
+    };
     let instance = fields.take("instance", "the request's `instance`")?;
     let choices = fields.take("choices", "a list of numbers")?;
     let mut answer = parse_fields(fields, line, nodes, false)?;
     answer.choices = choices.unwrap_or_default();
+    if let Some(ops) = ops {
+        answer.status.ops = sorted_set(ops);
+    }
     Ok((answer, instance))
 }
 
@@ -303,16 +341,36 @@ impl<'a> Fields<'a> {
             Ok(value) => value,
             Err(error) => return Err(fields.invalid(format_args!("it is not JSON ({error})"))),
         };
-        let mut numbers = line.split(|byte| !byte.is_ascii_digit());
-        if numbers.any(|digits| digits.len() >= 19) && has_rounded_integer(&value) {
-            return Err(fields.invalid("an integer does not fit into 64 bits; send it as a string"));
-        }
         if let Value::Object(object) = value {
             fields.0 = object;
         }
-        match fields.take("protocol", "a number")? {
-            None | Some(VERSION) => Ok(fields),
-            Some(version) => Err(fields.invalid(format_args!(
+        fields.validated()
+    }
+
+    /// Returns the fields of a valid line apart from its `ops`, and those.
+    fn with_known_ops(line: &'a [u8], known: &mut KnownOps) -> Option<(Self, Option<Vec<Json>>)> {
+        let line = trim(line);
+        let mut texts: BTreeMap<&str, &RawValue> = serde_json::from_slice(line).ok()?;
+        let ops = match texts.remove("ops") {
+            Some(list) => Some(known.parse(list)?),
+            None => None,
+        };
+        let parse = |(name, text): (&str, &RawValue)| {
+            Some((name.to_owned(), serde_json::from_str(text.get()).ok()?))
+        };
+        let fields = texts.into_iter().map(parse).collect::<Option<_>>()?;
+        Some((Fields(fields, line), ops))
+    }
+
+    /// Fails if a number may be rounded, or the version is unknown.
+    fn validated(mut self) -> Result<Self, String> {
+        let mut numbers = self.1.split(|byte| !byte.is_ascii_digit());
+        if self.0.values().any(has_rounded_integer) && numbers.any(|digits| digits.len() >= 19) {
+            return Err(self.invalid("an integer does not fit into 64 bits; send it as a string"));
+        }
+        match self.take("protocol", "a number")? {
+            None | Some(VERSION) => Ok(self),
+            Some(version) => Err(self.invalid(format_args!(
                 "it uses protocol version {version}, and this release speaks version {VERSION}"
             ))),
         }

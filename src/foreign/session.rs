@@ -16,7 +16,7 @@ use concord_node::internal::{
 use crate::Error;
 use crate::child::{Connection, stderr_lines};
 use crate::process::{Process, Program};
-use crate::protocol::{self, Live, StepRequest};
+use crate::protocol::{self, KnownOps, Live, StepRequest};
 
 /// The instance that a copy of a node gets, after those of the eight nodes.
 const FORK: u8 = 8;
@@ -52,6 +52,7 @@ struct Session {
     nodes: [Node; FORK as usize + 1],
     /// The requests that are not yet sent, in order.
     outbox: Vec<Request>,
+    known_ops: KnownOps,
 }
 
 /// The state of an instance, as far as its requests need it.
@@ -110,6 +111,7 @@ impl Sessions {
                         .unwrap_or_else(|error| abort_check(error)),
                     nodes: Default::default(),
                     outbox: Vec::new(),
+                    known_ops: KnownOps::default(),
                 };
                 Guard(Arc::clone(self), Rc::new(session.into()))
             });
@@ -128,7 +130,8 @@ impl Sessions {
         };
         let request = StepRequest::new([0, self.nodes], None, inputs).live(live);
         let line = self.connection.process().ask(request.to_line()).ok()?;
-        let (answer, instance) = protocol::parse_live_answer(&line, self.nodes).ok()?;
+        let (answer, instance) =
+            protocol::parse_live_answer(&line, self.nodes, &mut KnownOps::default()).ok()?;
         Some(instance.is_none() && answer.status.state.is_none())
     }
 
@@ -342,7 +345,8 @@ impl Session {
                 return;
             }
             let parse = |line: Vec<u8>| {
-                protocol::parse_live_answer(&line, node.place[1]).map_err(Error::Invalid)
+                protocol::parse_live_answer(&line, node.place[1], &mut self.known_ops)
+                    .map_err(Error::Invalid)
             };
             let (mut answer, echo) = line
                 .and_then(parse)
