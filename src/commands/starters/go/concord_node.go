@@ -1,7 +1,8 @@
 // A node library for `concord check --node`. It speaks version 1 of the node protocol.
 //
 // One process serves all nodes, so handlers must keep all state in Durable and Volatile. They must
-// not depend on goroutines, clocks, random numbers or the order of a map; use timers and Choose.
+// not depend on goroutines, clocks, random numbers or the order of a map; use timers, Now and Choose.
+// A simulation does not copy the state, so it must not refer to a global value that handlers change.
 
 package main
 
@@ -10,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -65,8 +67,17 @@ type Node[D, V any] struct {
 	ids            []string
 	timers         timerDurations
 	resets         map[string]bool
-	choices        []int
+	choices, drawn []int
+	seed           *uint32
+	time           *float64
 	sends, replies [][2]any
+	instances      map[int]nodeInstance[D, V]
+}
+
+// A node of a simulation, between two requests.
+type nodeInstance[D, V any] struct {
+	state nodeSnapshot[D, V]
+	time  *float64
 }
 
 type nodeRequest struct {
@@ -74,6 +85,10 @@ type nodeRequest struct {
 	State                 *json.RawMessage
 	Inputs                []nodeInput
 	Choices               []int
+	Seed                  *uint32
+	Instance              *int
+	Resume                bool
+	Skip                  []string
 	Invariant             *string
 	Views                 []json.RawMessage
 	Calls                 []Operation
@@ -85,6 +100,8 @@ type nodeInput struct {
 	From          int
 	Body, Durable json.RawMessage
 	Choices       []int
+	Seed          *uint32
+	Time          *float64
 }
 
 // The state is wrapped, so that the field `durable` of an answer is never null.
@@ -125,6 +142,7 @@ func (timers *timerDurations) UnmarshalJSON(data []byte) error {
 // Panics of these types end a step.
 type (
 	choiceNeeded    int
+	timeNeeded      struct{}
 	failedAssertion string
 )
 
@@ -138,6 +156,7 @@ func NewNode[D, V any]() *Node[D, V] {
 		historyInvariants: map[string]func([]Operation, []json.RawMessage) error{},
 		observers:         map[string]func() any{},
 		start:             func() error { return nil },
+		instances:         map[int]nodeInstance[D, V]{},
 	}
 }
 
@@ -229,15 +248,29 @@ func (n *Node[D, V]) CancelTimer(name string) {
 	delete(n.resets, name)
 }
 
-// Choose returns a number below count, which is at most 100. The checker tries each one.
+// Choose returns a number below count, which is at most 100. A search tries each one.
 // It ends the step with a panic if it needs a choice; do not recover from that.
 func (n *Node[D, V]) Choose(count int) int {
-	if len(n.choices) == 0 {
+	if len(n.choices) > 0 {
+		choice := n.choices[0]
+		n.choices = n.choices[1:]
+		return choice
+	}
+	if n.seed == nil || count < 1 || count > 100 {
 		panic(choiceNeeded(count))
 	}
-	choice := n.choices[0]
-	n.choices = n.choices[1:]
+	choice := int(randomBits(*n.seed, len(n.drawn)) % uint32(count))
+	n.drawn = append(n.drawn, choice)
 	return choice
+}
+
+// Now returns the virtual time since the first start. A search has no later time, so Now then ends
+// the step with a panic; do not recover from that.
+func (n *Node[D, V]) Now() time.Duration {
+	if n.time == nil {
+		panic(timeNeeded{})
+	}
+	return time.Duration(math.Round(*n.time * float64(time.Millisecond)))
 }
 
 // Assert ends the step with a counterexample unless the condition holds.
@@ -293,31 +326,30 @@ func (n *Node[D, V]) answer(request nodeRequest) (answer Body) {
 		case nil:
 		case choiceNeeded:
 			answer = Body{"choose": cause}
+		case timeNeeded:
+			answer = Body{"needs_time": true}
 		case failedAssertion:
 			answer = Body{"assertion": string(cause) + shortTrace()}
 		default:
 			answer = Body{"error": fmt.Sprint("panic: ", cause, shortTrace())}
 		}
+		if len(n.drawn) > 0 {
+			answer["choices"] = n.drawn
+		}
 	}()
 	n.id = n.ids[request.Node]
-	n.sends, n.replies, n.resets = nil, nil, nil
-	var state nodeSnapshot[D, V]
-	inputs := request.Inputs
-	if request.State != nil {
-		state = mustUnmarshal[nodeSnapshot[D, V]](*request.State)
-	} else if len(inputs) == 0 || inputs[0].Durable == nil {
-		inputs = append([]nodeInput{{Type: "restart", Choices: request.Choices}}, inputs...)
-	}
-	n.Durable, n.Volatile, n.timers = state.Durable, state.Volatile, state.Timers
+	n.sends, n.replies, n.resets, n.drawn, n.seed = nil, nil, nil, nil, nil
+	isLive := request.Instance != nil
 	// The audit relies on these steps running on live objects, with no copy between them.
-	for _, input := range inputs {
+	for _, input := range append(n.load(request), request.Inputs...) {
+		if isLive {
+			n.seed = input.Seed
+		}
 		if err := n.apply(input); err != nil {
 			return Body{"error": err.Error()}
 		}
 	}
 	answer = Body{
-		"state":      mustMarshal(nodeSnapshot[D, V]{n.Durable, n.Volatile, n.timers}),
-		"durable":    mustMarshal(durableState[D]{n.Durable}),
 		"timers":     n.timers,
 		"sends":      append([][2]any{}, n.sends...),
 		"replies":    append([][2]any{}, n.replies...),
@@ -329,14 +361,54 @@ func (n *Node[D, V]) answer(request nodeRequest) (answer Body) {
 	if len(n.historyInvariants) > 0 {
 		answer["history_invariants"] = sortedKeys(n.historyInvariants)
 	}
+	skips := map[string]bool{}
+	for _, field := range request.Skip {
+		skips[field] = isLive
+	}
+	if !skips["state"] {
+		answer["state"] = mustMarshal(n.snapshot())
+		answer["durable"] = mustMarshal(durableState[D]{n.Durable})
+	}
 	for _, field := range sortedKeys(n.observers) {
-		answer[field] = mustMarshal(n.observers[field]())
+		if !skips[field] {
+			answer[field] = mustMarshal(n.observers[field]())
+		}
+	}
+	if isLive {
+		answer["instance"] = request.Instance
+		n.instances[*request.Instance] = nodeInstance[D, V]{n.snapshot(), n.time}
 	}
 	return answer
 }
 
+func (n *Node[D, V]) snapshot() nodeSnapshot[D, V] {
+	return nodeSnapshot[D, V]{n.Durable, n.Volatile, n.timers}
+}
+
+// load resumes or restores the node of a request. It returns its start if it is new.
+func (n *Node[D, V]) load(request nodeRequest) (start []nodeInput) {
+	var node nodeInstance[D, V]
+	if request.Resume {
+		var isKept bool
+		if node, isKept = n.instances[*request.Instance]; !isKept {
+			panic("an earlier step of this instance has failed")
+		}
+	} else if request.State != nil {
+		node.state = mustUnmarshal[nodeSnapshot[D, V]](*request.State)
+	} else if len(request.Inputs) == 0 || request.Inputs[0].Durable == nil {
+		start = []nodeInput{{Type: "restart", Choices: request.Choices, Seed: request.Seed, Time: new(float64)}}
+	}
+	// An instance returns only after a step that succeeds, so requests after a failure fail too.
+	if request.Instance != nil {
+		delete(n.instances, *request.Instance)
+	}
+	n.Durable, n.Volatile, n.timers, n.time = node.state.Durable, node.state.Volatile, node.state.Timers, node.time
+	return start
+}
+
 func (n *Node[D, V]) apply(input nodeInput) error {
 	n.sends, n.replies, n.resets, n.choices = nil, nil, map[string]bool{}, input.Choices
+	n.drawn, n.time = nil, input.Time
 	switch input.Type {
 	case "restart":
 		if input.Durable != nil {
@@ -362,6 +434,15 @@ func (n *Node[D, V]) apply(input nodeInput) error {
 		src = fmt.Sprint("c", input.ID)
 	}
 	return n.handlers[body.Type](Message{Src: src, Dest: n.id, Body: input.Body})
+}
+
+// randomBits returns the 32 random bits with this index. Close seeds give unrelated bits.
+func randomBits(seed uint32, index int) uint32 {
+	bits := seed + 0x9e3779b9*uint32(index+1)
+	for round := 0; round < 2; round++ {
+		bits = (bits ^ bits>>16) * 0x45d9f3b
+	}
+	return bits ^ bits>>16
 }
 
 // millisOr returns an optional duration in milliseconds.

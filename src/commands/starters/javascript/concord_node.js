@@ -2,7 +2,8 @@
 // A node library for `concord check --node`. It speaks version 1 of the node protocol.
 //
 // One process serves all nodes, so handlers must keep all state in `node.durable` and `node.volatile`.
-// They must not use promises, clocks or random numbers; use timers and `node.choose` instead.
+// They must not use promises, clocks or random numbers; use timers, `node.now` and `node.choose` instead.
+// A simulation does not copy the state, so it must not contain a global object that handlers change.
 // Snapshots and messages keep the order of keys, so objects that differ in order are distinct.
 "use strict";
 
@@ -55,12 +56,20 @@ class Node {
   #resets = new Set();
   /** @type {number[]} */
   #choices = [];
-  /** @type {number | undefined} The argument of the first `choose` that ran out of choices. */
+  /** @type {number | undefined} */
+  #seed;
+  /** @type {number[]} */
+  #drawn = [];
+  /** @type {number | undefined} */
+  #time;
+  /** @type {Body | undefined} The answer that asks for the first choice or time that the step lacks. */
   #needed;
   /** @type {[number, Body][]} */
   #sends = [];
   /** @type {[number, Body][]} */
   #replies = [];
+  /** @type {Map<number, [Body, Body, Map<string, number | null>, number | undefined]>} The nodes of a simulation. */
+  #instances = new Map();
 
   /**
    * Registers the handler of calls and messages whose body has this `type`.
@@ -173,16 +182,35 @@ class Node {
   }
 
   /**
-   * Returns a number below `count`, which is at most 100. The checker tries each one.
+   * Returns a number below `count`, which is at most 100. A search tries each one.
    * @param {number} count
    * @returns {number}
    */
   choose(count) {
     const choice = this.#choices.shift();
     if (choice !== undefined) return choice;
+    if (this.#seed === undefined || !Number.isInteger(count) || count < 1 || count > 100) this.#need({ choose: count });
+    const drawn = random(this.#seed, this.#drawn.length) % count;
+    this.#drawn.push(drawn);
+    return drawn;
+  }
+
+  /**
+   * Returns the virtual milliseconds since the first start. A search has no later time.
+   * @returns {number}
+   */
+  now() {
+    return this.#time ?? this.#need({ needs_time: true });
+  }
+
+  /**
+   * @param {Body} answer
+   * @returns {never}
+   */
+  #need(answer) {
     // A field, because the handler may catch the exception.
-    this.#needed ??= count;
-    throw new Error("the step needs a choice");
+    this.#needed ??= answer;
+    throw new Error("the step needs a choice or the time");
   }
 
   /** Answers requests until standard input ends. */
@@ -191,9 +219,11 @@ class Node {
       const request = JSON.parse(line);
       if (request.protocol !== 1) throw new Error(`unsupported protocol version ${request.protocol}`);
       this.nodeIds = Array.from({ length: request.nodes }, (_, index) => `n${index}`);
-      this.#needed = undefined;
+      this.#needed = this.#seed = undefined;
+      this.#drawn = [];
       const answer = "invariant" in request ? this.#check(request) : this.#answer(request);
-      writeAnswer(`${JSON.stringify(this.#needed === undefined ? answer : { choose: this.#needed })}\n`);
+      const choices = this.#drawn.length > 0 ? this.#drawn : undefined;
+      writeAnswer(`${JSON.stringify(this.#needed ?? { ...answer, choices })}\n`);
     });
   }
 
@@ -207,23 +237,29 @@ class Node {
   /** @param {Body} request */
   #answer(request) {
     this.nodeId = this.nodeIds[request.node];
-    let { state, inputs } = request;
-    if (state === null && inputs[0]?.durable === undefined) {
-      inputs = [{ type: "restart", durable: {}, choices: request.choices }, ...inputs];
-    }
+    const { instance } = request;
+    const isLive = instance !== undefined;
+    const skip = (isLive && request.skip) || [];
     [this.#sends, this.#replies, this.#resets] = [[], [], new Set()];
     try {
-      if (state !== null) this.#restore(state);
       // The audit relies on these steps running on live objects, with no copy between them.
-      for (const input of inputs) this.#apply(input);
-      state = this.#snapshot();
+      for (const input of [...this.#load(request), ...request.inputs]) {
+        this.#seed = isLive ? input.seed : undefined;
+        this.#apply(input);
+      }
+      const state = skip.includes("state") ? undefined : this.#snapshot();
+      const timers = copy(this.#listedTimers());
       const reset = [...this.#resets].filter((name) => typeof this.#timers.get(name) === "number").sort();
+      const observers = [...this.#observers].filter(([field]) => !skip.includes(field));
+      const observed = Object.fromEntries(observers.map(([field, observe]) => [field, copy(observe() ?? null)]));
+      if (isLive) this.#instances.set(instance, [this.durable, this.volatile, this.#timers, this.#time]);
       return {
-        ...Object.fromEntries([...this.#observers].map(([field, observe]) => [field, copy(observe() ?? null)])),
+        ...observed,
+        instance,
         ordered: true,
         state,
-        durable: state.durable,
-        timers: state.timers,
+        durable: state?.durable,
+        timers,
         sends: this.#sends,
         replies: this.#replies,
         invariants: [...this.#invariants.keys()].sort(),
@@ -235,10 +271,31 @@ class Node {
     }
   }
 
+  /**
+   * Resumes or restores the node of a request. Returns its start if it is new.
+   * @param {Body} request
+   */
+  #load({ instance, resume, state, inputs, choices, seed }) {
+    const kept = this.#instances.get(instance);
+    // An instance returns only after a step that succeeds, so requests after a failure fail too.
+    this.#instances.delete(instance);
+    if (resume) {
+      if (!kept) throw new Error("an earlier step of this instance has failed");
+      [this.durable, this.volatile, this.#timers, this.#time] = kept;
+    } else if (state !== null) {
+      this.#restore(state);
+    } else if (inputs[0]?.durable === undefined) {
+      return [{ type: "restart", durable: {}, time: 0, choices, seed }];
+    }
+    return [];
+  }
+
   /** @param {Body} input */
   #apply(input) {
     [this.#sends, this.#replies, this.#choices] = [[], [], input.choices ?? []];
     this.#resets.clear();
+    this.#drawn = [];
+    this.#time = input.time;
     if (input.type === "restart") {
       [this.durable, this.volatile] = [input.durable ?? this.durable, {}];
       this.#timers = new Map(this.#periodic);
@@ -253,12 +310,15 @@ class Node {
     }
   }
 
-  /** @returns {Snapshot} */
-  #snapshot() {
+  #listedTimers() {
     const names = [...this.#timers.keys()].sort();
     const hasDurations = [...this.#timers.values()].some((ms) => ms !== null);
-    const timers = hasDurations ? Object.fromEntries(names.map((name) => [name, this.#timers.get(name)])) : names;
-    const state = { durable: this.durable, volatile: this.volatile, timers };
+    return hasDurations ? Object.fromEntries(names.map((name) => [name, this.#timers.get(name)])) : names;
+  }
+
+  /** @returns {Snapshot} */
+  #snapshot() {
+    const state = { durable: this.durable, volatile: this.volatile, timers: this.#listedTimers() };
     const shared = findShared(state, [], new Map());
     return copy(shared.length > 0 ? { ...state, $shared: shared } : state);
   }
@@ -270,7 +330,19 @@ class Node {
     for (const [first, later] of state.$shared ?? []) follow(later.slice(0, -1))[later[later.length - 1]] = follow(first);
     [this.durable, this.volatile] = [state.durable, state.volatile];
     this.#timers = new Map(Array.isArray(state.timers) ? state.timers.map((name) => [name, null]) : Object.entries(state.timers));
+    this.#time = undefined;
   }
+}
+
+/**
+ * Returns the 32 random bits with this index. Close seeds give unrelated bits.
+ * @param {number} seed
+ * @param {number} index
+ */
+function random(seed, index) {
+  let bits = seed + Math.imul(0x9e3779b9, index + 1);
+  for (let round = 0; round < 2; round++) bits = Math.imul(bits ^ (bits >>> 16), 0x45d9f3b);
+  return (bits ^ (bits >>> 16)) >>> 0;
 }
 
 /**

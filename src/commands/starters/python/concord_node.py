@@ -1,7 +1,8 @@
 """A node library for `concord check --node`. It speaks version 1 of the node protocol.
 
 One process serves all nodes, so handlers must keep all state in `node.durable` and `node.volatile`.
-They must not use threads, clocks or random numbers; use timers and `node.choose` instead.
+They must not use threads, clocks or random numbers; use timers, `node.now` and `node.choose`.
+A simulation does not copy the state, so it must not contain a global object that handlers change.
 Snapshots and messages keep the order of each dict, so dicts that differ in order are distinct.
 """
 
@@ -38,8 +39,8 @@ _Path = list[Any]
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
 
-class _ChoiceNeeded(BaseException):
-    """Ends a step that has run out of choices. `except Exception` does not catch it."""
+class _Needed(BaseException):
+    """Ends a step that lacks a choice or the time. `except Exception` does not catch it."""
 
 
 class Node:
@@ -64,8 +65,13 @@ class Node:
         self._timers: dict[str, float | None] = {}
         self._resets: set[str] = set()
         self._choices: list[int] = []
+        self._seed: int | None = None
+        self._drawn: list[int] = []
+        self._time: float | None = None
         self._sends: list[tuple[int, Body]] = []
         self._replies: list[tuple[int, Body]] = []
+        # The durable and volatile state, the timers and the time of each node of a simulation.
+        self._instances: dict[int, tuple[Body, Body, dict[str, float | None], float | None]] = {}
 
         # Only answers may reach standard output, so prints go to standard error.
         self._output = os.fdopen(os.dup(1), "w", encoding="utf-8")
@@ -144,10 +150,19 @@ class Node:
         self._timers.pop(name, None)
 
     def choose(self, count: int) -> int:
-        """Returns a number below `count`, which is at most 100. The checker tries each one."""
-        if not self._choices:
-            raise _ChoiceNeeded(count)
-        return self._choices.pop(0)
+        """Returns a number below `count`, which is at most 100. A search tries each one."""
+        if self._choices:
+            return self._choices.pop(0)
+        if self._seed is None or not 1 <= count <= 100:
+            raise _Needed({"choose": count})
+        self._drawn.append(_random(self._seed, len(self._drawn)) % count)
+        return self._drawn[-1]
+
+    def now(self) -> float:
+        """Returns the virtual milliseconds since the first start. A search has no later time."""
+        if self._time is None:
+            raise _Needed({"needs_time": True})
+        return self._time
 
     def run(self) -> None:
         """Answers requests until standard input ends."""
@@ -156,7 +171,10 @@ class Node:
             if request["protocol"] != 1:
                 sys.exit(f"unsupported protocol version {request['protocol']}")
             self.node_ids = [f"n{index}" for index in range(request["nodes"])]
+            self._seed, self._drawn = None, []
             answer = self._check(request) if "invariant" in request else self._answer(request)
+            if self._drawn:
+                answer["choices"] = self._drawn
             print(json.dumps(answer, allow_nan=False), file=self._output, flush=True)
 
     def _check(self, request: Body) -> Body:
@@ -169,23 +187,24 @@ class Node:
 
     def _answer(self, request: Body) -> Body:
         self.node_id = self.node_ids[request["node"]]
-        state, inputs = request["state"], request["inputs"]
-        if state is None and not (inputs and "durable" in inputs[0]):
-            first_start = {"type": "restart", "durable": {}, "choices": request.get("choices", [])}
-            inputs = [first_start, *inputs]
+        is_live = "instance" in request
+        skip = request.get("skip", []) if is_live else []
         self._sends, self._replies, self._resets = [], [], set()
         try:
-            if state is not None:
-                self._restore(state)
             # The audit relies on these steps running on live objects, with no copy between them.
-            for step in inputs:
+            for step in [*self._load(request), *request["inputs"]]:
+                self._seed = step.get("seed") if is_live else None
                 self._apply(step)
-            state = self._snapshot()
-            observed = {field: _copy(function()) for field, function in self._observers.items()}
-        except _ChoiceNeeded as needed:
-            return {"choose": needed.args[0]}
+            state = None if "state" in skip else self._snapshot()
+            timers = _copy(self._listed_timers())
+            observed = {k: _copy(read()) for k, read in self._observers.items() if k not in skip}
+        except _Needed as needed:
+            return dict(needed.args[0])
         except Exception as error:
             return {"assertion" if isinstance(error, AssertionError) else "error": _describe(error)}
+        if is_live:
+            observed["instance"] = instance = request["instance"]
+            self._instances[instance] = (self.durable, self.volatile, self._timers, self._time)
         optional = {
             "reset": sorted(name for name in self._resets if self._timers.get(name) is not None),
             "history_invariants": sorted(self._history_invariants),
@@ -194,17 +213,32 @@ class Node:
             **observed,
             **{field: names for field, names in optional.items() if names},
             "ordered": True,
-            "state": state,
-            "durable": state["durable"],
-            "timers": state["timers"],
+            **({"state": state, "durable": state["durable"]} if state else {}),
+            "timers": timers,
             "sends": self._sends,
             "replies": self._replies,
             "invariants": sorted(self._invariants),
         }
 
+    def _load(self, request: Body) -> list[Body]:
+        """Resumes or restores the node of a request. Returns its start if it is new."""
+        inputs = request["inputs"]
+        # An instance returns only after a step that succeeds, so requests after a failure fail too.
+        instance = self._instances.pop(request.get("instance", -1), None)
+        if request.get("resume"):
+            if instance is None:
+                raise LookupError("an earlier step of this instance has failed")
+            self.durable, self.volatile, self._timers, self._time = instance
+        elif request["state"] is not None:
+            self._restore(request["state"])
+        elif not (inputs and "durable" in inputs[0]):
+            random = {"choices": request.get("choices", []), "seed": request.get("seed")}
+            return [{"type": "restart", "durable": {}, "time": 0.0, **random}]
+        return []
+
     def _apply(self, step: Body) -> None:
         self._sends, self._replies, self._choices = [], [], list(step.get("choices", []))
-        self._resets = set()
+        self._resets, self._drawn, self._time = set(), [], step.get("time")
         if step["type"] == "restart":
             self.durable, self.volatile = step.get("durable", self.durable), {}
             self._timers = dict(self._periodic)
@@ -220,10 +254,13 @@ class Node:
                 raise LookupError(f"no handler for {json.dumps(body)}")
             self._handlers[body["type"]](Message(src, self.node_id, body))
 
-    def _snapshot(self) -> Any:
-        timers: Any = sorted(self._timers)
+    def _listed_timers(self) -> Any:
         if any(ms is not None for ms in self._timers.values()):
-            timers = {name: self._timers[name] for name in timers}
+            return dict(sorted(self._timers.items()))
+        return sorted(self._timers)
+
+    def _snapshot(self) -> Any:
+        timers = self._listed_timers()
         state = {"durable": self.durable, "volatile": self.volatile, "timers": timers}
         snapshot = _copy(state)
         if snapshot != state:
@@ -238,6 +275,15 @@ class Node:
         self.durable, self.volatile = state["durable"], state["volatile"]
         timers = state["timers"]
         self._timers = timers if isinstance(timers, dict) else dict.fromkeys(timers)
+        self._time = None
+
+
+def _random(seed: int, index: int) -> int:
+    """Returns the 32 random bits with this index. Close seeds give unrelated bits."""
+    bits = (seed + 0x9E3779B9 * (index + 1)) % 2**32
+    for _ in range(2):
+        bits = (bits ^ bits >> 16) * 0x45D9F3B % 2**32
+    return bits ^ bits >> 16
 
 
 def _find_shared(value: Any, path: _Path, seen: dict[int, _Path]) -> Iterator[list[_Path]]:
