@@ -5,6 +5,7 @@ import argparse
 import json
 import os
 import pty
+import shlex
 import shutil
 import signal
 import subprocess
@@ -13,13 +14,15 @@ import tempfile
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+DEEP_FIXTURES = Path(__file__).parent / "deep"
 FIXTURES = Path(__file__).parent / "fixture"
 LIVE_FIXTURES = Path(__file__).parent / "live"
 TIMED_FIXTURES = Path(__file__).parent / "timed"
+STRIP_INSTANCE = Path(__file__).parent / "strip_instance.py"
 TWIN = Path(__file__).parent / "twin"
 # The results of the twin in Rust, which its own test keeps up to date.
 TWIN_RESULTS = Path(__file__).parents[1] / "checker/node/snapshots/node__twin__results.snap"
@@ -28,6 +31,7 @@ TWIN_RESULTS = Path(__file__).parents[1] / "checker/node/snapshots/node__twin__r
 Edit = tuple[str, str]
 # The number of states and transitions of each check that holds.
 Counts = dict[str, tuple[int, int]]
+Json = dict[str, Any]
 
 
 @dataclass(frozen=True)
@@ -43,6 +47,8 @@ class Language:
     drops_relayed: Edit
     # Whether snapshots keep order and aliasing. Otherwise the audit must refuse such a node.
     restores_exactly: bool = True
+    # The command that compiles the node to `./node`, which starts faster than `command`.
+    build: str | None = None
 
 
 LANGUAGES = [
@@ -70,6 +76,7 @@ LANGUAGES = [
         forgets=("if n.Durable == nil {", "if true {"),
         drops_relayed=("name := range body.Counts {", "_, name := range []string{msg.Src} {"),
         restores_exactly=False,
+        build="go build -o node .",
     ),
 ]
 
@@ -128,7 +135,10 @@ class Project:
     folder: Path
 
     def check(self, title: str, exit_code: int, *arguments: str) -> str:
-        command = [str(self.concord), "check", "--node", self.language.command, *arguments]
+        return self.run("check", title, exit_code, *arguments)
+
+    def run(self, subcommand: str, title: str, exit_code: int, *arguments: str) -> str:
+        command = [str(self.concord), subcommand, "--node", self.language.command, *arguments]
         result = subprocess.run(command, cwd=self.folder, capture_output=True, text=True)
         self.require(
             result.returncode == exit_code,
@@ -140,6 +150,27 @@ class Project:
     def holds(self, title: str, *arguments: str) -> Counts:
         runs = json.loads(self.check(title, 0, "--format=json", *arguments))["runs"]
         return {f"{title}, {run['model']}": (run["states"], run["transitions"]) for run in runs}
+
+    def simulate(self, title: str, *arguments: str) -> Json:
+        """Returns the extent and the findings of a simulation that violates a property."""
+        printed = self.run("simulate", title, 1, "--format=json", "--seed=1", *arguments)
+        return dict(json.loads(printed)["simulation"])
+
+    def scenario(self, **keys: object) -> str:
+        """Writes a scenario, and returns the argument that selects it."""
+        scenario = {"converges": False, "timeout": 60, **keys}
+        (self.folder / "case.json").write_text(json.dumps(scenario))
+        return "--scenario=case.json"
+
+    def with_command(self, command: str) -> "Project":
+        return replace(self, language=replace(self.language, command=command))
+
+    def built(self) -> "Project":
+        """Returns the project with a node that starts fast, since a simulation starts it often."""
+        if self.language.build is None:
+            return self
+        subprocess.run(shlex.split(self.language.build), cwd=self.folder, check=True)
+        return self.with_command("./node")
 
     def require(self, condition: bool, problem: str, output: str = "") -> None:
         if not condition:
@@ -179,32 +210,33 @@ def check_fixture(project: Project, folder: Path, cases: list[Case]) -> Counts:
     source, counts = project.language.source, Counts()
     shutil.copy(folder / source, project.folder)
     for case in cases:
-        scenario = {"converges": False, "timeout": 60, **case.scenario}
-        (project.folder / "case.json").write_text(json.dumps(scenario))
+        scenario = project.scenario(**case.scenario)
         if case.violates is None:
-            counts |= project.holds(case.name, "--scenario=case.json")
+            counts |= project.holds(case.name, scenario)
             continue
-        report = project.check(case.name, 1, "--scenario=case.json")
+        report = project.check(case.name, 1, scenario)
         for part in [f"violates {case.violates}", *case.shows]:
             text = part.format(source=source)
             project.require(text in report, f"{case.name}: the report lacks {text!r}", report)
     return counts
 
 
+def check_rerun(project: Project, title: str, scenario: str) -> None:
+    """Checks that the counterexamples in the folder `found` recur, and removes them."""
+    printed = project.run("rerun", title, 0, "found", scenario)
+    project.require("confirmed" in printed, f"{title}: rerun does not confirm it", printed)
+    shutil.rmtree(project.folder / "found")
+
+
 def check_live_objects(project: Project) -> None:
     shutil.copy(LIVE_FIXTURES / project.language.source, project.folder)
 
     def expect(exit_code: int, text: str, calls: list[dict[str, str]], crashes: int = 0) -> None:
-        scenario = {"calls": [calls, []], "crashes": crashes, "converges": False, "timeout": 60}
-        (project.folder / "case.json").write_text(json.dumps(scenario))
-        report = project.check(text, exit_code, "--scenario=case.json", "--out=found")
+        scenario = project.scenario(calls=[calls, []], crashes=crashes)
+        report = project.check(text, exit_code, scenario, "--out=found")
         project.require(text in report, f"the report lacks {text!r}", report)
         if exit_code == 1:
-            rerun = [str(project.concord), "rerun", "found", "--scenario=case.json"]
-            rerun += ["--node", project.language.command]
-            printed = subprocess.check_output(rerun, cwd=project.folder, text=True)
-            project.require("confirmed" in printed, f"{text}: rerun does not confirm it", printed)
-        shutil.rmtree(project.folder / "found", ignore_errors=True)
+            check_rerun(project, text, scenario)
 
     notes = [{"type": "note", "key": key} for key in "zyxw"]
     store_constant, change = {"type": "store_constant"}, {"type": "change"}
@@ -217,6 +249,94 @@ def check_live_objects(project: Project) -> None:
     else:
         expect(2, "hash tables", notes)
         expect(2, "aliasing", aliasing)
+
+
+def check_live_matches_restored(project: Project, title: str, *arguments: str) -> None:
+    """Checks that a node without random choices has the same walks with and without instances."""
+    pipeline = f"{shlex.join([sys.executable, str(STRIP_INSTANCE)])} | {project.language.command}"
+    filtered = project.with_command(shlex.join(["sh", "-c", pipeline]))
+    live = project.simulate(title, "--threads=1", *arguments)
+    restored = filtered.simulate(title, "--threads=1", *arguments)
+    project.require(live == restored, f"{title}: a live node differs", f"{live}\n{restored}")
+
+
+def check_simulated_counter(project: Project) -> None:
+    with project.edited(project.language.keeps_smaller):
+        built = project.built()
+        crdt = {"operations": 5, "merges": 4, "reloads": 1, "specification": "counter"}
+        scenario = project.scenario(nodes=2, crdt=crdt, converges=True)
+        check_live_matches_restored(built, "CRDT", scenario)
+
+
+def check_simulated_timers(project: Project) -> None:
+    calls = [[GENERATE, {"type": "disarm"}, GENERATE]]
+    scenario = project.scenario(calls=calls, crashes=1, settle_steps=20)
+    check_live_matches_restored(project, "timers", scenario, "--depth=20")
+
+
+def check_simulated_choices(project: Project) -> None:
+    scenario = project.scenario(calls=[[{"type": "roll"}] * 3, [WRITE]], settle_steps=50)
+    walks = [scenario, "--depth=20"]
+    one = project.simulate("choices", "--threads=1", *walks)
+    two = project.simulate("choices", "--threads=2", *walks)
+    project.require(one == two, "the number of threads changes a simulation", f"{one}\n{two}")
+    project.require("rolled" in str(one["sampled"]["findings"]), "no walk rolls 1122", str(one))
+
+
+def check_deep_bug(project: Project) -> None:
+    """The node offers few calls, so the searches end long before their time is up."""
+    scenario = project.scenario(crashes=1)
+    report = project.check("overflow", 1, scenario, "--out=found", "--threads=1")
+    for text in ["sampled: ", "an id overflows"]:
+        project.require(text in report, f"overflow: the report lacks {text!r}", report)
+    check_rerun(project, "overflow", scenario)
+
+
+def check_time(project: Project) -> None:
+    scenario = project.scenario(calls=[[{"type": "measure"}]], clock_drift=0.2)
+    report = project.run("simulate", "time", 1, scenario, "--threads=1")
+    project.require("waited 250 ms" in report, "the clock differs from the timer", report)
+    error = project.check("time in a search", 2, scenario)
+    project.require("the node reads the time" in error, "a search hides its lack of time", error)
+
+
+def check_pipelined_requests(project: Project) -> None:
+    """Writes all requests at once, and compares the fields of each answer. None means absent."""
+
+    def resume(instance: int, call: str | None, *skip: str) -> Json:
+        inputs = [{"type": "call", "id": 0, "body": {"type": call}, "seed": 7}] if call else []
+        return {"instance": instance, "resume": True, "inputs": inputs, "skip": skip}
+
+    # Each library derives these choices from the seed 7.
+    dice = [80, 42, 93]
+    failed = "an earlier step of this instance has failed"
+    unread = {"state": None, "durable": None, "view": None, "ops": None}
+    exchanges: list[tuple[Json, Json | str]] = [
+        ({"instance": 0}, {"instance": 0, "view": 0}),
+        ({"instance": 1}, {"instance": 1, "view": 0}),
+        (resume(0, "add", "ops", "state", "view"), {"instance": 0, **unread}),
+        (resume(0, None), {"view": 1, "replies": []}),
+        (resume(0, "roll"), {"choices": dice, "replies": [[0, {"type": "roll_ok", "dice": dice}]]}),
+        (resume(0, "corrupt", "state"), {"view": 1, "choices": None}),
+        (resume(0, None), "error"),
+        (resume(0, "add", "state"), failed),
+        (resume(1, "corrupt", "state"), {"view": 0}),
+        (resume(1, "add", "state"), {"view": 1}),
+        (resume(1, None) | {"inputs": [{"type": "restart"}]}, {"view": 1}),
+        (resume(1, "measure"), {"needs_time": True}),
+        (resume(1, None), failed),
+        ({"instance": 1}, {"instance": 1, "view": 0}),
+    ]
+    common: Json = {"protocol": 1, "node": 0, "nodes": 1, "state": None, "inputs": []}
+    lines = "".join(f"{json.dumps(common | request)}\n" for request, _ in exchanges)
+    command = shlex.split(project.language.command)
+    output = subprocess.check_output(command, cwd=project.folder, input=lines, text=True)
+    for (request, expected), line in zip(exchanges, output.splitlines(), strict=True):
+        if isinstance(expected, str):
+            matches = expected in line
+        else:
+            matches = {field: json.loads(line).get(field) for field in expected} == expected
+        project.require(matches, f"{request}: expected {expected}", line)
 
 
 def check_twin(project: Project) -> None:
@@ -265,9 +385,18 @@ def check_language(concord: Path, language: Language) -> Counts:
         init = [str(concord), "init", "--language", language.name, str(project.folder)]
         printed = subprocess.check_output(init, text=True)
         project.require(language.command in printed, "init prints another command", printed)
-        counts = check_counter(project) | check_fixture(project, FIXTURES, CASES)
+        counts = check_counter(project)
+        check_simulated_counter(project)
+        counts |= check_fixture(project, FIXTURES, CASES)
+        check_simulated_choices(project.built())
         counts |= check_fixture(project, TIMED_FIXTURES, TIMED_CASES)
+        check_simulated_timers(project.built())
         check_live_objects(project)
+        shutil.copy(DEEP_FIXTURES / language.source, project.folder)
+        deep = project.built()
+        check_pipelined_requests(deep)
+        check_time(deep)
+        check_deep_bug(deep)
         if language.name == "python":
             check_twin(project)
         return counts
