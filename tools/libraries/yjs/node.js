@@ -180,6 +180,8 @@ function step(request) {
 
 /** Answers all requests of one read with one write. Blocking calls cost less than streams and the event loop. */
 function serve() {
+  // Loading yjs opens `process.stdout`, which makes a pipe non-blocking. A long answer would then fail with EAGAIN.
+  Reflect.get(process.stdout, '_handle')?.setBlocking(true);
   const buffer = Buffer.alloc(1 << 16);
   const decoder = new StringDecoder();
   let partial = '';
