@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use std::sync::Arc;
 
-use concord_checker::crdt::spec::{self, Edit, MapOp, SetOp, Specification};
+use concord_checker::crdt::spec::{self, Edit, MapOp, SetOp, Specification, UndoableEdit};
 use concord_node::internal::{Json, SPECIFICATIONS, Table};
 use serde_json::Value;
 
@@ -28,8 +28,8 @@ pub(crate) fn named(table: &Arc<Table>, name: &str) -> Specification<Json, Json>
             map(view, |it| Some(Json::view(it)))
         }),
         "multi_value_map" => on.project(spec::multi_value_map(), map_op, |view| map(view, set)),
-        "list" => on.project(spec::list(), edit, text),
-        _ => on.project(spec::non_interleaving(), edit, text),
+        "list" => on.project(spec::list_with_undo(), undoable_edit, text),
+        _ => on.project(spec::non_interleaving(), edit_or_delete, text),
     }
 }
 
@@ -98,6 +98,22 @@ fn edit(call: &Value) -> Option<Edit> {
             index,
             field(call, "insert", "value")?.as_str()?.parse().ok()?,
         )),
+    }
+}
+
+fn undoable_edit(call: &Value) -> Option<UndoableEdit> {
+    match call["type"].as_str() {
+        Some("undo") => Some(UndoableEdit::Undo),
+        Some("redo") => Some(UndoableEdit::Redo),
+        _ => edit(call).map(UndoableEdit::Edit),
+    }
+}
+
+/// Reads an undo or a redo as a delete, because `non_interleaving` skips the sets that may have tombstones.
+fn edit_or_delete(call: &Value) -> Option<Edit> {
+    match undoable_edit(call)? {
+        UndoableEdit::Edit(edit) => Some(edit),
+        UndoableEdit::Undo | UndoableEdit::Redo => Some(Edit::Delete(0)),
     }
 }
 

@@ -11,6 +11,7 @@ mod runs;
 mod soundness;
 mod specifications;
 mod textbook;
+mod undo;
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,8 @@
 //! Specifications of lists and text. A value is a string of distinct characters.
 
-use super::{Event, Read, Specification, ensure};
+use std::collections::BTreeSet;
+
+use super::{Event, Read, Specification, ensure, undo};
 
 /// An operation on a list. Indices count characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -18,14 +20,66 @@ impl Edit {
     }
 }
 
+/// An operation on a list whose authors can undo and redo their own edits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum UndoableEdit {
+    Edit(Edit),
+    Undo,
+    Redo,
+}
+
+impl UndoableEdit {
+    /// Returns [`Edit::all`], an undo and a redo.
+    #[must_use]
+    pub fn all(len: usize, fresh: char) -> Vec<Self> {
+        let edits = Edit::all(len, fresh).into_iter().map(Self::Edit);
+        edits.chain([Self::Undo, Self::Redo]).collect()
+    }
+}
+
+impl From<Edit> for UndoableEdit {
+    fn from(edit: Edit) -> Self {
+        UndoableEdit::Edit(edit)
+    }
+}
+
 type ListEvent<'a> = Event<'a, Edit, String>;
 
 /// Returns the strong list specification (Attiya et al., 2016). The list may start with any items.
 #[must_use]
 pub fn list() -> Specification<Edit, String> {
-    let check = |events: &[ListEvent<'_>], reads: &[Read<'_, String>], value: &String| {
-        check_items(events, value)?;
-        check_order(events, reads)
+    list_of()
+}
+
+/// Returns [`list()`], under the same name, for a list with undo and redo.
+///
+/// An undo or a redo may cover any number of edits. It may only remove items that its author inserted or restored, only
+/// restore items that its author removed, and must keep the order of the others. A restored item may be at any index,
+/// and appear once for each concurrent restore. It must be present if an insert or a restore saw all its removals, and
+/// absent if each was seen by a removal that left no copy. Where a concurrent undo could have changed an item without a
+/// visible effect, both outcomes are accepted.
+#[must_use]
+pub fn list_with_undo() -> Specification<UndoableEdit, String> {
+    list_of()
+}
+
+fn list_of<O: Copy + Into<UndoableEdit> + 'static>() -> Specification<O, String> {
+    let check = |events: &[Event<'_, O, String>], reads: &[Read<'_, String>], value: &String| {
+        // The first event saw no other, so its author read the initial list.
+        let initial = events.first().map_or(value, |event| event.before);
+        let items = check_edits(events, initial)?;
+        let is_edit = |event: &Event<'_, O, String>| edit(event).is_some();
+        let restored = if events.iter().all(is_edit) {
+            check_items(&items, value)?;
+            BTreeSet::new()
+        } else {
+            undo::check_items(events, reads, value)?
+        };
+        let initial = events.first().map(|event| event.before);
+        check_order(
+            reads.iter().map(|read| read.value).chain(initial),
+            &restored,
+        )
     };
     Specification::with_reads("list", check)
         .stated(
@@ -34,15 +88,27 @@ pub fn list() -> Specification<Edit, String> {
         .without_visibility()
 }
 
-/// Checks the local effect of each edit, and that the value has exactly the inserted items that were not deleted.
-fn check_items(events: &[ListEvent<'_>], value: &str) -> Result<(), String> {
-    // The first event saw no other, so its author read the initial list.
-    let initial = events.first().map_or(value, |event| event.before);
-    let (mut items, mut deleted) = (Vec::from_iter(initial.chars()), Vec::new());
+fn edit<O: Copy + Into<UndoableEdit>>(event: &Event<'_, O, String>) -> Option<Edit> {
+    match (*event.op).into() {
+        UndoableEdit::Edit(edit) => Some(edit),
+        UndoableEdit::Undo | UndoableEdit::Redo => None,
+    }
+}
+
+/// Checks the local effect of each edit. Returns the initial and inserted items that no edit deleted, sorted.
+fn check_edits<O: Copy + Into<UndoableEdit>>(
+    events: &[Event<'_, O, String>],
+    initial: &str,
+) -> Result<Vec<char>, String> {
+    let mut items = Vec::from_iter(initial.chars());
+    let mut deleted = Vec::new();
     for event in events {
-        let (op, before, mut expected) =
-            (event.op, event.before, Vec::from_iter(event.before.chars()));
-        match *op {
+        let Some(op) = edit(event) else {
+            continue;
+        };
+        let before = event.before;
+        let mut expected = Vec::from_iter(before.chars());
+        match op {
             Edit::Insert(index, item) if index <= expected.len() => {
                 expected.insert(index, item);
                 items.push(item);
@@ -62,17 +128,28 @@ fn check_items(events: &[ListEvent<'_>], value: &str) -> Result<(), String> {
         "list items must be distinct: insert `fresh`"
     );
     items.retain(|item| !deleted.contains(item));
+    Ok(items)
+}
+
+fn check_items(items: &[char], value: &str) -> Result<(), String> {
     let mut actual = Vec::from_iter(value.chars());
     actual.sort_unstable();
     ensure(actual == items, || format!("expected the items {items:?}"))
 }
 
-/// Checks that all reads agree on one order of the items: the graph of adjacent items has no cycle.
-fn check_order(events: &[ListEvent<'_>], reads: &[Read<'_, String>]) -> Result<(), String> {
-    let initial = events.first().map(|event| event.before);
+/// Checks that all reads agree on one order of the items that were never restored: the graph of adjacent items has no
+/// cycle.
+fn check_order<'a>(
+    reads: impl Iterator<Item = &'a String>,
+    restored: &BTreeSet<char>,
+) -> Result<(), String> {
     let mut pairs = Vec::new();
-    for read in reads.iter().map(|read| read.value).chain(initial) {
-        pairs.extend(read.chars().zip(read.chars().skip(1)));
+    for read in reads {
+        let mut items = read.chars().filter(|item| !restored.contains(item));
+        let Some(mut left) = items.next() else {
+            continue;
+        };
+        pairs.extend(items.map(|right| (std::mem::replace(&mut left, right), right)));
     }
     pairs.sort_unstable();
     pairs.dedup();

@@ -11,11 +11,12 @@ mod list;
 mod map;
 mod register;
 mod set;
+mod undo;
 
 use std::fmt::Debug;
 use std::sync::Arc;
 
-pub use list::{Edit, list, non_interleaving};
+pub use list::{Edit, UndoableEdit, list, list_with_undo, non_interleaving};
 pub use map::{MapOp, map, multi_value_map};
 pub use register::{last_writer_wins, multi_value_register};
 pub use set::{SetOp, add_wins_set, remove_wins_set};
