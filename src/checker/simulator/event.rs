@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::scheduler::mix;
+
 /// The kind of an [`Event`]. Its name is that of the corresponding action of the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -157,17 +159,32 @@ impl Event {
     }
 }
 
-/// Returns a hash of the words in a value's `Debug` text. Numbers and single letters do not count, so all operations
-/// of one kind, such as `Insert(2, 'x')`, have one shape.
-pub fn shape(value: &dyn Debug) -> u64 {
-    let mut words = Words::default();
-    let _ = write!(words, "{value:?} ");
-    words.hash
+/// The words in an operation's `Debug` text. Numbers and single letters do not count, so all operations of one kind,
+/// such as `Insert(2, 'x')`, have one shape.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub struct Shape {
+    pub(super) hash: u64,
+    /// A Bloom filter of the words.
+    words: u128,
+}
+
+impl Shape {
+    /// Returns the shape of an operation.
+    pub fn of(value: &dyn Debug) -> Self {
+        let mut words = Words::default();
+        let _ = write!(words, "{value:?} ");
+        words.shape
+    }
+
+    /// Returns true if this shape has all words of another one and more, as an operation with an optional field does.
+    pub(super) fn extends(self, other: Shape) -> bool {
+        other.words != 0 && other.words != self.words && other.words & !self.words == 0
+    }
 }
 
 #[derive(Default)]
 struct Words {
-    hash: u64,
+    shape: Shape,
     word: u64,
     letters: usize,
 }
@@ -183,7 +200,10 @@ impl fmt::Write for Words {
                 continue;
             }
             if self.letters > 1 {
-                self.hash = add(self.hash, self.word);
+                self.shape.hash = add(self.shape.hash, self.word);
+                for byte in &mix(self.word).to_le_bytes()[..4] {
+                    self.shape.words |= 1 << (byte % 128);
+                }
             }
             self.word = 0;
             self.letters = 0;

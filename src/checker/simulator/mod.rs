@@ -15,7 +15,7 @@ use std::ops::RangeInclusive;
 
 use serde_json::{Map, Value};
 
-pub use event::{Event, EventKind, MessageId, shape};
+pub use event::{Event, EventKind, MessageId, Shape};
 pub use scheduler::{Candidate, Random, Scheduler};
 
 /// The bound that marks a counterexample as simulated, and holds [`Setup::seed`].
@@ -133,7 +133,7 @@ pub trait Execution {
 pub enum Matching {
     /// The operation must have the event's text.
     Exact,
-    /// The operation of the same [`shape`] with the nearest numbers, and then this many places further in the list.
+    /// The operation of the same [`Shape`] with the nearest numbers, and then this many places further in the list.
     Nearest(i8),
 }
 
@@ -254,12 +254,12 @@ pub fn find_operation(
         let runs = text.split(|char: char| !char.is_ascii_digit());
         Vec::from_iter(runs.filter_map(|run| run.parse::<u64>().ok()))
     };
-    let wanted_shape = shape(&format_args!("{wanted}"));
+    let wanted_shape = Shape::of(&format_args!("{wanted}"));
     let wanted_numbers = numbers(wanted);
     let mut alike = Vec::new();
     for index in 0..count {
         let text = text(index);
-        if shape(&format_args!("{text}")) == wanted_shape {
+        if Shape::of(&format_args!("{text}")) == wanted_shape {
             let pairs = numbers(&text).into_iter().zip(&wanted_numbers);
             let distance = pairs.fold(0, |sum: u64, (one, other)| {
                 sum.saturating_add(one.abs_diff(*other))

@@ -107,7 +107,8 @@ impl<'a> System<'a> {
             next_check: 0,
         };
         let mut candidates = Vec::new();
-        while watch.continues(&mut run) && run.script.events.len() < scheduler.steps {
+        let mut length = 0;
+        while watch.continues(&mut run) && length < scheduler.steps {
             candidates.clear();
             run.execution.candidates(&mut candidates);
             let Some(candidate) = scheduler.pick(&candidates) else {
@@ -122,6 +123,12 @@ impl<'a> System<'a> {
             let effect = run.take(event, Matching::Exact);
             assert!(effect != Effect::Disabled, "a drawn event is enabled");
             scheduler.observe(&candidate, effect == Effect::Visible);
+            // An operation pays for its deliveries, or the runs that postpone them would get most of the time.
+            length += match (candidate.kind, walker.steps) {
+                (EventKind::Apply, None) => usize::from(scheduler.nodes),
+                (EventKind::Receive, None) => 0,
+                _ => 1,
+            };
         }
         let steps = run.script.events.len();
         run.execution.check(false);

@@ -10,7 +10,7 @@ use std::ops::RangeInclusive;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-use super::event::EventKind;
+use super::event::{EventKind, Shape};
 
 /// The random source of a run.
 pub type Random = ChaCha8Rng;
@@ -209,7 +209,10 @@ impl Scheduler {
         let link = 8 * candidate.peer + candidate.node;
         match candidate.kind {
             Receive | Merge | Batch | Deliver | Duplicate | Reply => {
-                if self.held >> link & 1 == 1 {
+                // Replicas are compared when they have the same operations, which held links make rare.
+                let can_wait = !matches!(candidate.kind, Receive | Merge | Batch)
+                    || self.parameter(Parameter::Holding, 1, &[true, false, false]);
+                if can_wait && self.held >> link & 1 == 1 {
                     return RARE;
                 }
                 let speeds = [0.2, 1.0, 1.0, 1.0];
@@ -254,9 +257,9 @@ impl Scheduler {
         weight.min(rate * self.parameter(Parameter::Pace, kind, &[2.0, 8.0, 1000.0]))
     }
 
-    /// Returns the index of an operation, given the [`shape`](super::shape) of each.
-    pub fn operation(&mut self, shapes: &[u64]) -> Option<usize> {
-        let mut kinds: Vec<(u64, usize)> = Vec::new();
+    /// Returns the index of an operation, given the shape of each.
+    pub fn operation(&mut self, shapes: &[Shape]) -> Option<usize> {
+        let mut kinds: Vec<(Shape, usize)> = Vec::new();
         for shape in shapes {
             match kinds.iter_mut().find(|(known, _)| known == shape) {
                 Some((_, count)) => *count += 1,
@@ -264,9 +267,20 @@ impl Scheduler {
             }
         }
         let options = [0.02, 0.3, 1.0, 1.0];
-        let weights = kinds.iter().map(|(shape, _)| shape ^ self.phase);
-        let weights = weights.map(|key| self.parameter(Parameter::Operation, key, &options));
-        let weights = Vec::from_iter(weights);
+        let weight = |key: u64| self.parameter(Parameter::Operation, key ^ self.phase, &options);
+        // The variants of an operation share its weight, so that optional fields do not crowd out other operations.
+        let offered = || kinds.iter().map(|(shape, _)| *shape);
+        let bases = Vec::from_iter(offered().map(|shape| {
+            offered().fold(
+                shape,
+                |base, other| if base.extends(other) { other } else { base },
+            )
+        }));
+        let weights = Vec::from_iter(offered().zip(&bases).map(|(shape, base)| {
+            let variants = offered().zip(&bases).filter(|(_, other)| *other == base);
+            let total: f64 = variants.map(|(variant, _)| weight(!variant.hash)).sum();
+            weight(base.hash) * (weight(!shape.hash) / total)
+        }));
         let (shape, count) = kinds[draw(&mut self.random, &weights)?];
         let mut alike = (0..shapes.len()).filter(|index| shapes[*index] == shape);
         alike.nth(self.random.random_range(0..count))
@@ -283,9 +297,9 @@ impl Scheduler {
         }
     }
 
-    /// Returns whether the read after an input is skipped.
-    pub fn skips_read(&mut self) -> bool {
-        self.happens(Parameter::Reads, &[0.0, 0.5, 0.9, 1.0])
+    /// Returns whether the read after an input is skipped. A run uses one of the probabilities.
+    pub fn skips_read(&mut self, probabilities: &[f64]) -> bool {
+        self.happens(Parameter::Reads, probabilities)
     }
 
     /// Returns the time before the next event, as a multiple of the system's shortest timer.
@@ -296,7 +310,7 @@ impl Scheduler {
 }
 
 /// The finalizer of SplitMix64.
-fn mix(value: u64) -> u64 {
+pub(super) fn mix(value: u64) -> u64 {
     let value = (value ^ value >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let value = (value ^ value >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
     value ^ value >> 31

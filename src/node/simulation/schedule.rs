@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use concord_checker::simulator::{Candidate, Event, EventKind, Random, Scheduler, fresh, shape};
+use concord_checker::simulator::{Candidate, Event, EventKind, Random, Scheduler, Shape, fresh};
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
@@ -165,7 +165,7 @@ impl Cluster {
         if is_input || kind == EventKind::Start {
             event.seed = scheduler.random().random();
         }
-        event.is_unread = is_input && scheduler.skips_read();
+        event.is_unread = is_input && scheduler.skips_read(&[0.0, 0.5, 0.9, 1.0]);
         event
     }
 
@@ -173,7 +173,7 @@ impl Cluster {
     fn local_event(
         &self,
         candidate: &Candidate,
-        pick: &mut dyn FnMut(&[u64]) -> Option<usize>,
+        pick: &mut dyn FnMut(&[Shape]) -> Option<usize>,
     ) -> Event {
         let host = self.host(candidate.node);
         let mut event = Event::new(candidate.kind, candidate.node);
@@ -189,7 +189,7 @@ impl Cluster {
                 let body = match self.next_call(candidate.node) {
                     Some(Call::Body(body)) => body,
                     _ => {
-                        let shapes = Vec::from_iter(ops.iter().map(|op| shape(op)));
+                        let shapes = Vec::from_iter(ops.iter().map(|op| Shape::of(op)));
                         let body = &ops[pick(&shapes).unwrap_or(0)];
                         event.name = Some(body.text().into());
                         body

@@ -13,7 +13,7 @@ use super::observer::{Operation, Reading};
 use crate::crdt::Replicated;
 use crate::crdt::executor::Callbacks;
 use crate::crdt::spec::{Event, Read};
-use crate::simulator::{EventKind, shape};
+use crate::simulator::{EventKind, Shape};
 
 /// Two characters that no operation keeps. An operation that is offered for two characters depends on neither.
 pub(super) const PROBES: [char; 2] = ['+', '#'];
@@ -47,8 +47,8 @@ pub(in crate::crdt) trait Replicas {
     /// Lists a replica's operations for a character, or else those that need none. Returns their number.
     fn offer(&mut self, replica: u8, fresh: Option<char>) -> usize;
 
-    /// Returns the [`shape`] of each listed operation.
-    fn shapes(&self) -> Vec<u64>;
+    /// Returns the shape of each listed operation.
+    fn shapes(&self) -> Vec<Shape>;
 
     /// Returns the `Debug` text of a listed operation.
     fn text(&self, index: usize) -> String;
@@ -170,8 +170,8 @@ impl<R: Replicated + 'static> Replicas for TypedReplicas<R> {
         self.ops.len()
     }
 
-    fn shapes(&self) -> Vec<u64> {
-        self.ops.iter().map(|op| shape(op)).collect()
+    fn shapes(&self) -> Vec<Shape> {
+        self.ops.iter().map(|op| Shape::of(op)).collect()
     }
 
     fn text(&self, index: usize) -> String {

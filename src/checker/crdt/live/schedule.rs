@@ -11,6 +11,8 @@ use crate::simulator::{Candidate, Event, EventKind, Scheduler};
 const MAX_BATCH: usize = 8;
 /// The label that tells a delta or a reply from an operation.
 const CHANGES: u64 = 1;
+/// The shares of reads that a run may skip. Most runs skip none, because a later operation can hide a divergence.
+const SKIPPED_READS: [f64; 8] = [0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.7, 1.0];
 
 /// Returns the remaining number of steps of a kind, if a bound limits it.
 fn budget(budgets: &mut Bounds, kind: EventKind) -> Option<&mut usize> {
@@ -128,7 +130,7 @@ impl LiveExecution {
         if peer != node {
             event.peer = peer;
         }
-        event.is_unread = kind != EventKind::Read && scheduler.skips_read();
+        event.is_unread = kind != EventKind::Read && scheduler.skips_read(&SKIPPED_READS);
         event
     }
 
