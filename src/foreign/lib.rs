@@ -64,6 +64,7 @@ impl ForeignNode {
             program: program.clone(),
             connection: connection.clone(),
             nodes: scenario.node_count(),
+            is_audited: scenario.audit,
             stderr: Default::default(),
             replays: Default::default(),
         });

@@ -200,7 +200,7 @@ pub(crate) fn parse_live_answer(
         None => (Fields::parse(line)?, None),
     };
     let instance = fields.take("instance", "the request's `instance`")?;
-    let choices = fields.take("choices", "a list of numbers")?;
+    let choices = fields.take("choices", "a list of numbers below 100")?;
     let mut answer = parse_fields(fields, line, nodes, false)?;
     answer.choices = choices.unwrap_or_default();
     if let Some(ops) = ops {

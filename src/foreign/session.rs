@@ -4,6 +4,7 @@
 //! program gets one request at a time, with a snapshot or with all inputs. Requests wait until an answer is needed.
 
 use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -12,6 +13,7 @@ use concord_node::internal::{
     Answer, Evaluation, Event, Input, Instance, LiveRuntime, MAX_CHOICES, Moment, Step, Wanted,
     inputs,
 };
+use serde_json::Value;
 
 use crate::Error;
 use crate::child::{Connection, stderr_lines};
@@ -20,6 +22,9 @@ use crate::protocol::{self, KnownOps, Live, StepRequest};
 
 /// The instance that a copy of a node gets, after those of the eight nodes.
 const FORK: u8 = 8;
+/// The number of a node's first inputs whose answers the audit compares with a replay, if they belong to a
+/// counterexample. Otherwise it compares those at powers of two, which keeps a walk's cost linear.
+const AUDITED_INPUTS: usize = 64;
 
 thread_local! {
     static SESSION: RefCell<Option<Guard>> = const { RefCell::new(None) };
@@ -31,6 +36,7 @@ pub(crate) struct Sessions {
     /// The process of the search, and the number of its nodes.
     pub(crate) connection: Connection,
     pub(crate) nodes: u8,
+    pub(crate) is_audited: bool,
     /// The end of the standard error of the last process that has stopped.
     pub(crate) stderr: Mutex<String>,
     /// Whether the program has neither live instances nor snapshots, once that is known.
@@ -53,6 +59,7 @@ struct Session {
     /// The requests that are not yet sent, in order.
     outbox: Vec<Request>,
     known_ops: KnownOps,
+    is_audited: bool,
 }
 
 /// The state of an instance, as far as its requests need it.
@@ -112,6 +119,7 @@ impl Sessions {
                     nodes: Default::default(),
                     outbox: Vec::new(),
                     known_ops: KnownOps::default(),
+                    is_audited: self.is_audited,
                 };
                 Guard(Arc::clone(self), Rc::new(session.into()))
             });
@@ -293,6 +301,11 @@ impl Node {
     }
 }
 
+fn replies(answer: &Answer) -> BTreeMap<u32, &Value> {
+    let replies = answer.replies.iter().flatten();
+    replies.map(|(id, body)| (*id, &**body)).collect()
+}
+
 impl Session {
     /// Sends the waiting requests, and reads their answers.
     fn flush(&mut self) {
@@ -323,11 +336,60 @@ impl Session {
             request.slot.get_or_init(|| last);
             return;
         }
+        let has_snapshot = node
+            .last
+            .as_ref()
+            .is_some_and(|last| last.status.state.is_some());
+        let is_restored = has_snapshot && !node.is_live;
         let sent = self
             .process
             .send(node.line(request, node.is_live.then_some(node.answered)));
         sent.unwrap_or_else(|error| self.fail(&error, request));
         self.receive(request);
+        let is_shown = request.wanted.state && request.end <= AUDITED_INPUTS;
+        let is_live = self.nodes[usize::from(request.instance)].is_live;
+        if self.is_audited && is_restored && !is_live && (is_shown || request.end.is_power_of_two())
+        {
+            let result = self.audit_snapshot(request);
+            result.unwrap_or_else(|error| self.fail(&error, request));
+        }
+    }
+
+    /// Fails if the last answer of a restored node differs from that of a node that gets all its inputs.
+    fn audit_snapshot(&mut self, request: &Request) -> Result<(), Error> {
+        let node = &mut self.nodes[usize::from(request.instance)];
+        let restored = node.last.take().expect("the request is answered");
+        let line = node.line(request, None);
+        node.last = Some(Rc::clone(&restored));
+        let replayed = protocol::parse_answer(&self.process.ask(line)?, node.place[1], false);
+        let replayed = replayed.map_err(Error::Invalid)?;
+        let sends = |answer: &Answer| {
+            let mut sends = Vec::from_iter(
+                answer
+                    .sends
+                    .iter()
+                    .map(|(to, body)| (*to, Value::to_string(body))),
+            );
+            sends.sort();
+            sends
+        };
+        let differences = [
+            (
+                "error",
+                restored.failure.is_some() != replayed.failure.is_some(),
+            ),
+            ("view", restored.status.view != replayed.status.view),
+            ("sends", sends(&restored) != sends(&replayed)),
+            ("timers", restored.status.timers != replayed.status.timers),
+            ("replies", replies(&restored) != replies(&replayed)),
+        ];
+        let Some((field, _)) = differences.into_iter().find(|(_, differs)| *differs) else {
+            return Ok(());
+        };
+        Err(Error::Invalid(format!(
+            "no verdict: the node's snapshot is incomplete, or the node is not deterministic: `{field}` of the last step differs \
+             without the snapshot\n  add the missing data to `state`; `check` with few calls names the cause"
+        )))
     }
 
     /// Reads the answer to a request, and repeats the request while it needs a random choice.
@@ -351,6 +413,13 @@ impl Session {
             let (mut answer, echo) = line
                 .and_then(parse)
                 .unwrap_or_else(|error| self.fail(&error, request));
+            let is_kept =
+                self.nodes[instance].is_live && answer.failure.is_none() && answer.choose.is_none();
+            if echo != Some(request.instance) && (echo.is_some() || is_kept) {
+                let why =
+                    format!("the answer must repeat the request's `instance`, which is {instance}");
+                self.fail(&Error::Invalid(why), request);
+            }
             let node = &mut self.nodes[instance];
             let (input, moment) = &mut node.inputs[request.end - 1];
             let Some(options) = answer.choose else {

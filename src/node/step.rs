@@ -18,9 +18,8 @@ pub const MAX_CHOICES: usize = 32;
 /// The maximum duration of a timer or a delay. Sums of a few such durations fit into an `i64` of nanoseconds.
 pub(crate) const MAX_DURATION: Duration = Duration::from_secs(10 * 366 * 24 * 3600);
 
-/// The error for a node that reads the time in a search.
-pub const NEEDS_TIME: &str =
-    "the node reads the time, but a search knows only the order of timers; use `simulate`";
+/// The error for a node that reads the time where there is none.
+pub const NEEDS_TIME: &str = "the node reads the time, which searches and the CRDT check do not have; use `simulate` on the cluster";
 
 /// Converts a number of milliseconds, unless it is negative or more than ten years.
 #[must_use]
