@@ -94,7 +94,8 @@ impl Counterexample {
     }
 
     /// Returns whether the steps are the events of a simulation of live replicas, instead of actions of the model.
-    pub(crate) fn is_simulated(&self) -> bool {
+    #[must_use]
+    pub fn is_simulated(&self) -> bool {
         self.bounds.contains_key(SEED)
     }
 

@@ -31,7 +31,11 @@ pub(crate) fn shrink(
     witness: &Witness,
     is_interrupted: &dyn Fn() -> bool,
 ) -> Option<Script> {
-    let original = walk.with_events(&walk.events[..witness.steps]);
+    let last_call = walk.events.iter().rposition(is_call);
+    let calls_end = last_call
+        .filter(|_| witness.is_liveness)
+        .map_or(0, |index| index + 1);
+    let original = walk.with_events(&walk.events[..witness.steps.max(calls_end)]);
     let full = system.profile.settle_steps;
     let mut shrinker = Shrinker {
         system,
@@ -39,6 +43,7 @@ pub(crate) fn shrink(
         script: original.clone(),
         settle_steps: None,
         is_liveness: witness.is_liveness,
+        hidden_calls: usize::MAX,
         steps: 0,
         is_interrupted,
     };
@@ -82,6 +87,8 @@ struct Shrinker<'a> {
     /// The maximum number of fair steps after the script, or `None` if it must fail without them.
     settle_steps: Option<usize>,
     is_liveness: bool,
+    /// The number of calls among the fair steps of a livelock. It must not grow, because a report omits most of those.
+    hidden_calls: usize,
     /// The number of steps of all attempts so far.
     steps: usize,
     is_interrupted: &'a dyn Fn() -> bool,
@@ -98,6 +105,8 @@ struct Replay {
 
 impl Shrinker<'_> {
     fn minimize(&mut self) {
+        self.hidden_calls = usize::MAX;
+        self.attempt(self.script.nodes, &self.edits());
         self.remove_events();
         self.remove_nodes();
         self.mutate();
@@ -165,7 +174,14 @@ impl Shrinker<'_> {
         let Some(mut replay) = self.replay(nodes, edits) else {
             return false;
         };
-        replay.whole.events.truncate(replay.scripted);
+        let fair = replay.whole.events.split_off(replay.scripted);
+        if self.is_liveness && matches!(replay.end, End::CutOff(_)) {
+            let calls = fair.iter().filter(|event| is_call(event)).count();
+            if calls > self.hidden_calls {
+                return false;
+            }
+            self.hidden_calls = calls;
+        }
         self.script = replay.whole;
         true
     }
@@ -279,6 +295,10 @@ impl Shrinker<'_> {
             }
         }
     }
+}
+
+fn is_call(event: &Event) -> bool {
+    event.kind == EventKind::Call
 }
 
 /// Returns the indices of the events that select one of several operations.

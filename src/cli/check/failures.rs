@@ -96,9 +96,13 @@ impl Renderer<'_> {
         let (word, name) = (verdict(run).0, run.name());
         let width = self.terminal.unwrap_or(text::WIDTH);
         writeln!(out, "\n{RED}{word}{RED:#} {BOLD}{name}{BOLD:#}")?;
-        out.push_str(&text::bounds_below(&run.bounds, width));
+        let first = unexpected(done).into_iter().next();
+        // A walk may exceed the bounds of the search.
+        let simulated = first.filter(|found| found.is_simulated());
+        let bounds = simulated.map_or(&run.bounds, |found| &found.bounds);
+        out.push_str(&text::bounds_below(bounds, width));
         let mut whys = why(done);
-        if let Some(first) = unexpected(done).first() {
+        if let Some(first) = first {
             self.write_counterexample(out, done, first)?;
             whys.retain(|why| *why != violated(first));
         }

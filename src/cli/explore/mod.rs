@@ -21,7 +21,7 @@ use tiny_http::{Method, Server};
 use crate::http::{Reply, respond};
 use crate::options::{BudgetName, cores, parse_seconds};
 use crate::page::{self, Mode, ModelView};
-use crate::registry::{Registry, Selected};
+use crate::registry::{Registry, Selected, open};
 use crate::text::{BOLD, counted};
 use crate::{Console, exit};
 
@@ -117,7 +117,8 @@ impl Explore {
         let (subject, variant) = registry.select_one(&self.name)?;
         let faults = subject.faults().iter().map(|fault| Some(fault.name));
         let variants = [None].into_iter().chain(faults).collect();
-        let selected = Selected { subject, variants };
+        let mut selected = Selected { subject, variants };
+        open(std::slice::from_mut(&mut selected), None, 0);
         let context = || format!("cannot listen at {}", self.addr);
         let listener = TcpListener::bind(&self.addr).with_context(context)?;
         let address = listener.local_addr().with_context(context)?;

@@ -76,7 +76,7 @@ fn path(
                 button type="button" data-go="-1" aria-label="Previous step" title="Previous step (←)" { "◀" }
                 button type="button" data-go="1" aria-label="Next step" title="Next step (→)" { "▶" }
                 span role="status" { "Initial state" }
-                @if let Some(found) = found.filter(|_| is_served) {
+                @if let Some(found) = found.filter(|found| is_served && !found.is_simulated()) {
                     button type="button" data-walk data-variant=(found.variant) data-init=(found.init) {
                         "Continue manually from here"
                     }

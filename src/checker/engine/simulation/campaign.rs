@@ -133,7 +133,11 @@ impl Campaign<'_> {
             Err(error) => refuse(error),
             Ok(()) => {}
         }
-        sample.sampling.findings.truncate(sample.findings.len());
+        for group in sample.sampling.findings.drain(sample.findings.len()..) {
+            let hint =
+                format!("{group}, but the interrupt came before its counterexample was ready");
+            observer.notice(&Notice::Hint(hint));
+        }
         sample
     }
 

@@ -55,6 +55,13 @@ pub(super) fn save(
     bounds.insert(SEED.to_owned(), script.seed.into());
     let recording = record(model, system, script, bounds, property);
     if recording.failure(property).is_none() {
+        // Only a recording asks for the states, which a node may be unable to give.
+        if let Some((_, other)) = recording.failures.first() {
+            refuse(format_args!(
+                "no verdict: `{property}` is violated, but repeating those steps with all states shown fails first: {}",
+                other.text
+            ));
+        }
         refuse_unrepeatable(&format!("`{property}` is violated"));
     }
     let choices = vec![0; recording.frames.len()];
