@@ -7,8 +7,8 @@
 //! - `false_alarms` simulates the protocols without their bugs.
 //! - `length` measures the time and the memory of one walk at three lengths.
 //!
-//! `--seeds=FIRST-LAST` replaces the seeds 1 to 9. `--seconds=N` replaces the 300 seconds of Raft in `false_alarms`; each
-//! other protocol takes a tenth of that.
+//! `--seeds=FIRST-LAST` replaces the seeds 1 to 9. `--seconds=N` replaces the 300 seconds of Raft in `false_alarms`;
+//! each other protocol takes a tenth of that.
 
 #[path = "common/mod.rs"]
 #[allow(dead_code, reason = "each bench takes what it needs")]

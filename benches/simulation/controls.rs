@@ -1,5 +1,5 @@
-//! Two plain random schedulers, such as an author would write for one protocol. Their numbers were chosen for Raft, with
-//! knowledge of its bugs.
+//! Two plain random schedulers, such as an author would write for one protocol. Their numbers were chosen for Raft,
+//! with knowledge of its bugs.
 
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -140,7 +140,10 @@ impl<P: Protocol> Agenda<P> {
     /// Starts and cancels the timers of a node after its step.
     fn set_timers(&mut self, state: &P, step: &Step<P>, restarts: bool, random: &mut ChaCha8Rng) {
         for timer in Timer::ALL {
-            let is_expiry = |event: &Event<P>| matches!(event, Event::Expiry(node, kind) if (*node, *kind) == (step.node, timer));
+            let is_expiry = |event: &Event<P>| match *event {
+                Event::Expiry(node, kind) => node == step.node && kind == timer,
+                _ => false,
+            };
             if restarts || step.resets(timer) || !state.is_set(timer) {
                 self.0.retain(|(_, event)| !is_expiry(event));
             }
@@ -152,8 +155,8 @@ impl<P: Protocol> Agenda<P> {
     }
 }
 
-/// Runs 1,000 steps in the manner of Jepsen: real timeouts, exponential latencies, one steady client, and a nemesis that
-/// heals the network, isolates a node or restarts one.
+/// Runs 1,000 steps in the manner of Jepsen: real timeouts, exponential latencies, one steady client, and a nemesis
+/// that heals the network, isolates a node or restarts one.
 pub(crate) fn timed<P: Protocol>(cluster: &mut Cluster<P>, random: &mut ChaCha8Rng) {
     let mean_latency = pick(&[10.0, 50.0, 100.0], random);
     let mut agenda = Agenda(vec![(0.0, Event::Client), (300.0, Event::Nemesis)]);
@@ -208,8 +211,8 @@ enum Action {
     Restart,
 }
 
-/// Runs 100 steps with at most two restarts. The run draws a weight for each kind of action, and holds back the messages
-/// on a third of the links, which change at random steps. Timers ignore the clock, which advances at a random pace.
+/// Runs 100 steps with at most two restarts. The run draws a weight for each kind of action, and holds back the
+/// messages on a third of the links, which change at random steps. Timers ignore the clock, which has a random pace.
 pub(crate) fn held<P: Protocol>(cluster: &mut Cluster<P>, random: &mut ChaCha8Rng) {
     let weights = [
         (Action::Deliver, [1.0; 3]),

@@ -1,5 +1,5 @@
-//! A lease that a majority grants (after PaxosLease; Trencseni, Gazso and Reinhardt, 2012). The holder answers calls alone,
-//! with its ballot as a fencing token.
+//! A lease that a majority grants (after PaxosLease; Trencseni, Gazso and Reinhardt, 2012). The holder answers calls
+//! alone, with its ballot as a fencing token.
 //!
 //! Invariant: leases do not overlap, so the tokens of successive calls never decrease.
 

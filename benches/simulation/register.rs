@@ -1,5 +1,5 @@
-//! The multi-writer ABD register (Attiya, Bar-Noy and Dolev, 1995). A version stands for its value. Odd calls write, and
-//! even calls read.
+//! The multi-writer ABD register (Attiya, Bar-Noy and Dolev, 1995). A version stands for its value. Odd calls write,
+//! and even calls read.
 //!
 //! Invariant: a call never returns an older version than a call that has returned before it was made.
 

@@ -68,7 +68,11 @@ struct Host<P> {
 
 impl<P: Protocol> Host<P> {
     fn handle(&mut self, context: &mut Context<Self>, handler: impl FnOnce(&mut P, &mut Step<P>)) {
-        let now = P::READS_CLOCK.then(|| context.now()).unwrap_or_default();
+        let now = if P::READS_CLOCK {
+            context.now()
+        } else {
+            Duration::ZERO
+        };
         let mut step = Step::new(context.node(), 1e3 * now.as_secs_f64(), *context.config());
         handler(&mut self.state, &mut step);
         for (timer, is_set) in Timer::ALL.into_iter().zip(&mut self.is_set) {
