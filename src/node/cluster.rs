@@ -298,7 +298,7 @@ impl Adapter {
 }
 
 /// Returns a call's body with each `"$fresh"` replaced by a letter that is unique to the call's id.
-fn with_fresh(body: &Json, id: u32) -> Json {
+pub(crate) fn with_fresh(body: &Json, id: u32) -> Json {
     let (client, index) = call_of(id);
     let mut letters = ('a'..='z').chain('A'..='Z').chain('\u{100}'..);
     body.with_fresh(letters.nth(8 * index + client).expect("ids have 16 bits"))

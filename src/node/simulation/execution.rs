@@ -1,7 +1,9 @@
 //! One execution of a cluster of live nodes, with the network, the faults and the clocks of the search.
 //!
 //! Invariant: the virtual time never passes the deadline of a timer or, under a maximum delay, of a message.
+//! That includes a timer that has used up its `timer_firings`, which would otherwise seem to be late.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -12,15 +14,18 @@ use concord_checker::simulator::{
     Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching, MessageId, Random,
     Scheduler, Setup, find_operation,
 };
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 
 use super::{Budgets, Instance, Moment, Plan, Wanted, Workload};
 use crate::clocks::MILLION;
-use crate::cluster::Call;
+use crate::cluster::{Call, with_fresh};
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
 use crate::scenario::stem;
 use crate::step::{self, Answer, Timer};
+
+/// The virtual time in nanoseconds at which the clocks stop, after 292 years. Later deadlines could overflow.
+pub(super) const MAX_TIME: u64 = i64::MAX.cast_unsigned();
 
 pub(super) struct Cluster {
     pub(super) plan: Arc<Plan>,
@@ -37,12 +42,16 @@ pub(super) struct Cluster {
     /// Whether no event has happened, other than the setting of clocks.
     pub(super) is_new: bool,
     pub(super) operations: Operations,
+    /// The characters that calls have used for `"$fresh"`.
+    pub(super) used_fresh: HashSet<char>,
     /// Whether a crash has abandoned a call that may or may not take effect.
     pub(super) has_unknown_outcome: bool,
     /// The number of fair deliveries that may follow before a timer or a call gets its turn.
     pub(super) turn: Option<usize>,
     /// The length of the history when its consistency was last checked.
     pub(super) checked_records: usize,
+    /// Whether a limit has ended the last check of a final view.
+    pub(super) is_final_view_unchecked: Cell<bool>,
     pub(super) log: Log,
     /// The last event with its input, if the execution is recorded.
     pub(super) last: Option<Last>,
@@ -107,6 +116,20 @@ impl Host {
         Duration::from_nanos(nanos.try_into().unwrap_or(u64::MAX))
     }
 
+    fn set_deadlines(&mut self, now: u64, answer: &Answer) {
+        let timers = &answer.status.timers;
+        (self.deadlines)
+            .retain(|(timer, _)| timers.contains(timer) && !answer.resets.contains(&timer.name));
+        for timer in timers {
+            if let Some(duration) = timer.duration
+                && self.deadlines.iter().all(|(set, _)| set != timer)
+            {
+                let deadline = now.saturating_add(self.real_nanos(duration));
+                self.deadlines.push((timer.clone(), deadline));
+            }
+        }
+    }
+
     pub(super) fn timers(&self) -> &[Timer] {
         if self.is_running {
             &self.answer.status.timers
@@ -145,9 +168,11 @@ impl Cluster {
             step: 0,
             is_new: true,
             operations: Operations::default(),
+            used_fresh: HashSet::default(),
             has_unknown_outcome: false,
             turn: None,
             checked_records: 0,
+            is_final_view_unchecked: Cell::default(),
             log: Log::default(),
             last: None,
             is_recorded: setup.is_recorded,
@@ -219,7 +244,7 @@ impl Cluster {
     pub(super) fn can_fire(&self, node: u8, timer: &Timer, earliest: Option<u64>) -> bool {
         let mut deadlines = self.host(node).deadlines.iter();
         let deadline = deadlines.find(|(set, _)| set == timer);
-        deadline.is_none_or(|(_, deadline)| Some(*deadline) == earliest)
+        deadline.is_none_or(|(_, deadline)| Some(*deadline) == earliest && *deadline <= MAX_TIME)
             && !self.is_exhausted(node, timer)
             && (!self.plan.scenario.slow_timers || self.is_quiet())
     }
@@ -268,56 +293,32 @@ impl Cluster {
             return false;
         }
         host.view = wanted.view.then(|| answer.status.view.clone());
-        let outputs = (
-            node,
-            &host.view,
-            &answer.sends,
-            &answer.replies,
-            &answer.status.timers,
-        );
+        // As in the search, an order that no node can observe may vary between runs.
+        let mut sends = Vec::from_iter(&answer.sends);
+        if self.plan.scenario.is_fifo() {
+            sends.sort_by_key(|(to, _)| *to);
+        } else {
+            sends.sort();
+        }
+        let mut replies = Vec::from_iter(answer.replies.iter().flatten());
+        replies.sort_by_key(|(id, _)| *id);
+        let outputs = (node, &host.view, &sends, &replies, &answer.status.timers);
         self.log.outputs.push((self.step, stable_hash(&outputs)));
         host.answer = Rc::clone(&answer);
         if !is_input {
             return false;
         }
         host.last_step = self.step;
-        self.set_deadlines(node, &answer);
-        self.send(node, &answer.sends);
+        host.set_deadlines(self.now, &answer);
+        self.send(node, &sends);
         match (&answer.replies, call) {
             (None, Some(id)) => self.reply(id, &Json::new(())),
-            (replies, _) => replies
-                .iter()
-                .flatten()
-                .for_each(|(id, body)| self.reply(*id, body)),
+            _ => replies.iter().for_each(|(id, body)| self.reply(*id, body)),
         }
         !answer.sends.is_empty()
     }
 
-    fn set_deadlines(&mut self, node: u8, answer: &Answer) {
-        let now = self.now;
-        let host = self.host_mut(node);
-        let timers = &answer.status.timers;
-        (host.deadlines)
-            .retain(|(timer, _)| timers.contains(timer) && !answer.resets.contains(&timer.name));
-        for timer in timers {
-            let is_new = self
-                .host(node)
-                .deadlines
-                .iter()
-                .all(|(set, _)| set != timer);
-            // A timer that can never fire again must not stop the time.
-            if let Some(duration) = timer
-                .duration
-                .filter(|_| is_new && !self.is_exhausted(node, timer))
-            {
-                let host = self.host_mut(node);
-                let deadline = now.saturating_add(host.real_nanos(duration));
-                host.deadlines.push((timer.clone(), deadline));
-            }
-        }
-    }
-
-    fn send(&mut self, from: u8, sends: &[(u8, Json)]) {
+    fn send(&mut self, from: u8, sends: &[&(u8, Json)]) {
         let max_delay = self.plan.scenario.timing().max_delay;
         let deadline = max_delay.map(|delay| self.now.saturating_add(delay.as_nanos() as u64));
         let mut indices = [0; 8];
@@ -378,6 +379,11 @@ impl Cluster {
     /// Returns the body of the call that an event makes, and updates the event's text.
     fn call_body(&self, event: &mut Event, matching: Matching) -> Option<Json> {
         let body = match self.next_call(event.node)? {
+            // An expected view may name the letters that the search gives to listed calls.
+            Call::Body(body) if matches!(self.plan.workload, Workload::Listed(_)) => {
+                let id = token(event.node.into(), self.host(event.node).calls);
+                return Some(with_fresh(body, id));
+            }
             Call::Body(body) => body,
             Call::Offered => {
                 let ops = &self.host(event.node).answer.status.ops;
@@ -403,6 +409,7 @@ impl Cluster {
         host.calls += 1;
         host.open_call = Some((id, body.clone()));
         self.log.operations += 1;
+        self.used_fresh.extend(event.fresh);
         if self.plan.records_operations {
             let session = self.plan.records_sessions.then_some(node);
             self.operations.invoke(id, body.clone(), session);
@@ -423,9 +430,6 @@ impl Cluster {
                 .firings
                 .entry(stem(&timer.name).to_owned())
                 .or_default() += 1;
-            let mut deadlines = std::mem::take(&mut host.deadlines);
-            deadlines.retain(|(timer, _)| !self.is_exhausted(event.node, timer));
-            self.host_mut(event.node).deadlines = deadlines;
         }
         let name = timer.name.clone();
         self.handle(event, Some(step::Event::Timer { name }));
@@ -445,10 +449,12 @@ impl Cluster {
         let messages = links
             .iter_mut()
             .flatten()
-            .filter_map(|it| it.deadline.as_mut());
+            .filter_map(|packet| packet.deadline.as_mut());
         let timers = host.deadlines.iter_mut().map(|(_, deadline)| deadline);
         let deadlines = Vec::from_iter(timers.chain(messages));
-        event.time = deadlines.iter().fold(event.time, |lead, it| lead.min(**it));
+        event.time = deadlines
+            .iter()
+            .fold(event.time, |lead, end| lead.min(**end));
         deadlines
             .into_iter()
             .for_each(|deadline| *deadline -= event.time);
@@ -477,13 +483,24 @@ impl Cluster {
 
     /// Lets time pass until the event's time or the earliest deadline, whichever comes first.
     fn advance(&mut self, event: &mut Event) {
-        self.now = event
-            .time
-            .max(self.now)
-            .min(self.deadline().unwrap_or(u64::MAX));
+        let latest = self.deadline().unwrap_or(MAX_TIME).min(MAX_TIME);
+        self.now = event.time.max(self.now).min(latest);
         event.time = self.now;
         self.step += 1;
         self.is_new = false;
+    }
+
+    /// Returns whether the scenario allows an event. A saved one may come from a scenario with more faults.
+    fn allows(&self, event: &Event) -> bool {
+        let is_faulty = match event.kind {
+            EventKind::Crash | EventKind::LoseData => self.is_faulty(1 << event.node),
+            EventKind::Lose | EventKind::Duplicate => {
+                self.is_faulty(1 << event.node | 1 << event.peer)
+            }
+            EventKind::Partition => self.groups().any(|group| group == event.group),
+            _ => return true,
+        };
+        is_faulty && self.budgets.left(event.kind) != Some(0)
     }
 
     /// Takes an event. Returns `None` if it is not enabled, and otherwise the body of its call or message.
@@ -493,6 +510,7 @@ impl Cluster {
         } = *event;
         let host = self.host(node);
         match kind {
+            _ if !self.allows(event) => return None,
             EventKind::Call => {
                 let body = self.call_body(event, matching)?;
                 self.advance(event);

@@ -5,7 +5,7 @@ use concord_checker::cluster::letter;
 use concord_checker::readable::counted;
 
 use super::Workload;
-use super::execution::Cluster;
+use super::execution::{Cluster, MAX_TIME};
 use crate::Scenario;
 use crate::executor::Evaluation;
 use crate::json::{Json, stable_hash};
@@ -174,6 +174,13 @@ impl Cluster {
         open.filter_map(|name| Some((name, self.unmet(name)?)))
     }
 
+    /// Returns whether a liveness predicate of the user does not hold, and may depend on calls that every search makes.
+    pub(super) fn awaits_calls(&self) -> bool {
+        let mut predicates = self.predicates(Kind::Eventually, false);
+        self.log.operations < self.plan.scenario.call_count()
+            && predicates.any(|predicate| self.violation(predicate).is_some())
+    }
+
     fn unmet(&self, property: &str) -> Option<String> {
         let scenario = &self.plan.scenario;
         let mut consistencies = scenario.consistencies();
@@ -184,7 +191,10 @@ impl Cluster {
             };
             return match consistency.final_violation(&self.operations, &view) {
                 Ok(why) => Some(with_facts(&why?, self.readings())),
-                Err(error) if error.is_limit => None,
+                Err(error) if error.is_limit => {
+                    self.is_final_view_unchecked.set(true);
+                    None
+                }
                 Err(error) => abort_check(error),
             };
         }
@@ -218,14 +228,18 @@ impl Cluster {
 
     /// Checks the liveness properties at the end of a fair schedule, which was cut off if `limit` is given.
     pub(super) fn check_goals(&mut self, limit: Option<usize>) {
+        let is_out_of_time = self.deadline() > Some(MAX_TIME);
         let is_starved = (0..self.count()).any(|node| {
             let mut timers = self.host(node).timers().iter();
-            timers.any(|timer| self.is_exhausted(node, timer))
+            timers.any(|timer| is_out_of_time || self.is_exhausted(node, timer))
         });
         // A bounded workload must have run to its end.
         let has_calls = (0..self.count()).any(|node| self.next_call(node).is_some());
         let is_unfinished = has_calls && !matches!(self.plan.workload, Workload::Free(_, None));
-        for (property, why) in Vec::from_iter(self.unmet_goals()) {
+        self.is_final_view_unchecked.set(false);
+        let unmet = Vec::from_iter(self.unmet_goals());
+        self.log.is_undecided |= self.is_final_view_unchecked.get();
+        for (property, why) in unmet {
             // That property is about the time after the last firing.
             if is_starved && property != QUIESCES || is_unfinished && property == EXPECTED_VALUE {
                 self.log.is_undecided = true;

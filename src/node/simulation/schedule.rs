@@ -6,6 +6,7 @@ use concord_checker::simulator::{Candidate, Event, EventKind, Random, Scheduler,
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
+use super::Workload;
 use super::execution::Cluster;
 use crate::cluster::Call;
 use crate::json::stable_hash;
@@ -18,12 +19,13 @@ const DEFAULT_PERIOD: Duration = Duration::from_millis(100);
 const MAX_TURN: usize = 64;
 
 impl Cluster {
-    fn is_faulty(&self, nodes: u8) -> bool {
+    /// Returns whether faults can affect any node of a bit mask.
+    pub(super) fn is_faulty(&self, nodes: u8) -> bool {
         self.plan.scenario.faulty_mask() & nodes != 0
     }
 
     /// Returns the groups that a partition may cut off. Every cut link must have a faulty end.
-    fn groups(&self) -> impl Iterator<Item = u8> {
+    pub(super) fn groups(&self) -> impl Iterator<Item = u8> {
         let all = u8::MAX >> (8 - self.count());
         let healthy = !self.plan.scenario.faulty_mask();
         (1..all).filter(move |group| group & healthy == 0 || !group & all & healthy == 0)
@@ -195,11 +197,21 @@ impl Cluster {
                         body
                     }
                 };
-                event.fresh = body.has_fresh().then(|| fresh(self.log.operations));
+                if body.has_fresh() && matches!(self.plan.workload, Workload::Free(..)) {
+                    // Shrinking leaves gaps among the characters of earlier calls.
+                    let mut characters = (self.used_fresh.len()..).map(fresh);
+                    event.fresh = characters.find(|char| !self.used_fresh.contains(char));
+                }
             }
             _ => {}
         }
         event
+    }
+
+    /// Returns whether the maximum delay of a message ends before the next timer expires.
+    fn messages_hold_time(&self) -> bool {
+        let timers = self.hosts.iter().flat_map(|host| &host.deadlines);
+        timers.map(|(_, deadline)| *deadline).min() > self.deadline()
     }
 
     /// Repairs the faults, and then delivers the oldest messages. While a liveness property does not hold, it fires
@@ -236,11 +248,18 @@ impl Cluster {
         if self.unmet_goals().next().is_none() {
             return None;
         }
+        // Only slow deliveries let a timer expire during an endless exchange. They may also restart it forever.
+        if self.messages_hold_time() && !random.random_ratio(1, MAX_TURN as u32) {
+            self.turn = Some(0);
+            let time = u64::MAX;
+            return delivery.map(|delivery| Event { time, ..delivery });
+        }
         let mut candidates = Vec::new();
         self.add_local_candidates(&mut candidates);
         // Endless calls would keep the system from settling.
-        candidates
-            .retain(|candidate| candidate.kind != EventKind::Call || candidate.budget.is_some());
+        if self.calls_left().is_none() && !self.awaits_calls() {
+            candidates.retain(|candidate| candidate.kind != EventKind::Call);
+        }
         let Some(candidate) = candidates.choose(random) else {
             return delivery;
         };
