@@ -10,6 +10,7 @@ mod handlers;
 mod lease;
 mod ticks;
 mod twin;
+mod walks;
 
 use concord_checker::check::Named;
 
