@@ -9,7 +9,7 @@ use std::rc::Rc;
 use super::network::{Knowledge, Link, Message, position};
 use super::observer::{Observer, Operation, Reading};
 use super::operation_set::OperationSet;
-use super::replicas::{Payload, Replicas};
+use super::replicas::{PROBES, Payload, Replicas};
 use super::report::Record;
 use super::{LiveSimulator, WalkOptions};
 use crate::cluster::letter;
@@ -41,6 +41,8 @@ pub(in crate::crdt) struct LiveExecution {
     specifications: Vec<SpecificationInfo>,
     properties: Vec<&'static str>,
     observer: Observer,
+    /// The number of indices that [`OperationSet`]s have used.
+    issued: usize,
     /// The number of operations that have used a character.
     fresh: usize,
     /// The operation that was drawn, unless the replica offered none or panicked.
@@ -95,6 +97,7 @@ impl LiveExecution {
             specifications: simulator.specifications.clone(),
             properties: setup.scope.properties.clone(),
             observer: Observer::default(),
+            issued: 0,
             fresh: 0,
             drawn: None,
             step: 0,
@@ -326,7 +329,7 @@ impl LiveExecution {
         self.drawn = Some(index);
         if let Some(index) = index {
             event.name = Some(self.replicas.text(index).into());
-            if has_fresh && catch_panic(|| self.replicas.uses_fresh(replica, index)) == Ok(false) {
+            if has_fresh && self.is_offered(replica, index, PROBES[0]) {
                 event.fresh = None;
             }
             self.fresh += usize::from(event.fresh.is_some());
@@ -334,20 +337,33 @@ impl LiveExecution {
         event
     }
 
+    /// Returns whether a listed operation is also offered for another character.
+    fn is_offered(&self, replica: u8, index: usize, probe: char) -> bool {
+        catch_panic(|| self.replicas.is_offered(replica, index, probe)) == Ok(true)
+    }
+
+    /// Lists the operations, and returns the index of the one that matches an event.
+    fn find(&mut self, event: &mut Event, matching: Matching) -> Option<usize> {
+        // The character cannot matter if the operation needed none.
+        let fresh = event.fresh.or(event.name.as_ref().map(|_| PROBES[0]));
+        let count = self.offer(event.node, fresh);
+        let wanted = event.name.as_deref()?;
+        let index = find_operation(wanted, matching, count, &|index| self.replicas.text(index))?;
+        let text = self.replicas.text(index);
+        // A substitute must not keep the probe, which is not fresh.
+        if event.fresh.is_none() && text != wanted && !self.is_offered(event.node, index, PROBES[1])
+        {
+            return None;
+        }
+        event.name = Some(text.into());
+        Some(index)
+    }
+
     /// Applies the operation of an event. An event without a name only lists the operations.
     fn apply(&mut self, event: &mut Event, matching: Matching) -> Effect {
         let replica = event.node;
-        let index = self.drawn.take().unwrap_or_else(|| {
-            // The character cannot matter if the operation needed none.
-            let fresh = event
-                .fresh
-                .or(event.name.as_ref().map(|_| super::replicas::PROBES[0]));
-            let count = self.offer(replica, fresh);
-            let text = |index| self.replicas.text(index);
-            let index = find_operation(event.name.as_deref()?, matching, count, &text)?;
-            event.name = Some(text(index).into());
-            Some(index)
-        });
+        let drawn = self.drawn.take();
+        let index = drawn.unwrap_or_else(|| self.find(event, matching));
         let Some(index) = index else {
             if matching == Matching::Exact && event.name.is_some() && !self.log.has_ended {
                 return Effect::Disabled;
@@ -359,26 +375,20 @@ impl LiveExecution {
         };
         self.step += 1;
         let before = self.member(replica).reading.clone();
-        let mut message = self.open_message(replica, EventKind::Apply);
         let output = self.guard([replica; 2], |replicas| replicas.apply(replica, index));
-        let number = self.log.operations;
         self.log.operations += 1;
         let name = self.record.as_mut().map(|record| record.applied(event));
         let Some((op, payload)) = output else {
             return Effect::Visible;
         };
-        let member = self.member_mut(replica);
-        let knowledge = &mut member.knowledge;
-        knowledge.is_causal &= knowledge.is_closed();
-        for set in [&mut knowledge.seen, &mut knowledge.past, &mut member.own] {
-            set.insert(number);
-        }
-        let target = member.transaction.as_mut().unwrap_or(&mut message);
-        target.payloads.extend(payload);
-        target.knowledge.seen.insert(number);
-        target.knowledge.past.clone_from(&knowledge.past);
-        target.knowledge.is_causal = knowledge.is_causal;
-        if member.transaction.is_none() {
+        let transaction = self.member_mut(replica).transaction.take();
+        let is_in_transaction = transaction.is_some();
+        let mut message = transaction.unwrap_or_else(|| self.open_message(replica, event.kind));
+        message.payloads.extend(payload);
+        let index = self.issue(&mut message);
+        if is_in_transaction {
+            self.member_mut(replica).transaction = Some(message);
+        } else {
             message.name = name.unwrap_or_default();
             self.send_operations(message);
         }
@@ -386,7 +396,6 @@ impl LiveExecution {
         if let (Some(before), false) = (before, self.specifications.is_empty())
             && let Some(after) = self.read(replica)
         {
-            let index = number;
             self.observer.operations.push(Operation {
                 index,
                 op,
@@ -395,6 +404,48 @@ impl LiveExecution {
             });
         }
         Effect::Visible
+    }
+
+    /// Adds a new operation to a message and to its sender, and returns its index.
+    fn issue(&mut self, message: &mut Message) -> usize {
+        let index = self.issued;
+        self.issued += 1;
+        let member = self.member_mut(message.sender);
+        let knowledge = &mut member.knowledge;
+        knowledge.is_causal &= knowledge.is_closed();
+        for set in [&mut knowledge.seen, &mut knowledge.past, &mut member.own] {
+            set.insert(index);
+        }
+        message.knowledge.seen.insert(index);
+        message.knowledge.past.clone_from(&knowledge.past);
+        message.knowledge.is_causal = knowledge.is_causal;
+        index
+    }
+
+    /// Sends the open transaction together with the message of its commit.
+    fn commit(&mut self, commit: Message) {
+        let open = self.member_mut(commit.sender).transaction.take();
+        let mut message = Message {
+            id: commit.id,
+            name: commit.name,
+            kind: commit.kind,
+            ..open.expect("it is open")
+        };
+        let operations = message.knowledge.seen.iter().count();
+        if commit.payloads.is_empty() {
+            // An operation without a message travels only by sync, and a transaction cannot arrive in part.
+            if self.has_sync && message.payloads.len() < operations {
+                return;
+            }
+        } else if operations == 0 {
+            // Later messages may depend on this one, as by a sequence number, so it counts as an operation.
+            self.issue(&mut message);
+            if let Some(record) = &mut self.record {
+                record.names.push(None);
+            }
+        }
+        message.payloads.extend(commit.payloads);
+        self.send_operations(message);
     }
 
     /// Returns an empty message of the current step, for operations that follow those that a replica has.
@@ -455,7 +506,7 @@ impl LiveExecution {
         let delivery = self.budgets.delivery;
         let mut seen = self.member(event.node).knowledge.seen.clone();
         let link = self.link_mut(event.peer, event.node);
-        let mut messages = Vec::new();
+        let mut messages: Vec<Rc<Message>> = Vec::new();
         for id in &event.messages {
             let queue = match event.kind {
                 EventKind::Duplicate => &mut link.delivered,
@@ -464,8 +515,11 @@ impl LiveExecution {
                 EventKind::Receive if position(&link.changes, *id).is_some() => &mut link.changes,
                 _ => &mut link.operations,
             };
-            let index =
-                position(queue, *id).filter(|index| queue[*index].is_in_order(delivery, &seen));
+            let index = position(queue, *id).filter(|index| {
+                let message = &queue[*index];
+                message.is_in_order(delivery, &seen)
+                    && messages.last().is_none_or(|last| message.follows(last))
+            });
             if let Some(message) = index.and_then(|index| queue.remove(index)) {
                 seen.union_with(&message.knowledge.seen);
                 if event.kind != EventKind::Reply {
@@ -532,21 +586,7 @@ impl LiveExecution {
         };
         match kind {
             EventKind::Begin => self.member_mut(node).transaction = Some(message),
-            EventKind::Commit => {
-                let mut open = self
-                    .member_mut(node)
-                    .transaction
-                    .take()
-                    .expect("it is open");
-                open.payloads.append(&mut message.payloads);
-                let Message { id, name, .. } = message;
-                self.send_operations(Message {
-                    id,
-                    name,
-                    kind,
-                    ..open
-                });
-            }
+            EventKind::Commit => self.commit(message),
             EventKind::SendState | EventKind::SendDelta | EventKind::Request | EventKind::Reply => {
                 message.predecessors = OperationSet::default();
                 message.own_predecessors = OperationSet::default();
@@ -554,14 +594,11 @@ impl LiveExecution {
                 let is_addressed = matches!(kind, EventKind::SendDelta | EventKind::Reply);
                 self.send(&Rc::new(message), is_addressed.then_some(peer));
                 // One peer answers a request.
-                for (request, to) in messages
-                    .iter()
-                    .flat_map(|it| (0..self.count()).map(move |to| (it, to)))
-                    .collect::<Vec<_>>()
-                {
-                    self.link_mut(peer, to)
-                        .requests
-                        .retain(|other| other.id != request.id);
+                for request in messages {
+                    for to in 0..self.count() {
+                        let requests = &mut self.link_mut(peer, to).requests;
+                        requests.retain(|other| other.id != request.id);
+                    }
                 }
             }
             EventKind::Session => {

@@ -63,6 +63,13 @@ impl Message {
         matches!(self.kind, EventKind::Apply | EventKind::Commit)
     }
 
+    /// Returns whether its author applied no operation between an earlier message and this one.
+    pub(super) fn follows(&self, earlier: &Self) -> bool {
+        let mut own = earlier.own_predecessors.clone();
+        own.union_with(&earlier.knowledge.seen);
+        own == self.own_predecessors
+    }
+
     /// Returns whether `delivery` lets a replica with these operations receive the message now.
     pub(super) fn is_in_order(&self, delivery: Delivery, seen: &OperationSet) -> bool {
         match delivery {

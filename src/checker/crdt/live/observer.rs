@@ -80,7 +80,8 @@ impl Observer {
         if specification.uses_visibility && !knowledge.is_causal {
             return None;
         }
-        let operations = Vec::from_iter(reading.seen.iter().map(|index| &self.operations[index]));
+        let operations = self.operations.iter();
+        let operations = Vec::from_iter(operations.filter(|op| reading.seen.contains(op.index)));
         let mut readings = Vec::new();
         if specification.uses_reads {
             let of_authors = operations.iter().flat_map(|it| [&it.before, &it.after]);

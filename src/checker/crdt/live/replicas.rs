@@ -53,8 +53,8 @@ pub(in crate::crdt) trait Replicas {
     /// Returns the `Debug` text of a listed operation.
     fn text(&self, index: usize) -> String;
 
-    /// Returns whether a listed operation depends on its character.
-    fn uses_fresh(&self, replica: u8, index: usize) -> bool;
+    /// Returns whether a listed operation is also offered for another character.
+    fn is_offered(&self, replica: u8, index: usize, probe: char) -> bool;
 
     /// Applies a listed operation, and returns it with its message.
     fn apply(&mut self, replica: u8, index: usize) -> (Payload, Option<Payload>);
@@ -178,11 +178,8 @@ impl<R: Replicated + 'static> Replicas for TypedReplicas<R> {
         format!("{:?}", self.ops[index])
     }
 
-    fn uses_fresh(&self, replica: u8, index: usize) -> bool {
-        !self
-            .replica(replica)
-            .ops(PROBES[0])
-            .contains(&self.ops[index])
+    fn is_offered(&self, replica: u8, index: usize, probe: char) -> bool {
+        self.replica(replica).ops(probe).contains(&self.ops[index])
     }
 
     fn apply(&mut self, replica: u8, index: usize) -> (Payload, Option<Payload>) {

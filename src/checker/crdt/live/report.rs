@@ -28,8 +28,8 @@ pub(super) struct Record {
     received: Vec<String>,
     /// The number of each replica's messages of each kind.
     counts: Vec<[usize; EventKind::COUNT]>,
-    /// The name of each operation.
-    names: Vec<(u8, usize)>,
+    /// The author and the number of each operation, or `None` for the commit of an empty transaction.
+    pub(super) names: Vec<Option<(u8, usize)>>,
     /// The names of the messages of each replica's open transaction.
     transactions: Vec<Vec<String>>,
     /// The messages of all operations, in causal order.
@@ -96,7 +96,7 @@ impl Record {
         let name = format!("{replica}{number}");
         let op = event.name.as_deref().unwrap_or_default();
         let fresh = event.fresh.unwrap_or(PROBES[0]);
-        self.names.push((event.node, number));
+        self.names.push(Some((event.node, number)));
         self.transactions[usize::from(event.node)].push(name.clone());
         self.predicate = format!("applies {name} = {op}");
         // The helper lists the operations itself.
@@ -146,7 +146,12 @@ impl Record {
             EventKind::Batch => {
                 let all = self.received.join(").chain(&");
                 let merged = format!("batch(&Vec::from_iter([].into_iter().chain(&{all})))");
-                let statement = format!("receive(&mut {replica}, &Some({merged}));");
+                let is_empty = messages.iter().all(|message| message.payloads.is_empty());
+                let statement = if is_empty {
+                    format!("// The batch of {received} is empty.")
+                } else {
+                    format!("receive(&mut {replica}, &Some({merged}));")
+                };
                 (format!("receives {received} as one batch"), statement)
             }
             EventKind::SendState => (
@@ -236,7 +241,7 @@ impl Record {
     }
 
     fn operation_names(&self, operations: &OperationSet) -> String {
-        let mut names = Vec::from_iter(operations.iter().map(|index| self.names[index]));
+        let mut names = Vec::from_iter(operations.iter().filter_map(|index| self.names[index]));
         names.sort_unstable();
         diagnosis::operations_text(
             names
@@ -321,7 +326,6 @@ impl LiveExecution {
             return None;
         }
         let log = self.reset_failures();
-        self.log.operations = log.operations;
         let replicas = 0..self.count();
         for replica in replicas.clone() {
             if self.allows(EventKind::Commit, replica, replica) {
