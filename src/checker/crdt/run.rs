@@ -203,9 +203,12 @@ impl<'a> Run<'a> {
             ));
         }
         self.sampling = (walks > 0).then_some(sampling);
+        let searched = self.violations.first().cloned();
         for saved in findings {
             let violation = || Violation::simulated(simulator, scope(model, simulator), saved);
-            self.violations.extend(isolated(violation));
+            let is_new =
+                |found: &Violation| searched.as_ref().map(Violation::cause) != Some(found.cause());
+            self.violations.extend(isolated(violation).filter(is_new));
         }
         Ok(())
     }

@@ -19,7 +19,7 @@ use crate::engine::simulation::recording;
 use crate::model::Description;
 use crate::readable::visible;
 use crate::simulator::run::Run;
-use crate::simulator::{Execution as _, Matching, Scope, Setup};
+use crate::simulator::{Execution as _, Matching, Scope, Setup, summarize};
 
 /// An execution that violates a property.
 ///
@@ -90,6 +90,12 @@ impl Violation {
             heals: execution.heal().map(|healing| healing.heals),
             counterexample,
         })))
+    }
+
+    /// Returns the property and, for a panic, the part of its message by which walks group their findings.
+    pub(super) fn cause(&self) -> (&str, Option<String>) {
+        let panic = self.0.explanation.cause.split_once(" panics: ");
+        (self.property(), panic.map(|(_, panic)| summarize(panic)))
     }
 
     /// Returns the name of the violated property: `converges`, `no_panic`, or that of a specification.

@@ -204,7 +204,7 @@ pub(crate) struct Cause {
 }
 
 /// Returns the words of a message up to its first value, and its source location if it has one.
-fn summarize(message: &str) -> String {
+pub(crate) fn summarize(message: &str) -> String {
     let is_prose = |char: char| char.is_ascii_alphabetic() || " :_-".contains(char);
     let prose = message.split(|char| !is_prose(char)).next();
     let words = prose.unwrap_or_default().split_whitespace();
