@@ -1,4 +1,4 @@
-//! Compares the zone graph with a brute force over clock ticks, on random nodes.
+//! Compares the zone graph with a brute force over clock ticks, on random nodes, and walks with the zone graph.
 //!
 //! All bounds are whole milliseconds and none is strict, so ticks of one millisecond reach every state that real time does
 //! (Henzinger, Manna and Pnueli, "What Good Are Digital Clocks?", 1992).
@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use concord_checker::Verdict;
-use concord_node::{Context, Node, Nodes, Scenario};
-use fuzzer::soak;
+use concord_node::{Context, Node, Nodes, Scenario, Walks};
+use fuzzer::{seed, soak};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -89,6 +89,17 @@ impl Case {
             max_firings,
             is_fifo: rng.random_ratio(1, 4),
             faults: [0, 1, 2].map(|kind| u8::from(kind == fault)),
+        }
+    }
+
+    /// Lets every timer fire at any time, at most twice.
+    fn remove_durations(&mut self) {
+        self.max_firings.get_or_insert(2);
+        let rules = self.rules.iter_mut().flatten();
+        for change in rules.flat_map(|rule| &mut rule.timers) {
+            if let TimerChange::Set(duration) = change {
+                *duration = None;
+            }
         }
     }
 
@@ -446,4 +457,86 @@ fn timed_verdicts_agree_with_a_brute_force_over_ticks() {
     }
     println!("{cases} cases: {violated} violated, {saved_by_time} hold only because of time");
     assert!(saved_by_time.min(violated) >= cases / 10);
+}
+
+/// Returns a case with a scenario that may have any fault, and checks liveness.
+fn walked_case(rng: &mut ChaCha8Rng) -> (Case, Scenario) {
+    let mut case = Case::new(rng);
+    if rng.random_ratio(1, 3) {
+        case.remove_durations();
+    }
+    let scenario = case.scenario().converges(true).quiesces(true);
+    let scenario = scenario
+        .settle_steps(soak(40, 200))
+        .slow_timers(rng.random_ratio(1, 5))
+        .partitions(rng.random_ratio(1, 6).into())
+        .data_losses(rng.random_ratio(1, 6).into())
+        .faulty_nodes([0..1, 1..2, 0..2].choose(rng).unwrap().clone());
+    (case, scenario)
+}
+
+/// Returns nodes with properties about a phase, and the views that their check has reached.
+fn recorded(
+    case: &Case,
+    scenario: &Scenario,
+    phase: u8,
+) -> (Nodes<Automaton>, Arc<Mutex<BTreeSet<Views>>>) {
+    let reached = Arc::new(Mutex::new(BTreeSet::new()));
+    let record = Arc::clone(&reached);
+    let has_phase = move |view: &Option<Automaton>| view.is_some_and(|node| node.phase == phase);
+    let nodes = Nodes::<Automaton>::cloned(scenario.clone())
+        .config(case.clone())
+        .invariant("records", move |views| {
+            record.lock().unwrap().insert(views.to_vec());
+            true
+        })
+        .invariant("apart", move |views| !views.iter().all(has_phase))
+        .eventually_always("leaves", move |views| !has_phase(&views[0]));
+    (nodes, reached)
+}
+
+#[test]
+fn walks_refute_no_property_that_the_search_proves() {
+    let cases = soak(10, 300);
+    let mut rng = ChaCha8Rng::seed_from_u64(seed());
+    let mut compared = 0;
+    let mut proved = 0;
+    let mut refuted = 0;
+    let mut found = 0;
+    while compared < cases {
+        let (case, scenario) = walked_case(&mut rng);
+        let oracle = Oracle {
+            case: &case,
+            ignores_time: false,
+        };
+        // A search that ends at a limit would spend its time on a hint.
+        if oracle.reachable_views(soak(100, 1_000)).is_none() {
+            continue;
+        }
+        compared += 1;
+        let phase = rng.random_range(0..PHASES);
+        let (nodes, searched_views) = recorded(&case, &scenario, phase);
+        let searched = nodes.run();
+        assert!(searched.is_complete(), "seed {}: {searched}", seed());
+        let (nodes, walked_views) = recorded(&case, &scenario, phase);
+        let walked = nodes.simulate(Walks::new(compared, soak(20, 50), 12).keep_going(true));
+        let report = format!("seed {}, case {compared}: {searched}\n{walked}", seed());
+        assert_eq!(walked.error(), None, "{report}");
+        let searched_views = searched_views.lock().unwrap();
+        let is_subset = walked_views.lock().unwrap().is_subset(&searched_views);
+        assert!(is_subset, "a walk has left the state space; {report}");
+        for property in ["apart", "leaves", "converges", "quiesces", "calls_return"] {
+            let is_found = walked.verdict(property) == Verdict::Violated;
+            if searched.verdict(property) == Verdict::Holds {
+                assert!(!is_found, "false alarm for {property}; {report}");
+                proved += 1;
+            } else if searched.verdict(property) == Verdict::Violated {
+                refuted += 1;
+                found += usize::from(is_found);
+            }
+        }
+    }
+    let counts = format!("{proved} proved, {found} of {refuted} violations found");
+    println!("seed {}, {cases} cases: {counts}", seed());
+    assert!(proved >= cases && 2 * found > refuted, "{counts}");
 }
