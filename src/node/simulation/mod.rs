@@ -38,9 +38,11 @@ pub struct NodeSimulator {
     runtime: Arc<dyn LiveRuntime>,
     scenario: Scenario,
     features: Features,
-    /// The last plan, with the bounds and the fixed names that it is for.
-    plan: Mutex<Option<(Bounds, Vec<String>, Arc<Plan>)>>,
+    plan: Mutex<Option<CachedPlan>>,
 }
+
+/// The last plan, after the bounds and the fixed names that it is for.
+type CachedPlan = (Bounds, Vec<String>, Arc<Plan>);
 
 /// The parts of a walk that follow from the scenario and the bounds.
 struct Plan {

@@ -245,9 +245,8 @@ impl Cluster {
             return delivery;
         }
         self.turn = None;
-        if self.unmet_goals().next().is_none() {
-            return None;
-        }
+        // The system has settled if every liveness property holds.
+        self.unmet_goals().next()?;
         // Only slow deliveries let a timer expire during an endless exchange. They may also restart it forever.
         if self.messages_hold_time() && !random.random_ratio(1, MAX_TURN as u32) {
             self.turn = Some(0);
