@@ -240,14 +240,16 @@ impl Record {
         self.assertions.push((property, assertion));
     }
 
+    /// Lists operations, with five or more consecutive ones of an author as a range.
     fn operation_names(&self, operations: &OperationSet) -> String {
         let mut names = Vec::from_iter(operations.iter().filter_map(|index| self.names[index]));
         names.sort_unstable();
-        diagnosis::operations_text(
-            names
-                .iter()
-                .map(|(replica, number)| format!("{}{number}", letter(*replica))),
-        )
+        let name = |(replica, number): &(u8, usize)| format!("{}{number}", letter(*replica));
+        let runs = names.chunk_by(|one, next| (one.0, one.1 + 1) == *next);
+        diagnosis::operations_text(runs.flat_map(|run| match run {
+            [first, _, _, _, .., last] => vec![format!("{} to {}", name(first), name(last))],
+            _ => run.iter().map(name).collect(),
+        }))
     }
 }
 
