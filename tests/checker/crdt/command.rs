@@ -3,14 +3,24 @@
 use std::ffi::OsString;
 use std::fs;
 
+use concord::crdt::{Convergence, Replicated};
 use concord_cli::{Console, command_with};
 
 use crate::textbook::or_set;
 
 /// Returns the exit code and the output of the command over an OR-set.
 fn command(has_bug: bool, arguments: &str) -> (u8, String) {
+    command_for("or_set", or_set(has_bug), arguments)
+}
+
+/// Returns the exit code and the output of the command over one replicated type.
+pub(crate) fn command_for<R: Replicated + 'static>(
+    name: &'static str,
+    check: Convergence<R>,
+    arguments: &str,
+) -> (u8, String) {
     let arguments = ["sets"].into_iter().chain(arguments.split(' '));
-    let models = [concord::model("or_set", or_set(has_bug))];
+    let models = [concord::model(name, check)];
     let (mut input, mut output, mut errors) = (&b""[..], Vec::new(), Vec::new());
     let mut console = Console {
         input: &mut input,

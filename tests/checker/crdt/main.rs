@@ -12,6 +12,7 @@ mod soundness;
 mod specifications;
 mod textbook;
 mod undo;
+mod walks;
 
 use std::collections::BTreeSet;
 

@@ -1,9 +1,10 @@
 //! Tests on random replicated types that the reduced search agrees with the unreduced one and with a brute-force
-//! search.
+//! search, and that walks report no more than the search.
 
 use std::collections::{BTreeSet, HashSet};
 use std::hash::{BuildHasher, Hash};
 
+use concord::checker::{Counterexample, Walks};
 use concord::crdt::{COMPARED, Convergence, ConvergenceModel, Delivery, Replicated};
 use concord::{Check, Verdict};
 use foldhash::quality::FixedState;
@@ -23,6 +24,8 @@ fn mix(value: impl Hash) -> u64 {
 struct Trapped {
     items: BTreeSet<char>,
     history: u64,
+    /// The character that the search offers next. It stands for a walk's character in the history.
+    fresh: u8,
     is_corrupt: bool,
     seed: u64,
     /// The average number of input histories per history that corrupts the set.
@@ -61,9 +64,11 @@ impl Replicated for Trapped {
 
     fn apply(&mut self, op: &(char, bool)) -> Option<Trapped> {
         self.items.insert(op.0);
+        let input = (char::from(self.fresh), op.1);
+        self.fresh += 1;
         let message = Trapped {
             items: [op.0].into(),
-            ..self.send(op)
+            ..self.send(input)
         };
         (op.1 || !self.seed.is_multiple_of(4)).then_some(message)
     }
@@ -84,6 +89,7 @@ fn new(seed: u64, rarity: u64, index: usize) -> Trapped {
     Trapped {
         items: BTreeSet::new(),
         history: mix((seed, index)),
+        fresh: b'a' + 8 * index as u8,
         is_corrupt: false,
         seed,
         rarity,
@@ -112,6 +118,10 @@ impl Bounds {
 }
 
 fn model(seed: u64, rarity: u64, bounds: Bounds) -> ConvergenceModel {
+    check(seed, rarity, bounds).model()
+}
+
+fn check(seed: u64, rarity: u64, bounds: Bounds) -> Convergence<Trapped> {
     let mut check = Convergence::new(move |index| new(seed, rarity, index))
         .replicas(bounds.replicas)
         .operations(bounds.operations)
@@ -136,7 +146,15 @@ fn model(seed: u64, rarity: u64, bounds: Bounds) -> ConvergenceModel {
     if let Some(count) = bounds.reloads {
         check = check.reloads(count, |mut it| it.send(1));
     }
-    check.model()
+    check
+}
+
+/// Returns a rarity for which about half of the types diverge within the bounds.
+fn rarity(seed: u64, bounds: Bounds) -> u64 {
+    let harmless = model(seed, u64::MAX, bounds);
+    // A limit keeps the search breadth first, so the count does not depend on how far it looks ahead.
+    _ = Check::new(harmless.clone()).max_states(usize::MAX).run();
+    harmless.reactions() as u64 / 2 + 1
 }
 
 fn random_bounds(random: &mut ChaCha8Rng) -> Bounds {
@@ -167,17 +185,14 @@ fn random_bounds(random: &mut ChaCha8Rng) -> Bounds {
 }
 
 #[test]
-fn reductions_preserve_verdicts_on_random_types() {
+fn reductions_and_walks_preserve_verdicts_on_random_types() {
     let count = soak(24, 10_000);
     let mut violated = 0;
+    let mut walked = 0;
     for seed in 0..count {
         let bounds = random_bounds(&mut ChaCha8Rng::seed_from_u64(seed));
         let context = format!("seed {seed}: {bounds:?}");
-        let harmless = model(seed, u64::MAX, bounds);
-        // A limit keeps the search breadth first, so the count does not depend on how far it looks ahead.
-        _ = Check::new(harmless.clone()).max_states(usize::MAX).run();
-        let rarity = harmless.reactions() as u64 / 2 + 1;
-
+        let rarity = rarity(seed, bounds);
         let reduced = model(seed, rarity, bounds);
         let unreduced = reduced.clone().unreduced();
         let [reduced, unreduced] = [reduced, unreduced].map(|model| Check::new(model).run());
@@ -190,10 +205,42 @@ fn reductions_preserve_verdicts_on_random_types() {
         let first = World::new(bounds, |index| new(seed, rarity, index));
         assert_eq!(is_violated, diverges(first, bounds), "{context}\n{reduced}");
         violated += u64::from(is_violated);
+        let is_walked = walks_diverge(seed, rarity, bounds);
+        assert!(is_violated || !is_walked, "only a walk fails: {context}");
+        walked += u64::from(is_walked);
     }
     // The share varies more among the few types of a short run.
     let expected = soak(count / 6..count * 5 / 6, count / 4..count * 3 / 4);
     assert!(expected.contains(&violated), "{violated}");
+    println!("walks found {walked} of {violated} divergences");
+    assert!(walked > 0);
+}
+
+/// Returns whether a walk has kept the bounds on syncs, which its final fair steps may exceed.
+fn is_within(found: &Counterexample, bounds: Bounds) -> bool {
+    let budgets = [
+        ("send_state", bounds.merges),
+        ("merge", bounds.merges),
+        ("send_delta", bounds.deltas),
+        ("request", bounds.requests),
+        ("session", bounds.sessions),
+    ];
+    budgets.into_iter().all(|(kind, budget)| {
+        let steps = found
+            .steps
+            .iter()
+            .filter(|step| step.action["kind"] == kind);
+        steps.count() <= budget.unwrap_or(0)
+    })
+}
+
+/// Returns whether a random walk within the bounds finds a divergence.
+fn walks_diverge(seed: u64, rarity: u64, bounds: Bounds) -> bool {
+    let walks = Walks::mixed(seed, soak(10, 100));
+    let walked = Check::from(check(seed, rarity, bounds)).simulate(walks);
+    assert_eq!(walked.error(), None, "seed {seed}: {bounds:?}");
+    let found = walked.counterexample(CONVERGES);
+    found.is_some_and(|found| is_within(found, bounds))
 }
 
 type Operations = BTreeSet<char>;

@@ -1,17 +1,21 @@
 //! Ten textbook CRDTs. Each holds, and a seeded bug in each is caught.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
+use concord::Check;
+use concord::checker::Walks;
 use concord::crdt::spec::{self, Edit, MapOp, SetOp, Specification};
 use concord::crdt::{Convergence, Delivery, Replicated};
+use fuzzer::{seed, soak};
 
 use crate::violation;
 
 /// A replica and a sequence number.
-type Dot = (usize, u8);
+type Dot = (usize, u32);
 /// A Lamport time and a replica.
-type Timestamp = (u8, usize);
-type Clock = [u8; 3];
+type Timestamp = (u32, usize);
+type Clock = [u32; 3];
 
 /// The data of one replica.
 #[derive(Clone)]
@@ -30,7 +34,7 @@ where
         has_bug,
         data: T::default(),
     };
-    Convergence::new(new).operations(3)
+    Convergence::new(new)
 }
 
 fn state_based<T: Clone + Default + 'static>(has_bug: bool) -> Convergence<Node<T>>
@@ -49,8 +53,28 @@ fn broadcast<R: Replicated>(replica: &mut R, message: R::Message) -> Option<R::M
 
 #[track_caller]
 fn assert_caught<R: Replicated + 'static>(check: fn(bool) -> Convergence<R>, operations: usize) {
-    check(false).walks(64).run().assert_holds();
-    assert_eq!(violation(check(true)).operations(), operations);
+    check(false).operations(3).run().assert_holds();
+    assert_no_walk_fails(check(false).unicode());
+    let found = violation(check(true).operations(3));
+    assert_eq!(found.operations(), operations);
+}
+
+/// Takes walks with any number of operations, syncs and faults: a few, or as many as 30 seconds allow in a soak.
+#[track_caller]
+fn assert_no_walk_fails<R: Replicated + 'static>(check: Convergence<R>) {
+    let timeout = soak(Duration::MAX, Duration::from_secs(30));
+    let walks = soak(Walks::new(seed(), 4, 120), Walks::mixed(seed(), u64::MAX));
+    let checked = Check::from(check)
+        .threads(1)
+        .timeout(timeout)
+        .simulate(walks);
+    let sampling = checked.sampled().unwrap_or_else(|| panic!("{checked}"));
+    println!("{sampling}; {} operations in all", sampling.operations);
+    assert!(
+        checked.error().is_none() && sampling.findings.is_empty(),
+        "{checked}"
+    );
+    assert!(sampling.operations > 0, "{checked}");
 }
 
 #[derive(Clone, Default)]
@@ -118,13 +142,17 @@ impl Replicated for Node<PnCounter> {
 }
 
 pub(crate) fn pn_counter(has_bug: bool) -> Convergence<Node<PnCounter>> {
+    unbounded_pn_counter(has_bug).operations(3)
+}
+
+fn unbounded_pn_counter(has_bug: bool) -> Convergence<Node<PnCounter>> {
     let check = check(has_bug).delivery(Delivery::Any).duplicates(1);
     check.satisfies(spec::counter())
 }
 
 #[test]
 fn delta_state_pn_counter_holds_and_its_bug_is_caught() {
-    assert_caught(pn_counter, 2);
+    assert_caught(unbounded_pn_counter, 2);
 }
 
 #[derive(Default)]
@@ -177,7 +205,7 @@ fn two_phase_set_holds_and_its_bug_is_caught() {
 #[derive(Default)]
 pub(crate) struct OrSet {
     tags: BTreeSet<(u8, Dot)>,
-    count: u8,
+    count: u32,
 }
 
 impl Replicated for Node<OrSet> {
@@ -213,12 +241,13 @@ impl Replicated for Node<OrSet> {
 }
 
 pub(crate) fn or_set(has_bug: bool) -> Convergence<Node<OrSet>> {
-    check(has_bug)
+    check(has_bug).operations(3)
 }
 
 #[test]
 fn op_based_or_set_holds_and_its_bug_is_caught() {
-    assert_caught(|has_bug| or_set(has_bug).satisfies(spec::add_wins_set()), 3);
+    let check = |has_bug| check::<OrSet>(has_bug).satisfies(spec::add_wins_set());
+    assert_caught(check, 3);
 }
 
 /// An observed-remove set without tombstones.
@@ -308,12 +337,12 @@ fn is_dominated(clock: &Clock, by: &Clock) -> bool {
 }
 
 pub(crate) fn remove_wins_set(has_bug: bool) -> Convergence<Node<RemoveWinsSet>> {
-    check(has_bug)
+    check(has_bug).operations(3)
 }
 
 #[test]
 fn op_based_remove_wins_set_holds_and_its_bug_is_caught() {
-    let check = |has_bug| remove_wins_set(has_bug).satisfies(spec::remove_wins_set());
+    let check = |has_bug| check::<RemoveWinsSet>(has_bug).satisfies(spec::remove_wins_set());
     assert_caught(check, 3);
 }
 
@@ -466,7 +495,7 @@ fn lww_map_with_requests_holds_and_its_bug_is_caught() {
 #[derive(Default)]
 pub(crate) struct Rga {
     items: Vec<(Timestamp, Option<char>)>,
-    time: u8,
+    time: u32,
 }
 
 pub(crate) enum RgaMessage {
@@ -480,7 +509,7 @@ impl Replicated for Node<Rga> {
     type Value = String;
 
     fn ops(&self, fresh: char) -> Vec<Edit> {
-        Edit::all(self.value().len(), fresh)
+        Edit::all(self.value().chars().count(), fresh)
     }
 
     fn apply(&mut self, edit: &Edit) -> Option<RgaMessage> {
@@ -518,8 +547,12 @@ impl Replicated for Node<Rga> {
     }
 }
 
-/// The bug drops tombstones in a compaction, although a concurrent operation may refer to them.
 pub(crate) fn rga(has_bug: bool) -> Convergence<Node<Rga>> {
+    unbounded_rga(has_bug).operations(3)
+}
+
+/// The bug drops tombstones in a compaction, although a concurrent operation may refer to them.
+fn unbounded_rga(has_bug: bool) -> Convergence<Node<Rga>> {
     let compact = |mut node: Node<Rga>| {
         (node.data.items).retain(|it| !node.has_bug || it.1.is_some());
         node
@@ -530,5 +563,5 @@ pub(crate) fn rga(has_bug: bool) -> Convergence<Node<Rga>> {
 
 #[test]
 fn rga_with_compaction_holds_and_its_bug_is_caught() {
-    assert_caught(rga, 3);
+    assert_caught(unbounded_rga, 3);
 }

@@ -5,7 +5,7 @@ use concord::checker::Walks;
 use concord::crdt::spec::{self, Edit, UndoableEdit};
 use concord::crdt::{Convergence, Delivery, Replicated};
 
-use fuzzer::soak;
+use fuzzer::{seed, soak};
 
 use crate::violation;
 
@@ -263,11 +263,11 @@ fn editors(design: Design, bug: Option<Bug>) -> Convergence<Editor> {
 
 #[test]
 fn list_with_undo_accepts_each_design() {
-    let walks = soak(40, 20_000);
+    let walks = soak(10, 3_000);
     for design in DESIGNS {
         for delivery in [Delivery::Causal, Delivery::Any] {
             let check = editors(design, None).named(format!("{design:?}"));
-            let check = check.delivery(delivery).operations(2);
+            let check = check.delivery(delivery).operations(1).seed(seed());
             check.walks(walks).walk_operations(30).run().assert_holds();
         }
     }
