@@ -75,7 +75,10 @@ struct Update {
 
 impl Editor {
     fn index(&self, id: Id) -> usize {
-        self.items.iter().position(|item| item.id == id).unwrap()
+        self.items
+            .iter()
+            .position(|item| item.id == id)
+            .expect("its insert has arrived")
     }
 
     fn visible(&self) -> impl Iterator<Item = &Item> {

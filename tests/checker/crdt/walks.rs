@@ -155,7 +155,7 @@ fn with_batches(check: Convergence<Ledger>, bug: Option<Bug>) -> Convergence<Led
 
 fn kinds(violation: &Violation) -> Vec<&str> {
     let steps = violation.counterexample().steps.iter();
-    Vec::from_iter(steps.map(|step| step.action["kind"].as_str().unwrap()))
+    Vec::from_iter(steps.map(|step| step.action["kind"].as_str().expect("it has a kind")))
 }
 
 #[test]
