@@ -1,9 +1,13 @@
-//! Runs the survey and writes `reports/libraries.md`. With arguments, only prints the rows whose name contains all of them.
+//! Runs the survey and writes `reports/libraries.md`.
+//!
+//! With words as arguments, only prints the rows whose name contains all of them. `--simulated` runs only the simulated
+//! sections, and keeps the others. `--resume` reuses the outcomes that earlier runs of equal simulated rows have saved.
 
 #[cfg(feature = "crdt")]
 mod crdt;
 mod plain;
 mod protocols;
+mod simulation;
 
 use std::error::Error;
 use std::process::ExitCode;
@@ -12,6 +16,42 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const REPORT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../reports/libraries.md");
+
+const SIMULATED_CRDTS: &str = "\n## Simulated CRDTs\n";
+const SIMULATED_PROTOCOLS: &str = "\n## Simulated protocols\n";
+/// The headings of the sections after the first, in order. The last section belongs to `yjs/survey.js`.
+const HEADINGS: [&str; 4] = [
+    SIMULATED_CRDTS,
+    protocols::HEADING,
+    SIMULATED_PROTOCOLS,
+    "\n## yjs\n",
+];
+
+#[derive(Default)]
+struct Arguments {
+    filters: Vec<String>,
+    skips_searches: bool,
+    resumes: bool,
+}
+
+impl Arguments {
+    fn parse() -> Result<Self, String> {
+        let mut arguments = Arguments::default();
+        for argument in std::env::args().skip(1) {
+            match argument.as_str() {
+                "--simulated" => arguments.skips_searches = true,
+                "--resume" => arguments.resumes = true,
+                flag if flag.starts_with("--") => return Err(format!("unknown option {flag}")),
+                _ => arguments.filters.push(argument),
+            }
+        }
+        Ok(arguments)
+    }
+
+    fn selects(&self, name: &str) -> bool {
+        self.filters.iter().all(|filter| name.contains(filter))
+    }
+}
 
 fn main() -> ExitCode {
     match run() {
@@ -24,34 +64,42 @@ fn main() -> ExitCode {
 }
 
 fn run() -> Result<(), Box<dyn Error>> {
-    let filters = Vec::from_iter(std::env::args().skip(1));
-    let is_selected = |name: &str| filters.iter().all(|filter| name.contains(filter));
-    let sections = [
-        #[cfg(feature = "crdt")]
-        crdt::section(&is_selected)?,
-        #[cfg(not(feature = "crdt"))]
-        None,
-        protocols::section(&is_selected)?,
+    let arguments = Arguments::parse()?;
+    let is_searched = |name: &str| !arguments.skips_searches && arguments.selects(name);
+    #[cfg(feature = "crdt")]
+    let [crdts, simulated_crdts] = [
+        crdt::section(&is_searched)?,
+        crdt::SIMULATED.run(&arguments)?,
     ];
-    if sections == [None, None] {
+    #[cfg(not(feature = "crdt"))]
+    let [crdts, simulated_crdts] = [None, None];
+    let sections = [
+        crdts,
+        simulated_crdts,
+        protocols::section(&is_searched)?,
+        protocols::SIMULATED.run(&arguments)?,
+    ];
+    if sections.iter().all(Option::is_none) {
         return Err("no row matches the arguments".into());
     }
-    if filters.is_empty() {
+    if arguments.filters.is_empty() {
         write_report(sections)?;
     }
     Ok(())
 }
 
-/// Replaces the sections that were checked. The last section belongs to `yjs/survey.js`.
-fn write_report([crdts, protocols]: [Option<String>; 2]) -> Result<(), String> {
+/// Replaces the sections that were checked.
+fn write_report(sections: [Option<String>; 4]) -> Result<(), String> {
     let old = std::fs::read_to_string(REPORT)
         .map_err(|error| format!("cannot read {REPORT}: {error}"))?;
-    let split = |text: &str, heading| {
-        let (before, rest) = text.split_at(text.find(heading).unwrap_or(text.len()));
-        (before.to_owned(), rest.to_owned())
-    };
-    let (rust, yjs) = split(&old, "\n## yjs\n");
-    let (old_crdts, old_protocols) = split(&rust, protocols::HEADING);
-    let text = crdts.unwrap_or(old_crdts) + &protocols.unwrap_or(old_protocols) + &yjs;
-    std::fs::write(REPORT, text).map_err(|error| format!("cannot write {REPORT}: {error}"))
+    let mut text = String::new();
+    let mut rest = old.as_str();
+    for (section, next) in sections.iter().zip(HEADINGS) {
+        let end = rest
+            .find(next)
+            .ok_or(format!("{REPORT} lacks the heading {next:?}"))?;
+        text += section.as_deref().unwrap_or(&rest[..end]);
+        rest = &rest[end..];
+    }
+    std::fs::write(REPORT, text + rest).map_err(|error| format!("cannot write {REPORT}: {error}"))
 }

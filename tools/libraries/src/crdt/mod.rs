@@ -2,11 +2,13 @@
 
 mod findings;
 mod markdown;
+mod simulated;
 mod survey;
 
 use std::error::Error;
 
 use markdown::Checked;
+pub use simulated::SIMULATED;
 
 /// Checks the selected rows, and returns their section of the report, or `None` if there are none.
 pub fn section(is_selected: &dyn Fn(&str) -> bool) -> Result<Option<String>, Box<dyn Error>> {

@@ -132,7 +132,7 @@ impl Object for Text {
     const TYPE: ObjType = ObjType::Text;
 
     fn ops(text: &String, fresh: char) -> Vec<Edit> {
-        Edit::all(text.len(), fresh)
+        Edit::all(text.chars().count(), fresh)
     }
 
     fn apply(txn: &mut Transaction, id: &ObjId, edit: &Edit) -> Edited {

@@ -7,10 +7,11 @@ use std::hash::Hash;
 use concord::crdt::spec::{self, Edit, MapOp};
 use concord::crdt::{Convergence, Replicated};
 use loro::{
-    ExportMode, LoroDoc, LoroMap, LoroMovableList, LoroResult, LoroText, LoroTree, LoroValue,
-    TextDelta, TreeID,
+    ExportMode, LoroDoc, LoroError, LoroMap, LoroMovableList, LoroResult, LoroText, LoroTree,
+    LoroTreeError, LoroValue, TextDelta, TreeID, UndoManager,
 };
 
+use super::editor::{Feature, Op};
 use super::{FIRST_ITEM, KEYS, RichOp, RichText, item};
 
 const ROOT: &str = "root";
@@ -74,15 +75,95 @@ fn check<T: Root>(syncs: usize, reloads: usize) -> Convergence<Replica<T>> {
         let doc = LoroDoc::from_snapshot(&snapshot(&old)).unwrap();
         Replica::new(doc, old.doc.peer_id())
     };
+    Convergence::new(constructor())
+        .merges(syncs, snapshot)
+        .reloads(reloads, reload)
+}
+
+fn constructor<T: Root>() -> impl Fn(usize) -> Replica<T> {
     let initial = T::INITIAL.and_then(|op| Replica::<T>::new(LoroDoc::new(), 0).apply(&op));
-    let new = move |index| {
+    move |index| {
         let mut replica = Replica::new(LoroDoc::new(), index as u64 + 1);
         initial.iter().for_each(|update| replica.receive(update));
         replica
+    }
+}
+
+/// A replica that may have an undo manager.
+pub struct Undoable<T> {
+    undo: Option<UndoManager>,
+    replica: Replica<T>,
+}
+
+impl<T: Root> Replicated for Undoable<T> {
+    type Op = Op<T::Op>;
+    type Message = Vec<u8>;
+    type Value = T::Value;
+
+    fn ops(&self, fresh: char) -> Vec<Self::Op> {
+        let edits = self.replica.ops(fresh).into_iter().map(Op::Edit);
+        let history = self
+            .undo
+            .iter()
+            .flat_map(|undo| Op::history(undo.can_undo(), undo.can_redo()));
+        edits.chain(history).collect()
+    }
+
+    fn apply(&mut self, op: &Self::Op) -> Option<Vec<u8>> {
+        let version = self.replica.doc.oplog_vv();
+        let result = match op {
+            Op::Edit(edit) => return self.replica.apply(edit),
+            Op::Undo => self.undo.as_mut()?.undo(),
+            Op::Redo => self.undo.as_mut()?.redo(),
+        };
+        // The inverse of a move can form a cycle with a remote move. The manager then changes nothing, as documented.
+        if !matches!(
+            result,
+            Err(LoroError::TreeError(LoroTreeError::CyclicMoveError))
+        ) {
+            result.unwrap();
+        }
+        Some(
+            self.replica
+                .doc
+                .export(ExportMode::updates(&version))
+                .unwrap(),
+        )
+    }
+
+    fn receive(&mut self, updates: &Vec<u8>) {
+        self.replica.receive(updates);
+    }
+
+    fn value(&self) -> T::Value {
+        self.replica.value()
+    }
+}
+
+/// Returns the check of a container, with undo and shallow snapshots if they are among the features.
+pub fn undoable<T: Root>(features: &[Feature], syncs: usize) -> Convergence<Undoable<T>> {
+    let has_undo = features.contains(&Feature::Undo);
+    let open = move |replica: Replica<T>| Undoable {
+        undo: has_undo.then(|| UndoManager::new(&replica.doc)),
+        replica,
     };
-    Convergence::new(new)
-        .merges(syncs, snapshot)
-        .reloads(reloads, reload)
+    let new = constructor();
+    let check = Convergence::new(move |index| open(new(index))).merges(syncs, |undoable| {
+        undoable.replica.doc.export(ExportMode::Snapshot).unwrap()
+    });
+    if !features.contains(&Feature::GarbageCollection) {
+        return check;
+    }
+    check.garbage_collection(move |undoable| {
+        let doc = &undoable.replica.doc;
+        *undoable = open(Replica::new(shallow_copy(doc), doc.peer_id()));
+    })
+}
+
+/// Returns a document without its history.
+pub(super) fn shallow_copy(doc: &LoroDoc) -> LoroDoc {
+    let snapshot = doc.export(ExportMode::shallow_snapshot(&doc.oplog_frontiers()));
+    LoroDoc::from_snapshot(&snapshot.unwrap()).unwrap()
 }
 
 pub fn text(syncs: usize, reloads: usize) -> Convergence<Replica<LoroText>> {

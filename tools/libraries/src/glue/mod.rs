@@ -2,6 +2,7 @@
 
 pub mod automerge;
 pub mod crdts;
+pub mod editor;
 pub mod loro;
 pub mod yrs;
 

@@ -1,6 +1,7 @@
-//! Stale reads from a deposed leader of raft. Node 0 is the old leader, and node 1 the new one.
+//! Findings in raft. Node 0 is the old leader, and node 1 the new one.
 
-use raft::prelude::{Config, Message, MessageType, RawNode};
+use protobuf::Message as _;
+use raft::prelude::{ConfChange, ConfChangeType, Config, EntryType, Message, MessageType, RawNode};
 use raft::storage::MemStorage;
 use raft::{ReadOnlyOption, ReadState};
 
@@ -43,7 +44,18 @@ impl Cluster {
             node.store().wl().append(ready.entries()).unwrap();
             self.reads.extend(ready.take_read_states());
             let mut messages = [ready.take_messages(), ready.take_persisted_messages()].concat();
-            messages.extend(node.advance(ready).take_messages());
+            let mut committed = ready.take_committed_entries();
+            let mut light = node.advance_append(ready);
+            messages.extend(light.take_messages());
+            committed.extend(light.take_committed_entries());
+            for entry in committed {
+                if entry.entry_type == EntryType::EntryConfChange {
+                    let change = ConfChange::parse_from_bytes(&entry.data).unwrap();
+                    let state = node.apply_conf_change(&change).unwrap();
+                    node.store().wl().set_conf_state(state);
+                }
+            }
+            node.advance_apply();
             node.store().wl().set_hardstate(node.raft.hard_state());
             for message in messages {
                 if is_selected(&message) {
@@ -54,6 +66,15 @@ impl Cluster {
             }
         }
         withheld
+    }
+
+    /// Gives a node those of the messages that are for it.
+    fn step(&mut self, node: usize, messages: Vec<Message>) {
+        for message in messages {
+            if message.to as usize == node + 1 {
+                self.nodes[node].step(message).unwrap();
+            }
+        }
     }
 
     fn deliver_without_first(&mut self) {
@@ -118,4 +139,63 @@ pub fn late_response(duplicates_request: bool) -> Observation {
     cluster.nodes[1].campaign().unwrap();
     cluster.deliver_without_first();
     cluster.write_and_read(late)
+}
+
+/// Turns these voters into learners, one at a time. Node 1 is then elected, while node 0 is isolated.
+pub fn demoted_leader(learners: &[u64]) -> Observation {
+    let mut cluster = Cluster::new((1..4).map(|id: u32| Config::new(id.into())));
+    cluster.elect_first();
+    for id in learners {
+        let change = ConfChange {
+            change_type: ConfChangeType::AddLearnerNode,
+            node_id: *id,
+            ..ConfChange::default()
+        };
+        cluster.nodes[0]
+            .propose_conf_change(Vec::new(), change)
+            .unwrap();
+        cluster.deliver(|_| true);
+    }
+    cluster.nodes[1].campaign().unwrap();
+    cluster.deliver_without_first();
+    cluster.write_and_read(Vec::new())
+}
+
+/// Lets an append overtake another, so that the leader handles a heartbeat's response and a rejection before one `ready`.
+pub fn overtaken_append(batch_append: bool) -> Observation {
+    let config = |id: u32| Config {
+        batch_append,
+        ..Config::new(id.into())
+    };
+    let mut cluster = Cluster::new((1..4).map(config));
+    cluster.elect_first();
+    cluster.nodes[0]
+        .propose(Vec::new(), b"first".into())
+        .unwrap();
+    let late = cluster.deliver(|_| false);
+    cluster.nodes[0].ping();
+    let rejection = cluster.deliver(|message| message.to != 3 && !message.reject);
+    cluster.nodes[0].ping();
+    let response = cluster.deliver(|message| message.to == 2);
+    cluster.step(1, late);
+    cluster.step(0, [response, rejection].concat());
+    cluster.nodes[0]
+        .propose(Vec::new(), b"second".into())
+        .unwrap();
+    for node in [1, 0] {
+        let messages = cluster.deliver(|_| false);
+        cluster.step(node, messages);
+    }
+    cluster.nodes[1].campaign().unwrap();
+    cluster.deliver_without_first();
+    let [old, new] = [0, 1].map(|node| {
+        let log = &cluster.nodes[node].raft.raft_log;
+        Vec::from_iter((1..=log.committed).map(|index| log.term(index).unwrap()))
+    });
+    Observation {
+        text: format!(
+            "the committed entries have the terms {old:?} at the old leader, and {new:?} at the new one"
+        ),
+        is_violation: !old.starts_with(&new) && !new.starts_with(&old),
+    }
 }

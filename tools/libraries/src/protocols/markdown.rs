@@ -5,8 +5,9 @@ use std::fmt::{self, Write as _};
 use concord::Checked;
 use concord::node::Model;
 
-use super::findings::{FINDINGS, Finding};
+use super::findings::FINDINGS;
 use super::rows::Row;
+use crate::plain::Finding;
 
 pub const HEADING: &str = "\n## Protocols\n";
 
@@ -33,12 +34,8 @@ pub fn write(
             .filter(|(row, _)| row.finding.as_deref() == Some(finding.name));
         let mut counterexamples =
             rows.filter_map(|(row, checked)| steps(checked, row.violates.as_ref()?));
-        write_finding(
-            out,
-            number,
-            finding,
-            &counterexamples.next().unwrap_or_default(),
-        )?;
+        let steps = counterexamples.next().unwrap_or_default();
+        finding.write(out, &format!("P{number}"), &steps)?;
     }
     Ok(())
 }
@@ -102,17 +99,4 @@ fn steps(checked: &Checked<Model>, property: &str) -> Option<String> {
             format!("{heading}{:>5}  {}\n", index + 1, step.text)
         });
     Some(lines.collect())
-}
-
-fn write_finding(out: &mut String, number: usize, finding: &Finding, steps: &str) -> fmt::Result {
-    let Finding { title, text, .. } = finding;
-    writeln!(
-        out,
-        "\n### Finding P{number}\n\n**{title}.** {text}\n\n```text\n{steps}```\n"
-    )?;
-    writeln!(out, "| plain program | result |\n|---|---|")?;
-    for (name, program) in [finding.program, finding.control] {
-        writeln!(out, "| `{name}` | {} |", program().text)?;
-    }
-    Ok(())
 }

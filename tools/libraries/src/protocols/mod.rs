@@ -8,7 +8,9 @@ mod raft;
 mod register;
 mod releases;
 mod rows;
+mod simulated;
 mod storage;
+mod swim;
 
 use std::error::Error;
 
@@ -18,6 +20,9 @@ use concord::{Checked, Verdict};
 use findings::FINDINGS;
 pub use markdown::HEADING;
 use rows::Row;
+pub use simulated::SIMULATED;
+
+use crate::plain::Finding;
 
 /// The limit of each search, which it reaches in about a minute.
 const MAX_STATES: usize = 6_000_000;
@@ -37,14 +42,7 @@ pub fn section(is_selected: &dyn Fn(&str) -> bool) -> Result<Option<String>, Box
         mismatches.extend(mismatch(&row, &checked).map(|why| format!("{name}: {why}")));
         results.push((row, checked));
     }
-    for finding in &FINDINGS {
-        if !finding.program.1().is_violation || finding.control.1().is_violation {
-            mismatches.push(format!(
-                "the plain programs do not confirm \"{}\"",
-                finding.title
-            ));
-        }
-    }
+    mismatches.extend(FINDINGS.iter().filter_map(Finding::mismatch));
     if !mismatches.is_empty() {
         return Err(mismatches.join("\n").into());
     }

@@ -1,24 +1,52 @@
 //! The workload of the consensus libraries: a register on a replicated log, in Maelstrom's vocabulary.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use concord::Check;
 use concord::history::Model as DataType;
 use concord::node::{Context, Model, Node, Nodes, Scenario};
 use serde::{Deserialize, Serialize};
 
+pub const TICK: Duration = Duration::from_millis(100);
+/// The timer after which a client gives up, so that a dropped proposal does not block it.
+pub const TIMEOUT: &str = "timeout";
+const TIMEOUT_TICKS: u32 = 5;
+/// Maelstrom's error code for a call that may or may not take effect.
+const INDEFINITE: u8 = 0;
+
+/// The calls of an open workload.
+pub const OPS: [Call; 2] = [
+    Call::Read,
+    Call::Write {
+        value: Value::Fresh,
+    },
+];
+
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum Call {
     Read,
-    Write { value: u8 },
+    Write { value: Value },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Value {
+    /// The placeholder that a walk replaces with a new character.
+    #[serde(rename = "$fresh")]
+    Fresh,
+    #[serde(untagged)]
+    Number(u8),
+    #[serde(untagged)]
+    Character(char),
 }
 
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum Reply {
-    ReadOk { value: Option<u8> },
+    ReadOk { value: Option<Value> },
     WriteOk,
+    Error { code: u8 },
 }
 
 /// The way in which a node serves reads.
@@ -34,12 +62,42 @@ pub enum Reads {
     Local,
 }
 
+/// A part of a library's interface that the glue uses. `simulated-protocols.md` describes each.
+#[derive(Clone, Copy, PartialEq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Feature {
+    Tick,
+    Campaign,
+    Batching,
+    Snapshots,
+    LeaseReads,
+    LogReads,
+    PreVote,
+    Transfer,
+    Learners,
+    Reconnect,
+    FlexibleQuorum,
+}
+
 /// The configuration of all nodes.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub struct Setup {
     pub reads: Reads,
     /// Whether the first node starts as the established leader. Only raft supports this.
     pub is_elected: bool,
+    pub is_simulated: bool,
+    pub features: Vec<Feature>,
+}
+
+impl Setup {
+    pub fn has(&self, feature: Feature) -> bool {
+        self.features.contains(&feature)
+    }
+}
+
+/// Returns whether a node leaves its outputs for a later step, as an event loop does that handles several inputs at once.
+pub fn defers_outputs<N: Node>(context: &mut Context<N>) -> bool {
+    context.config::<Setup>().has(Feature::Batching) && context.choose(3) == 0
 }
 
 /// An entry of the log: a call with its id.
@@ -58,7 +116,7 @@ pub struct View {
 #[derive(Debug, Default)]
 pub struct Register {
     log: Vec<Option<u32>>,
-    value: Option<u8>,
+    value: Option<Value>,
     /// The calls that this node has yet to answer.
     open: BTreeSet<u32>,
     /// The reads that wait for a length of the log, as pairs of that length and the id.
@@ -67,21 +125,18 @@ pub struct Register {
 }
 
 impl Register {
-    /// Creates the register of a log that begins with this many entries of the library.
-    pub fn after(entries: u64) -> Self {
-        Register {
-            log: vec![None; entries as usize],
-            ..Register::default()
-        }
-    }
-
     /// Opens a call. Returns its command, unless it is a local read, which needs no library.
-    pub fn call<N: Node<Reply = Reply>>(
+    pub fn call<N: Node<Reply = Reply, Timer = &'static str>>(
         &mut self,
         command: Command,
         context: &mut Context<N>,
     ) -> Option<Command> {
         self.open.insert(command.0);
+        let setup: &Setup = context.config();
+        if setup.is_simulated {
+            let duration = setup.has(Feature::Tick).then_some(TIMEOUT_TICKS * TICK);
+            context.set_timer(TIMEOUT, duration);
+        }
         if command.1 == Call::Read && context.config::<Setup>().reads == Reads::Local {
             self.answer(command, context);
             return None;
@@ -89,8 +144,15 @@ impl Register {
         Some(command)
     }
 
+    /// Answers the open calls with an error.
+    pub fn time_out<N: Node<Reply = Reply>>(&mut self, context: &mut Context<N>) {
+        for id in std::mem::take(&mut self.open) {
+            context.reply(id, Reply::Error { code: INDEFINITE });
+        }
+    }
+
     /// Applies the next decided entry. A command that the network has duplicated takes effect once.
-    pub fn apply<N: Node<Reply = Reply>>(
+    pub fn apply<N: Node<Reply = Reply, Timer = &'static str>>(
         &mut self,
         entry: Option<Command>,
         context: &mut Context<N>,
@@ -106,7 +168,7 @@ impl Register {
     }
 
     /// Answers a read as soon as this many entries are applied.
-    pub fn read_at<N: Node<Reply = Reply>>(
+    pub fn read_at<N: Node<Reply = Reply, Timer = &'static str>>(
         &mut self,
         length: u64,
         id: u32,
@@ -116,9 +178,10 @@ impl Register {
         self.answer_reads(context);
     }
 
-    /// Returns the number of applied entries.
-    pub fn applied(&self) -> usize {
-        self.log.len()
+    /// Forgets the applied entries, before a snapshot replaces them.
+    pub fn clear(&mut self) {
+        self.log.clear();
+        self.value = None;
     }
 
     pub fn view(&self, leads: bool) -> View {
@@ -129,14 +192,17 @@ impl Register {
         }
     }
 
-    fn answer_reads<N: Node<Reply = Reply>>(&mut self, context: &mut Context<N>) {
+    fn answer_reads<N: Node<Reply = Reply, Timer = &'static str>>(
+        &mut self,
+        context: &mut Context<N>,
+    ) {
         let later = self.reads.split_off(&(self.log.len() as u64 + 1, 0));
         for (_, id) in std::mem::replace(&mut self.reads, later) {
             self.answer(Command(id, Call::Read), context);
         }
     }
 
-    fn answer<N: Node<Reply = Reply>>(
+    fn answer<N: Node<Reply = Reply, Timer = &'static str>>(
         &mut self,
         Command(id, call): Command,
         context: &mut Context<N>,
@@ -149,6 +215,7 @@ impl Register {
             Call::Write { .. } => Reply::WriteOk,
         };
         self.has_read_a_write |= call == Call::Read && self.value.is_some();
+        context.cancel_timer(TIMEOUT);
         context.reply(id, reply);
     }
 }

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 /// The index of a node, and the number of times that it has rejoined.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Id(pub usize, pub u8);
 
 macro_rules! early_release {

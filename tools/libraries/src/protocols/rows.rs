@@ -6,7 +6,7 @@ use concord::Check;
 use concord::node::{Model, Scenario};
 use serde::Deserialize;
 
-use super::register::{self, Call, Reads, Setup};
+use super::register::{self, Call, Feature, Reads, Setup, Value};
 use super::releases::{foca_0_11, foca_0_12, foca_2};
 use super::{membership, omnipaxos, raft};
 
@@ -49,13 +49,19 @@ impl Row {
         let setup = Setup {
             reads: self.reads,
             is_elected: self.elected,
+            is_simulated: false,
+            features: vec![if self.reads == Reads::Lease {
+                Feature::Tick
+            } else {
+                Feature::Campaign
+            }],
         };
         Ok(match self.library.as_str() {
             "foca 0.11.0" => membership::check::<foca_0_11::glue::Swim, _>(scenario),
             "foca 0.12.0" => membership::check::<foca_0_12::glue::Swim, _>(scenario),
             "foca 2.0.0" => membership::check::<foca_2::glue::Swim, _>(scenario),
             "raft 0.7.0" => register::check::<raft::Server>(scenario, setup),
-            "omnipaxos 0.2.4" => register::check::<omnipaxos::Server>(scenario, setup),
+            "omnipaxos 0.2.4" => register::check::<omnipaxos::Server<false>>(scenario, setup),
             other => return Err(format!("unknown library \"{other}\"").into()),
         })
     }
@@ -64,7 +70,8 @@ impl Row {
 fn call(text: &str) -> Result<Call, String> {
     let value = text
         .strip_prefix("write ")
-        .and_then(|value| value.parse().ok());
+        .and_then(|value| value.parse().ok())
+        .map(Value::Number);
     let read = (text == "read").then_some(Call::Read);
     let call = value.map(|value| Call::Write { value }).or(read);
     call.ok_or(format!("expected \"read\" or \"write N\", got \"{text}\""))
