@@ -58,7 +58,13 @@ pub(super) fn answer(request: &Value, variant: &str) -> Value {
 
 #[track_caller]
 fn assert_checks(variant: &str, keys: &str, flags: &str, code: i32, parts: &[&str]) {
-    let project = Project::new(format!("nodes = 3\n[crdt]\n{keys}"));
+    // Without this bound, a check takes ten seconds.
+    let bound = if keys.contains("operations") {
+        ""
+    } else {
+        "operations = 3"
+    };
+    let project = Project::new(format!("nodes = 3\n[crdt]\n{keys}\n{bound}"));
     assert_ran(
         &project.check(&format!("ids-{variant}"), flags),
         code,

@@ -273,6 +273,38 @@ fn hint_of_an_endless_search_is_a_valid_bound() {
 }
 
 #[test]
+fn simulation_refuses_a_wrong_or_missing_instance() {
+    let project = Project::new(format!("{SMALL}audit = false"));
+    for cases in [
+        r#"*'"instance"'*) field=',"instance":0'"#,
+        r#"*'"resume"'*) ;; *'"instance":0'*) field=',"instance":0'"#,
+    ] {
+        let script = format!(
+            r#"while read -r line; do
+                field=
+                case $line in {cases} ;; esac
+                echo '{{"view":0'$field'}}'
+            done"#
+        );
+        fs::write(project.0.path().join("node"), script).unwrap();
+        let mut command = project.command("simulate --scenario scenario --walks 1", None);
+        let ran = ran(command.args(["--node", "sh node"]));
+        assert_ran(&ran, 2, &["must repeat the request's `instance`"]);
+    }
+}
+
+#[test]
+fn counterexample_of_a_livelock_shows_the_calls() {
+    let project = Project::new(format!("{SMALL}settle_steps = 100"));
+    let ran = project.run("simulate --scenario scenario --walks 50", Some("by_value"));
+    assert_ran(
+        &ran,
+        1,
+        &["suspected livelock", "call 2 at a", "call -1 at a"],
+    );
+}
+
+#[test]
 fn stopped_process_group_ends_in_an_error() {
     let project = Project::new("");
     for (signal, timeout, why) in [
