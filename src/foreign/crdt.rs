@@ -95,6 +95,7 @@ pub(crate) fn check(
     };
     check.simulator(Arc::new(Validated {
         simulator: live.simulator(),
+        sessions: Arc::clone(sessions),
         validate: Box::new(validate),
         restrictions,
         once: Once::new(),

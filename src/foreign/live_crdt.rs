@@ -221,9 +221,10 @@ impl Replicated for Replica {
         if message.is_batch && bodies.len() > 1 {
             bodies = vec![Json::new(json!({ "type": "batch", "messages": bodies }))];
         }
-        bodies
-            .into_iter()
-            .for_each(|body| self.push(Event::Receive { from, body }));
+        for body in bodies {
+            self.offered.take();
+            self.remote.receive(from, body);
+        }
     }
 
     fn value(&self) -> View {
@@ -282,10 +283,11 @@ impl Debug for View {
     }
 }
 
-/// A simulator that first lets a small search refuse a node that does not fit the CRDT model. Walks would report such a
-/// node as diverging, because they lose its acknowledgements and relays.
+/// A simulator that refuses a node that does not fit the CRDT model: by a small search, and again before each finding.
+/// Walks would report such a node as diverging, because they lose the messages that it sends on receipt.
 pub(crate) struct Validated {
     pub(crate) simulator: Arc<dyn Simulator>,
+    pub(crate) sessions: Arc<Sessions>,
     /// Runs the search, and aborts the check if that does.
     pub(crate) validate: Box<dyn Fn() + Send + Sync>,
     pub(crate) restrictions: Vec<&'static str>,
@@ -316,5 +318,9 @@ impl Simulator for Validated {
 
     fn start(&self, setup: Setup<'_>) -> Box<dyn Execution> {
         self.simulator.start(setup)
+    }
+
+    fn confirm(&self, repeat: &dyn Fn() -> bool) {
+        self.sessions.check_side_messages(repeat);
     }
 }

@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use concord_checker::checker::abort_check;
 use concord_node::internal::{
-    Answer, Evaluation, Event, Input, Instance, LiveRuntime, MAX_CHOICES, Moment, Step, Wanted,
-    inputs,
+    Answer, Evaluation, Event, Input, Instance, Json, LiveRuntime, MAX_CHOICES, Moment, Step,
+    Wanted, inputs,
 };
 use serde_json::Value;
 
@@ -60,6 +60,8 @@ struct Session {
     outbox: Vec<Request>,
     known_ops: KnownOps,
     is_audited: bool,
+    /// The messages that nodes have sent on receipt, with their senders and receivers, while they are collected.
+    side_messages: Option<Vec<(u8, u8, Json)>>,
 }
 
 /// The state of an instance, as far as its requests need it.
@@ -120,6 +122,7 @@ impl Sessions {
                     outbox: Vec::new(),
                     known_ops: KnownOps::default(),
                     is_audited: self.is_audited,
+                    side_messages: None,
                 };
                 Guard(Arc::clone(self), Rc::new(session.into()))
             });
@@ -141,6 +144,32 @@ impl Sessions {
         let (answer, instance) =
             protocol::parse_live_answer(&line, self.nodes, &mut KnownOps::default()).ok()?;
         Some(instance.is_none() && answer.status.state.is_none())
+    }
+
+    /// Runs an execution of the CRDT check. If it settles, delivers the messages that it has lost because they were sent
+    /// on receipt, and aborts the check if one changes a view.
+    pub(crate) fn check_side_messages(self: &Arc<Self>, execute: &dyn Fn() -> bool) {
+        let session = self.session();
+        session.borrow_mut().side_messages = Some(Vec::new());
+        let has_settled = execute();
+        let messages = session.borrow_mut().side_messages.take();
+        let wanted = Wanted {
+            view: true,
+            ..Wanted::default()
+        };
+        for (from, instance, body) in messages.into_iter().flatten().filter(|_| has_settled) {
+            let session = Rc::clone(&session);
+            let remote = Remote { session, instance };
+            let view = || remote.request(wanted).get().status.view.clone();
+            let before = view();
+            remote.push(Event::Receive { from, body }, None);
+            if view() != before {
+                remote.abort(
+                    "the CRDT check drops the messages that a node sends on receipt, but the last input below is one, and \
+                     changes the view\n  check this node without the scenario's table `crdt`",
+                );
+            }
+        }
     }
 
     /// Returns a node without inputs, which replaces this thread's earlier one with that index.
@@ -198,6 +227,19 @@ impl Remote {
             };
         }
         node.inputs.push((event.into(), moment));
+    }
+
+    /// Adds a message whose outputs the CRDT check drops.
+    pub(crate) fn receive(&self, from: u8, body: Json) {
+        self.push(Event::Receive { from, body }, None);
+        if self.session.borrow().side_messages.is_none() {
+            return;
+        }
+        let answer = self.finish();
+        if let Some(messages) = &mut self.session.borrow_mut().side_messages {
+            let sends = answer.sends.iter();
+            messages.extend(sends.map(|(to, body)| (self.instance, *to, body.clone())));
+        }
     }
 
     /// Requests the outputs of the last input, and the node's status after it.

@@ -90,6 +90,10 @@ pub trait Simulator: Send + Sync {
 
     /// Starts all nodes.
     fn start(&self, setup: Setup<'_>) -> Box<dyn Execution>;
+
+    /// Aborts the check if a restriction, and not the system, may have caused a failure. `repeat` repeats the failing
+    /// execution on this thread, lets it settle, and returns whether it has.
+    fn confirm(&self, _repeat: &dyn Fn() -> bool) {}
 }
 
 /// A running system. Its methods unwind if the system cannot be checked.

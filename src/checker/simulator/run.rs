@@ -147,6 +147,17 @@ impl<'a> System<'a> {
         })
     }
 
+    /// Lets the simulator [confirm](Simulator::confirm) the failure of a script.
+    pub(crate) fn confirm(&self, script: &Script) {
+        self.simulator.confirm(&|| {
+            let mut run = self.start(script, false);
+            for event in &script.events {
+                run.take(event.clone(), Matching::Exact);
+            }
+            run.settle(self.profile.settle_steps, &mut |_| true) == End::Settled
+        });
+    }
+
     /// Replays a walk, and returns the number of the first step whose outputs differ, if there is one.
     pub(crate) fn first_difference(&self, walk: &Walk) -> Option<usize> {
         let mut run = self.start(&walk.script, false);

@@ -26,6 +26,13 @@ pub(super) fn answer(request: &Value, variant: &str) -> Value {
                 broadcast(id).into_iter().chain(own).collect()
             }
             ("receive", Some(id)) => match (variant, ids.insert(id)) {
+                ("derives_late" | "loses_late", true) if node == 0 && ids.len() == 6 => {
+                    ids.insert(999);
+                    match variant {
+                        "derives_late" => broadcast(999),
+                        _ => vec![json!([from, [id]])],
+                    }
+                }
                 ("acknowledges" | "forgets_late" | "echoes", _) => vec![json!([from, [id]])],
                 ("relays", true) => broadcast(id),
                 _ => Vec::new(),
@@ -106,6 +113,14 @@ fn side_messages_with_an_effect_are_refused() {
     assert_checks("forgets_late", "operations = 2", "", 0, &[]);
     assert_checks("forgets_late", "operations = 3", "", 2, &changes);
     assert_checks("echoes", "", "", 2, &["an exchange that does not end"]);
+}
+
+#[test]
+fn walks_blame_no_node_for_the_loss_of_its_side_messages() {
+    let project = Project::new("nodes = 2\n[crdt]");
+    let simulate = |variant| project.run("simulate --scenario scenario --walks 50", Some(variant));
+    assert_ran(&simulate("ids-derives_late"), 2, &["changes the view"]);
+    assert_ran(&simulate("ids-loses_late"), 1, &["converges is violated"]);
 }
 
 #[test]

@@ -143,6 +143,9 @@ fn push_recent(queue: &mut Queue, message: Rc<Message>) {
 
 /// Returns the index of a message in a queue.
 pub(super) fn position(queue: &Queue, id: MessageId) -> Option<usize> {
+    if queue.front()?.id == id {
+        return Some(0);
+    }
     let sorted = queue.binary_search_by_key(&id, |message| message.id).ok();
     // Delivered messages are in the order of their arrival.
     sorted.or_else(|| {

@@ -365,5 +365,8 @@ fn minimize(
         &failure.witness,
         is_interrupted,
     );
-    script.unwrap_or_else(|| recording::refuse_unrepeatable(&failure.witness.failure.text))
+    let script =
+        script.unwrap_or_else(|| recording::refuse_unrepeatable(&failure.witness.failure.text));
+    system.confirm(&script);
+    script
 }
