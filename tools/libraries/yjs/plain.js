@@ -157,24 +157,4 @@ function pendingText(Y) {
   return readAroundSync(Y, [a, c], (doc) => JSON.stringify(doc.getText('root').toString()));
 }
 
-/**
- * Delivers the updates of concurrent formats, but not the updates that their receipt causes.
- * @param {Yjs} Y
- * @returns {Reads}
- */
-function formatCleanup(Y) {
-  const [a, b] = [1, 2].map((id) => open(Y, id));
-  /** @type {(doc: Doc, bold: true | null) => Uint8Array} */
-  const format = (doc, bold) => updateOf(doc, () => doc.getText('root').format(0, 1, { bold }));
-  a.getText('root').insert(0, 'a');
-  sendState(Y, a, b);
-  const b1 = format(b, true);
-  const b2 = format(b, null);
-  const a2 = format(a, true);
-  Y.applyUpdate(a, b1);
-  Y.applyUpdate(a, b2);
-  Y.applyUpdate(b, a2);
-  return readAroundSync(Y, [a, b], (doc) => JSON.stringify(doc.getText('root').toDelta()));
-}
-
-module.exports = { logWithGap, undoOfNestedList, undoInDeletedList, pendingText, formatCleanup };
+module.exports = { logWithGap, undoOfNestedList, undoInDeletedList, pendingText };

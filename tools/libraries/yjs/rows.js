@@ -80,17 +80,6 @@ const PENDING_UPDATE = {
   program: plain.pendingText,
 };
 
-/** @type {Finding} */
-const FORMAT_CLEANUP = {
-  title: 'the formats of a text depend on the order of receipt (arguable)',
-  description:
-    'On receipt, a replica deletes formats that it finds redundant, and emits that deletion as an update of its own. `node/crdt`\n' +
-    'loses messages that are sent on receipt, so it reports a divergence. `node/cluster` delivers them, as an application must.',
-  contract: ANY_ORDER,
-  effect: 'heals',
-  program: plain.formatCleanup,
-};
-
 /** @type {Row[]} */
 const ROWS = [
   { release: 'yjs-13.5.10', type: 'text', sync: 'log', scenario: 'loss', finding: LOG_WITH_GAP },
@@ -115,15 +104,15 @@ const SIMULATIONS = [
   { type: 'nested-list-undo', scenario: 'editor', walks: 300, allowed: UNDO },
   { type: 'nested-lists-undo', scenario: 'editor', walks: 150, allowed: UNDO },
   { type: 'nested-maps-undo', scenario: 'editor', walks: 150 },
-  { type: 'text-undo', scenario: 'editor', walks: 100 },
+  { type: 'text-undo', scenario: 'editor-list', walks: 100 },
   { type: 'text', scenario: 'editor-list', walks: 50 },
   { type: 'text', scenario: 'editor', walks: 3, depth: 10000 },
-  { type: 'text', scenario: 'cluster-any', walks: 200, allowed: [PENDING_UPDATE] },
+  { type: 'text', scenario: 'cluster-any', walks: 200, allowed: [PENDING_UPDATE], isQuick: true },
   { type: 'nested-lists', scenario: 'editor-any', walks: 100, allowed: [PENDING_UPDATE] },
-  { type: 'rich-text', scenario: 'default', walks: 300, depth: 60, allowed: [FORMAT_CLEANUP], isQuick: true },
+  // Rich text sends updates on receipt, so `node/crdt` refuses it.
   { type: 'rich-text-undo', scenario: 'cluster-fifo', walks: 100 },
 ];
 
-const SIMULATED_FINDINGS = [...UNDO, PENDING_UPDATE, FORMAT_CLEANUP];
+const SIMULATED_FINDINGS = [...UNDO, PENDING_UPDATE];
 
 module.exports = { ROWS, SIMULATIONS, SIMULATED_FINDINGS };
