@@ -88,10 +88,9 @@ pub(crate) fn check(
     let validate = move || {
         // A violation is left to the walks.
         let _ = small.clone().check().max_states(VALIDATED_STATES).run();
-        table
-            .error()
-            .into_iter()
-            .for_each(|error| abort_check(error));
+        if let Some(error) = table.error() {
+            abort_check(error);
+        }
     };
     check.simulator(Arc::new(Validated {
         simulator: live.simulator(),

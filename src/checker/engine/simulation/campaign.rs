@@ -209,7 +209,9 @@ impl Campaign<'_> {
             }
             // A scope does not wait for the destructors of thread-local values, which end child processes.
             workers.into_iter().for_each(join);
-            error.into_iter().for_each(|panic| resume_unwind(panic));
+            if let Some(panic) = error {
+                resume_unwind(panic);
+            }
         });
     }
 
