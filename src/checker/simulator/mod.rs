@@ -233,7 +233,7 @@ pub struct Frame {
     pub views: Vec<(String, String)>,
 }
 
-/// Returns the character for the operation with this index among those that use one. The first [`ASCII_FRESH`] are ASCII.
+/// Returns the character for the operation with this index among those that use one. The first 62 are ASCII.
 #[must_use]
 pub fn fresh(index: usize) -> char {
     let ascii = ('a'..='z').chain('A'..='Z').chain('0'..='9');
