@@ -22,7 +22,7 @@ use crate::cluster::{Call, with_fresh};
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
 use crate::scenario::stem;
-use crate::step::{self, Answer, Timer};
+use crate::step::{self, Answer, Status, Timer};
 
 /// The virtual time in nanoseconds at which the clocks stop, after 292 years. Later deadlines could overflow.
 pub(super) const MAX_TIME: u64 = i64::MAX.cast_unsigned();
@@ -302,7 +302,10 @@ impl Cluster {
         }
         let mut replies = Vec::from_iter(answer.replies.iter().flatten());
         replies.sort_by_key(|(id, _)| *id);
-        let outputs = (node, &host.view, &sends, &replies, &answer.status.timers);
+        let Status {
+            timers, durable, ..
+        } = &answer.status;
+        let outputs = (node, &host.view, &sends, &replies, timers, durable);
         self.log.outputs.push((self.step, stable_hash(&outputs)));
         host.answer = Rc::clone(&answer);
         if !is_input {

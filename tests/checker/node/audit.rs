@@ -380,7 +380,7 @@ fn every_subcommand_audits() {
         text.contains("first: audit: 4 of 4") && text.contains("second: audit: 4 of 4"),
         "{text}"
     );
-    for (arguments, steps) in [("check", 8), ("simulate first", 2)] {
+    for (arguments, steps) in [("check", 8), ("simulate first", 4)] {
         let text = command(models(), &format!("{arguments} --format json"), 1);
         let document: Value = serde_json::Deserializer::from_str(&text)
             .into_iter()
