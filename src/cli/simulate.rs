@@ -163,6 +163,10 @@ impl RandomWalks {
                         group["file"] = files.get(index).cloned().into();
                     }
                     document["simulation"]["sampled"] = sampled;
+                    // Earlier releases have this field. A walk instead drops messages after a crash.
+                    if outcome.run.actions.contains_key("crash") {
+                        document["runs"][0]["actions"]["crash_write"] = 0.into();
+                    }
                 }
                 if let Some(audit) = audit {
                     document["audit"] = audit.json;
