@@ -15,6 +15,8 @@ pub mod shell;
 mod space;
 pub mod trace;
 pub mod transfer;
+#[doc(hidden)]
+pub mod wal;
 
 pub use dense::Totals;
 pub use reference::message::{CallId, Failure, Input, Output, QueryEnd};

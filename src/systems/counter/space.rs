@@ -253,17 +253,29 @@ pub(super) fn place(view: &str, full: &str) -> Place {
 /// The prefix of all sub-counters (CTR-3).
 const STATS: &str = "/STATS/";
 
-/// Returns a counter's prefix and a slash, with capacity for `more` bytes. Only the data key can be "/"; every other
-/// part is one segment.
+/// Returns a counter's prefix and a slash, with capacity for `more` bytes.
 fn below_stats(direction: Direction, key: &DataKey, more: usize) -> String {
-    let parts = match key.as_str() {
-        "/" => [STATS, direction.segment(), "", "/"],
-        key => [STATS, direction.segment(), key, "/"],
-    };
-    let length: usize = parts.iter().map(|part| part.len()).sum();
-    let mut below = String::with_capacity(length + more);
-    parts.iter().for_each(|part| below.push_str(part));
+    let mut below = String::with_capacity("/STATS/incr/".len() + key.0.len() + more);
+    push_prefix(direction, &key.0[1..], &mut below);
     below
+}
+
+/// Appends a counter's prefix and a slash to `out`. `path` is its data key without the leading slash.
+#[inline]
+pub(super) fn push_prefix(direction: Direction, path: &str, out: &mut String) {
+    out.push_str(STATS);
+    out.push_str(direction.segment());
+    out.push('/');
+    if !path.is_empty() {
+        out.push_str(path);
+        out.push('/');
+    }
+}
+
+/// Returns a store key without its node and generation: the prefix of its counter, and a slash.
+pub(super) fn prefix_of(full: &str) -> Option<&str> {
+    let (slash, _) = full.rmatch_indices('/').nth(1)?;
+    Some(&full[..=slash])
 }
 
 /// Counts the slashes in `text`. Byte-sized sums vectorize well, and reads spend their time here.

@@ -23,6 +23,8 @@ pub enum Join {
 pub struct GroupCommit<E, W> {
     live: Live,
     write: W,
+    /// Whether a round calls `write` even if no count changed.
+    always_writes: bool,
     rounds: Mutex<Rounds<E>>,
     ended: Condvar,
 }
@@ -56,8 +58,19 @@ impl<E: Clone, W: Fn(&[Counted]) -> Result<(), E>> GroupCommit<E, W> {
         Self {
             live,
             write,
+            always_writes: false,
             rounds: Mutex::new(rounds),
             ended: Condvar::new(),
+        }
+    }
+
+    /// Makes every round call `write`, for a driver that commits changes of its own with the counts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn always_writing(self) -> Self {
+        Self {
+            always_writes: true,
+            ..self
         }
     }
 
@@ -115,7 +128,7 @@ impl<E: Clone, W: Fn(&[Counted]) -> Result<(), E>> GroupCommit<E, W> {
         let mut flush = self.live.flush();
         let mut counted = Vec::new();
         flush.counted(&mut counted);
-        if !counted.is_empty() {
+        if self.always_writes || !counted.is_empty() {
             (self.write)(&counted)?;
             flush.done();
         }

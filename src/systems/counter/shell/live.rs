@@ -84,6 +84,13 @@ impl Live {
         cell.map_or(0, |cell| cell.value())
     }
 
+    /// Returns whether `key` was counted or read through this table.
+    #[doc(hidden)]
+    pub fn contains(&self, key: &DataKey) -> bool {
+        let hash = hash(key.as_str());
+        lock(&self.shared.table).find(key.as_str(), hash).is_some()
+    }
+
     /// Initializes this generation's totals with the durable, non-zero totals of an earlier process. Call it before
     /// counting.
     pub fn resume(&self, totals: impl IntoIterator<Item = Counted>) {

@@ -27,5 +27,8 @@ crate::choices::choices! {
         EarlierLossForgotten,
         RepairByNeighbors,
         SilentDuringRepair,
+        SummaryOmitsCommits,
+        CompleteBeforeLastPart,
+        EvictedTotalForgotten,
     }
 }

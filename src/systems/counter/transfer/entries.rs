@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::Serialize;
 
+use crate::counter::space::prefix_of;
 use crate::counter::{DataKey, Direction, Text};
 use crate::merkle::value::{Bytes, decode, encode};
 use crate::merkle::{Entry, Ids};
@@ -27,6 +28,14 @@ impl Version {
         }
     }
 
+    /// Returns the version after a commit of `amount`, while the highest head of the block log has `height` (CTR-22).
+    pub(super) fn after_commit(self, amount: u64, height: u64) -> Self {
+        Self {
+            priority: self.priority.max(height).saturating_add(1),
+            total: self.total.saturating_add(amount),
+        }
+    }
+
     pub(super) fn entry<I: Ids<Value = Bytes>>(self) -> Entry<I> {
         Entry {
             priority: self.priority,
@@ -40,6 +49,9 @@ impl fmt::Debug for Version {
         write!(f, "{}@{}", self.total, self.priority)
     }
 }
+
+/// The size of an entry in [`Entries`] without its key, in bytes.
+pub(super) const ENTRY_OVERHEAD: usize = size_of::<usize>() + size_of::<Version>();
 
 /// A list of sub-counters with their versions, sorted by store key (CTR-3).
 #[derive(Clone, PartialEq, Eq, Hash, Default, Serialize)]
@@ -63,6 +75,14 @@ pub struct Changes {
 }
 
 impl Entries {
+    pub(super) fn with_capacity(len: usize, key_bytes: usize) -> Self {
+        Self {
+            keys: String::with_capacity(key_bytes),
+            ends: Vec::with_capacity(len),
+            versions: Vec::with_capacity(len),
+        }
+    }
+
     /// Returns the number of sub-counters.
     pub fn len(&self) -> usize {
         self.ends.len()
@@ -75,7 +95,7 @@ impl Entries {
 
     /// Returns the approximate size of the entries in bytes, in memory and in a message.
     pub(super) fn bytes(&self) -> usize {
-        self.keys.len() + self.len() * (size_of::<usize>() + size_of::<Version>())
+        self.keys.len() + self.len() * ENTRY_OVERHEAD
     }
 
     /// Returns the sub-counters in ascending order.
@@ -85,6 +105,38 @@ impl Entries {
         ends.map(move |(&end, &version)| {
             (&self.keys[std::mem::replace(&mut start, end)..end], version)
         })
+    }
+
+    /// Returns the sub-counters whose keys are at least `first`, in ascending order.
+    pub(super) fn iter_from(&self, first: &str) -> impl Iterator<Item = (&str, Version)> + use<'_> {
+        let mut candidates = 0..self.len();
+        while !candidates.is_empty() {
+            let middle = candidates.start.midpoint(candidates.end);
+            if self.key(middle) < first {
+                candidates.start = middle + 1;
+            } else {
+                candidates.end = middle;
+            }
+        }
+        (candidates.start..self.len()).map(|index| self.get(index))
+    }
+
+    /// Splits the entries into consecutive parts. Each but the last is the shortest that has at least `bytes` bytes.
+    pub(super) fn split(self, bytes: usize) -> Vec<Self> {
+        if self.bytes() <= bytes {
+            return vec![self];
+        }
+        let mut parts = Vec::new();
+        let new_part = || Self::with_capacity(0, bytes);
+        let mut part = new_part();
+        for (key, version) in self.iter() {
+            if part.bytes() >= bytes {
+                parts.push(std::mem::replace(&mut part, new_part()));
+            }
+            part.push(key, version);
+        }
+        parts.push(part);
+        parts
     }
 
     pub(super) fn key(&self, index: usize) -> &str {
@@ -159,11 +211,8 @@ impl Entries {
             return previous;
         }
         let mut previous = Vec::with_capacity(other.len());
-        let mut joined = Self {
-            keys: String::with_capacity(self.keys.len() + other.keys.len()),
-            ends: Vec::with_capacity(self.len() + other.len()),
-            versions: Vec::with_capacity(self.len() + other.len()),
-        };
+        let mut joined =
+            Self::with_capacity(self.len() + other.len(), self.keys.len() + other.keys.len());
         let mut ours = self.iter().peekable();
         for (key, version) in other.iter() {
             let mut old = Version::default();
@@ -208,8 +257,7 @@ impl Entries {
             {
                 *sum = sum.wrapping_add(increase);
             } else if let Some(counter) = Text::<()>::counter_of(key) {
-                let slash = key.rmatch_indices('/').nth(1);
-                prefix = slash.map(|(at, _)| &key[..=at]);
+                prefix = prefix_of(key);
                 increases.push((counter, increase));
             }
         }
@@ -243,10 +291,13 @@ impl<K: AsRef<str>> FromIterator<(K, Version)> for Entries {
 }
 
 /// Sorts entries by key, keeping the greatest version of each key. Not generic, so that the sort is compiled once.
-fn sorted(mut entries: Vec<(&str, Version)>) -> Entries {
+pub(super) fn sorted(mut entries: Vec<(&str, Version)>) -> Entries {
     entries.sort_unstable_by(|a, b| a.0.cmp(b.0).then(b.1.cmp(&a.1)));
     entries.dedup_by_key(|(key, _)| *key);
-    let mut sorted = Entries::default();
+    let mut sorted = Entries::with_capacity(
+        entries.len(),
+        entries.iter().map(|(key, _)| key.len()).sum(),
+    );
     for (key, version) in entries {
         sorted.push(key, version);
     }

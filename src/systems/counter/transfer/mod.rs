@@ -6,18 +6,24 @@
 //! a log of blocks only while a peer replicates by blocks.
 //!
 //! Entries stay in a [`Table`] that the driver provides, so memory does not grow with the store. Models:
-//! `counter/transfer`, `counter/relay`, `counter/backups`, `counter/mixed`, `counter/damage` and
-//! `counter/repair`.
+//! `counter/transfer`, `counter/relay`, `counter/backups`, `counter/mixed`, `counter/damage`,
+//! `counter/repair`, `counter/reconnect` and `counter/cache`.
 
+mod cache;
 mod defect;
 mod entries;
+mod filter;
+mod listing;
 mod log;
+mod memtable;
 mod message;
 mod ownership;
+mod record;
 mod repair;
 mod replica;
 mod retention;
 mod sender;
+mod summary;
 mod table;
 mod withheld;
 
@@ -30,3 +36,11 @@ pub use repair::{KeyRange, Rebuild};
 pub use replica::{Config, Incarnation, Replica, Update};
 pub use retention::Retention;
 pub use table::{Table, Visitor};
+#[doc(hidden)]
+pub use {
+    cache::{Cache, Cached, Capacity, Published},
+    listing::Listing,
+    memtable::Memtable,
+    record::{Record, Replay},
+    summary::Summary,
+};

@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::cache::Published;
 use super::defect::Defect;
 use super::entries::{Changes, Entries, Version};
 use super::log::{BlockAddress, BlockHash, Log};
 use super::message::{Message, Reply};
 use super::repair::KeyRange;
 use super::sender::Sender;
+use super::summary::Summary;
 use super::table::{self, Table};
 use crate::counter::{DataKey, Direction, Generation, Place, Space, Text, saturate};
 use crate::map::SortedMap;
@@ -33,6 +35,9 @@ pub struct Config {
     pub range_len: usize,
     /// The maximum size, in bytes, of the queue of unsent changes for one peer.
     pub max_pending_bytes: usize,
+    /// The size, in bytes, at which a message with changes is full.
+    #[serde(skip)]
+    pub message_bytes: usize,
     /// The number of hops that [`Replica::is_complete`] covers.
     pub max_depth: u8,
     #[doc(hidden)]
@@ -49,6 +54,7 @@ impl Config {
             page_bytes: 1 << 19,
             range_len: 64,
             max_pending_bytes: 1 << 20,
+            message_bytes: 2 << 20,
             max_depth: 16,
             defect: None,
         }
@@ -84,6 +90,14 @@ impl<A: BlockAddress> Default for Update<A> {
     }
 }
 
+impl<A: BlockAddress> Update<A> {
+    fn add_entry_writes(&mut self) {
+        let entries = self.changes.entries.iter();
+        let writes = entries.map(|(key, version)| Write::Entry(key.into(), version.entry()));
+        self.writes.extend(writes);
+    }
+}
+
 /// A counter replica that replicates by state transfer. `A` is the address of a block. After an error of the [`Table`],
 /// open a new replica.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -102,6 +116,9 @@ pub struct Replica<A: BlockAddress> {
     /// The ranges in which damage may have destroyed entries, until the repair ends (CTR-31).
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) lost: Vec<KeyRange>,
+    /// The summary of the table, if the driver has supplied it (CTR-37).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    summary: Option<Summary>,
 }
 
 impl<A: BlockAddress> Replica<A> {
@@ -123,7 +140,15 @@ impl<A: BlockAddress> Replica<A> {
             depths: SortedMap::new(),
             required: Vec::new(),
             lost: Vec::new(),
+            summary: None,
         })
+    }
+
+    /// Sets the summary of the table, which the replica then keeps current. Connections that begin later skip their
+    /// first pass if the peer's summary is equal (CTR-37).
+    #[doc(hidden)]
+    pub fn set_summary(&mut self, summary: Summary) {
+        self.summary = Some(summary);
     }
 
     /// Returns the replica's identity and limits.
@@ -192,14 +217,50 @@ impl<A: BlockAddress> Replica<A> {
         let height = self.log.height();
         let written = keys.into_iter().zip(&increases).map(|(key, (_, amount))| {
             let version = self.own.or_default(Arc::clone(&key));
-            version.priority = version.priority.max(height).saturating_add(1);
-            version.total = version.total.saturating_add(*amount);
+            let previous = std::mem::replace(version, version.after_commit(*amount, height));
+            if let Some(summary) = &mut self.summary {
+                summary.replace(&key, previous, *version);
+            }
             (key, *version)
         });
         let entries = written.collect();
-        let mut update = self.publish(Changes { entries, increases }, None);
+        let mut update = self.enqueue(Changes { entries, increases }, None);
+        update.add_entry_writes();
         self.log.append(&mut update, &self.config, hash);
         Ok(update)
+    }
+
+    /// Like [`Replica::commit`], for versions that a [`Cache`](super::Cache) has committed. The update lists no
+    /// increases. It has writes only if `needs_writes` is set, which it must be unless a log has the versions and
+    /// the block log is off.
+    #[doc(hidden)]
+    pub fn publish(
+        &mut self,
+        published: Published,
+        needs_writes: bool,
+        hash: BlockHash<A>,
+    ) -> Update<A> {
+        if let Some(summary) = &mut self.summary
+            && !self.config.has(Defect::SummaryOmitsCommits)
+        {
+            summary.apply(published.summary_change);
+        }
+        let changes = Changes {
+            entries: published.entries,
+            increases: Vec::new(),
+        };
+        let mut update = self.enqueue(changes, None);
+        if needs_writes {
+            update.add_entry_writes();
+            self.log.append(&mut update, &self.config, hash);
+        }
+        update
+    }
+
+    /// Returns the greatest height of a head of the block log, above which a commit raises its priorities.
+    #[doc(hidden)]
+    pub fn log_height(&self) -> u64 {
+        self.log.height()
     }
 
     /// Joins entries into the table, and queues those that were newer for every peer but `origin`.
@@ -215,11 +276,20 @@ impl<A: BlockAddress> Replica<A> {
             stored = outranked(&stored, &entries);
         }
         let merged = entries.commits_since(&stored);
-        let update = self.publish(stored.merge(entries), origin);
+        if let Some(summary) = &mut self.summary {
+            for ((key, old), (_, new)) in stored.iter().zip(entries.iter()) {
+                if new > old {
+                    summary.replace(key, old, new);
+                }
+            }
+        }
+        let mut update = self.enqueue(stored.merge(entries), origin);
+        update.add_entry_writes();
         Ok(Update { merged, ..update })
     }
 
-    fn publish(&mut self, changes: Changes, origin: Option<Incarnation>) -> Update<A> {
+    /// Queues changes for every peer but `origin`, and returns them as an update without writes.
+    fn enqueue(&mut self, changes: Changes, origin: Option<Incarnation>) -> Update<A> {
         let is_relayed = origin.is_none() || !self.config.has(Defect::NoRelay);
         if is_relayed && !changes.entries.is_empty() {
             self.senders.retain(|peer, sender| {
@@ -229,13 +299,9 @@ impl<A: BlockAddress> Replica<A> {
                 true
             });
         }
-        let entries = changes.entries.iter();
-        let writes = entries.map(|(key, version)| Write::Entry(key.into(), version.entry()));
         Update {
-            writes: writes.collect(),
             changes,
-            head: None,
-            merged: 0,
+            ..Update::default()
         }
     }
 
@@ -249,7 +315,8 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Begins a transfer to a peer. Returns `false` if another connection already sends to it.
     pub fn start_sending(&mut self, peer: Incarnation) -> bool {
-        !self.senders.contains(&peer) && self.senders.insert(peer, Sender::new()).is_none()
+        let sender = Sender::new(self.summary.is_some());
+        !self.senders.contains(&peer) && self.senders.insert(peer, sender).is_none()
     }
 
     /// Ends the transfer to a peer, after its connection has ended.
@@ -271,7 +338,9 @@ impl<A: BlockAddress> Replica<A> {
         }
         let depth = self.depth();
         let sender = self.senders.get_mut(&peer);
-        sender.map_or(Ok(None), |sender| sender.next(table, depth, &self.config))
+        sender.map_or(Ok(None), |sender| {
+            sender.next(table, depth, self.summary, &self.config)
+        })
     }
 
     /// Handles a peer's reply to the last message sent to it.
@@ -316,9 +385,13 @@ impl<A: BlockAddress> Replica<A> {
     ) -> Result<(Update<A>, Reply), T::Error> {
         match message {
             Message::Compare(ranges) => {
-                let differs = ranges
-                    .iter()
-                    .map(|range| range.differs(table, self.config.defect));
+                let summary = self.summary.map(Summary::range);
+                let differs = ranges.iter().map(|range| {
+                    if Some(range) == summary.as_ref() {
+                        return Ok(false);
+                    }
+                    range.differs(table, self.config.defect)
+                });
                 Ok((Update::default(), differs.collect::<Result<_, _>>()?))
             }
             Message::Merge { entries, depth } => {

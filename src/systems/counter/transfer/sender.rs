@@ -8,6 +8,7 @@ use super::defect::Defect;
 use super::entries::Entries;
 use super::message::{Message, RangeDigest};
 use super::replica::Config;
+use super::summary::Summary;
 use super::table::{self, Table};
 
 /// The sending state of one connection. It makes a pass over the table to send the key ranges in which the peer
@@ -23,18 +24,32 @@ pub(super) struct Sender {
     page: Entries,
     /// The changed entries that are queued for the peer.
     pending: Entries,
+    /// The remaining parts of a queue that was too large for one message, last first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    parts: Vec<Message>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    probe: Option<Probe>,
     awaits_reply: bool,
     /// The depth (hops caught up, CTR-25) that was last reported to the peer.
     reported_depth: Option<u8>,
 }
 
+/// The progress of the comparison of summaries, which precedes the first pass and may replace it (CTR-37).
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
+enum Probe {
+    Due,
+    InFlight,
+}
+
 impl Sender {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(has_summary: bool) -> Self {
         Self {
             cursor: None,
             needs_pass: true,
             page: Entries::default(),
             pending: Entries::default(),
+            parts: Vec::new(),
+            probe: has_summary.then_some(Probe::Due),
             awaits_reply: false,
             reported_depth: None,
         }
@@ -46,7 +61,8 @@ impl Sender {
 
     /// Returns whether the peer has acknowledged every entry.
     pub(super) fn is_drained(&self) -> bool {
-        !self.is_in_pass() && !self.awaits_reply && self.page.is_empty() && self.pending.is_empty()
+        let has_queue = !self.page.is_empty() || !self.pending.is_empty() || !self.parts.is_empty();
+        !self.is_in_pass() && !self.awaits_reply && !has_queue
     }
 
     /// Queues changed entries for the peer. If the queue overflows, drops it and schedules another pass over the table.
@@ -67,10 +83,22 @@ impl Sender {
         &mut self,
         table: &T,
         depth: u8,
+        summary: Option<Summary>,
         config: &Config,
     ) -> Result<Option<Message>, T::Error> {
         if self.awaits_reply {
             return Ok(None);
+        }
+        if let Some(summary) = summary.filter(|_| self.probe == Some(Probe::Due)) {
+            // The summary covers the table as it is now, so later changes must be queued.
+            self.needs_pass = false;
+            self.probe = Some(Probe::InFlight);
+            self.awaits_reply = true;
+            return Ok(Some(Message::Compare(vec![summary.range()])));
+        }
+        if let Some(part) = self.parts.pop() {
+            self.awaits_reply = true;
+            return Ok(Some(part));
         }
         if !self.page.is_empty() {
             // Changes travel with the pages, so they cannot starve the pass.
@@ -96,14 +124,26 @@ impl Sender {
         }
         self.reported_depth = depth.or(self.reported_depth);
         self.awaits_reply = true;
-        let entries = std::mem::take(&mut self.pending);
-        Ok(Some(Message::Merge { entries, depth }))
+        let parts = std::mem::take(&mut self.pending).split(config.message_bytes);
+        let parts = parts.into_iter().rev().enumerate().map(|(later, entries)| {
+            let depth = depth.filter(|_| later == 0 || config.has(Defect::CompleteBeforeLastPart));
+            Message::Merge { entries, depth }
+        });
+        self.parts = parts.collect();
+        Ok(self.parts.pop())
     }
 
     /// Handles the reply to the message in flight, keeping the entries of the ranges that differ. A range that the
     /// reply omits counts as different.
     pub(super) fn replied(&mut self, differs: &[bool], config: &Config) {
         self.awaits_reply = false;
+        if self
+            .probe
+            .take_if(|probe| *probe == Probe::InFlight)
+            .is_some()
+        {
+            self.needs_pass |= differs != [false];
+        }
         let page = std::mem::take(&mut self.page);
         for (number, range) in ranges(&page, config).enumerate() {
             if differs.get(number) != Some(&false) {

@@ -1,0 +1,207 @@
+//! The payload of a log record: the changes of one commit or merge (CTR-34).
+//!
+//! A payload is a sequence of items, each a tag byte and its fields. Numbers are varints, and byte strings have a length
+//! prefix. A key is stored as the length of the prefix that it shares with the previous key, and the rest.
+
+use std::collections::BTreeMap;
+
+use prost::encoding::{decode_varint, encode_varint};
+
+use super::entries::{Entries, Version};
+use crate::counter::Direction;
+use crate::counter::space::push_prefix;
+
+/// A key and a version, where the key is a counter's path and the entry belongs to the last [`WRITER`].
+const INCR: u8 = 0;
+const DECR: u8 = 1;
+/// A store key and a version.
+const ENTRY: u8 = 2;
+/// The last two segments of a store key: a node and its generation.
+const WRITER: u8 = 3;
+/// Bytes that the driver commits together with the counts.
+const LOCAL: u8 = 4;
+
+/// Encodes the payload of one record.
+#[derive(Clone, Debug, Default)]
+pub struct Record {
+    bytes: Vec<u8>,
+    last_key: Vec<u8>,
+}
+
+impl Record {
+    /// Returns the payload.
+    pub fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// Adds merged entries.
+    pub fn push_entries(&mut self, entries: &Entries) {
+        for (key, version) in entries.iter() {
+            self.push_version(ENTRY, key, version);
+        }
+    }
+
+    /// Adds bytes that [`Replay::local`] returns unchanged.
+    pub fn push_local(&mut self, bytes: &[u8]) {
+        self.bytes.push(LOCAL);
+        self.push_bytes(bytes);
+    }
+
+    pub(super) fn push_writer(&mut self, writer: &str) {
+        self.bytes.push(WRITER);
+        self.push_bytes(writer.as_bytes());
+    }
+
+    pub(super) fn push_own(&mut self, direction: Direction, path: &str, version: Version) {
+        let tag = match direction {
+            Direction::Incr => INCR,
+            Direction::Decr => DECR,
+        };
+        self.push_version(tag, path, version);
+    }
+
+    fn push_version(&mut self, tag: u8, key: &str, version: Version) {
+        let pairs = self.last_key.iter().zip(key.as_bytes());
+        let shared = pairs.take_while(|(old, new)| old == new).count();
+        let rest = &key.as_bytes()[shared..];
+        self.last_key.truncate(shared);
+        self.last_key.extend(rest);
+        self.bytes.push(tag);
+        encode_varint(shared as u64, &mut self.bytes);
+        self.push_bytes(rest);
+        encode_varint(version.priority, &mut self.bytes);
+        encode_varint(version.total, &mut self.bytes);
+    }
+
+    fn push_bytes(&mut self, bytes: &[u8]) {
+        encode_varint(bytes.len() as u64, &mut self.bytes);
+        self.bytes.extend(bytes);
+    }
+}
+
+/// The combined changes of several records.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Replay {
+    /// The greatest version of each entry.
+    pub entries: BTreeMap<String, Version>,
+    /// The arguments of [`Record::push_local`], in order.
+    pub local: Vec<Vec<u8>>,
+}
+
+impl Replay {
+    /// Decodes the payloads of records. Returns `None` if one is malformed.
+    pub fn decode<'a>(payloads: impl IntoIterator<Item = &'a [u8]>) -> Option<Self> {
+        let mut replay = Self::default();
+        for payload in payloads {
+            replay.add(payload)?;
+        }
+        Some(replay)
+    }
+
+    fn add(&mut self, mut payload: &[u8]) -> Option<()> {
+        let rest = &mut payload;
+        let mut writer = None;
+        let mut key = Vec::new();
+        let mut own_key = String::new();
+        while let Some(&tag) = rest.split_off_first() {
+            let direction = match tag {
+                INCR => Some(Direction::Incr),
+                DECR => Some(Direction::Decr),
+                ENTRY => None,
+                WRITER => {
+                    writer = Some(str::from_utf8(bytes(rest)?).ok()?);
+                    continue;
+                }
+                LOCAL => {
+                    self.local.push(bytes(rest)?.to_vec());
+                    continue;
+                }
+                _ => return None,
+            };
+            key.truncate(length(rest).filter(|shared| *shared <= key.len())?);
+            key.extend(bytes(rest)?);
+            let version = Version {
+                priority: decode_varint(rest).ok()?,
+                total: decode_varint(rest).ok()?,
+            };
+            let mut key = str::from_utf8(&key).ok()?;
+            if let Some(direction) = direction {
+                own_key.clear();
+                push_prefix(direction, key, &mut own_key);
+                own_key.push_str(writer?);
+                key = &own_key;
+            }
+            match self.entries.get_mut(key) {
+                Some(known) => *known = version.max(*known),
+                None => drop(self.entries.insert(key.to_owned(), version)),
+            }
+        }
+        Some(())
+    }
+}
+
+fn length(rest: &mut &[u8]) -> Option<usize> {
+    decode_varint(rest).ok()?.try_into().ok()
+}
+
+fn bytes<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let len = length(rest)?;
+    rest.split_off(..len)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::super::entries::tests::reference;
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn replay_joins_records_in_any_order(first in reference(), second in reference(), local in any::<Vec<u8>>()) {
+            let records = [&first, &second].map(|entries| {
+                let mut record = Record::default();
+                record.push_entries(&Entries::from_iter(entries.clone()));
+                record.push_local(&local);
+                record
+            });
+            let replay = Replay::decode(records.iter().map(Record::bytes)).expect("valid records");
+            prop_assert_eq!(Entries::from_iter(replay.entries), first.into_iter().chain(second).collect());
+            prop_assert_eq!(replay.local, [local.clone(), local]);
+        }
+    }
+
+    /// Stores that a crash left must open in later releases.
+    #[test]
+    fn encoding_is_stable() {
+        let version = Version {
+            priority: 2,
+            total: 300,
+        };
+        let mut record = Record::default();
+        record.push_writer("a/0");
+        record.push_own(Direction::Incr, "key", version);
+        record.push_own(Direction::Decr, "ken", version);
+        record.push_entries(&Entries::from_iter([("k", version)]));
+        record.push_local(b"x");
+        let expected = b"\x03\x03a/0\0\0\x03key\x02\xac\x02\x01\x02\x01n\x02\xac\x02\x02\x01\0\x02\xac\x02\x04\x01x";
+        assert_eq!(record.bytes(), expected);
+        let replay = Replay::decode([record.bytes()]).expect("a valid record");
+        let keys = ["/STATS/decr/ken/a/0", "/STATS/incr/key/a/0", "k"];
+        assert!(replay.entries.keys().eq(keys));
+    }
+
+    #[test]
+    fn malformed_payloads_are_rejected() {
+        for payload in [
+            &b"\x05"[..],
+            b"\0\0\x01k\x01\x01",
+            b"\x02\x01\x01k\x01\x01",
+            b"\x02\0\x01\xff\x01\x01",
+            b"\x02\0\x01k\x01",
+            b"\x04\x02x",
+        ] {
+            assert_eq!(Replay::decode([payload]), None, "{payload:?}");
+        }
+    }
+}

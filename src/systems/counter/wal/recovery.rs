@@ -1,0 +1,118 @@
+//! The framing of records, and their recovery after a crash (CTR-35).
+//!
+//! A record is the log's id, its sequence number, the length of its payload, the payload, and the XXH3 hash of all that.
+//! Numbers have eight bytes, in little-endian order. Clients never learn the id, so a key cannot imitate a record.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::{Checkpoint, Config, Defect, File, Wal, anchor};
+
+const NUMBER_SIZE: usize = size_of::<u64>();
+const HEADER_SIZE: usize = 3 * NUMBER_SIZE;
+
+pub(super) fn encode_record(id: u64, sequence: u64, payload: &[u8]) -> Vec<u8> {
+    let mut record = Vec::with_capacity(HEADER_SIZE + payload.len() + NUMBER_SIZE);
+    let header = [id, sequence, payload.len() as u64];
+    record.extend(header.map(u64::to_le_bytes).as_flattened());
+    record.extend(payload);
+    record.extend(xxh3_64(&record).to_le_bytes());
+    record
+}
+
+fn number(bytes: &[u8], offset: usize) -> Option<u64> {
+    Some(u64::from_le_bytes(*bytes.get(offset..)?.first_chunk()?))
+}
+
+/// Returns the payload of the record at the start of `bytes`, if it is intact.
+fn decode_payload<'a>(bytes: &'a [u8], config: &Config) -> Option<&'a [u8]> {
+    let len = usize::try_from(number(bytes, 2 * NUMBER_SIZE)?).ok()?;
+    let end = len.checked_add(HEADER_SIZE)?;
+    let is_intact = number(bytes, end)? == xxh3_64(&bytes[..end]);
+    (is_intact || config.has(Defect::NoChecksum)).then(|| &bytes[HEADER_SIZE..end])
+}
+
+/// The contents of a log after a crash.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Recovered {
+    checkpoint: Checkpoint,
+    /// The payloads of the intact records by sequence number, including folded ones that were not yet overwritten.
+    records: BTreeMap<u64, Vec<u8>>,
+    /// The sequence number of the last record that is known to have been durable.
+    last: u64,
+    torn: Option<Range<u64>>,
+}
+
+impl Recovered {
+    /// Reads the records of the log that `checkpoint` names. `wal` is the result of [`Wal::open`].
+    pub fn read<F: File>(
+        file: &F,
+        config: Config,
+        wal: Option<&Wal>,
+        checkpoint: Checkpoint,
+    ) -> Result<Self, F::Error> {
+        let area = wal.map_or(0..0, Wal::area);
+        let mut bytes = vec![0; (area.end - area.start) as usize];
+        file.read(area.start, &mut bytes)?;
+        let id = checkpoint.id.to_le_bytes();
+        let mut records = BTreeMap::new();
+        let mut broken = BTreeMap::new();
+        let mut offset = 0;
+        while let Some(skipped) = bytes[offset..]
+            .windows(id.len())
+            .position(|found| found == id)
+        {
+            offset += skipped;
+            let sequence = number(&bytes, offset + NUMBER_SIZE).unwrap_or_default();
+            if let Some(payload) = decode_payload(&bytes[offset..], &config) {
+                records.insert(sequence, payload.to_vec());
+                offset += HEADER_SIZE + payload.len();
+            } else {
+                let start = area.start + offset as u64;
+                broken.insert(sequence, start..start + HEADER_SIZE as u64);
+                offset += 1;
+            }
+        }
+        let found = records.keys().next_back().copied().unwrap_or_default();
+        let marked = anchor::read_mark(file, &config, checkpoint.id)?;
+        let last = checkpoint.folded.max(found).max(marked);
+        Ok(Self {
+            checkpoint,
+            records,
+            last,
+            torn: broken.remove(&last.saturating_add(1)),
+        })
+    }
+
+    /// Returns the payloads of all intact records, in order. The first ones may be folded, and have gaps.
+    pub fn all(&self) -> impl Iterator<Item = &[u8]> {
+        self.records.values().map(Vec::as_slice)
+    }
+
+    /// Returns the payloads of the intact records that the database lacks, in order.
+    pub fn unfolded(&self) -> impl Iterator<Item = &[u8]> {
+        let records = self.records.iter();
+        let unfolded = records.filter(|(sequence, _)| **sequence > self.checkpoint.folded);
+        unfolded.map(|(_, payload)| payload.as_slice())
+    }
+
+    /// Returns the number of records that were durable, but are neither folded nor intact. A crash alone leaves none.
+    pub fn lost(&self) -> u64 {
+        self.last - self.checkpoint.folded - self.unfolded().count() as u64
+    }
+
+    /// Returns the position of the header of an incomplete last record, if one is recognizable.
+    pub fn torn(&self) -> Option<Range<u64>> {
+        self.torn.clone()
+    }
+
+    /// Returns the checkpoint that the database must store together with the unfolded records.
+    pub fn checkpoint(&self) -> Checkpoint {
+        Checkpoint {
+            folded: self.last,
+            ..self.checkpoint
+        }
+    }
+}
