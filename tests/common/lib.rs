@@ -8,6 +8,7 @@ pub mod notation;
 pub mod process;
 pub mod proxy;
 pub mod reopening;
+pub mod resp;
 pub mod served;
 pub mod simulated;
 

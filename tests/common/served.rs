@@ -1,5 +1,6 @@
 //! Runs nodes as processes of the real command, and talks to them line by line.
 
+use std::collections::VecDeque;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, PipeWriter, Read, Write};
 use std::net::TcpStream;
@@ -12,6 +13,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use crate::process::next_line;
+use crate::resp::{Client, encode};
 
 /// A timeout that only a hang reaches.
 pub const PATIENCE: Duration = Duration::from_secs(240);
@@ -25,6 +27,10 @@ pub struct Node {
     complaints: PathBuf,
     /// Copies standard error to `complaints`, if the process does not write that file itself.
     copier: Option<Copier>,
+    /// The connection that takes a counter's increments and reads, if standard input does not.
+    resp: Option<Client>,
+    /// For each unanswered request since `resp` was set, whether it was sent there.
+    routes: VecDeque<bool>,
 }
 
 /// A thread that copies a pipe to a file. A zero byte in the pipe asks it to confirm its progress.
@@ -102,6 +108,8 @@ impl Node {
             lines,
             complaints,
             copier: None,
+            resp: None,
+            routes: VecDeque::new(),
         }
     }
 
@@ -133,7 +141,29 @@ impl Node {
 
     /// Like [`Node::tell`], but returns an error if the process has exited.
     pub fn try_tell(&mut self, op: &str, args: &Value) -> io::Result<()> {
+        if let Some(client) = &mut self.resp {
+            // A key of Redis names the same counter only without the leading slash.
+            let key = args["key"]
+                .as_str()
+                .unwrap_or_default()
+                .trim_start_matches('/');
+            let request = match op {
+                "increment" => Some(encode(&["INCRBY", key, &args["by"].to_string()])),
+                "read" => Some(encode(&["GET", key])),
+                _ => None,
+            };
+            self.routes.push_back(request.is_some());
+            if let Some(request) = request {
+                return client.send(&request);
+            }
+        }
         self.try_say(&json!({"op": op, "args": args}).to_string())
+    }
+
+    /// Makes [`Node::try_tell`] send increments and reads to a counter's `--resp` address, unless the process has
+    /// exited. [`Node::try_hear`] translates the replies.
+    pub fn use_resp(&mut self, address: &str) {
+        self.resp = Client::connect(address).ok();
     }
 
     /// Writes a line to the node's standard input.
@@ -157,6 +187,9 @@ impl Node {
 
     /// Like [`Node::hear`], but returns `None` if the process has exited.
     pub fn try_hear(&mut self) -> Option<Value> {
+        if let (Some(client), Some(true)) = (&mut self.resp, self.routes.pop_front()) {
+            return client.reply().ok().map(|reply| as_response(&reply));
+        }
         Some(serde_json::from_str(&self.try_hear_line()?).expect("every line is JSON"))
     }
 
@@ -198,9 +231,33 @@ impl Node {
             .collect()
     }
 
+    /// Kills the node as soon as it has a thread of this name, and returns `true`. Gives up after `timeout`.
+    pub fn kill_in_thread(&mut self, name: &str, timeout: Duration) -> bool {
+        let begun = Instant::now();
+        while begun.elapsed() < timeout {
+            if self.threads("comm").any(|found| found.trim_end() == name) {
+                self.child.kill().expect("it is ours");
+                return true;
+            }
+            sleep(Duration::from_micros(50));
+        }
+        false
+    }
+
+    /// Returns the contents of this file in `/proc` for each thread.
+    fn threads(&self, file: &str) -> impl Iterator<Item = String> {
+        let threads = fs::read_dir(format!("/proc/{}/task", self.id()));
+        let threads = threads.into_iter().flatten().flatten();
+        threads.filter_map(move |thread| fs::read_to_string(thread.path().join(file)).ok())
+    }
+
+    pub fn close_input(&mut self) {
+        drop(self.input.take());
+    }
+
     /// Closes the node's standard input and waits for it to shut down.
     pub fn close(mut self) {
-        drop(self.input.take());
+        self.close_input();
         self.ended();
     }
 
@@ -225,13 +282,7 @@ impl Node {
     pub fn pause(&self) {
         self.send("-STOP");
         until(|| {
-            let threads = fs::read_dir(format!("/proc/{}/task", self.id()))
-                .into_iter()
-                .flatten()
-                .flatten();
-            let mut states =
-                threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
-            states
+            self.threads("stat")
                 .find(|state| !state.contains(") T ") && !state.contains(") Z "))
                 .map_or(Ok(()), Err)
         });
@@ -295,6 +346,22 @@ impl Drop for Node {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// Converts a Redis reply to the response that standard input would get.
+fn as_response(reply: &Value) -> Value {
+    let Some(message) = reply["error"].as_str() else {
+        let value = reply
+            .as_str()
+            .map(|digits| digits.parse().expect("a number"));
+        return json!({"returns": value.or(reply.as_u64()).unwrap_or(0)});
+    };
+    let code = match message.split(' ').next() {
+        Some("REPAIRING") => "repairing",
+        Some("DAMAGED") => "store_damaged",
+        _ => "write_failed",
+    };
+    json!({"fails": code, "message": message})
 }
 
 fn append_to(path: &Path) -> File {

@@ -27,6 +27,8 @@ const IN_FLIGHT: usize = 2;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+pub(crate) const KILLS_IN_FOLDS: &str = "kills during a fold";
+
 struct Process {
     node: Node,
     /// `None` while the process starts or is about to exit.
@@ -86,7 +88,7 @@ pub(crate) struct Cluster<S> {
     history: Vec<String>,
     pub(crate) injected: BTreeSet<Fault>,
     pub(crate) acknowledged: usize,
-    /// How often each reaction to damage occurred.
+    /// How often each reaction to damage, and a kill during a fold, occurred.
     pub(crate) reactions: BTreeMap<&'static str, usize>,
 }
 
@@ -302,6 +304,7 @@ impl<S: System> Cluster<S> {
             resume,
             small_cache,
             accept_loss,
+            resp: host != 1 || self.hosts[host].starts.is_multiple_of(2),
         }
     }
 
@@ -341,9 +344,13 @@ impl<S: System> Cluster<S> {
         self.unroute(host);
         let is_paused = self.running(host).is_none();
         let writes = self.send(host, in_flight);
+        let may_fold = S::FOLDS && self.hosts[host].small_cache && !writes.is_empty();
         let Some(process) = &mut self.hosts[host].process else {
             return Ok(());
         };
+        if signal == "-KILL" && may_fold && process.node.kill_in_thread("fold", POLL_INTERVAL) {
+            *self.reactions.entry(KILLS_IN_FOLDS).or_default() += 1;
+        }
         process.node.send(signal);
         if is_paused && signal != "-KILL" {
             process.node.send("-CONT");

@@ -40,6 +40,8 @@ pub(crate) struct Launch {
     pub(crate) resume: bool,
     pub(crate) small_cache: bool,
     pub(crate) accept_loss: bool,
+    /// Whether a counter gets its increments and reads over the Redis protocol.
+    pub(crate) resp: bool,
 }
 
 impl Launch {
@@ -71,6 +73,9 @@ impl Launch {
         S::configure(self, &mut command);
         let mut node = Node::start_piped(NAMES[self.member], command, stderr);
         let address = node.try_hear().map(|line| {
+            if let Some(resp) = line["ready"]["resp"].as_str() {
+                node.use_resp(resp);
+            }
             let address = line["ready"]["listen"].as_str().map(str::parse);
             address.and_then(Result::ok).expect("a listening address")
         });

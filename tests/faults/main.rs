@@ -31,7 +31,7 @@ use std::{env, thread};
 use common::served::PATIENCE;
 use common::{seed, soak};
 
-use cluster::Cluster;
+use cluster::{Cluster, KILLS_IN_FOLDS};
 use schedule::{Fault, Step};
 use systems::{Causal, Counter, Pullsync, System};
 
@@ -138,6 +138,9 @@ fn run_seeds<S: System>() {
     );
     assert!(failed.is_empty(), "failed seeds: {failed:?}");
     assert_eq!(summary.injected, BTreeSet::from(Fault::ALL));
+    // Whether a kill hits a fold depends on timing, so only a long run is sure to have one.
+    let is_long = S::FOLDS && schedules.len() >= 50 && env::var_os("CONCORD_BINARY").is_none();
+    assert!(!is_long || summary.reactions.contains_key(KILLS_IN_FOLDS));
 }
 
 #[test]

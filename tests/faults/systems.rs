@@ -25,6 +25,9 @@ pub(crate) trait System: Clone + Send + Sync {
     /// Whether a node asks its peers before it starts on a damaged store, so that its refusal depends on them.
     const REPAIRS_BEFORE_READY: bool = false;
 
+    /// Whether a node with a small cache folds its log after every write, on a thread called `fold`.
+    const FOLDS: bool = false;
+
     /// Prepares a cluster whose nodes run in `folder`. With `padding`, each write is a record of at least that size.
     fn new(folder: &Path, padding: usize) -> Self;
 
@@ -132,6 +135,14 @@ static HAS_AMOUNTS: LazyLock<bool> = LazyLock::new(|| {
     node.ask("read", &json!({"key": "k"})) == 2
 });
 
+/// Whether the node has `--resp` and `--cache`, which earlier releases lack.
+static HAS_RESP: LazyLock<bool> = LazyLock::new(|| {
+    let help = Command::new(binary())
+        .args(["counter", "node", "--help"])
+        .output();
+    String::from_utf8_lossy(&help.expect("the command runs").stdout).contains("--resp")
+});
+
 impl Counter {
     fn key(&self, index: usize) -> String {
         format!("/K/{index}{}", self.padding)
@@ -147,6 +158,7 @@ impl Counter {
 impl System for Counter {
     const NAME: &str = "counter";
     const FILE: &str = "counts.redb";
+    const FOLDS: bool = true;
 
     fn new(_: &Path, padding: usize) -> Self {
         // The maximum amount is 2^40.
@@ -159,6 +171,10 @@ impl System for Counter {
         launch.name_members(command);
         command.arg("--store").arg(launch.path::<Self>());
         command.args(launch.resume.then_some("--resume"));
+        if *HAS_RESP {
+            command.args(launch.resp.then_some("--resp=127.0.0.1:0"));
+            command.args(launch.small_cache.then_some("--cache=1"));
+        }
     }
 
     fn write(&mut self, id: WriteId) -> (&'static str, Value) {

@@ -1,12 +1,10 @@
 //! Disk lookups for the records that a counter does not keep in memory.
 
-use concord_systems::counter::transfer::{Ticket, Visitor};
-use concord_systems::counter::{DataKey, Direction, Generation, Place, Space};
+use concord_systems::counter::transfer::Visitor;
+use concord_systems::counter::{DataKey, Direction, Place, Space};
 use concord_systems::merkle::{Lookups, Records};
-use redb::WriteTransaction;
 
 use super::network::{Address, Ids};
-use super::ticket;
 use crate::database::Database;
 use crate::error::Error;
 use crate::merkle::{MerkleTables, Next};
@@ -14,10 +12,7 @@ use crate::merkle::{MerkleTables, Next};
 /// The database of a counter.
 pub(crate) type Store = Database<MerkleTables<Ids>>;
 
-/// A write to other tables in the counter's database, which is committed together with counts.
-pub(crate) type ExtraWrite = Box<dyn FnOnce(&WriteTransaction) -> Result<(), redb::Error> + Send>;
-
-/// The on-demand lookups and extra writes that a counter's database file supports, but a generic backend `B` does not.
+/// The on-demand lookups and the log that a counter's database file supports, but a generic backend `B` does not.
 /// `E` is their error.
 #[derive(Debug)]
 pub(super) struct Archive<B, E> {
@@ -27,9 +22,9 @@ pub(super) struct Archive<B, E> {
     /// Loads all sub-counters of one counter from the disk.
     pub(super) counter: fn(&B, &DataKey) -> Result<Records<Ids>, E>,
     pub(super) scan: fn(&B, &str, &mut Visitor<'_>) -> Result<(), E>,
-    /// Writes to other tables of the database, without a sync.
-    pub(super) write_extra: fn(&mut B, Vec<ExtraWrite>) -> Result<(), E>,
-    pub(super) issue_ticket: fn(&mut B, Generation) -> Result<Option<Ticket>, E>,
+    /// The identity functions, which show generic code that `B` is a [`Store`].
+    pub(super) store: fn(&mut B) -> &mut Store,
+    pub(super) error: fn(Error) -> E,
 }
 
 type Tables = MerkleTables<Ids>;
@@ -44,10 +39,8 @@ impl Archive<Store, Error> {
         records: |store, lookups| store.read(|from| Tables::records(from, lookups)),
         counter: sub_counters,
         scan: |store, first, visit| store.read(|from| Tables::scan(from, first, visit)),
-        write_extra: |store, writes| {
-            store.write_by(|to| writes.into_iter().try_for_each(|write| write(to)))
-        },
-        issue_ticket: ticket::issue,
+        store: |store| store,
+        error: |error| error,
     };
 }
 

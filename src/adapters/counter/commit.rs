@@ -1,15 +1,13 @@
 //! Group commits and periodic commits of a shared counter, and their errors.
 
-use std::sync::atomic::Ordering;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use concord_systems::counter::shell::{Counted, GroupCommit, Live};
+use concord_systems::counter::shell::{Counted, GroupCommit};
 use thiserror::Error;
 
-use super::engine::Signals;
 use super::failure::CallError;
 use crate::error::Error;
 
@@ -58,37 +56,12 @@ impl<E: std::error::Error> Clone for CommitError<E> {
     }
 }
 
-type WriteTotals<E> = Arc<dyn Fn(&[Counted]) -> Result<(), CommitError<E>> + Send + Sync>;
-type BoxedWrite<E> = Box<dyn Fn(&[Counted]) -> Result<(), CommitError<E>> + Send + Sync>;
+/// Makes the given totals and all staged changes durable.
+pub(super) type WriteTotals<E> =
+    Box<dyn Fn(&[Counted]) -> Result<(), CommitError<E>> + Send + Sync>;
 
-/// A group commit of the in-memory counts, which also writes the amounts and extra writes staged in the engine.
-pub(super) struct Commit<E: std::error::Error + 'static> {
-    group: GroupCommit<CommitError<E>, BoxedWrite<E>>,
-    write: WriteTotals<E>,
-    signals: Arc<Signals>,
-}
-
-impl<E: std::error::Error + 'static> Commit<E> {
-    /// Creates a group commit for `live`. `write` must make the given totals and all staged changes durable.
-    pub(super) fn new(live: Live, signals: Arc<Signals>, write: WriteTotals<E>) -> Self {
-        let shared = Arc::clone(&write);
-        Self {
-            group: GroupCommit::new(live, Box::new(move |totals| shared(totals))),
-            write,
-            signals,
-        }
-    }
-
-    /// Returns once everything that this thread counted or staged is durable.
-    pub(super) fn wait(&self) -> Result<(), CommitError<E>> {
-        self.group.wait()?;
-        // The group writes only if a live count changed.
-        if self.signals.has_staged.load(Ordering::SeqCst) {
-            (self.write)(&[])?;
-        }
-        Ok(())
-    }
-}
+/// A group commit of the in-memory counts, which also writes the staged amounts and actions.
+pub(super) type Commit<E> = GroupCommit<CommitError<E>, WriteTotals<E>>;
 
 type FailureHandler<E> = Box<dyn Fn(&CallError<E>) + Send + Sync>;
 

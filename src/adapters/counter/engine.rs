@@ -1,26 +1,28 @@
 //! The lock-protected part of a shared counter, which runs a [`Replica`] and performs its disk writes.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::ops::ControlFlow;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
-use std::sync::{Arc, Condvar};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use concord_systems::counter::shell::{Counted, Live};
 use concord_systems::counter::transfer::{
-    Changes, Entries, Incarnation, Message, Replica, Reply, Retention, Table as _, Ticket, Update,
+    Cache, Changes, Entries, Incarnation, Listing, Message, Record, Replica, Reply, Retention,
+    Summary, Table as _, Ticket, Update, Version,
 };
-use concord_systems::counter::{DataKey, Direction};
+use concord_systems::counter::{DataKey, Direction, saturate};
 use concord_systems::machine::Machine as _;
 use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{self, Disk, Write};
 
-use super::archive::ExtraWrite;
+use super::budget::Budget;
 use super::compat::{Progress, Source, walk};
 use super::failure::{Applied, CallError, OpenError};
 use super::network::{Address, Ids, Network};
+use super::signals::{LARGE_TOTAL, Signals};
+use super::staging::Staging;
 use super::storage::Storage;
 use super::ticket;
-use crate::merkle::LARGE_TOTAL;
 use crate::merkle::codec::{encode_block, sha256};
 
 pub(super) type Sum = (Direction, DataKey);
@@ -28,61 +30,28 @@ pub(super) type Sum = (Direction, DataKey);
 /// The reply to a message, and the number of remote updates that it merged.
 type Received = (Reply, u64);
 
-/// The signals that threads use without holding the shared counter's lock.
-#[derive(Default)]
-pub(super) struct Signals {
-    /// A condition variable that is notified when there may be a new message for a peer, or a peer has replied.
-    pub(super) changed: Condvar,
-    /// Whether [`Engine::stage`] was called since the last commit.
-    pub(super) has_staged: AtomicBool,
-    /// Whether the replica is repairing, so that a read must ask it first. Only set before the node starts.
-    pub(super) is_repairing: AtomicBool,
-    /// The reasons to check a count before it is made, in one word so that counting costs one load. Bits are only set,
-    /// and only under the lock.
-    alerts: AtomicU8,
-}
+/// The bounds of the time between two publications of this process's commits to its peers.
+const MIN_PAUSE: Duration = Duration::from_millis(5);
+const MAX_PAUSE: Duration = Duration::from_secs(1);
 
-/// The alert that a failure may have left memory ahead of the disk.
-const STOPPED: u8 = 1;
-
-/// The alert that some sub-counter has reached [`LARGE_TOTAL`], so that a sum may be near its maximum.
-const LARGE: u8 = 2;
-
-impl Signals {
-    /// Returns whether a count might be refused.
-    #[inline]
-    pub(super) fn has_alert(&self) -> bool {
-        self.alerts.load(Ordering::Relaxed) != 0
-    }
-
-    pub(super) fn is_stopped(&self) -> bool {
-        self.alerts.load(Ordering::Relaxed) & STOPPED != 0
-    }
-
-    /// Stops the counter: it refuses all further counts and writes.
-    pub(super) fn stop(&self) {
-        self.alerts.fetch_or(STOPPED, Ordering::Relaxed);
-    }
-
-    /// Turns the overflow checks on if `total` is large.
-    pub(super) fn note_total(&self, total: u64) {
-        if total >= LARGE_TOTAL {
-            self.alerts.fetch_or(LARGE, Ordering::Relaxed);
-        }
-    }
-}
+/// The pause after a publication for each of its entries. It is about ten times their cost, so that replication takes a
+/// small share of a busy node's time.
+const PAUSE_PER_ENTRY: Duration = Duration::from_micros(15);
 
 pub(super) struct Engine<B: Backend<Disk<Ids>, Write<Ids>>, N> {
     pub(super) replica: Replica<Address>,
     pub(super) storage: Storage<B>,
     pub(super) network: N,
-    live: Live,
+    staging: Arc<Staging>,
     signals: Arc<Signals>,
-    /// The part of each in-memory total that is already committed to the disk.
+    budget: Budget,
+    /// The part of each handle's and writer's total that is already in the cache.
     committed: HashMap<Sum, u64>,
-    /// The amounts that the next commit adds, by direction and counter.
-    staged: BTreeMap<Sum, u64>,
-    staged_writes: Vec<ExtraWrite>,
+    /// The encoded actions of users that the next commit writes.
+    staged_actions: Vec<Vec<u8>>,
+    /// Whether this process has committed a count.
+    pub(super) has_counted: bool,
+    next_publication: Instant,
     pub(super) ticket: TicketState,
 }
 
@@ -94,23 +63,41 @@ pub(super) enum TicketState {
 }
 
 impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
+    /// Creates the engine of an opened replica. Reads every entry once.
     pub(super) fn new(
-        (storage, replica): (Storage<B>, Replica<Address>),
+        (storage, mut replica): (Storage<B>, Replica<Address>),
         network: N,
         live: Live,
-        signals: Arc<Signals>,
-    ) -> Self {
-        Self {
+        budget: Budget,
+    ) -> Result<Self, B::Error> {
+        let signals = Arc::new(Signals::default());
+        let mut cache = Cache::new(replica.config(), budget.counters());
+        let mut summary = Summary::default();
+        storage.scan("", &mut |key, version| {
+            cache.note_stored(key);
+            summary.replace(key, Version::default(), version);
+            signals.note_total(version.total);
+            ControlFlow::Continue(())
+        })?;
+        replica.set_summary(summary);
+        Ok(Self {
             replica,
             storage,
             network,
-            live,
+            staging: Arc::new(Staging::new(cache, budget.staged(), live)),
             signals,
+            budget,
             committed: HashMap::new(),
-            staged: BTreeMap::new(),
-            staged_writes: Vec::new(),
+            staged_actions: Vec::new(),
+            has_counted: false,
+            next_publication: Instant::now(),
             ticket: TicketState::NotWanted,
-        }
+        })
+    }
+
+    /// Returns the parts that threads use without the engine's lock.
+    pub(super) fn unlocked_parts(&self) -> (Arc<Staging>, Arc<Signals>) {
+        (Arc::clone(&self.staging), Arc::clone(&self.signals))
     }
 
     pub(super) fn ensure_running(&self) -> Result<(), CallError<B::Error>> {
@@ -121,34 +108,43 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         }
     }
 
-    fn stop(&mut self, applied: Applied, source: B::Error) -> CallError<B::Error> {
+    fn stop(&self, applied: Applied, source: B::Error) -> CallError<B::Error> {
         self.signals.stop();
         CallError::Database { applied, source }
     }
 
     /// Passes `result` on. On an error, stops the counter and reports that nothing was applied.
-    fn check<T>(&mut self, result: Result<T, B::Error>) -> Result<T, CallError<B::Error>> {
+    fn check<T>(&self, result: Result<T, B::Error>) -> Result<T, CallError<B::Error>> {
         result.map_err(|source| self.stop(Applied::No, source))
     }
 
-    /// Loads a counter's stored sums into memory, so that readers no longer need the lock.
-    pub(super) fn load(&mut self, key: &DataKey) -> Result<(), CallError<B::Error>> {
-        let mut sums = [0; 2];
+    /// Returns the sums of a counter, without the uncommitted counts of handles and writers.
+    pub(super) fn sums(&self, key: &DataKey) -> Result<[u128; 2], CallError<B::Error>> {
+        self.sums_in(&mut self.staging.cache(), key)
+    }
+
+    fn sums_in(&self, cache: &mut Cache, key: &DataKey) -> Result<[u128; 2], CallError<B::Error>> {
+        let cached = self.check(cache.fetch(key, true, &self.storage))?;
+        Ok(cached.sums().expect("the sums were requested"))
+    }
+
+    /// Loads a counter's sums into the in-memory counts, so that readers need no lock.
+    pub(super) fn load(&self, key: &DataKey) -> Result<(), CallError<B::Error>> {
+        // The lock keeps a staged amount from being missed, or added twice.
+        let mut cache = self.staging.cache();
+        let mut sums = self.sums_in(&mut cache, key)?;
         for direction in [Direction::Incr, Direction::Decr] {
-            let stored = Replica::<Address>::exact_sum(&self.storage, direction, key);
-            let stored = self.check(stored)?;
-            let sum = (direction, key.clone());
-            let [committed, staged] =
-                [self.committed.get(&sum), self.staged.get(&sum)].map(|part| *part.unwrap_or(&0));
-            sums[direction as usize] = stored.saturating_sub(committed.into()) + u128::from(staged);
+            let committed = self.committed.get(&(direction, key.clone()));
+            let sum = &mut sums[direction as usize];
+            *sum = sum.saturating_sub(committed.copied().unwrap_or(0).into());
         }
-        self.live.load_exact(key, sums);
+        self.staging.live().load_exact(key, sums);
         Ok(())
     }
 
     /// Checks that the counter is running, and that a sum has room for `amount` (CTR-30).
     pub(super) fn admit(
-        &mut self,
+        &self,
         (direction, key): &Sum,
         amount: u64,
     ) -> Result<(), CallError<B::Error>> {
@@ -156,10 +152,12 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         if !self.signals.has_alert() {
             return Ok(());
         }
-        if self.live.loaded(key.as_str()).is_none() {
+        let sum = if self.staging.is_live(key.as_str()) {
             self.load(key)?;
-        }
-        let sum = self.live.reader(key).sum(*direction);
+            self.staging.live().reader(key).sum(*direction)
+        } else {
+            saturate(self.sums(key)?[*direction as usize])
+        };
         sum.checked_add(amount).map(drop).ok_or(CallError::Overflow)
     }
 
@@ -173,23 +171,41 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(entries)
     }
 
-    /// Adds an amount to a counter, visible to readers at once, and queues it and `write` for the next commit.
-    ///
-    /// Per-thread counts only grow by ones, which makes their reads atomic. Larger amounts use this method instead.
-    /// Call [`Engine::admit`] first.
-    pub(super) fn stage(&mut self, count: Option<(Sum, u64)>, write: Option<ExtraWrite>) {
-        if let Some((sum, amount)) = count.filter(|(_, amount)| *amount > 0) {
-            self.live.raise(&sum.1, sum.0, amount);
-            let staged = self.staged.entry(sum).or_default();
-            *staged = staged.saturating_add(amount);
-            self.signals.note_total(*staged);
-        }
-        self.staged_writes.extend(write);
-        self.signals.has_staged.store(true, Ordering::SeqCst);
+    /// Returns a page of the counters that have committed or merged counts.
+    pub(super) fn list(
+        &mut self,
+        cursor: &str,
+        count: usize,
+    ) -> Result<Listing, CallError<B::Error>> {
+        self.ensure_running()?;
+        self.publish();
+        self.check(Listing::read(&self.storage, cursor, count))
     }
 
-    /// Makes these in-memory totals and all staged amounts and writes durable, in one transaction.
+    /// Adds an amount to a counter, visible to readers at once, and queues it and an encoded `action` for the next
+    /// commit. Call [`Engine::admit`] first.
+    pub(super) fn stage(
+        &mut self,
+        count: Option<(Sum, u64)>,
+        action: Option<Vec<u8>>,
+    ) -> Result<(), CallError<B::Error>> {
+        if let Some(((direction, key), amount)) = count {
+            let mut cache = self.staging.cache();
+            let cached = self.check(cache.fetch(&key, false, &self.storage))?;
+            let counter = (direction, key.as_str());
+            self.staging.add(cached, counter, amount, &self.signals);
+        }
+        self.staged_actions.extend(action);
+        Ok(())
+    }
+
+    /// Makes these in-memory totals and all staged amounts and actions durable, atomically. If there are none,
+    /// succeeds even after a stop.
     pub(super) fn commit(&mut self, totals: &[Counted]) -> Result<(), CallError<B::Error>> {
+        let has_staged = self.staging.cache().staged_bytes() > 0 || !self.staged_actions.is_empty();
+        if totals.is_empty() && !has_staged {
+            return Ok(());
+        }
         self.prepare_write()?;
         if let TicketState::Issued(issued) = self.ticket {
             self.ticket = TicketState::Wanted;
@@ -198,17 +214,63 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
                 return Err(CallError::Outdated);
             }
         }
-        let mut increases = Vec::from_iter(std::mem::take(&mut self.staged));
-        increases.extend(totals.iter().map(|(sum, total)| {
-            let before = self.committed.insert(sum.clone(), *total);
-            (sum.clone(), total - before.unwrap_or(0))
-        }));
-        let update = self.replica.commit(increases, &self.storage, sha256);
-        let update = self.check(update)?;
-        let extra = std::mem::take(&mut self.staged_writes);
-        self.write(update, extra)?;
-        self.signals.has_staged.store(false, Ordering::SeqCst);
-        Ok(())
+        let mut cache = self.staging.cache();
+        for (sum, total) in totals {
+            let mut cached = self.check(cache.fetch(&sum.1, false, &self.storage))?;
+            let before = self.committed.insert(sum.clone(), *total).unwrap_or(0);
+            self.signals.note_total(cached.add(sum.0, total - before));
+        }
+        let has_counts = cache.staged_bytes() > 0;
+        let had_unpublished = cache.unpublished_bytes() > 0;
+        let mut record = Record::default();
+        cache.commit(self.replica.log_height(), &mut record);
+        self.has_counted |= has_counts;
+        let actions = std::mem::take(&mut self.staged_actions);
+        if !self.uses_log() {
+            let update = self.replica.publish(cache.publish(), true, sha256);
+            drop(cache);
+            return self.write(update, actions).map(drop);
+        }
+        drop(cache);
+        let appended = self.storage.append(record, actions);
+        appended.map_err(|source| self.stop(Applied::Unknown, source))?;
+        if has_counts {
+            self.network.note_change();
+        }
+        // Otherwise the senders already wait for the next publication.
+        if !had_unpublished {
+            self.signals.changed.notify_all();
+        }
+        self.fold_if_due()
+    }
+
+    /// Returns whether writes go to the write-ahead log. Blocks cannot, since peers fetch them from the database.
+    fn uses_log(&self) -> bool {
+        self.storage.has_log() && !self.replica.is_logging()
+    }
+
+    fn fold_if_due(&mut self) -> Result<(), CallError<B::Error>> {
+        let unpublished = self.staging.cache().unpublished_bytes();
+        let is_due = self
+            .storage
+            .is_fold_due(unpublished, self.budget.unfolded());
+        let begun = is_due.and_then(|is_due| {
+            // A fold must not pass over records that are still unpublished.
+            if is_due && self.publish() {
+                self.storage.begin_fold()?;
+            }
+            Ok(())
+        });
+        begun.map_err(|source| self.stop(Applied::Unknown, source))
+    }
+
+    /// Publishes the committed counts, unless the pause after the last publication lasts. Returns its end in that case.
+    pub(super) fn publish_if_due(&mut self) -> Option<Instant> {
+        if Instant::now() >= self.next_publication {
+            self.publish();
+            return None;
+        }
+        (self.staging.cache().unpublished_bytes() > 0).then_some(self.next_publication)
     }
 
     /// Checks that the counter is running, and prunes an unused block log before a write would add to it.
@@ -223,7 +285,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
     /// Removes the block log, if the backend supports pruning. No announcement or repair may be in progress.
     pub(super) fn prune(&mut self) -> Result<(), CallError<B::Error>> {
         self.ensure_running()?;
-        let is_pruned = self.storage.disk.prune();
+        let is_pruned = self.storage.prune();
         if self.check(is_pruned)? {
             self.replica.pruned();
         } else {
@@ -237,9 +299,23 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
     fn write(
         &mut self,
         update: Update<Address>,
-        extra: Vec<ExtraWrite>,
+        actions: Vec<Vec<u8>>,
     ) -> Result<Changes, CallError<B::Error>> {
-        let written = self.storage.write(update.writes, extra);
+        let entries = &update.changes.entries;
+        let written = if self.uses_log() && !entries.is_empty() {
+            let mut record = Record::default();
+            record.push_entries(entries);
+            let appended = self.storage.append(record, actions);
+            appended
+                .map(|()| self.storage.insert(entries.clone()))
+                .map_err(|source| (Applied::Unknown, source))
+        } else if update.writes.is_empty() && actions.is_empty() {
+            Ok(())
+        } else if self.publish() {
+            self.storage.write(update.writes, actions)
+        } else {
+            return Err(CallError::Stopped);
+        };
         written.map_err(|(applied, source)| self.stop(applied, source))?;
         for (_, version) in update.changes.entries.iter() {
             self.signals.note_total(version.total);
@@ -259,19 +335,36 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
     fn apply_merge(&mut self, update: Update<Address>) -> Result<Entries, CallError<B::Error>> {
         let written = self.write(update, Vec::new());
         let changes = written.map_err(CallError::partly_applied)?;
-        for ((direction, key), increase) in &changes.increases {
-            // An increase is modulo 2^64, so it is exact only if all totals are small and none fell.
-            if *increase < LARGE_TOTAL && !self.signals.has_alert() {
-                self.live.raise(key, *direction, *increase);
-            } else if self.live.loaded(key.as_str()).is_some() {
-                self.load(key).map_err(CallError::partly_applied)?;
-            }
-        }
+        self.raise_sums(&changes)
+            .map_err(CallError::partly_applied)?;
         if self.replica.is_forked(&changes.entries) {
             self.signals.stop();
             return Err(CallError::Outdated);
         }
+        self.fold_if_due().map_err(CallError::partly_applied)?;
         Ok(changes.entries)
+    }
+
+    /// Makes a durable merge visible to readers.
+    fn raise_sums(&self, changes: &Changes) -> Result<(), CallError<B::Error>> {
+        let mut cache = self.staging.cache();
+        for (key, _) in changes.entries.iter() {
+            cache.note_stored(key);
+        }
+        let live = self.staging.used_live();
+        let mut outdated = Vec::new();
+        for ((direction, key), increase) in &changes.increases {
+            // An increase is modulo 2^64, so it is exact only if all totals are small and none fell.
+            let is_exact = *increase < LARGE_TOTAL && !self.signals.has_alert();
+            cache.raise(*direction, key, is_exact.then_some(*increase));
+            match live {
+                Some(live) if is_exact => live.raise(key, *direction, *increase),
+                Some(live) if live.loaded(key.as_str()).is_some() => outdated.push(key),
+                _ => {}
+            }
+        }
+        drop(cache);
+        outdated.into_iter().try_for_each(|key| self.load(key))
     }
 
     /// Returns the next message for a peer.
@@ -320,6 +413,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
 
     /// Writes all entries as blocks, and announces them.
     pub(super) fn export(&mut self) -> Result<(), CallError<B::Error>> {
+        self.publish();
         self.ensure_running()?;
         let head = self.storage.export(&mut self.replica);
         let head = self.check(head)?;
@@ -398,26 +492,51 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
 }
 
 impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
-    /// Issues a ticket that lets the next process resume this generation, if resuming was requested. A later commit
-    /// revokes the ticket.
-    pub(super) fn issue_ticket(&mut self) {
-        if let (TicketState::Wanted, false, Some(archive)) = (
-            self.ticket,
-            self.signals.is_stopped(),
-            &self.storage.archive,
-        ) {
-            // After a failure, the next process starts a new generation, which loses nothing.
-            if let Ok(Some(ticket)) =
-                (archive.issue_ticket)(&mut self.storage.disk, self.replica.config().generation)
-            {
-                self.ticket = TicketState::Issued(ticket);
-            }
+    /// Adds the committed counts to the table, and queues them for the peers. After a stop, returns `false` instead,
+    /// since the last commit may not be durable.
+    pub(super) fn publish(&mut self) -> bool {
+        if self.signals.is_stopped() {
+            return false;
+        }
+        let mut cache = self.staging.cache();
+        if cache.unpublished_bytes() == 0 {
+            return true;
+        }
+        let published = cache.publish();
+        drop(cache);
+        let entries = self
+            .replica
+            .publish(published, false, sha256)
+            .changes
+            .entries;
+        let pause = PAUSE_PER_ENTRY.saturating_mul(entries.len().try_into().unwrap_or(u32::MAX));
+        self.next_publication = Instant::now() + pause.clamp(MIN_PAUSE, MAX_PAUSE);
+        self.storage.insert(entries);
+        self.signals.changed.notify_all();
+        true
+    }
+
+    /// Folds the log and removes it. Then issues a ticket that lets the next process resume this generation, if
+    /// resuming was requested. A later commit begins a new log, and revokes the ticket.
+    ///
+    /// A failure loses nothing: the next process recovers the log, and starts a new generation.
+    pub(super) fn close(&mut self) {
+        if !self.publish() || self.storage.close_log().is_err() {
+            return self.signals.stop();
+        }
+        let generation = self.replica.config().generation;
+        if let TicketState::Wanted = self.ticket
+            && let Ok(Some(ticket)) = self
+                .storage
+                .on_store(|store| ticket::issue(store, generation))
+        {
+            self.ticket = TicketState::Issued(ticket);
         }
     }
 }
 
 impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Drop for Engine<B, N> {
     fn drop(&mut self) {
-        self.issue_ticket();
+        self.close();
     }
 }

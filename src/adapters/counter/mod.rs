@@ -4,15 +4,19 @@
 //! [`Counter`] runs the reference core on one thread, and keeps a block for every increment.
 
 mod archive;
+mod budget;
 mod commit;
 mod compat;
 mod engine;
 mod failure;
+mod fold;
 mod generation;
 mod network;
 mod node;
 mod repair;
 mod shared;
+mod signals;
+mod staging;
 mod storage;
 mod ticket;
 mod writer;
@@ -20,6 +24,7 @@ mod writer;
 pub use commit::CommitError;
 pub use compat::Counter;
 pub use failure::{Applied, CallError, OpenError};
+pub(crate) use fold::replay;
 pub use network::{Address, Ids, Network, Offline, Unreachable};
 pub use node::{
     Announcer, Config, Event, Limits, Node, NodeCounter, NodeError, Options, PostError, Posts,

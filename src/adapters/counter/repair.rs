@@ -2,13 +2,15 @@
 
 use std::path::Path;
 
-use concord_systems::counter::transfer::{KeyRange, Rebuild};
+use concord_systems::counter::transfer::{KeyRange, Rebuild, Replay};
 use concord_systems::merkle::driver::Backend as _;
 use redb::{
     ReadableTable as _, TableDefinition, TableError, TableHandle as _, Value as _, WriteTransaction,
 };
 
 use super::archive::Store;
+use super::budget::Budget;
+use super::fold;
 use super::network::Ids;
 use super::ticket::TICKET;
 use crate::database::salvage::{Gap, Salvage};
@@ -26,7 +28,7 @@ const LOST: TableDefinition<'_, Bounds, ()> = TableDefinition::new("lost");
 
 /// Opens or creates the file of a counter without peers, which refuses both damage and an unfinished repair.
 pub(super) fn open_intact(path: &Path) -> Result<Store, Error> {
-    let store = Store::open_working(path)?;
+    let store = Store::open_working(path, Budget::DEFAULT.pages())?;
     if read_lost(&store)?.is_some_and(|lost| !lost.is_empty()) {
         return Err(store.damaged(
             "entries are lost, and only a node can finish their repair: start one with its peers, or with \
@@ -39,15 +41,16 @@ pub(super) fn open_intact(path: &Path) -> Result<Store, Error> {
 /// Opens or creates the file of a node. Rebuilds a damaged file if `on_damage` allows it.
 pub(super) fn open(
     path: &Path,
+    budget: Budget,
     on_damage: OnDamage,
     report: &dyn Fn(Event<'_>),
 ) -> Result<Store, Error> {
-    let store = match Store::open_working(path) {
+    let store = match Store::open_working(path, budget.pages()) {
         Err(cause) if on_damage != OnDamage::Refuse => {
             Store::rebuild(path, cause, report, &mut |old, new| {
                 fill(old, new, on_damage)
             })?;
-            Store::open_working(path)?
+            Store::open_working(path, budget.pages())?
         }
         opened => opened?,
     };
@@ -64,14 +67,18 @@ pub(super) fn end(store: &mut Store) -> Result<(), Error> {
 }
 
 fn fill(old: &Salvage, new: &WriteTransaction, on_damage: OnDamage) -> Result<(), Flaw> {
-    if salvage_local(old, new)? && on_damage != OnDamage::AcceptLoss {
+    let log = salvage_log(old)?;
+    let has_lost_actions = salvage_local(old, new)? || log.has_lost_actions;
+    if has_lost_actions && on_damage != OnDamage::AcceptLoss {
         return Err(Flaw::Record(
             "records of users' likes, retweets and replies may be lost, and no peer has them (--accept-loss starts \
              without them)"
                 .to_owned(),
         ));
     }
-    let gaps = MerkleTables::<Ids>::salvage(old, new)?.into_iter();
+    fold::apply(new, std::iter::empty(), &log.replay.local)?;
+    let gaps = MerkleTables::<Ids>::salvage(old, log.replay.entries, new)?.into_iter();
+    let gaps = gaps.chain(log.has_lost_entries.then(Gap::default));
     let gaps = gaps.map(|Gap { after, before }| KeyRange { after, before });
     let rebuild = Rebuild::plan(salvage_lost(old), gaps.collect(), None);
     let mut lost = new.open_table(LOST)?;
@@ -82,6 +89,35 @@ fn fill(old: &Salvage, new: &WriteTransaction, on_damage: OnDamage) -> Result<()
         new.open_table(META)?.insert(TICKET, &*ticket)?;
     }
     Ok(())
+}
+
+/// The intact changes in the log of a damaged file.
+#[derive(Default)]
+struct LoggedChanges {
+    replay: Replay,
+    /// Whether a record may be lost. It could have had any key.
+    has_lost_entries: bool,
+    has_lost_actions: bool,
+}
+
+fn salvage_log(old: &Salvage) -> Result<LoggedChanges, Flaw> {
+    let Some(log) = old.log()? else {
+        return Ok(LoggedChanges::default());
+    };
+    // Entries are joined, so folded ones do no harm, and may restore those of a damaged page. Actions are not.
+    let mut replay = fold::decode(log.recovered.all())?;
+    let has_lost_entries = log.recovered.lost() > 0;
+    let has_lost_actions = if log.has_checkpoint {
+        replay.local = fold::decode(log.recovered.unfolded())?.local;
+        log.has_local && has_lost_entries
+    } else {
+        !std::mem::take(&mut replay.local).is_empty()
+    };
+    Ok(LoggedChanges {
+        replay,
+        has_lost_entries,
+        has_lost_actions,
+    })
 }
 
 /// Returns the lost ranges that a damaged file records, or `None` if some of these records may be lost.

@@ -10,21 +10,24 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
-use concord_systems::counter::shell::{Handle, Live, LocalHandle, Reader};
-use concord_systems::counter::transfer::{Config, Retention, Version};
+use concord_systems::counter::shell::{GroupCommit, Handle, Live, LocalHandle, Reader};
+use concord_systems::counter::transfer::{Config, Retention};
 use concord_systems::counter::{DataKey, Direction, Generation};
 use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{self, Disk, Exchanged, Write};
 
 use super::archive::Archive;
-use super::commit::{Commit, CommitError, Timer};
+use super::budget::Budget;
+use super::commit::{Commit, CommitError, Timer, WriteTotals};
 use super::compat::{Progress, Source, blocks_below, fetched};
-use super::engine::{Engine, Signals, TicketState};
+use super::engine::{Engine, TicketState};
 use super::failure::{CallError, OpenError};
 use super::generation::{self, fit};
 use super::network::{Address, Ids, Network};
 use super::node::Recorder;
 use super::repair::open_intact;
+use super::signals::Signals;
+use super::staging::Staging;
 use super::storage::Storage;
 use super::writer::SharedWriter;
 use crate::cluster::ClusterName;
@@ -41,8 +44,8 @@ pub enum Durability {
     /// Increments return immediately and are committed at this interval. A crash loses at most the counts since the
     /// start of the last completed commit.
     Every(Duration),
-    /// Increments return immediately and are committed only by [`SharedCounter::commit`]. A crash loses the counts
-    /// since the start of the last completed commit.
+    /// Increments return immediately and are committed by [`SharedCounter::commit`], or when those of a node's requests
+    /// fill its cache. A crash loses the counts since the start of the last completed commit.
     OnDemand,
 }
 
@@ -52,6 +55,9 @@ pub enum Durability {
 /// other nodes, or once one of `heads`, `announcements`, `receive` and `repair` was called. Otherwise its first commit
 /// removes the blocks that the file has.
 ///
+/// The keys of its handles, writers and readers stay in memory, and each commit scans their counts. For an unbounded
+/// number of keys, use the [`Requests`](super::Requests) of a node.
+///
 /// The first failed commit *stops* the counter, under every [`Durability`]: from then on, writers refuse to count.
 ///
 /// If dropped without [`SharedCounter::close`], it commits once more and ignores any error.
@@ -59,7 +65,7 @@ pub struct SharedCounter<B, N>
 where
     B: Backend<Disk<Ids>, Write<Ids>>,
 {
-    live: Live,
+    pub(super) staging: Arc<Staging>,
     engine: Arc<Mutex<Engine<B, N>>>,
     pub(super) signals: Arc<Signals>,
     /// Held during an announcement or a repair, so that only one runs at a time.
@@ -87,7 +93,7 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
         durability: Durability,
     ) -> Result<Self, OpenError> {
         let opened = generation::open(path.as_ref(), node, false, None, &open_intact)?;
-        Self::on_file(opened, node, network, durability)
+        Self::on_file(opened, node, network, durability, Budget::DEFAULT, 0)
     }
 
     /// Like [`SharedCounter::open`], but continues the store's generation if that is safe: see
@@ -102,7 +108,27 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
         durability: Durability,
     ) -> Result<Self, OpenError> {
         let opened = generation::open(path.as_ref(), node, true, None, &open_intact)?;
-        Self::on_file(opened, node, network, durability)
+        Self::on_file(opened, node, network, durability, Budget::DEFAULT, 0)
+    }
+
+    /// Like [`SharedCounter::on`], but writes through the store's log as a node does, and has `cache` bytes of memory.
+    /// For tests on a simulated disk.
+    #[doc(hidden)]
+    pub fn on_store(
+        store: Database<MerkleTables<Ids>>,
+        config: Config,
+        network: N,
+        cache: usize,
+    ) -> Result<Self, OpenError> {
+        let archive = Some(Archive::OF_STORE);
+        Self::new(
+            store,
+            archive,
+            config,
+            network,
+            Durability::OnDemand,
+            Budget(cache),
+        )
     }
 
     pub(super) fn on_file(
@@ -110,11 +136,14 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
         node: &str,
         network: N,
         durability: Durability,
+        budget: Budget,
+        peers: usize,
     ) -> Result<Self, OpenError> {
         let mut config = Config::new(node, opened.generation);
+        config.max_pending_bytes = config.max_pending_bytes.max(budget.queue(peers));
         config.is_resumed = opened.is_resumed;
         let archive = Some(Archive::OF_STORE);
-        let mut counter = Self::new(opened.store, archive, config, network, durability)?;
+        let mut counter = Self::new(opened.store, archive, config, network, durability, budget)?;
         counter.recorded = opened.recorded;
         counter.cluster = opened.cluster;
         if opened.wants_ticket {
@@ -147,6 +176,7 @@ where
             Config::new(node, generation),
             network,
             durability,
+            Budget::DEFAULT,
         )
     }
 
@@ -156,16 +186,14 @@ where
         config: Config,
         network: N,
         durability: Durability,
+        budget: Budget,
     ) -> Result<Self, OpenError<B::Error>> {
         let image = disk.load().map_err(OpenError::Database)?;
-        let signals = Arc::new(Signals::default());
-        // A working image holds a large entry if the store has any.
-        for entry in image.entries.values() {
-            signals.note_total(Version::of(entry).total);
-        }
         let opened = Storage::open(disk, archive, image, config).map_err(OpenError::Database)?;
         let live = Live::new();
-        let mut engine = Engine::new(opened, network, live.clone(), Arc::clone(&signals));
+        let engine = Engine::new(opened, network, live.clone(), budget);
+        let mut engine = engine.map_err(OpenError::Database)?;
+        let (staging, signals) = engine.unlocked_parts();
         if engine.network.needs_blocks()
             || engine
                 .replica
@@ -176,15 +204,19 @@ where
         }
         let engine = Arc::new(Mutex::new(engine));
         let writing = Arc::clone(&engine);
-        let failure = Arc::new(OnceLock::new());
+        let failure = Arc::new(OnceLock::<CommitError<B::Error>>::new());
         let first_failure = Arc::clone(&failure);
         let stopping = Arc::clone(&signals);
-        let write = move |totals: &[_]| {
+        let write: WriteTotals<B::Error> = Box::new(move |totals| {
             let mut engine = locked(&writing);
-            // A commit that panics has lost the counts that it took.
+            // A commit that fails or panics has lost the counts that it took.
+            if let Some(failure) = first_failure.get() {
+                return Err(failure.clone());
+            }
             let committed = catch_unwind(AssertUnwindSafe(|| engine.commit(totals)));
             let committed = committed.unwrap_or_else(|panic| {
                 stopping.stop();
+                first_failure.get_or_init(|| CommitError::failed(CallError::Stopped));
                 resume_unwind(panic)
             });
             // Set under the lock, so that a caller who is refused finds the cause.
@@ -193,18 +225,14 @@ where
                     .get_or_init(|| CommitError::failed(error))
                     .clone()
             })
-        };
-        let commit = Arc::new(Commit::new(
-            live.clone(),
-            Arc::clone(&signals),
-            Arc::new(write),
-        ));
+        });
+        let commit = Arc::new(GroupCommit::new(live, write).always_writing());
         let timer = match durability {
             Durability::Every(period) => Some(Timer::start(&commit, period)),
             Durability::EachIncrement | Durability::OnDemand => None,
         };
         Ok(Self {
-            live,
+            staging,
             engine,
             signals,
             exchange: Mutex::new(()),
@@ -218,13 +246,13 @@ where
     }
 
     /// Returns a reader for a key, after loading its sums if this is its first read.
-    fn know(&self, name: &str) -> Result<Reader, CallError<B::Error>> {
-        if let Some(reader) = self.live.loaded(name) {
+    pub(super) fn know(&self, name: &str) -> Result<Reader, CallError<B::Error>> {
+        if let Some(reader) = self.staging.live().loaded(name) {
             return Ok(reader);
         }
         let key = DataKey::new(name);
         self.locked().load(&key)?;
-        Ok(self.live.reader(&key))
+        Ok(self.staging.live().reader(&key))
     }
 
     /// Fails if the value of a key could depend on entries that the node has lost and not yet fetched again.
@@ -252,10 +280,10 @@ where
     pub fn writer(&self) -> SharedWriter<B> {
         let waits = self.durability == Durability::EachIncrement;
         SharedWriter {
-            writer: self.live.writer(),
+            writer: self.staging.live().writer(),
             commit: waits.then(|| Arc::clone(&self.commit)),
             signals: Arc::clone(&self.signals),
-            live: self.live.clone(),
+            live: self.staging.live().clone(),
             engine: Arc::<Mutex<Engine<B, N>>>::downgrade(&self.engine),
         }
     }
@@ -273,7 +301,7 @@ where
     /// If the key cannot be loaded from the database.
     pub fn handle(&self, key: &str, direction: Direction) -> Handle {
         self.know(key).unwrap_or_else(|error| panic!("{error}"));
-        self.live.handle(&DataKey::new(key), direction)
+        self.staging.live().handle(&DataKey::new(key), direction)
     }
 
     /// Like [`SharedCounter::handle`], but several times faster, for a handle that no other thread shares.
@@ -282,7 +310,9 @@ where
     /// As [`SharedCounter::handle`].
     pub fn local_handle(&self, key: &str, direction: Direction) -> LocalHandle {
         self.know(key).unwrap_or_else(|error| panic!("{error}"));
-        self.live.local_handle(&DataKey::new(key), direction)
+        self.staging
+            .live()
+            .local_handle(&DataKey::new(key), direction)
     }
 
     /// Returns a reader for one counter, which avoids the key lookup on each read.

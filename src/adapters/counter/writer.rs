@@ -9,9 +9,10 @@ use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{Disk, Write};
 
 use super::commit::{Commit, CommitError};
-use super::engine::{Engine, Signals, Sum};
+use super::engine::{Engine, Sum};
 use super::failure::CallError;
 use super::network::{Ids, Network};
+use super::signals::Signals;
 use crate::threads::locked;
 
 /// A handle with which one thread increments and decrements counters by key.
@@ -41,8 +42,7 @@ where
     fn add_one(&self, sum: Sum) -> Result<(), CallError<B::Error>> {
         let mut engine = locked(self);
         engine.admit(&sum, 1)?;
-        engine.stage(Some((sum, 1)), None);
-        Ok(())
+        engine.stage(Some((sum, 1)), None)
     }
 }
 
@@ -77,11 +77,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> SharedWriter<B> {
 
     /// Counts one, without waiting for a commit.
     #[inline(always)]
-    pub(super) fn count(
-        &mut self,
-        direction: Direction,
-        key: &str,
-    ) -> Result<(), CallError<B::Error>> {
+    fn count(&mut self, direction: Direction, key: &str) -> Result<(), CallError<B::Error>> {
         if self.signals.has_alert() && !self.has_room(direction, key) {
             return self.count_checked(direction, key);
         }
@@ -107,7 +103,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> SharedWriter<B> {
         engine.add_one((direction, DataKey::new(key)))
     }
 
-    pub(super) fn wait(&self) -> Result<(), CommitError<B::Error>> {
+    fn wait(&self) -> Result<(), CommitError<B::Error>> {
         self.commit.as_ref().map_or(Ok(()), |commit| commit.wait())
     }
 }

@@ -15,7 +15,6 @@ use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use redb::{BackendError, StorageBackend};
 
-use super::file::mark_primary_valid;
 use super::monitor::Monitor;
 use super::pages::{HEADER_SIZE, Header, MAGIC};
 
@@ -44,6 +43,16 @@ impl Failure {
     /// Returns a copy of the recorded I/O error, if any.
     pub(crate) fn get(&self) -> Option<io::Error> {
         self.0.get().map(copy_of)
+    }
+
+    /// Fails with the recorded I/O error, if any.
+    pub(super) fn check(&self) -> io::Result<()> {
+        self.get().map_or(Ok(()), Err)
+    }
+
+    /// Records an error, unless an earlier one is recorded.
+    pub(super) fn set(&self, error: &io::Error) {
+        self.0.get_or_init(|| copy_of(error));
     }
 }
 
@@ -160,8 +169,7 @@ impl<B: StorageBackend> DeferredWrites<B> {
             ops: Vec::new(),
         });
         log.push(op());
-        // Keep the first error.
-        let _ = failure.0.set(copy_of(error));
+        failure.set(error);
         Ok(())
     }
 
@@ -249,8 +257,7 @@ impl<B: StorageBackend> StorageBackend for DeferredWrites<B> {
         if self.holds(|| Op::Sync) {
             return Ok(());
         }
-        self.outlive(self.0.storage.sync_data(), || Op::Sync)?;
-        mark_primary_valid(self)
+        self.outlive(self.0.storage.sync_data(), || Op::Sync)
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {

@@ -6,13 +6,16 @@ use std::io::{self, ErrorKind, Read};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
+use concord_systems::counter::wal::Recovered;
 use redb::backends::FileBackend;
 use redb::{Durability, ReadTransaction, ReadableDatabase, StorageBackend, WriteTransaction};
 use tempfile::{NamedTempFile, TempPath};
 
 use super::deferred::{DeferredWrites, Failure};
+use super::log;
+use super::logged_file::LoggedFile;
 use super::monitor::Monitor;
-use super::pages::{FLAGS, HEADER_SIZE, Header, MAGIC, SLOTS, TWO_PHASE_COMMIT};
+use super::pages::{HEADER_SIZE, Header, MAGIC, SLOTS};
 use super::salvage::Salvage;
 use super::schema::{Flaw, is_format, read_format, write_format};
 use crate::error::Error;
@@ -24,6 +27,20 @@ pub(crate) struct Opened<T> {
     /// The result of [`Kind::read`].
     pub(crate) data: T,
     pub(crate) monitor: Monitor,
+    pub(crate) file: LoggedFile,
+    /// Whether the torn tail, if any, is a commit of redb rather than a record of the log.
+    pub(crate) has_torn_commit: bool,
+}
+
+/// A database's storage, and the file behind it if there is one.
+type Storage = (Box<dyn StorageBackend>, Option<File>);
+
+/// A verified database that has not yet written to its storage.
+struct Checked<T> {
+    opened: Opened<T>,
+    held: DeferredWrites<LoggedFile>,
+    /// The log that a crash left.
+    recovered: Option<Recovered>,
 }
 
 /// The format and initial contents of a kind of database file.
@@ -48,6 +65,11 @@ pub(crate) trait Kind {
 
     /// Loads and validates the data that is needed on opening.
     fn read(&self, from: &ReadTransaction) -> Result<Self::Opened, Flaw>;
+
+    /// Applies the log records that a crash left: see [`Schema::replay`](super::schema::Schema::replay).
+    fn replay(&self, _: &WriteTransaction, _: &mut dyn Iterator<Item = &[u8]>) -> Result<(), Flaw> {
+        Err(Flaw::unexpected_log())
+    }
 }
 
 /// Opens or creates the database in this file. A rejected file is left unchanged.
@@ -84,7 +106,7 @@ pub(crate) fn with_backend<K: Kind>(
     storage: impl StorageBackend,
     kind: &K,
 ) -> Result<Opened<K::Opened>, Error> {
-    let opened = unpanicked(|| start(name, storage, kind, true));
+    let opened = unpanicked(|| start(name, (Box::new(storage), None), kind, true));
     opened.unwrap_or_else(|found| Err(damaged(name, found, kind)))
 }
 
@@ -94,7 +116,8 @@ pub(crate) fn inspect<K: Kind>(
     storage: impl StorageBackend,
     kind: &K,
 ) -> Result<Opened<K::Opened>, Error> {
-    let opened = unpanicked(|| Ok(check(name, storage, kind, false)?.0));
+    let storage: Storage = (Box::new(storage), None);
+    let opened = unpanicked(|| Ok(check(name, storage, kind, false)?.opened));
     opened.unwrap_or_else(|found| Err(damaged(name, found, kind)))
 }
 
@@ -111,18 +134,10 @@ pub(crate) fn begin(
     Ok(transaction)
 }
 
-/// Sets the flag in redb's file header that marks the newest commit as complete. Call it right after a sync.
-///
-/// This turns a one-phase commit into the bytes that a two-phase commit leaves, without a second sync. Until the flag
-/// reaches the disk, a power failure leaves a plain one-phase commit, which is just as durable. The flag is part of
-/// redb's documented file format.
-pub(super) fn mark_primary_valid(storage: &impl StorageBackend) -> io::Result<()> {
-    let mut flags = [0];
-    storage.read(FLAGS as u64, &mut flags)?;
-    if flags[0] & TWO_PHASE_COMMIT == 0 {
-        storage.write(FLAGS as u64, &[flags[0] | TWO_PHASE_COMMIT])?;
-    }
-    Ok(())
+/// Commits a transaction, and fails if it reached only memory: see [`Kind::failure`].
+pub(super) fn commit(transaction: WriteTransaction, failure: &Failure) -> Result<(), redb::Error> {
+    transaction.commit()?;
+    Ok(failure.check()?)
 }
 
 /// Runs [`Kind::read`] in a new read transaction.
@@ -143,10 +158,14 @@ pub(crate) fn read_by<K: Kind, T>(
 ) -> Result<T, Error> {
     let transaction = redb.begin_read();
     let transaction = transaction.map_err(|error| refused(name, error.into(), kind))?;
-    read(&transaction).map_err(|flaw| match flaw {
+    read(&transaction).map_err(|flaw| flawed(name, flaw, kind))
+}
+
+fn flawed<K: Kind>(name: &str, flaw: Flaw, kind: &K) -> Error {
+    match flaw {
         Flaw::Database(error) => refused(name, error, kind),
         Flaw::Record(found) => damaged(name, found, kind),
-    })
+    }
 }
 
 /// Syncs a directory, so that the name of a new file in it is durable.
@@ -176,10 +195,7 @@ fn open_file<K: Kind>(path: &Path, name: String, kind: &K) -> Result<Opened<K::O
         };
         return Err(not_a_database(name, found, kind));
     }
-    let storage = match FileBackend::new(file) {
-        Ok(storage) => storage,
-        Err(error) => return Err(refused(&name, error.into(), kind)),
-    };
+    let storage = file_storage(file).map_err(|error| refused(&name, error, kind))?;
     let opened = unpanicked(|| start(&name, storage, kind, false));
     opened.unwrap_or_else(|found| Err(damaged(&name, found, kind)))
 }
@@ -212,8 +228,13 @@ pub(super) fn create_in<K: Kind>(
     kind: &K,
 ) -> Result<(Opened<K::Opened>, TempPath), Error> {
     let (file, temporary) = temporary.into_parts();
-    let storage = FileBackend::new(file).map_err(|error| refused(name, error.into(), kind))?;
+    let storage = file_storage(file).map_err(|error| refused(name, error, kind))?;
     Ok((start(name, storage, kind, true)?, temporary))
+}
+
+fn file_storage(file: File) -> Result<Storage, redb::Error> {
+    let handle = file.try_clone()?;
+    Ok((Box::new(FileBackend::new(file)?), Some(handle)))
 }
 
 pub(super) fn folder_of(path: &Path) -> &Path {
@@ -223,37 +244,59 @@ pub(super) fn folder_of(path: &Path) -> &Path {
     }
 }
 
-/// Opens the database in `storage`, deferring all writes until its content has been verified.
+/// Opens the database in `storage`, deferring all writes until its content has been verified. Then folds its log.
 fn start<K: Kind>(
     name: &str,
-    storage: impl StorageBackend,
+    storage: Storage,
     kind: &K,
     create: bool,
 ) -> Result<Opened<K::Opened>, Error> {
-    let (opened, held) = check(name, storage, kind, create)?;
+    let Checked {
+        mut opened,
+        held,
+        recovered,
+    } = check(name, storage, kind, create)?;
     // These are the writes that redb makes on every open, so they can safely be interrupted.
-    let released = held.release();
+    let released = opened.file.adopt_log().and_then(|()| held.release());
     released.map_err(|source| io_error(name.to_owned(), "marked as open", source))?;
+    if let Some(recovered) = recovered {
+        let folded = log::fold_recovered(&opened.redb, &opened.file, &recovered, kind);
+        folded.map_err(|flaw| match flaw {
+            Flaw::Database(redb::Error::Io(source)) => {
+                io_error(name.to_owned(), "recovered from its log", source)
+            }
+            flaw => flawed(name, flaw, kind),
+        })?;
+        opened.data = read(name, &opened.redb, kind)?;
+    }
     Ok(opened)
 }
 
-/// Opens and verifies the database in `storage`. Also returns the storage, which still defers all writes.
-fn check<K: Kind, B: StorageBackend>(
+/// Opens and verifies the database in `storage`, which then still defers all writes.
+fn check<K: Kind>(
     name: &str,
-    storage: B,
+    (storage, handle): Storage,
     kind: &K,
     create: bool,
-) -> Result<(Opened<K::Opened>, DeferredWrites<B>), Error> {
+) -> Result<Checked<K::Opened>, Error> {
     let lift = |error: redb::Error| refused(name, error, kind);
     let monitor = Monitor::new(name);
-    let held = DeferredWrites::new(storage, kind.failure(), monitor.clone());
+    let file = LoggedFile::open(storage, handle).map_err(|error| lift(error.into()))?;
+    let held = DeferredWrites::new(file.clone(), kind.failure(), monitor.clone());
     let held = held.map_err(|error| lift(error.into()))?;
     let mut builder = redb::Builder::new();
     builder.set_cache_size(kind.cache());
     builder.set_check_integrity_on_open(true);
     let opened = builder.create_with_backend(held.clone());
+    // Another process may have closed the file just before redb locked it.
+    if file.is_outdated().map_err(|error| lift(error.into()))? {
+        return Err(lift(redb::Error::DatabaseAlreadyOpen));
+    }
     let redb = opened.map_err(|error| lift(error.into()))?;
-    monitor.mark_open(torn_tail(name, &held).map_err(|error| lift(error.into()))?);
+    let torn_commit = torn_tail(name, &held).map_err(|error| lift(error.into()))?;
+    let has_torn_commit = torn_commit.is_some();
+    monitor.mark_open();
+    monitor.note_torn_tail(torn_commit);
     let expected = kind.format();
     match format_of(&redb).map_err(lift)? {
         Some(found) if is_format(&found, &expected) => {}
@@ -271,13 +314,27 @@ fn check<K: Kind, B: StorageBackend>(
             });
         }
     }
-    let data = read(name, &redb, kind)?;
+    let checkpoint = read_by(name, &redb, kind, log::read_checkpoint)?;
+    let recovered = file.recover(checkpoint);
+    let recovered = recovered.map_err(|error| lift(error.into()))?;
+    if let Some(recovered) = &recovered {
+        if let Some(damage) = log::damage(name, file.area(), recovered) {
+            return Err(damaged(name, damage.detail(), kind));
+        }
+        monitor.note_torn_tail(log::torn_record(name, recovered));
+    }
     let opened = Opened {
+        data: read(name, &redb, kind)?,
         redb,
-        data,
         monitor,
+        file,
+        has_torn_commit,
     };
-    Ok((opened, held))
+    Ok(Checked {
+        opened,
+        held,
+        recovered,
+    })
 }
 
 /// Returns the newest commit of the stored file if redb has discarded it as incomplete.

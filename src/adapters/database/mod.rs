@@ -7,6 +7,8 @@
 
 mod deferred;
 pub(crate) mod file;
+mod log;
+mod logged_file;
 pub(crate) mod monitor;
 mod pages;
 pub(crate) mod rebuild;
@@ -27,11 +29,12 @@ use crate::error::Error;
 use crate::integrity::Event;
 use deferred::Failure;
 use file::{Kind, Opened, begin};
+use log::Log;
 use monitor::Monitor;
 use rebuild::Fill;
 use schema::{Flaw, Schema};
 
-/// The size of redb's page cache: enough for a commit of a few thousand keys.
+/// The default size of redb's page cache: enough for a commit of a few thousand keys.
 pub(crate) const CACHE_BYTES: usize = 32 << 20;
 
 /// An open database. Opening the same file a second time fails.
@@ -43,6 +46,8 @@ pub(crate) const CACHE_BYTES: usize = 32 << 20;
 pub struct Database<S: Schema> {
     /// Name of the file, for errors.
     file: String,
+    /// Declared before `redb`, so that a fold ends before the database is closed.
+    log: Log,
     redb: redb::Database,
     monitor: Monitor,
     /// The contents that were loaded on opening, kept until `load` takes them or the first write.
@@ -75,8 +80,9 @@ impl<S: Schema> Database<S> {
     }
 
     /// Like [`Database::open`], but loads only the part that a running replica needs: see [`Schema::load_working`].
-    pub(crate) fn open_working(path: &Path) -> Result<Self, Error> {
-        Self::open_as(path, ImageFile::working())
+    /// `cache` is the size of the page cache.
+    pub(crate) fn open_working(path: &Path, cache: usize) -> Result<Self, Error> {
+        Self::open_as(path, ImageFile::working(cache))
     }
 
     fn open_as(path: &Path, image: ImageFile<S>) -> Result<Self, Error> {
@@ -97,6 +103,7 @@ impl<S: Schema> Database<S> {
     fn new(file: String, opened: Opened<S::Disk>, image: ImageFile<S>) -> Self {
         Self {
             file,
+            log: Log::new(opened.file),
             redb: opened.redb,
             monitor: opened.monitor,
             opened: Some(opened.data),
@@ -114,11 +121,23 @@ impl<S: Schema> Database<S> {
         report: &dyn Fn(Event<'_>),
         fill: &mut Fill<'_>,
     ) -> Result<(), Error> {
-        rebuild::rebuild(path, &ImageFile::<S>::working(), cause, report, fill)
+        rebuild::rebuild(
+            path,
+            &ImageFile::<S>::working(CACHE_BYTES),
+            cause,
+            report,
+            fill,
+        )
     }
 
     pub(crate) fn monitor(&self) -> &Monitor {
         &self.monitor
+    }
+
+    /// Makes all further writes fail with `error`, as on a full disk.
+    #[cfg(test)]
+    pub(crate) fn fail(&self, error: &std::io::Error) {
+        self.image.failure.set(error);
     }
 
     /// Returns the error that refuses this file as damaged.
@@ -196,11 +215,7 @@ impl<S: Schema> Database<S> {
     }
 
     fn commit(&self, transaction: WriteTransaction) -> Result<(), redb::Error> {
-        transaction.commit()?;
-        match self.image.failure.get() {
-            Some(error) => Err(redb::Error::Io(error)),
-            None => Ok(()),
-        }
+        file::commit(transaction, &self.image.failure)
     }
 
     fn prune_and_compact(&mut self) -> Result<bool, redb::Error> {
@@ -210,10 +225,8 @@ impl<S: Schema> Database<S> {
         if had_history == Some(true) {
             self.redb.compact()?;
         }
-        match self.image.failure.get() {
-            Some(error) => Err(redb::Error::Io(error)),
-            None => Ok(had_history.is_some()),
-        }
+        self.image.failure.check()?;
+        Ok(had_history.is_some())
     }
 
     /// Stops the database after a failure, and returns the error that unsynced writes may or may not be on disk.
@@ -245,9 +258,7 @@ impl<S: Schema> Backend<S::Disk, S::Write> for Database<S> {
         self.refuse_if_stopped()?;
         self.opened = None;
         self.unsynced = true;
-        let written = begin(&self.redb, Durability::Immediate).and_then(|mut transaction| {
-            // These commits are frequent, so they use one phase to save a sync: see `file::mark_primary_valid`.
-            transaction.set_two_phase_commit(false);
+        let written = begin(&self.redb, Durability::Immediate).and_then(|transaction| {
             S::apply(&transaction, write)?;
             Ok(transaction)
         });
@@ -291,6 +302,7 @@ struct ImageFile<S> {
     schema: PhantomData<fn() -> S>,
     /// Whether opening loads only the part that a running replica needs, with `Schema::load_working`.
     is_working: bool,
+    cache: usize,
     failure: Failure,
 }
 
@@ -299,13 +311,15 @@ impl<S> ImageFile<S> {
         Self {
             schema: PhantomData,
             is_working: false,
+            cache: CACHE_BYTES,
             failure: Failure::default(),
         }
     }
 
-    fn working() -> Self {
+    fn working(cache: usize) -> Self {
         Self {
             is_working: true,
+            cache,
             ..Self::whole()
         }
     }
@@ -319,7 +333,7 @@ impl<S: Schema> Kind for ImageFile<S> {
     }
 
     fn cache(&self) -> usize {
-        CACHE_BYTES
+        self.cache
     }
 
     fn failure(&self) -> Option<Failure> {
@@ -336,5 +350,13 @@ impl<S: Schema> Kind for ImageFile<S> {
         } else {
             S::load(from)
         }
+    }
+
+    fn replay(
+        &self,
+        to: &WriteTransaction,
+        records: &mut dyn Iterator<Item = &[u8]>,
+    ) -> Result<(), Flaw> {
+        S::replay(to, records)
     }
 }

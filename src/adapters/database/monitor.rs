@@ -61,8 +61,11 @@ impl Monitor {
         self.0.torn_tail.get().cloned()
     }
 
-    pub(super) fn mark_open(&self, torn_tail: Option<Damage>) {
+    pub(super) fn mark_open(&self) {
         self.0.is_open.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn note_torn_tail(&self, torn_tail: Option<Damage>) {
         if let Some(tail) = torn_tail {
             self.0.torn_tail.get_or_init(|| tail);
         }

@@ -15,13 +15,13 @@ pub(super) const MAGIC: [u8; 9] = *b"redb\x1a\x0a\xa9\x0d\x0a";
 pub(super) const HEADER_SIZE: usize = 320;
 
 /// The offset of the header's flags.
-pub(super) const FLAGS: usize = MAGIC.len();
+const FLAGS: usize = MAGIC.len();
 
 /// The flag that selects the slot of the current commit.
 const PRIMARY: u8 = 1;
 
 /// The flag that says that the current commit was complete before it became current.
-pub(super) const TWO_PHASE_COMMIT: u8 = 4;
+const TWO_PHASE_COMMIT: u8 = 4;
 
 /// The positions of the two commit slots.
 pub(super) const SLOTS: [Range<usize>; 2] = [64..192, 192..HEADER_SIZE];

@@ -8,9 +8,12 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
+use concord_systems::counter::wal::Recovered;
 use data_encoding::HEXLOWER;
 use redb::{Key, StorageBackend, TableDefinition, TableHandle as _, Value, WriteTransaction};
 
+use super::log;
+use super::logged_file::LoggedFile;
 use super::pages::{HEADER_SIZE, Header, MAGIC, PAGE_SIZE, Page, PageRef, SLOTS, Tree};
 use super::runs::chunk_len;
 use super::schema::{FORMAT, META};
@@ -37,6 +40,16 @@ struct Loss {
 }
 
 type Visit<'a, E> = dyn FnMut(&[u8], &[u8]) -> Result<(), E> + 'a;
+
+/// The log of a file that may be damaged.
+pub(crate) struct SalvagedLog {
+    pub(crate) recovered: Recovered,
+    /// Whether the checkpoint is intact. Otherwise it is unknown which records are folded or lost.
+    pub(crate) has_checkpoint: bool,
+    /// Whether the file records that the log may have data that no peer has.
+    pub(crate) has_local: bool,
+    area: Range<u64>,
+}
 
 /// A read-only view of a database file that may be damaged. It holds a lock on the file.
 pub(crate) struct Salvage {
@@ -158,7 +171,7 @@ impl Salvage {
     }
 
     /// Returns the file as a storage that refuses writes.
-    pub(crate) fn backend(&self) -> impl StorageBackend {
+    pub(crate) fn backend(&self) -> impl StorageBackend + use<> {
         self.file.clone()
     }
 
@@ -178,6 +191,19 @@ impl Salvage {
             Ok::<(), Infallible>(())
         });
         found
+    }
+
+    /// Reads the log that a crash left, if any.
+    pub(crate) fn log(&self) -> io::Result<Option<SalvagedLog>> {
+        let file = LoggedFile::open(Box::new(self.backend()), None)?;
+        let checkpoint = self.meta(log::CHECKPOINT);
+        let checkpoint = checkpoint.and_then(|bytes| log::decode_checkpoint(&bytes));
+        Ok(file.recover(checkpoint)?.map(|recovered| SalvagedLog {
+            recovered,
+            has_checkpoint: checkpoint.is_some(),
+            has_local: self.meta(log::HAS_LOCAL).is_some(),
+            area: file.area(),
+        }))
     }
 
     /// Passes the stored key and value of each intact record of a table to `visit`, in order. Returns the ranges in
@@ -204,7 +230,7 @@ impl Salvage {
         })
     }
 
-    /// Verifies all tables. Returns the number of intact records, and the damage.
+    /// Verifies all tables and the log. Returns the number of intact records, and the damage.
     pub(crate) fn survey(&self) -> (u64, Vec<Damage>) {
         let mut damages = Vec::from_iter(self.header_damage());
         let describe = |loss: &Loss, records: String| Damage {
@@ -238,6 +264,12 @@ impl Salvage {
         let free_lists =
             |loss| describe(loss, "no records, only the lists of free pages".to_owned());
         damages.extend(losses.iter().map(free_lists));
+        if let Ok(Some(log)) = self.log()
+            && log.has_checkpoint
+        {
+            records += log.recovered.unfolded().count() as u64;
+            damages.extend(log::damage(&self.name, log.area, &log.recovered));
+        }
         (records, damages)
     }
 

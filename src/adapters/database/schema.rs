@@ -24,6 +24,9 @@ const WITH_RUNS: &str = ", with runs";
 /// never replicate these entries, reject the file.
 const PRUNED: &str = ", pruned";
 
+/// The suffix of the format name while a file has a [log](super::log).
+const WITH_LOG: &str = ", with log";
+
 /// A mapping from a replica's durable state (its disk image) and its writes to database tables. A schema can delegate
 /// part of its image to another schema, as long as their table names differ. The record `format` of the table `meta` is
 /// reserved.
@@ -70,6 +73,12 @@ pub trait Schema: 'static {
     /// # Errors
     /// If the database fails.
     fn apply(to: &WriteTransaction, write: &Self::Write) -> Result<(), redb::Error>;
+
+    /// Applies the log records that a crash left, in order. Only the counter's schema has a log.
+    #[doc(hidden)]
+    fn replay(_: &WriteTransaction, _: &mut dyn Iterator<Item = &[u8]>) -> Result<(), Flaw> {
+        Err(Flaw::unexpected_log())
+    }
 }
 
 /// An error loading a replica's durable state from the database.
@@ -80,6 +89,12 @@ pub enum Flaw {
     Database(redb::Error),
     /// A record is invalid. The text names the record and the problem.
     Record(String),
+}
+
+impl Flaw {
+    pub(super) fn unexpected_log() -> Self {
+        Self::Record("a log in a kind of store that has none".to_owned())
+    }
 }
 
 impl<E: Into<redb::Error>> From<E> for Flaw {
@@ -103,13 +118,31 @@ pub(crate) fn note_pruned(to: &WriteTransaction) -> Result<(), redb::Error> {
     note(to, PRUNED)
 }
 
+pub(super) fn note_log(to: &WriteTransaction) -> Result<(), redb::Error> {
+    note(to, WITH_LOG)
+}
+
+pub(super) fn note_no_log(to: &WriteTransaction) -> Result<(), redb::Error> {
+    change_format(to, |format| Some(format.replacen(WITH_LOG, "", 1)))
+}
+
 fn note(to: &WriteTransaction, suffix: &str) -> Result<(), redb::Error> {
+    change_format(to, |format| {
+        (!format.contains(suffix)).then(|| format + suffix)
+    })
+}
+
+/// Replaces the file's format name, unless `change` returns `None`.
+fn change_format(
+    to: &WriteTransaction,
+    change: impl FnOnce(String) -> Option<String>,
+) -> Result<(), redb::Error> {
     let mut meta = to.open_table(META)?;
     let format = meta
         .get(FORMAT)?
         .map(|format| String::from_utf8_lossy(format.value()).into_owned());
-    if let Some(format) = format.filter(|format| !format.contains(suffix)) {
-        meta.insert(FORMAT, (format + suffix).as_bytes())?;
+    if let Some(format) = format.and_then(change) {
+        meta.insert(FORMAT, format.as_bytes())?;
     }
     Ok(())
 }
@@ -121,6 +154,7 @@ pub(crate) fn is_format(found: &str, expected: &str) -> bool {
         suffixes
             .replacen(WITH_RUNS, "", 1)
             .replacen(PRUNED, "", 1)
+            .replacen(WITH_LOG, "", 1)
             .is_empty()
     })
 }

@@ -69,7 +69,7 @@ fn verify_database(path: &Path) -> Result<Verification, Error> {
         Ok(opened) => {
             verification.damages = opened.data;
             verification.torn_tail = opened.monitor.torn_tail();
-            if verification.torn_tail.is_some() {
+            if opened.has_torn_commit {
                 (verification.records, _) = pages.previous().survey();
             }
         }

@@ -3,6 +3,7 @@
 pub mod codec;
 
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
@@ -76,15 +77,7 @@ impl<I: Codec> Schema for MerkleTables<I> {
             }
         })?;
         Self::check_heads(&disk)?;
-        // The image keeps one large entry, so that a counter learns of it without a second scan.
-        Self::entries_from(from, b"", |key, entry| {
-            if value::decode(entry.value.to_bytes().as_ref()) >= LARGE_TOTAL
-                && disk.entries.is_empty()
-            {
-                disk.entries.insert(key, entry);
-            }
-            Next::Go
-        })?;
+        Self::entries_from(from, b"", |_, _| Next::Go)?;
         disk.supply_working(|lookups| Self::records(from, lookups))?;
         Ok(disk)
     }
@@ -111,10 +104,11 @@ impl<I: Codec> Schema for MerkleTables<I> {
         ENTRIES.write(to, batch.entries)?;
         PROCESSED.write(to, batch.processed)
     }
-}
 
-/// The total from which a counter checks for overflow. Below it, a sum would need 2^16 sub-counters to overflow.
-pub(crate) const LARGE_TOTAL: u64 = 1 << 48;
+    fn replay(to: &WriteTransaction, records: &mut dyn Iterator<Item = &[u8]>) -> Result<(), Flaw> {
+        crate::counter::replay(to, records)
+    }
+}
 
 /// The records that one write adds to the three large tables. Each table is written in one batch.
 #[derive(Default)]
@@ -157,10 +151,33 @@ fn record(key: &impl Bytes, value: Vec<u8>) -> Record {
 }
 
 impl<I: Codec> MerkleTables<I> {
-    /// Copies the intact entries of a damaged file, and leaves the new file pruned. Returns the gaps of the entries.
-    pub(crate) fn salvage(from: &Salvage, to: &WriteTransaction) -> Result<Vec<Gap>, redb::Error> {
+    /// Joins the intact entries of a damaged file with those of its log, and leaves the new file pruned. Returns the
+    /// gaps of the entries.
+    pub(crate) fn salvage(
+        from: &Salvage,
+        mut logged: BTreeMap<String, Version>,
+        to: &WriteTransaction,
+    ) -> Result<Vec<Gap>, redb::Error> {
         note_pruned(to)?;
-        ENTRIES.salvage(from, to)
+        let gaps = ENTRIES.salvage(from, to, &mut |key, entry| {
+            let logged = str::from_utf8(key).ok().and_then(|key| logged.get_mut(key));
+            if let Some((logged, stored)) = logged.zip(decode_version(entry)) {
+                *logged = stored.max(*logged);
+            }
+        })?;
+        Self::write_versions(to, logged.iter().map(|(key, version)| (&**key, *version)))?;
+        Ok(gaps)
+    }
+
+    /// Writes entries as counter totals. Their keys must ascend.
+    pub(crate) fn write_versions<'a>(
+        to: &WriteTransaction,
+        entries: impl Iterator<Item = (&'a str, Version)>,
+    ) -> Result<(), redb::Error> {
+        let encode = |version: Version| {
+            (u128::from(version.priority) << u64::BITS | u128::from(version.total)).to_be_bytes()
+        };
+        ENTRIES.write_sorted(to, entries.map(|(key, version)| (key, encode(version))))
     }
 
     /// Returns the encoding of a stored block.
@@ -219,12 +236,7 @@ impl<I: Codec> MerkleTables<I> {
         visit: &mut Visitor<'_>,
     ) -> Result<(), Flaw> {
         each_entry(from, first.as_bytes(), |key, entry| {
-            let (priority, total) = entry.split_first_chunk()?;
-            let version = Version {
-                priority: u64::from_be_bytes(*priority),
-                total: value::decode(total),
-            };
-            let is_done = visit(str::from_utf8(key).ok()?, version).is_break();
+            let is_done = visit(str::from_utf8(key).ok()?, decode_version(entry)?).is_break();
             Some(if is_done { Next::Stop } else { Next::Go })
         })
     }
@@ -313,6 +325,14 @@ fn each_entry(
         entries.advance()?;
     }
     Ok(())
+}
+
+fn decode_version(entry: &[u8]) -> Option<Version> {
+    let (priority, total) = entry.split_first_chunk()?;
+    Some(Version {
+        priority: u64::from_be_bytes(*priority),
+        total: value::decode(total),
+    })
 }
 
 const NO_HEAD: &str = "not a stored block of this height";

@@ -133,7 +133,7 @@ impl NodeArguments {
         let store = self.dir.clone();
         let metrics = self.metrics.clone();
         let start = move |listener, health: &_| self.start(listener, health);
-        serving::serve(&listen, &store, &metrics, console, start)
+        serving::serve(&listen, &store, &metrics, None, console, start)
     }
 
     fn start(

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, BufReader, Read};
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::process;
 use std::sync::Arc;
 use std::thread;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use concord_cli::internal::on_signal;
 use concord_cli::{Console, exit};
 use serde_json::{Map, Value, json};
@@ -21,7 +22,7 @@ use crate::systems::replay::{Answer, Flaw, LONGEST_LINE};
 /// The maximum number of distinct warnings about requests that are reported.
 const MAX_WARNINGS: usize = 100;
 
-const DAMAGED: &str =
+pub(super) const DAMAGED: &str =
     "the store is damaged and is being opened again; a write may or may not have been applied";
 
 /// Performs the requests to a node.
@@ -55,7 +56,7 @@ where
 /// The error response to a request.
 pub(super) struct Failure {
     code: &'static str,
-    message: String,
+    pub(super) message: String,
     /// Whether the failure is fatal to the node.
     ends: bool,
 }
@@ -87,13 +88,43 @@ impl From<Flaw> for Failure {
     }
 }
 
+/// Serves a socket until the node ends. An error is fatal to the node.
+type ServeClients<H> = Box<dyn FnOnce(Arc<Supervisor<H>>) -> Result<()> + Send>;
+
+/// A socket on which a node serves clients, besides its standard input.
+pub(super) struct Clients<H> {
+    /// The field of the first response line that reports the address.
+    pub(super) name: &'static str,
+    pub(super) address: SocketAddr,
+    pub(super) serve: ServeClients<H>,
+}
+
+impl<H: Handler> Clients<H> {
+    /// Serves the socket on a new thread, which returns the node's exit code.
+    fn spawn(self, node: Arc<Supervisor<H>>) -> io::Result<thread::JoinHandle<u8>> {
+        thread::Builder::new()
+            .name(self.name.to_owned())
+            .spawn(move || {
+                let served = catch_unwind(AssertUnwindSafe(|| (self.serve)(Arc::clone(&node))));
+                let Err(error) = served.unwrap_or_else(|_| Err(anyhow!("cannot serve clients")))
+                else {
+                    return exit::HOLDS;
+                };
+                // The main thread may be blocked on input, so this one ends the process.
+                node.health.abort(&format_args!("{error:#}"));
+                exit::INTERNAL
+            })
+    }
+}
+
 /// Starts a node, reports that it is ready, and answers requests. Calls `start` again whenever the node has found
-/// damage. Shuts the node down gracefully, however serving ends: at the end of the input, on a signal, on a fatal
-/// failure, or when a standard stream fails.
+/// damage. Shuts the node down gracefully, however serving ends: at the end of the input unless it has `clients`, on
+/// a signal, on a fatal failure, or when a standard stream fails.
 pub(super) fn serve<H: Handler>(
     listen: &str,
     store: &Path,
     metrics: &Metrics,
+    clients: Option<Clients<H>>,
     console: &mut Console<'_>,
     start: impl Fn(TcpListener, &Arc<Health>) -> Result<Running<H>> + Send + 'static,
 ) -> Result<u8> {
@@ -109,7 +140,15 @@ pub(super) fn serve<H: Handler>(
         if console.owns_process {
             stop_on_signal(Arc::clone(&node))?;
         }
-        answer_requests(&ready, console, &node)
+        let Some(clients) = clients else {
+            return answer_requests(&ready, console, &node);
+        };
+        ready[clients.name] = clients.address.to_string().into();
+        let thread = clients.spawn(Arc::clone(&node))?;
+        match answer_requests(&ready, console, &node)? {
+            exit::HOLDS => Ok(thread.join().unwrap_or(exit::INTERNAL)),
+            code => Ok(code),
+        }
     });
     let Some(shutdown) = node.take_shutdown() else {
         await_exit()

@@ -41,7 +41,7 @@ const SMALL: [Preparation; 4] = {
     ]
 };
 
-/// A store that exceeds the 32 MiB that a counter node caches. Each key takes a page of 8 KiB.
+/// A store that exceeds the 32 MiB of pages that a counter node caches by default. Each key takes a page of 8 KiB.
 const LARGE: Preparation = Preparation {
     writes: 6000,
     padding: 4100,

@@ -145,6 +145,7 @@ impl<S: System> Pair<S> {
             resume: false,
             small_cache: member == VICTIM,
             accept_loss,
+            resp: false,
         }
     }
 

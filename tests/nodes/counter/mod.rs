@@ -7,4 +7,6 @@ mod full;
 mod posts;
 mod requests;
 #[cfg(unix)]
+mod resp;
+#[cfg(unix)]
 mod stopping;

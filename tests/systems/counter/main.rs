@@ -1,15 +1,18 @@
 //! Black-box tests of the counter.
 
 mod block_peers;
+mod cache;
 mod clusters;
 mod disk;
 mod durability;
 mod kill;
 mod laws;
 mod live;
+mod log;
 mod node;
 mod node_traces;
 mod overflow;
+mod protocol;
 mod pruning;
 mod repair;
 mod replica;

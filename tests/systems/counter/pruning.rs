@@ -65,7 +65,7 @@ fn size(file: &Path) -> u64 {
 #[test]
 fn storage_does_not_grow_with_commits() {
     let folder = TempDir::new().unwrap();
-    let [few, many] = [20, 400].map(|commits| {
+    let [few, many] = [400, 1600].map(|commits| {
         let file = folder.path().join(commits.to_string());
         count(&file, Offline, commits);
         assert_eq!(records(&file), (100, 0));

@@ -165,10 +165,10 @@ fn a_flipped_byte_is_reported_or_harmless() {
     assert!(refused > 0 && harmless > 0);
 }
 
-/// Counts are committed in one phase, so redb alone would mistake this damage for a torn write.
+/// Without the log's mark, this damage would pass for a torn write.
 #[test]
 fn damage_to_the_last_commit_of_a_killed_counter_is_reported() {
-    const LAST: &str = "/only in the last commit";
+    const LAST: &str = "only in the last commit";
     let folder = tempfile::tempdir().expect("a folder");
     let [file, copy] = ["a", "copy"].map(|name| folder.path().join(name));
     let counter =

@@ -29,6 +29,7 @@ use concord_systems::counter::transfer::Incarnation;
 use concord_systems::merkle::Exchanged;
 use thiserror::Error;
 
+use super::budget::Budget;
 use super::commit::CommitError;
 use super::compat::announcement;
 use super::failure::{CallError, OpenError};
@@ -88,6 +89,8 @@ pub struct Options {
     pub cluster: Option<ClusterName>,
     /// The reaction to a damaged store. A node without peers cannot repair one, and refuses it instead.
     pub on_damage: OnDamage,
+    /// The maximum memory for the keys of [`Node::requests`] and of replication, in bytes. The default is 256 MiB.
+    pub cache: Option<usize>,
 }
 
 /// The resource limits and timer periods of a [`Node`].
@@ -151,10 +154,11 @@ pub struct Status {
 impl NodeCounter {
     /// Returns the state of replication.
     pub fn status(&self) -> Status {
-        let replica = &self.locked().replica;
+        let engine = self.locked();
+        let replica = &engine.replica;
         let mut peers: Vec<String> = replica.connected().map(str::to_owned).collect();
         peers.dedup();
-        let recorded = self.recorded.filter(|_| !replica.has_counted());
+        let recorded = self.recorded.filter(|_| !engine.has_counted);
         Status {
             generation: recorded.unwrap_or(replica.config().generation),
             heads: replica.blocks().disk().heads.len(),
@@ -443,7 +447,6 @@ impl Node {
     /// Returns a handle for one thread to count and read. Its requests are recorded in the trace, if there is one.
     pub fn requests(&self) -> Requests {
         Requests {
-            writer: self.shared.counter.writer(),
             recorded: self.recorded(),
             needs_commit: false,
             has_staged: false,
@@ -508,7 +511,7 @@ impl Node {
             None => Ok(()),
         });
         // The process may exit while others still hold the counter.
-        shared.counter.locked().issue_ticket();
+        shared.counter.locked().close();
         committed
     }
 }
@@ -522,18 +525,20 @@ fn open(
     tell: &EventHandler,
 ) -> Result<(NodeCounter, Option<Arc<Recorder>>), NodeError> {
     let had_store = store.exists();
-    let has_peers = announcer.peers.names().next().is_some();
+    let peers = announcer.peers.names().count();
     let on_damage = match options.on_damage {
-        OnDamage::Repair if !has_peers => OnDamage::Refuse,
+        OnDamage::Repair if peers == 0 => OnDamage::Refuse,
         on_damage => on_damage,
     };
     let name = &announcer.name;
-    let open_store =
-        |path: &Path| super::repair::open(path, on_damage, &|event| tell(Event::Store(event)));
+    let budget = options.cache.map_or(Budget::DEFAULT, Budget);
+    let open_store = |path: &Path| {
+        super::repair::open(path, budget, on_damage, &|event| tell(Event::Store(event)))
+    };
     let cluster = options.cluster.as_ref();
     let opened = generation::open(store, name, options.resume, cluster, &open_store)?;
     let lost = super::repair::read_lost(&opened.store).map_err(OpenError::Database)?;
-    let counter = NodeCounter::on_file(opened, name, announcer.clone(), durability)?;
+    let counter = NodeCounter::on_file(opened, name, announcer.clone(), durability, budget, peers)?;
     let mut engine = counter.locked();
     if options.resume && had_store && !engine.replica.config().is_resumed {
         tell(Event::NewGeneration);
@@ -702,15 +707,11 @@ mod tests {
             let (node, _folder, events) = start(durability, Duration::from_secs(3600));
             let posts = node.posts().expect("the store is intact");
             let mut requests = node.requests();
-            let mut engine = node.counter().locked();
+            let full = io::Error::other("no space");
+            node.counter().locked().storage.disk.fail(&full);
             requests
                 .stage(Direction::Incr, "k", 1)
                 .expect("the counter is running");
-            engine.stage(
-                None,
-                Some(Box::new(|_| Err(io::Error::other("no space").into()))),
-            );
-            drop(engine);
             if durability == every {
                 let event = events.recv_timeout(Duration::from_secs(30));
                 assert!(event.expect("a failure").contains("no space"));

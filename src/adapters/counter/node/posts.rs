@@ -1,6 +1,6 @@
 //! Likes, retweets, replies and views of posts, on the counters of a node.
 //!
-//! A node records its users' actions in its counter's file, and counts them in the same transaction. So both agree
+//! A node records its users' actions in its counter's file, and counts them in the same commit. So both agree
 //! after a crash, and no like is counted twice. A lost store loses who liked a post (C-11), but not the count.
 //!
 //! The logic is the core of `docs/spec/stats.md`, sections 2 to 4. That system's own replicated store is not used,
@@ -17,11 +17,10 @@ use concord_systems::stats::{
 use thiserror::Error;
 
 use super::requests::{RequestError, TracedCounter};
-use crate::counter::archive::ExtraWrite;
 use crate::counter::engine::Sum;
 use crate::counter::network::Ids;
 use crate::error::Error;
-use crate::stats::{load_local, write_local};
+use crate::stats::{encode_changes, load_local};
 use crate::threads::locked;
 
 /// An error from an action on a post.
@@ -95,7 +94,7 @@ impl Posts {
         let mut returned = Ok(Returns::Nothing);
         for output in outputs {
             match output {
-                Output::Commit(changes) => self.stage_changes(changes)?,
+                Output::Commit(changes) => self.stage_changes(&changes)?,
                 Output::Returned { result, .. } => returned = result,
                 _ => {}
             }
@@ -152,14 +151,12 @@ impl Posts {
     }
 
     /// Queues the records of a user's action, and the increment or decrement that it causes, for the next commit.
-    fn stage_changes(&self, changes: Vec<Change<Arc<str>>>) -> Result<(), RequestError> {
-        let counted = counted(&changes);
-        let write: Option<ExtraWrite> = Some(Box::new(move |to| write_local::<Ids>(to, &changes)));
-        match counted {
-            Some(sum) => self.recorded.stage_admitted(sum, write)?,
-            None => self.recorded.counter.locked().stage(None, write),
+    fn stage_changes(&self, changes: &[Change<Arc<str>>]) -> Result<(), RequestError> {
+        let action = encode_changes(changes);
+        match counted(changes) {
+            Some(sum) => self.recorded.stage_admitted(sum, action),
+            None => Ok(self.recorded.counter.locked().stage(None, Some(action))?),
         }
-        Ok(())
     }
 }
 

@@ -137,20 +137,21 @@ impl Recorder {
         Ok(done)
     }
 
-    /// Runs a read, and records its result.
+    /// Runs a read, and records its result. A counter without counts has the value 0.
     pub(super) fn read<E>(
         &self,
         key: &str,
-        read: impl FnOnce() -> Result<u64, E>,
-    ) -> io::Result<Result<u64, E>> {
+        read: impl FnOnce() -> Result<Option<u64>, E>,
+    ) -> io::Result<Result<Option<u64>, E>> {
         let mut writing = locked(&self.writing);
-        let value = match read() {
-            Ok(value) => value,
+        let found = match read() {
+            Ok(found) => found,
             failed => return Ok(failed),
         };
+        let value = found.unwrap_or(0);
         let args = json!({"key": key, "node": self.node});
         writing.write(&format!("{},\"returns\":{value}}}\n", line("read", &args)))?;
-        Ok(Ok(value))
+        Ok(Ok(found))
     }
 
     /// Runs a merge, and records the entries that it changed in `trace`, if any, before any read can follow.

@@ -3,7 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
-use concord_systems::counter::{DataKey, Direction, MAX_AMOUNT};
+use concord_systems::counter::transfer::Listing;
+use concord_systems::counter::{DataKey, Direction, MAX_AMOUNT, saturate};
 use concord_systems::stats::{Op, Returns};
 use serde_json::{Value, json};
 use thiserror::Error;
@@ -11,12 +12,10 @@ use thiserror::Error;
 use super::NodeCounter;
 use super::posts::{PostError, Posts};
 use super::recorder::Recorder;
-use crate::counter::archive::{ExtraWrite, Store};
 use crate::counter::commit::CommitError;
 use crate::counter::engine::Sum;
 use crate::counter::failure::CallError;
 use crate::counter::shared::Durability;
-use crate::counter::writer::SharedWriter;
 
 /// An error from a request to a node.
 #[derive(Debug, Error)]
@@ -38,9 +37,11 @@ pub enum RequestError {
 
 /// A handle for one thread to count and read. With [`Durability::EachIncrement`](crate::Durability), counting waits for
 /// a commit. To let several requests share one commit, [stage](Requests::stage) them and then [flush](Requests::flush).
+///
+/// Requests use the node's [cache](super::Options::cache), so neither their cost nor the node's memory grows with the
+/// number of keys.
 #[derive(Debug)]
 pub struct Requests {
-    pub(super) writer: SharedWriter<Store>,
     pub(super) recorded: TracedCounter,
     /// Whether a staged request must be committed before it is acknowledged.
     pub(super) needs_commit: bool,
@@ -73,8 +74,12 @@ impl Requests {
             || json!({ "key": key }),
             admit,
             || {
-                self.writer.count(direction, key)?;
-                Ok(self.writer.wait()?)
+                let counter = &self.recorded.counter;
+                counter.stage(direction, key, 1)?;
+                if counter.durability == Durability::EachIncrement {
+                    counter.commit()?;
+                }
+                Ok(())
             },
         )
     }
@@ -105,14 +110,7 @@ impl Requests {
         let counter = &self.recorded.counter;
         let admit = || self.recorded.admit(direction, key, amount);
         self.recorded.count(direction, key, amount, admit, || {
-            if amount == 1 {
-                return Ok(self.writer.count(direction, key)?);
-            }
-            let sum = (direction, DataKey::new(key));
-            let mut engine = counter.locked();
-            engine.admit(&sum, amount)?;
-            engine.stage(Some((sum, amount)), None);
-            Ok(())
+            counter.stage(direction, key, amount)
         })?;
         self.needs_commit |= counter.durability == Durability::EachIncrement;
         self.has_staged = true;
@@ -153,6 +151,78 @@ impl Requests {
     /// If the database cannot be read, or the trace cannot be written.
     pub fn read(&self, key: &str) -> Result<u64, RequestError> {
         self.recorded.read(key)
+    }
+
+    /// Like [`Requests::read`], but returns `None` for a counter without counts.
+    #[doc(hidden)]
+    pub fn get(&self, key: &str) -> Result<Option<u64>, RequestError> {
+        self.recorded.get(key)
+    }
+
+    /// Like [`Requests::stage`], and returns the counter's new value. Changes nothing if a repair keeps it unknown.
+    #[doc(hidden)]
+    pub fn stage_and_read(
+        &mut self,
+        direction: Direction,
+        key: &str,
+        amount: u64,
+    ) -> Result<u64, RequestError> {
+        self.recorded.counter.ensure_readable(key)?;
+        self.stage(direction, key, amount)?;
+        self.read(key)
+    }
+
+    /// Commits, and returns a page of the node's counters: see [`Listing::read`].
+    #[doc(hidden)]
+    pub fn list(&self, cursor: &str, count: usize) -> Result<Listing, RequestError> {
+        self.commit()?;
+        let mut engine = self.recorded.counter.locked();
+        if engine.replica.is_repairing() {
+            return Err(CallError::Repairing.into());
+        }
+        Ok(engine.list(cursor, count)?)
+    }
+}
+
+impl NodeCounter {
+    /// Adds an amount to a counter through the cache. Waits for a commit only if staged amounts fill their share of it.
+    #[inline]
+    fn stage(&self, direction: Direction, key: &str, amount: u64) -> Result<(), RequestError> {
+        let signals = &self.signals;
+        if !signals.has_alert() && self.staging.try_add((direction, key), amount, signals) {
+            return Ok(());
+        }
+        self.make_room()?;
+        let sum = (direction, DataKey::new(key));
+        let mut engine = self.locked();
+        engine.admit(&sum, amount)?;
+        Ok(engine.stage(Some((sum, amount)), None)?)
+    }
+
+    /// Commits if the staged amounts fill their share of the cache.
+    fn make_room(&self) -> Result<(), RequestError> {
+        if self.staging.is_full() && !self.is_stopped() {
+            self.commit()?;
+        }
+        Ok(())
+    }
+
+    /// Returns the value of a counter, or `None` if it has no counts. Unlike `try_read`, it does not pin the key in
+    /// memory.
+    #[inline]
+    fn get(&self, key: &str) -> Result<Option<u64>, CallError> {
+        self.ensure_readable(key)?;
+        if self.staging.is_live(key) {
+            let reader = self.know(key)?;
+            let value = reader.value();
+            return Ok((value > 0 || reader.sum(Direction::Decr) > 0).then_some(value));
+        }
+        let cached = self.staging.cache().get(key).and_then(|found| found.sums());
+        let [incr, decr] = match cached {
+            Some(sums) => sums,
+            None => self.locked().sums(&DataKey::new(key))?,
+        };
+        Ok((incr > 0 || decr > 0).then(|| saturate(incr.saturating_sub(decr))))
     }
 }
 
@@ -207,11 +277,11 @@ impl TracedCounter {
         self.request(op_name(direction), args, admit, count)
     }
 
-    /// Stages a count of one that was [admitted](Self::admit), and `write` to become durable in the same commit.
+    /// Stages a count of one that was [admitted](Self::admit), and an encoded `action` to become durable in the same commit.
     pub(super) fn stage_admitted(
         &self,
         (direction, key): Sum,
-        write: Option<ExtraWrite>,
+        action: Vec<u8>,
     ) -> Result<(), RequestError> {
         self.count(
             direction,
@@ -219,10 +289,9 @@ impl TracedCounter {
             1,
             || Ok(()),
             || {
-                self.counter
-                    .locked()
-                    .stage(Some(((direction, key.clone()), 1)), write);
-                Ok(())
+                let count = ((direction, key.clone()), 1);
+                self.counter.locked().stage(Some(count), Some(action))?;
+                self.counter.make_room()
             },
         )
     }
@@ -237,9 +306,13 @@ impl TracedCounter {
     }
 
     pub(super) fn read(&self, key: &str) -> Result<u64, RequestError> {
+        Ok(self.get(key)?.unwrap_or(0))
+    }
+
+    fn get(&self, key: &str) -> Result<Option<u64>, RequestError> {
         match &self.trace {
-            Some(trace) => Ok(trace.read(key, || self.counter.try_read(key))??),
-            None => Ok(self.counter.try_read(key)?),
+            Some(trace) => Ok(trace.read(key, || self.counter.get(key))??),
+            None => Ok(self.counter.get(key)?),
         }
     }
 }

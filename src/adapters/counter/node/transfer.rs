@@ -142,7 +142,10 @@ impl Shared {
                 if !is_active && engine.replica.start_sending(peer) {
                     is_active = true;
                     on_start();
+                    // The peer's completeness must cover every commit before this connection (CTR-25).
+                    engine.publish();
                 }
+                let publish_at = is_active.then(|| engine.publish_if_due()).flatten();
                 let message = if is_active {
                     engine.next_message(peer)
                 } else {
@@ -158,6 +161,8 @@ impl Shared {
                 {
                     break message;
                 }
+                let pause = publish_at.map(|end| end.saturating_duration_since(Instant::now()));
+                let timeout = timeout.min(pause.unwrap_or(timeout));
                 (engine, _) = changed
                     .wait_timeout(engine, timeout)
                     .unwrap_or_else(PoisonError::into_inner);
@@ -218,7 +223,8 @@ impl Shared {
             Message::Merge { .. } => Vec::new(),
         };
         traffic.entries_received.fetch_add(entries, Relaxed);
-        if entries > 0 || !range_lens.is_empty() {
+        // A summary is a range without entries.
+        if entries > 0 || range_lens.iter().any(|len| *len > 0) {
             traffic.heard.fetch_add(1, Relaxed);
         }
         let origin = (session.peer, session.number, peer);
@@ -238,11 +244,11 @@ impl Shared {
     /// Waits briefly until all connected peers have acknowledged all entries.
     pub(super) fn drain(&self) {
         let changed = &self.counter.signals.changed;
-        drop(
-            changed.wait_timeout_while(self.counter.locked(), DRAIN_TIMEOUT, |engine| {
-                engine.ensure_running().is_ok() && !engine.replica.is_drained()
-            }),
-        );
+        let mut engine = self.counter.locked();
+        engine.publish();
+        drop(changed.wait_timeout_while(engine, DRAIN_TIMEOUT, |engine| {
+            engine.ensure_running().is_ok() && !engine.replica.is_drained()
+        }));
     }
 
     /// Reports a failure of the store, unless it follows from an earlier one, and returns an error for the connection.

@@ -3,7 +3,9 @@
 //! A chunk's key is its run number and its last record key, so a record can only be in the first chunk at or after its
 //! key. Inside, keys and values alternate, each with a four-byte length prefix. Numbers are big-endian.
 
-use std::ops::Range;
+use std::ops::{Deref, Range};
+
+use redb::AccessGuard;
 
 use super::{ReadableRuns, RunTable};
 use crate::database::salvage::Gap;
@@ -13,6 +15,23 @@ const ROOM: usize = (16 << 10) - 32;
 
 /// The size of a length prefix, in bytes.
 const LENGTH: usize = 4;
+
+/// The bytes of a chunk. A stored one stays in redb's cache, since a lookup reads only a small part of it.
+pub(super) enum Chunk<'a> {
+    Stored(AccessGuard<'a, &'static [u8]>),
+    Owned(Vec<u8>),
+}
+
+impl Deref for Chunk<'_> {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        match self {
+            Self::Stored(guard) => guard.value(),
+            Self::Owned(bytes) => bytes,
+        }
+    }
+}
 
 /// A builder that packs sorted records into chunks.
 #[derive(Default)]
@@ -74,9 +93,9 @@ pub(super) fn of_run<'t, T: ReadableRuns>(
     table: &'t T,
     run: u64,
     first: &[u8],
-) -> Result<impl Iterator<Item = Result<Vec<u8>, redb::Error>> + use<'t, T>, redb::Error> {
+) -> Result<impl Iterator<Item = Result<Chunk<'t>, redb::Error>> + use<'t, T>, redb::Error> {
     let chunks = table.range(&*name(run, first)..&*end(run))?;
-    Ok(chunks.map(|chunk| Ok(chunk?.1.value().to_vec())))
+    Ok(chunks.map(|chunk| Ok(Chunk::Stored(chunk?.1))))
 }
 
 /// Looks up a key in a run.

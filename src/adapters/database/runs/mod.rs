@@ -19,8 +19,8 @@ use redb::{
 };
 
 use super::schema::{Table, note_runs, renew};
-use chunk::Chunks;
 pub(super) use chunk::chunk_len;
+use chunk::{Chunk, Chunks};
 use manifest::{Manifest, Merge};
 pub(crate) use scan::Scan;
 
@@ -93,25 +93,36 @@ impl<V: Value + 'static> Tiered<V> {
         to: &WriteTransaction,
         mut records: Vec<Record>,
     ) -> Result<(), redb::Error> {
-        if records.is_empty() {
-            return Ok(());
-        }
-        let mut tree = to.open_table(self.tree)?;
-        if records.len() < MANY {
-            for (key, value) in &records {
-                tree.insert(key.as_slice(), V::from_bytes(value))?;
-            }
-            return Ok(());
-        }
         records.reverse();
         records.sort_by(|(a, _), (b, _)| a.cmp(b));
         records.dedup_by(|(a, _), (b, _)| a == b);
-        let mut chunks = Chunks::default();
-        for (key, value) in records {
-            if !self.is_constant {
-                tree.remove(key.as_slice())?;
+        self.write_sorted(to, records.into_iter())
+    }
+
+    /// Writes records whose keys ascend.
+    pub(crate) fn write_sorted(
+        &self,
+        to: &WriteTransaction,
+        mut records: impl Iterator<Item = (impl AsRef<[u8]>, impl AsRef<[u8]>)>,
+    ) -> Result<(), redb::Error> {
+        let first = Vec::from_iter(records.by_ref().take(MANY));
+        if first.is_empty() {
+            return Ok(());
+        }
+        let mut tree = to.open_table(self.tree)?;
+        if first.len() < MANY {
+            for (key, value) in &first {
+                tree.insert(key.as_ref(), V::from_bytes(value.as_ref()))?;
             }
-            chunks.push(&key, &value);
+            return Ok(());
+        }
+        let may_outrank = !self.is_constant && tree.first()?.is_some();
+        let mut chunks = Chunks::default();
+        for (key, value) in first.into_iter().chain(records) {
+            if may_outrank {
+                tree.remove(key.as_ref())?;
+            }
+            chunks.push(key.as_ref(), value.as_ref());
         }
         note_runs(to)?;
         append(&mut to.open_table(self.runs)?, &chunks)
@@ -200,7 +211,10 @@ impl<V: Value + 'static> Reader<V> {
         let records = self.tree.range(first..)?.map(|record| {
             let (key, value) = record?;
             let value = value.value();
-            Ok(chunk::of_record(key.value(), V::as_bytes(&value).as_ref()))
+            Ok(Chunk::Owned(chunk::of_record(
+                key.value(),
+                V::as_bytes(&value).as_ref(),
+            )))
         });
         scan.add(records, first)?;
         if let Some((manifest, table)) = &self.runs {

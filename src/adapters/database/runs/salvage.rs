@@ -9,6 +9,7 @@ use crate::database::salvage::{Gap, Salvage};
 
 impl<V: Value + 'static> Tiered<V> {
     /// Copies the intact records of the table. Returns the ranges of keys whose records may be lost or outdated.
+    /// `inspect` sees the key and the value of each record.
     ///
     /// Records are written in ascending precedence, which is the stored order of the chunks and then the tree. So the
     /// copy needs no manifest, and holds only one slice in memory.
@@ -16,10 +17,12 @@ impl<V: Value + 'static> Tiered<V> {
         &self,
         from: &Salvage,
         to: &WriteTransaction,
+        inspect: &mut dyn FnMut(&[u8], &[u8]),
     ) -> Result<Vec<Gap>, redb::Error> {
         let mut slice: Vec<Record> = Vec::new();
         let mut bytes = 0;
         let mut copy = |key: &[u8], value: &[u8]| {
+            inspect(key, value);
             slice.push((key.to_vec(), value.to_vec()));
             bytes += key.len() + value.len();
             if bytes < SLICE {

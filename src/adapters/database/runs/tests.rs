@@ -172,7 +172,9 @@ fn salvage_keeps_the_latest_value_of_every_key_outside_its_gaps() {
         let copy = database();
         let mut gaps = Vec::new();
         change(&copy, |to| {
-            TABLE.salvage(&from, to).map(|found| gaps = found)
+            TABLE
+                .salvage(&from, to, &mut |_, _| ())
+                .map(|found| gaps = found)
         });
         let copied = BTreeMap::from_iter(scanned(&open(&copy).unwrap(), b"").unwrap());
         let is_lost = |key: &Vec<u8>| {

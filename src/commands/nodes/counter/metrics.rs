@@ -29,12 +29,16 @@ impl RequestMetrics {
     }
 
     /// Records requests that are answered now, each by the index of its operation and its start time.
-    pub(super) fn note(&self, requests: impl Iterator<Item = (usize, Instant)>) {
+    pub(super) fn note(&self, requests: &[(usize, Instant)]) {
         let now = Instant::now();
-        for (index, begun) in requests {
-            self.counts[index].fetch_add(1, Relaxed);
+        let durable = self.durable.local();
+        // The requests of a round over --resp have one start time.
+        for equal in requests.chunk_by(|one, other| one == other) {
+            let (index, begun) = equal[0];
+            self.counts[index].fetch_add(equal.len() as u64, Relaxed);
             if !matches!(OPERATIONS[index].0, "read" | "tweet_stats" | "status") {
-                self.durable.observe((now - begun).as_secs_f64());
+                let seconds = (now - begun).as_secs_f64();
+                equal.iter().for_each(|_| durable.observe(seconds));
             }
         }
     }

@@ -2,6 +2,7 @@
 
 mod metrics;
 mod requests;
+mod resp;
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;
@@ -12,6 +13,7 @@ use std::time::Duration;
 use anyhow::{Result, anyhow};
 use clap::{Args as Arguments, Subcommand};
 use concord_cli::Console;
+use concord_cli::internal::parse_size;
 use serde_json::json;
 
 use super::causal::parse_peer;
@@ -25,11 +27,13 @@ use crate::adapters::integrity::OnDamage;
 use crate::adapters::peers::{self, Peer};
 use metrics::{RequestMetrics, gather};
 use requests::CounterHandler;
+use resp::Resp;
 
 const EXAMPLES: &str = "\
 Examples:
   concord counter node --name a --listen 127.0.0.1:7001 --peer b=127.0.0.1:7002 --store a.redb
-  concord counter node --name b --listen 127.0.0.1:7002 --peer a=127.0.0.1:7001 --store b.redb";
+  concord counter node --name b --listen 127.0.0.1:7002 --peer a=127.0.0.1:7001 --store b.redb
+  concord counter node --name c --listen 127.0.0.1:0 --store c.redb --resp 127.0.0.1:6380";
 
 const REQUESTS: &str = "\
 Standard input has one request per line: {\"op\":\"increment\",\"args\":{\"key\":\"/LIKES/INCR/t1\"}}
@@ -47,7 +51,9 @@ Each request is answered by one line: {\"returns\":...} or {\"fails\":\"code\",\
 line is {\"ready\":{\"name\":...,\"listen\":...}}. The node shuts down gracefully at the end of the input
 and when it is interrupted or terminated. It exits with code 70 if its disk is full.
 
-Without --ca, --cert and --key peers are not authenticated, and only loopback addresses are allowed.
+With --resp, Redis clients can send INCR, INCRBY, DECR, DECRBY, GET, MGET, SCAN, PING and INFO.
+
+Without --ca, --cert and --key peers and clients are not authenticated, and only loopback addresses are allowed.
 `concord causal certificates` generates these files.";
 
 /// Run counter nodes.
@@ -86,6 +92,13 @@ pub(crate) struct NodeArguments {
     #[arg(long, value_name = "WHEN", default_value = "each")]
     #[arg(value_parser = parse_durability)]
     durability: Durability,
+
+    /// Maximum memory for keys and pages of the store [default: 256MiB].
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    cache: Option<usize>,
+
+    #[command(flatten)]
+    resp: Resp,
 
     #[command(flatten)]
     certificates: Certificates,
@@ -135,8 +148,9 @@ impl NodeArguments {
         let listen = self.listen.clone();
         let store = self.store.clone();
         let metrics = self.metrics.clone();
+        let clients = self.resp.listen(&self.certificates, self.durability)?;
         let start = move |listener, health: &_| self.start(listener, health, &answered);
-        serving::serve(&listen, &store, &metrics, console, start)
+        serving::serve(&listen, &store, &metrics, clients, console, start)
     }
 
     fn start(
@@ -147,6 +161,7 @@ impl NodeArguments {
     ) -> Result<Running<CounterHandler>> {
         let mut options = Options::default();
         options.resume = self.resume;
+        options.cache = self.cache;
         options.keep_blocks = self.keep_blocks;
         options.trace.clone_from(&self.trace);
         options.cluster.clone_from(&self.store_options.cluster);

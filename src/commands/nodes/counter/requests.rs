@@ -33,21 +33,26 @@ pub(super) const OPERATIONS: [(&str, &[&str]); 13] = [
     ("status", &[]),
 ];
 
+/// The indices in [`OPERATIONS`] of those that Redis clients can request too.
+pub(super) const INCREMENT: usize = 0;
+pub(super) const DECREMENT: usize = 1;
+pub(super) const READ: usize = 3;
+
 /// The maximum length of a key or an id, in bytes.
-const MAX_KEY: usize = 1 << 16;
+pub(super) const MAX_KEY: usize = 1 << 16;
 
 /// The maximum number of distinct keys whose normalization is reported.
 const MAX_KEY_WARNINGS: usize = 10;
 
 pub(super) struct CounterHandler {
     name: String,
-    counter: Arc<NodeCounter>,
+    pub(super) counter: Arc<NodeCounter>,
     peers: Arc<Peers>,
-    requests: Requests,
+    pub(super) requests: Requests,
     posts: Arc<Posts>,
     answered: RequestMetrics,
     /// The successful requests since the last flush, each as the index of its operation and its start time.
-    group: Vec<(usize, Instant)>,
+    pub(super) group: Vec<(usize, Instant)>,
     warnings: Vec<String>,
     /// The warnings about normalized keys so far.
     key_warnings: BTreeSet<String>,
@@ -62,17 +67,7 @@ impl Handler for CounterHandler {
         let index = index.ok_or_else(|| Args::unknown_op(op))?;
         self.check_arguments(OPERATIONS[index], args);
         let returned = self.run(op, &Args::new("args", args));
-        let returned = returned.map_err(|failure| {
-            if !self.counter.is_stopped() {
-                return failure;
-            }
-            // A refusal does not name the failure that stopped the counter.
-            let cause = self
-                .counter
-                .failure()
-                .map(|cause| Failure::new("write_failed", format!("a commit failed: {cause}")));
-            cause.unwrap_or(failure).ending(true)
-        })?;
+        let returned = returned.map_err(|failure| self.explain(failure))?;
         self.group.push((index, begun));
         Ok(Value::Object(Map::from_iter([(
             "returns".to_owned(),
@@ -82,7 +77,8 @@ impl Handler for CounterHandler {
 
     fn flush(&mut self) -> Result<(), Failure> {
         self.requests.flush()?;
-        self.answered.note(self.group.drain(..));
+        self.answered.note(&self.group);
+        self.group.clear();
         Ok(())
     }
 
@@ -104,6 +100,18 @@ impl CounterHandler {
             warnings: Vec::new(),
             key_warnings: BTreeSet::new(),
         })
+    }
+
+    /// Makes a failure fatal if the counter has stopped, and then names the cause.
+    pub(super) fn explain(&self, failure: Failure) -> Failure {
+        if !self.counter.is_stopped() {
+            return failure;
+        }
+        let cause = self
+            .counter
+            .failure()
+            .map(|cause| Failure::new("write_failed", format!("a commit failed: {cause}")));
+        cause.unwrap_or(failure).ending(true)
     }
 
     /// Warns about each unknown argument of an operation.

@@ -1,0 +1,209 @@
+//! The write-ahead log of a [`Database`]: appends, folds on a background thread, and recovery (CTR-34, CTR-35).
+//!
+//! A file has a log from the first append until a graceful close or the next open. Meanwhile its format name has a
+//! suffix, so that earlier releases, which would overlook the records, refuse it.
+
+use std::io;
+use std::ops::Range;
+use std::thread::JoinHandle;
+
+use concord_systems::counter::wal::{Checkpoint, Recovered};
+use redb::{Durability, ReadTransaction, WriteTransaction};
+
+use super::file::{Kind, begin, commit};
+use super::logged_file::LoggedFile;
+use super::schema::{Flaw, META, Schema, note_log, note_no_log};
+use super::{Database, deferred::Failure};
+use crate::error::Error;
+use crate::integrity::Damage;
+use crate::threads::spawn;
+
+/// The key of the record in [`META`] that holds the log's [`Checkpoint`], as two big-endian numbers.
+pub(super) const CHECKPOINT: &str = "log";
+
+/// The key of an empty record in [`META`], which says that the log may have data that no peer has.
+pub(super) const HAS_LOCAL: &str = "log has local data";
+
+/// Applies the records of a log to the tables.
+pub(crate) type Apply = Box<dyn FnOnce(&WriteTransaction) -> Result<(), redb::Error> + Send>;
+
+/// The log of an open database.
+#[derive(Debug)]
+pub(super) struct Log {
+    file: LoggedFile,
+    has_local: bool,
+    /// The thread of the fold in progress.
+    fold: Option<JoinHandle<Result<(), redb::Error>>>,
+}
+
+impl Log {
+    pub(super) fn new(file: LoggedFile) -> Self {
+        Self {
+            file,
+            has_local: false,
+            fold: None,
+        }
+    }
+}
+
+impl Drop for Log {
+    fn drop(&mut self) {
+        // The thread keeps the file open. If its fold fails, the next open repeats it.
+        drop(self.fold.take().map(JoinHandle::join));
+    }
+}
+
+impl<S: Schema> Database<S> {
+    /// Appends a record for [`Schema::replay`], and returns once it is durable. `has_local` says that no peer could
+    /// restore it.
+    pub(crate) fn append(&mut self, payload: &[u8], has_local: bool) -> Result<(), Error> {
+        self.refuse_if_stopped()?;
+        self.opened = None;
+        let appended = self.prepare_log(has_local).and_then(|()| {
+            let failure = &self.image.failure;
+            failure.check()?;
+            let appended = self.log.file.append(payload);
+            Ok(appended.inspect_err(|error| failure.set(error))?)
+        });
+        appended.map_err(|error| self.stop(&error))
+    }
+
+    fn prepare_log(&mut self, has_local: bool) -> Result<(), redb::Error> {
+        if !self.log.file.has_log() {
+            let id = getrandom::u64().map_err(|error| io::Error::other(error.to_string()))?;
+            self.transact(Durability::Immediate, |to| {
+                note_log(to)?;
+                write_checkpoint(to, Checkpoint { id, folded: 0 })
+            })?;
+            self.log.file.create_log(id)?;
+        }
+        if has_local && !self.log.has_local {
+            self.transact(Durability::Immediate, |to| {
+                to.open_table(META)?.insert(HAS_LOCAL, &[][..])?;
+                Ok(())
+            })?;
+            self.log.has_local = true;
+        }
+        Ok(())
+    }
+
+    /// Returns the size of the records that were appended since the last fold began.
+    pub(crate) fn unfolded_bytes(&self) -> u64 {
+        self.log.file.unfolded_bytes()
+    }
+
+    /// Folds all records so far in the background, by running `apply`. The previous fold must have
+    /// [ended](Self::end_fold). Until this one has, reads may lack the records, and other transactions wait.
+    pub(crate) fn begin_fold(&mut self, apply: Apply) -> Result<(), Error> {
+        self.refuse_if_stopped()?;
+        let Some(checkpoint) = self.log.file.begin_fold() else {
+            return Ok(());
+        };
+        let file = self.log.file.clone();
+        let failure = self.image.failure.clone();
+        let spawned = begin(&self.redb, Durability::Immediate).and_then(|transaction| {
+            Ok(spawn("fold", move || {
+                apply(&transaction)?;
+                write_checkpoint(&transaction, checkpoint)?;
+                commit(transaction, &failure)?;
+                file.end_fold();
+                Ok(())
+            })?)
+        });
+        self.log.fold = Some(spawned.map_err(|error| self.stop(&error))?);
+        Ok(())
+    }
+
+    /// Returns whether no fold is in progress, after waiting for it if `waits` is set.
+    pub(crate) fn end_fold(&mut self, waits: bool) -> Result<bool, Error> {
+        if let Some(thread) = self.log.fold.take_if(|fold| waits || fold.is_finished()) {
+            let panicked = |_| Err(io::Error::other("the fold of the log panicked").into());
+            let folded = thread.join().unwrap_or_else(panicked);
+            folded.map_err(|error| self.stop(&error))?;
+        }
+        Ok(self.log.fold.is_none())
+    }
+
+    /// Removes the log from the file. All its records must be folded.
+    pub(crate) fn remove_log(&mut self) -> Result<(), Error> {
+        self.refuse_if_stopped()?;
+        if self.log.file.has_log() {
+            self.log.has_local = false;
+            let removed = remove(&self.redb, &self.log.file, &self.image.failure);
+            removed.map_err(|error| self.stop(&error))?;
+        }
+        Ok(())
+    }
+}
+
+/// Folds the records that a crash left, and removes the log.
+pub(super) fn fold_recovered<K: Kind>(
+    redb: &redb::Database,
+    file: &LoggedFile,
+    recovered: &Recovered,
+    kind: &K,
+) -> Result<(), Flaw> {
+    let failure = kind.failure().unwrap_or_default();
+    let transaction = begin(redb, Durability::Immediate)?;
+    kind.replay(&transaction, &mut recovered.unfolded())?;
+    write_checkpoint(&transaction, recovered.checkpoint())?;
+    commit(transaction, &failure)?;
+    Ok(remove(redb, file, &failure)?)
+}
+
+fn remove(redb: &redb::Database, file: &LoggedFile, failure: &Failure) -> Result<(), redb::Error> {
+    file.remove_log()?;
+    let transaction = begin(redb, Durability::Immediate)?;
+    let mut meta = transaction.open_table(META)?;
+    meta.remove(CHECKPOINT)?;
+    meta.remove(HAS_LOCAL)?;
+    drop(meta);
+    note_no_log(&transaction)?;
+    commit(transaction, failure)
+}
+
+fn write_checkpoint(to: &WriteTransaction, checkpoint: Checkpoint) -> Result<(), redb::Error> {
+    let numbers = [checkpoint.id, checkpoint.folded].map(u64::to_be_bytes);
+    to.open_table(META)?
+        .insert(CHECKPOINT, numbers.as_flattened())?;
+    Ok(())
+}
+
+pub(super) fn read_checkpoint(from: &ReadTransaction) -> Result<Option<Checkpoint>, Flaw> {
+    let record = from.open_table(META)?.get(CHECKPOINT)?;
+    let invalid = || Flaw::Record(format!("record {CHECKPOINT} of table meta is invalid"));
+    record
+        .map(|record| decode_checkpoint(record.value()).ok_or_else(invalid))
+        .transpose()
+}
+
+pub(super) fn decode_checkpoint(bytes: &[u8]) -> Option<Checkpoint> {
+    let (&[id, folded], []) = bytes.as_chunks() else {
+        return None;
+    };
+    Some(Checkpoint {
+        id: u64::from_be_bytes(id),
+        folded: u64::from_be_bytes(folded),
+    })
+}
+
+/// Describes the records that were durable but are not intact, if any.
+pub(super) fn damage(name: &str, area: Range<u64>, recovered: &Recovered) -> Option<Damage> {
+    let lost = recovered.lost();
+    (lost > 0).then(|| Damage {
+        file: name.to_owned(),
+        bytes: area,
+        cause: "missing records or checksum mismatch in the log".to_owned(),
+        records: format!("{lost} of the latest commits"),
+    })
+}
+
+/// Describes the incomplete last record, if any.
+pub(super) fn torn_record(name: &str, recovered: &Recovered) -> Option<Damage> {
+    recovered.torn().map(|bytes| Damage {
+        file: name.to_owned(),
+        bytes,
+        cause: "checksum mismatch in the last record of the log".to_owned(),
+        records: "the records of that commit".to_owned(),
+    })
+}

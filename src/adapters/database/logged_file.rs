@@ -1,0 +1,255 @@
+//! A storage wrapper that keeps a write-ahead log behind redb's data, in the same file (CTR-34).
+//!
+//! redb sees a storage of the length that it set. The wrapper assumes only that redb leaves its first page unused after
+//! the header, as its design document specifies.
+
+use std::fs::File;
+use std::io;
+use std::ops::{Bound, Range};
+use std::sync::{Arc, Mutex};
+
+use concord_systems::counter::wal::{self, Checkpoint, Config, Recovered, Wal};
+use redb::{BackendError, StorageBackend};
+
+use super::deferred::Failure;
+use super::pages::PAGE_SIZE;
+use crate::integrity::is_media_error;
+use crate::threads::locked;
+
+/// A storage that may hold a log. Clones share it.
+#[derive(Clone, Debug)]
+pub(crate) struct LoggedFile(Arc<Inner>);
+
+#[derive(Debug)]
+struct Inner {
+    storage: Box<dyn StorageBackend>,
+    /// The file behind `storage`, for the system calls that redb's trait lacks.
+    #[cfg_attr(
+        not(target_os = "linux"),
+        expect(dead_code, reason = "they exist only on Linux")
+    )]
+    file: Option<File>,
+    wal: Mutex<Option<Wal>>,
+    /// The first failed change of the log, after which its state may differ from the file.
+    failure: Failure,
+}
+
+impl LoggedFile {
+    /// Wraps a storage, and finds the log that a crash left in it, if any.
+    pub(super) fn open(storage: Box<dyn StorageBackend>, file: Option<File>) -> io::Result<Self> {
+        let mut inner = Inner {
+            storage,
+            file,
+            wal: Mutex::default(),
+            failure: Failure::default(),
+        };
+        inner.wal = Mutex::new(Wal::open(&&inner, Config::STORE)?);
+        Ok(Self(Arc::new(inner)))
+    }
+
+    /// Returns whether the log has changed since [`Self::open`], which precedes redb's lock on the file.
+    pub(super) fn is_outdated(&self) -> io::Result<bool> {
+        Ok(Wal::open(&&*self.0, Config::STORE)? != *locked(&self.0.wal))
+    }
+
+    pub(super) fn has_log(&self) -> bool {
+        locked(&self.0.wal).is_some()
+    }
+
+    /// Returns the position of the log's records in the file.
+    pub(super) fn area(&self) -> Range<u64> {
+        locked(&self.0.wal).as_ref().map_or(0..0, Wal::area)
+    }
+
+    /// Reads the records that a crash left, given the database's checkpoint. Returns `None` if there is no log.
+    pub(super) fn recover(&self, checkpoint: Option<Checkpoint>) -> io::Result<Option<Recovered>> {
+        let wal = locked(&self.0.wal);
+        let from_start = wal.as_ref().map(|wal| Checkpoint {
+            id: wal.id(),
+            folded: 0,
+        });
+        let read = |checkpoint| Recovered::read(&&*self.0, Config::STORE, wal.as_ref(), checkpoint);
+        checkpoint.or(from_start).map(read).transpose()
+    }
+
+    pub(super) fn adopt_log(&self) -> io::Result<()> {
+        self.change(|wal, file| wal.as_mut().map_or(Ok(()), |wal| wal.adopt(file)))
+    }
+
+    pub(super) fn create_log(&self, id: u64) -> io::Result<()> {
+        self.change(|wal, file| {
+            *wal = Some(Wal::create(file, Config::STORE, id)?);
+            Ok(())
+        })
+    }
+
+    pub(super) fn append(&self, payload: &[u8]) -> io::Result<()> {
+        self.change(|wal, file| wal.as_mut().expect("a log exists").append(file, payload))
+    }
+
+    pub(super) fn unfolded_bytes(&self) -> u64 {
+        locked(&self.0.wal).as_ref().map_or(0, Wal::unfolded_bytes)
+    }
+
+    pub(super) fn begin_fold(&self) -> Option<Checkpoint> {
+        locked(&self.0.wal).as_mut().map(Wal::begin_fold)
+    }
+
+    pub(super) fn end_fold(&self) {
+        if let Some(wal) = &mut *locked(&self.0.wal) {
+            wal.end_fold();
+        }
+    }
+
+    pub(super) fn remove_log(&self) -> io::Result<()> {
+        self.change(|wal, file| wal.clone().map_or(Ok(()), |wal| wal.remove(file)))?;
+        *locked(&self.0.wal) = None;
+        Ok(())
+    }
+
+    fn change(
+        &self,
+        change: impl FnOnce(&mut Option<Wal>, &mut &Inner) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut wal = locked(&self.0.wal);
+        self.0.failure.check()?;
+        change(&mut wal, &mut &*self.0).inspect_err(|error| self.0.failure.set(error))
+    }
+}
+
+impl wal::File for &Inner {
+    type Error = io::Error;
+
+    fn size(&self) -> io::Result<u64> {
+        self.storage.len()
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        let stored = self.size()?.saturating_sub(offset).min(out.len() as u64);
+        let (out, missing) = out.split_at_mut(stored as usize);
+        missing.fill(0);
+        let pages = out.chunks_mut(PAGE_SIZE);
+        for (offset, page) in (offset..).step_by(PAGE_SIZE).zip(pages) {
+            match self.storage.read(offset, page) {
+                Err(error) if is_media_error(&error) => page.fill(0),
+                read => read?,
+            }
+        }
+        Ok(())
+    }
+
+    fn write(&mut self, offset: u64, data: &[u8]) -> io::Result<()> {
+        // Only files grow by themselves.
+        let end = offset + data.len() as u64;
+        if self.file.is_none() && end > self.size()? {
+            self.set_size(end)?;
+        }
+        self.storage.write(offset, data)
+    }
+
+    fn write_durably(&mut self, offset: u64, data: &[u8]) -> io::Result<()> {
+        // Unlike `fdatasync`, this does not wait for the pages of a fold, or write the mark.
+        #[cfg(target_os = "linux")]
+        if let Some(file) = &self.file {
+            use rustix::io::{Errno, ReadWriteFlags, pwritev2};
+
+            match pwritev2(
+                file,
+                &[io::IoSlice::new(data)],
+                offset,
+                ReadWriteFlags::DSYNC,
+            ) {
+                Ok(written) if written == data.len() => return Ok(()),
+                Ok(_) | Err(Errno::INTR | Errno::NOSYS | Errno::OPNOTSUPP | Errno::PERM) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        self.write(offset, data)?;
+        self.sync()
+    }
+
+    fn zero(&mut self, range: Range<u64>) -> io::Result<()> {
+        #[cfg(target_os = "linux")]
+        if let Some(file) = &self.file {
+            use rustix::fs::{FallocateFlags, fallocate};
+
+            let mode = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+            if fallocate(file, mode, range.start, range.end - range.start).is_ok() {
+                return Ok(());
+            }
+        }
+        range.clone().step_by(PAGE_SIZE).try_for_each(|offset| {
+            let len = (range.end - offset).min(PAGE_SIZE as u64);
+            self.write(offset, &[0; PAGE_SIZE][..len as usize])
+        })
+    }
+
+    fn set_size(&mut self, size: u64) -> io::Result<()> {
+        self.storage.set_len(size)
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        self.storage.sync_data()
+    }
+}
+
+impl StorageBackend for LoggedFile {
+    fn len(&self) -> io::Result<u64> {
+        let wal = locked(&self.0.wal);
+        let len = self.0.storage.len()?;
+        Ok(wal.as_ref().map_or(len, |wal| wal.database_len().min(len)))
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        self.0.storage.read(offset, out)
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        self.change(|wal, file| match wal {
+            Some(wal) => wal.resize_database(file, len),
+            None => file.storage.set_len(len),
+        })
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        // After a failed sync, the system may have dropped pages that a later one would not report.
+        self.0.storage.sync_data()?;
+        self.0.failure.check()
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.0.storage.write(offset, data)
+    }
+
+    fn close(&self) -> io::Result<()> {
+        self.0.storage.close()
+    }
+
+    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
+        self.0.storage.try_lock_range(start, end)
+    }
+
+    fn try_lock_shared_range(
+        &self,
+        start: Bound<u64>,
+        end: Bound<u64>,
+    ) -> Result<bool, BackendError> {
+        self.0.storage.try_lock_shared_range(start, end)
+    }
+
+    fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
+        self.0.storage.lock_range(start, end)
+    }
+
+    fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
+        self.0.storage.lock_shared_range(start, end)
+    }
+
+    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
+        self.0.storage.unlock_range(start, end)
+    }
+
+    fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
+        self.0.storage.query_lock_range(start, end)
+    }
+}

@@ -1,0 +1,88 @@
+//! Encodes replies in RESP2 or RESP3.
+
+use std::fmt::Display;
+
+/// The unsent replies of one connection.
+#[derive(Debug, Default)]
+pub struct Replies {
+    pub(super) bytes: Vec<u8>,
+    /// Whether the client has switched to RESP3.
+    pub is_resp3: bool,
+    pub(super) is_last: bool,
+}
+
+impl Replies {
+    /// Writes a simple string, which must have no line break.
+    pub fn simple(&mut self, text: &str) {
+        self.line(b'+', text.as_bytes());
+    }
+
+    /// Writes an error. Its first word is its code.
+    pub fn error(&mut self, message: impl Display) {
+        let message = message.to_string().replace(['\r', '\n'], " ");
+        self.line(b'-', message.as_bytes());
+    }
+
+    /// Writes an integer. One above the protocol's maximum of 2^63 - 1 becomes a string of its digits.
+    #[inline]
+    pub fn integer(&mut self, number: u64) {
+        if i64::try_from(number).is_ok() {
+            self.header(b':', number);
+        } else {
+            self.digits(number);
+        }
+    }
+
+    /// Writes a number as a bulk string.
+    pub fn digits(&mut self, number: u64) {
+        self.bulk(itoa::Buffer::new().format(number));
+    }
+
+    /// Writes a bulk string.
+    pub fn bulk(&mut self, bytes: impl AsRef<[u8]>) {
+        let bytes = bytes.as_ref();
+        self.header(b'$', bytes.len() as u64);
+        self.bytes.extend_from_slice(bytes);
+        self.bytes.extend_from_slice(b"\r\n");
+    }
+
+    /// Writes the missing value.
+    pub fn null(&mut self) {
+        if self.is_resp3 {
+            self.line(b'_', b"");
+        } else {
+            self.line(b'$', b"-1");
+        }
+    }
+
+    /// Begins an array, whose elements must follow.
+    pub fn array(&mut self, len: usize) {
+        self.header(b'*', len as u64);
+    }
+
+    /// Begins a map, whose keys and values must follow in turn.
+    pub fn map(&mut self, len: usize) {
+        if self.is_resp3 {
+            self.header(b'%', len as u64);
+        } else {
+            self.array(2 * len);
+        }
+    }
+
+    /// Closes the connection after the replies so far.
+    pub fn close(&mut self) {
+        self.is_last = true;
+    }
+
+    #[inline]
+    fn header(&mut self, kind: u8, number: u64) {
+        self.line(kind, itoa::Buffer::new().format(number).as_bytes());
+    }
+
+    #[inline]
+    fn line(&mut self, kind: u8, text: &[u8]) {
+        self.bytes.push(kind);
+        self.bytes.extend_from_slice(text);
+        self.bytes.extend_from_slice(b"\r\n");
+    }
+}

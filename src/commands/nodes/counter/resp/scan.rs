@@ -1,0 +1,113 @@
+//! The command `SCAN`.
+//!
+//! A scan continues at a key, but clients expect its cursor to be a number. So the server remembers the latest ones.
+
+use std::collections::VecDeque;
+use std::hash::{BuildHasher as _, RandomState};
+
+use super::commands::{Refusal, integer};
+use super::keys;
+use super::session::short;
+use crate::adapters::counter::Requests;
+use crate::adapters::resp::Replies;
+
+const DEFAULT_COUNT: usize = 10;
+
+/// The maximum number of counters per direction that one call visits, so that other clients do not wait long.
+const MAX_COUNT: usize = 1000;
+
+/// The maximum memory for cursors, in bytes. It holds about 40,000 with short keys.
+const MAX_BYTES: usize = 2 << 20;
+
+/// The positions at which scans continue, numbered consecutively.
+pub(super) struct Cursors {
+    /// The number of the first position. It starts at random, so that a cursor of an earlier process is invalid.
+    first: u64,
+    positions: VecDeque<String>,
+    bytes: usize,
+}
+
+impl Cursors {
+    pub(super) fn new() -> Self {
+        Self {
+            // Some clients keep a cursor in a floating-point number.
+            first: 1 + RandomState::new().hash_one(()) % (1 << 50),
+            positions: VecDeque::new(),
+            bytes: 0,
+        }
+    }
+
+    pub(super) fn scan(
+        &mut self,
+        requests: &Requests,
+        cursor: &[u8],
+        options: &[&[u8]],
+        replies: &mut Replies,
+    ) -> Result<(), Refusal> {
+        let position = self.position(cursor).ok_or(
+            "invalid cursor: it has expired, or the node has restarted; begin again with 0",
+        )?;
+        let mut pattern = &b"*"[..];
+        let mut count = DEFAULT_COUNT;
+        let mut wants_strings = true;
+        for option in options.chunks(2) {
+            match (option[0].to_ascii_uppercase().as_slice(), option.get(1)) {
+                (b"MATCH", Some(value)) => pattern = short(value)?,
+                (b"COUNT", Some(value)) if integer(value)? > 0 => {
+                    count = integer(value)?.min(MAX_COUNT as i128) as usize;
+                }
+                (b"TYPE", Some(value)) => wants_strings = value.eq_ignore_ascii_case(b"string"),
+                _ => return Err("syntax error".into()),
+            }
+        }
+        let page = requests.list(position, count)?;
+        let found = page.paths.iter().filter_map(|path| keys::key(path));
+        let found =
+            Vec::from_iter(found.filter(|key| wants_strings && keys::matches(pattern, key)));
+        replies.array(2);
+        replies.digits(page.next.map_or(0, |next| self.remember(next)));
+        replies.array(found.len());
+        found.iter().for_each(|key| replies.bulk(key));
+        Ok(())
+    }
+
+    fn position(&self, cursor: &[u8]) -> Option<&str> {
+        match str::from_utf8(cursor).ok()?.parse::<u64>().ok()? {
+            0 => Some(""),
+            number => {
+                let index = usize::try_from(number.checked_sub(self.first)?).ok()?;
+                self.positions.get(index).map(String::as_str)
+            }
+        }
+    }
+
+    /// Returns the cursor for a position, and forgets the oldest ones if necessary.
+    fn remember(&mut self, position: String) -> u64 {
+        let size = |position: &String| size_of::<String>() + position.len();
+        self.bytes += size(&position);
+        while self.bytes > MAX_BYTES
+            && let Some(oldest) = self.positions.pop_front()
+        {
+            self.bytes -= size(&oldest);
+            self.first += 1;
+        }
+        self.positions.push_back(position);
+        self.first + self.positions.len() as u64 - 1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_oldest_cursors_expire() {
+        let mut cursors = Cursors::new();
+        let positions = ["a", "b", "c"].map(|letter| letter.repeat(MAX_BYTES * 2 / 5));
+        let numbers = positions.clone().map(|position| cursors.remember(position));
+        let found = numbers.map(|number| cursors.position(number.to_string().as_bytes()));
+        assert!(found == [None, Some(&*positions[1]), Some(&*positions[2])]);
+        assert_eq!(cursors.position(b"0"), Some(""));
+        assert_eq!(cursors.position(b"-1"), None);
+    }
+}

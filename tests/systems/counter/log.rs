@@ -1,0 +1,401 @@
+//! The write-ahead log inside a store (CTR-34, CTR-35): its format, its cost, crashes and damage.
+
+#![allow(clippy::unwrap_used, reason = "a test may fail there")]
+
+use std::convert::Infallible;
+use std::fs;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use common::simulated::{self, Crashes, Flush};
+use common::{seed, soak};
+use concord_adapters::integrity::verify;
+use concord_adapters::{
+    Database, Durability, Error, Ids, MerkleTables, Offline, OpenError, SharedCounter,
+};
+use concord_systems::counter::transfer::{Config, Record, Replay};
+use concord_systems::counter::wal::{self, Checkpoint, Recovered, Wal};
+use concord_systems::counter::{Direction, Generation};
+use fuzzer::Fuzzer;
+use rand::{RngExt as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+use redb::{ReadableDatabase as _, TableDefinition};
+use tempfile::TempDir;
+
+type Store = Database<MerkleTables<Ids>>;
+type Counter = SharedCounter<Store, Offline>;
+
+const LAYOUT: wal::Config = wal::Config::STORE;
+const DATABASE_LEN: usize = 8192;
+const ID: u64 = u64::from_le_bytes(*b"<log id>");
+
+/// A file in memory that records its writes and counts its syncs.
+#[derive(Default)]
+struct Memory {
+    bytes: Vec<u8>,
+    writes: Vec<Range<u64>>,
+    syncs: usize,
+}
+
+impl wal::File for Memory {
+    type Error = Infallible;
+
+    fn size(&self) -> Result<u64, Infallible> {
+        Ok(self.bytes.len() as u64)
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), Infallible> {
+        let stored = self.bytes.get(offset as usize..).unwrap_or_default();
+        let len = stored.len().min(out.len());
+        out.fill(0);
+        out[..len].copy_from_slice(&stored[..len]);
+        Ok(())
+    }
+
+    fn write(&mut self, offset: u64, data: &[u8]) -> Result<(), Infallible> {
+        let end = offset as usize + data.len();
+        self.bytes.resize(self.bytes.len().max(end), 0);
+        self.bytes[offset as usize..end].copy_from_slice(data);
+        self.writes.push(offset..end as u64);
+        Ok(())
+    }
+
+    fn write_durably(&mut self, offset: u64, data: &[u8]) -> Result<(), Infallible> {
+        self.write(offset, data)?;
+        self.sync()
+    }
+
+    fn zero(&mut self, range: Range<u64>) -> Result<(), Infallible> {
+        self.bytes[range.start as usize..range.end as usize].fill(0);
+        Ok(())
+    }
+
+    fn set_size(&mut self, size: u64) -> Result<(), Infallible> {
+        self.bytes.resize(size as usize, 0);
+        Ok(())
+    }
+
+    fn sync(&mut self) -> Result<(), Infallible> {
+        self.syncs += 1;
+        Ok(())
+    }
+}
+
+fn new_log() -> (Wal, Memory) {
+    let mut file = Memory {
+        bytes: vec![0; DATABASE_LEN],
+        ..Memory::default()
+    };
+    let Ok(wal) = Wal::create(&mut file, LAYOUT, ID);
+    (wal, file)
+}
+
+fn recover(file: &Memory, folded: u64) -> Recovered {
+    let Ok(wal) = Wal::open(file, LAYOUT);
+    let Ok(recovered) = Recovered::read(file, LAYOUT, wal.as_ref(), Checkpoint { id: ID, folded });
+    recovered
+}
+
+/// Stores that a crash left must open in later releases.
+#[test]
+fn file_layout_is_stable() {
+    let (mut wal, mut file) = new_log();
+    let Ok(()) = wal.append(&mut file, b"abc");
+    let with_checksum = |numbers: [u64; 3], payload: &[u8]| {
+        let fields = [numbers.map(u64::to_le_bytes).as_flattened(), payload].concat();
+        [
+            &fields[..],
+            &xxhash_rust::xxh3::xxh3_64(&fields).to_le_bytes(),
+        ]
+        .concat()
+    };
+    let mut expected = vec![0; DATABASE_LEN + (64 << 10)];
+    for (offset, part) in [
+        (512, with_checksum([ID, 8192, 8192], b"")),
+        (1024, with_checksum([ID, 8192, 8192], b"")),
+        (1536, with_checksum([ID, 0, 1], b"")),
+        (8192, with_checksum([ID, 1, 3], b"abc")),
+    ] {
+        expected[offset..offset + part.len()].copy_from_slice(&part);
+    }
+    assert!(file.bytes == expected);
+    let Ok(()) = wal.remove(&mut file);
+    assert_eq!(file.bytes.len(), DATABASE_LEN);
+    assert_eq!(Wal::open(&file, LAYOUT), Ok(None));
+}
+
+#[test]
+fn append_is_one_sync_and_grows_the_area_in_pages() {
+    let (mut wal, mut file) = new_log();
+    let start = DATABASE_LEN as u64;
+    let mut append = |len: usize| {
+        (file.writes, file.syncs) = (Vec::new(), 0);
+        let Ok(()) = wal.append(&mut file, &vec![1; len - 32]);
+        assert_eq!(file.syncs, 1);
+        assert_eq!(file.writes.pop(), Some(1536..1568), "the mark");
+        let record = file.writes.pop().unwrap();
+        assert!(
+            file.writes
+                .iter()
+                .all(|zeros| zeros.end - zeros.start == 4096)
+        );
+        (record.start - start..record.end - start, file.writes.len())
+    };
+    assert_eq!(append(100), (0..65_536, 16));
+    assert_eq!(append(65_436), (100..65_536, 0));
+    assert_eq!(append(40), (65_536..131_072, 16));
+    assert_eq!(wal.unfolded_bytes(), 65_576);
+}
+
+#[test]
+fn records_survive_folds_and_moves_in_bounded_space() {
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed());
+    let (mut wal, mut file) = new_log();
+    let mut payloads: Vec<Vec<u8>> = Vec::new();
+    let mut folded = 0;
+    let mut folding = None;
+    let mut max_bytes = 0;
+    let bytes = |payloads: &[Vec<u8>]| payloads.iter().map(|p| p.len() as u64 + 32).sum::<u64>();
+    for step in 0..soak(300, 10_000) {
+        match (rng.random_range(0..12), folding) {
+            (0, None) => folding = Some(wal.begin_fold().folded),
+            (1..=3, Some(last)) => {
+                wal.end_fold();
+                (folded, folding) = (last, None);
+            }
+            (4, Some(_)) => {
+                let old = wal.database_len() as usize;
+                let new = 4096 * rng.random_range(1..40);
+                let Ok(()) = wal.resize_database(&mut file, new as u64);
+                assert!(file.bytes[old.min(new)..new].iter().all(|byte| *byte == 0));
+                file.bytes[4096..new].fill(0xdb);
+            }
+            _ => {
+                payloads.push(vec![step as u8; rng.random_range(0..3000)]);
+                let Ok(()) = wal.append(&mut file, payloads.last().unwrap());
+            }
+        }
+        let since = folding.unwrap_or(folded) as usize;
+        assert_eq!(wal.unfolded_bytes(), bytes(&payloads[since..]));
+        max_bytes = max_bytes.max(bytes(&payloads[folded as usize..]));
+        if step % 10 == 0 {
+            let recovered = recover(&file, folded);
+            assert!(
+                recovered.unfolded().eq(&payloads[folded as usize..]),
+                "seed {}",
+                seed()
+            );
+            assert_eq!((recovered.lost(), recovered.torn()), (0, None));
+            assert_eq!(recovered.checkpoint().folded, payloads.len() as u64);
+        }
+    }
+    let area = wal.area();
+    assert!(
+        area.end - area.start <= max_bytes + LAYOUT.growth + 20_000,
+        "seed {}",
+        seed()
+    );
+}
+
+#[test]
+fn bad_last_record_is_torn_unless_it_was_marked() {
+    let (mut wal, mut file) = new_log();
+    let Ok(()) = wal.append(&mut file, b"one");
+    let first_page = file.bytes[..4096].to_vec();
+    let Ok(()) = wal.append(&mut file, b"two");
+    let second = DATABASE_LEN + 35;
+    file.bytes[second + 25] ^= 1;
+    assert_eq!(
+        (recover(&file, 0).lost(), recover(&file, 0).torn()),
+        (1, None)
+    );
+    file.bytes[..4096].copy_from_slice(&first_page);
+    let recovered = recover(&file, 1);
+    assert_eq!(recovered.lost(), 0);
+    assert_eq!(recovered.torn(), Some(second as u64..second as u64 + 24));
+    assert!(recovered.all().eq([b"one"]) && recovered.unfolded().next().is_none());
+}
+
+#[test]
+fn mark_of_another_log_or_in_another_sector_is_ignored() {
+    let (mut wal, mut file) = new_log();
+    let Ok(()) = wal.append(&mut file, b"one");
+    let other = Checkpoint { id: 7, folded: 0 };
+    let Ok(recovered) = Recovered::read(&file, LAYOUT, None, other);
+    assert_eq!(recovered.lost(), 0);
+    file.bytes.copy_within(1536..2048, 512);
+    assert!(recover(&file, 0).unfolded().eq([b"one"]));
+}
+
+#[test]
+fn fuzz_log_area() {
+    let (mut wal, mut file) = new_log();
+    let payloads = [&b"one"[..], b"", b"<log id>three"];
+    for payload in payloads {
+        let Ok(()) = wal.append(&mut file, payload);
+    }
+    Fuzzer::new([&file.bytes[DATABASE_LEN..][..112]]).run(|area| {
+        let bytes = [&file.bytes[..DATABASE_LEN], area].concat();
+        let recovered = recover(
+            &Memory {
+                bytes,
+                ..Memory::default()
+            },
+            0,
+        );
+        let intact = Vec::from_iter(recovered.unfolded());
+        assert!(intact.iter().all(|payload| payloads.contains(payload)));
+        assert_eq!(recovered.lost() as usize + intact.len(), payloads.len());
+        recovered.lost() == 0
+    });
+}
+
+#[test]
+fn fuzz_record_payloads() {
+    let mut record = Record::default();
+    record.push_local(b"local");
+    let own = b"\x03\x03a/0\0\0\x03key\x02\x02\x01\x02\x01n\x02\x02\x02\x01\0\x02\x02";
+    Fuzzer::new([record.bytes(), own]).run(|payload| Replay::decode([payload]).is_some());
+}
+
+/// Increments these keys, and returns whether the commit succeeded.
+fn commit(counter: &Counter, keys: impl IntoIterator<Item = usize>) -> bool {
+    let mut writer = counter.writer();
+    let mut keys = keys.into_iter();
+    keys.all(|key| writer.increment(&key.to_string()).is_ok()) && counter.commit().is_ok()
+}
+
+#[test]
+fn commits_survive_power_loss_during_appends_folds_and_recovery() {
+    const KEYS: usize = 40;
+    let mut crashes = Crashes::default();
+    let mut commits = 0;
+    for seed in seed()..seed() + soak(30, 3_000) {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let open = |disk| Store::with_backend("simulated", disk);
+        // Every commit has all keys, so their values are equal.
+        let mut acknowledged = 0;
+        let mut start = |store, rng: &mut ChaCha8Rng, commits: u64| {
+            let config = Config::new("a", Generation(rng.random()));
+            // The smaller cache folds after every commit.
+            let cache = [1, 1 << 20][rng.random_range(0..2)];
+            let counter = Counter::on_store(store, config, Offline, cache).ok()?;
+            let values = (0..KEYS).map(|key| counter.try_read(&key.to_string()).ok());
+            let values: Vec<u64> = values.collect::<Option<_>>()?;
+            assert_eq!(values, [values[0]; KEYS], "seed {seed}");
+            assert!(
+                (acknowledged..=acknowledged + 1).contains(&values[0]),
+                "seed {seed}"
+            );
+            let counted = (0..commits)
+                .take_while(|_| commit(&counter, 0..KEYS))
+                .count();
+            acknowledged = values[0] + counted as u64;
+            Some(counted)
+        };
+        let last = simulated::lives(
+            rng,
+            Flush::Kept,
+            1..250,
+            &mut crashes,
+            open,
+            |store, rng| {
+                commits += start(store, rng, 12).unwrap_or(0);
+                Ok(())
+            },
+        );
+        let last = last.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+        assert_eq!(start(last, rng, 1), Some(1), "seed {seed}");
+    }
+    assert!(
+        crashes.while_opening > 0 && commits > 100,
+        "{crashes:?}, {commits} commits"
+    );
+}
+
+fn open(file: &Path) -> Result<Counter, OpenError> {
+    Counter::open(file, "a", Offline, Durability::OnDemand)
+}
+
+/// Returns the file that a kill would leave after ten commits of the key `k`.
+fn killed(folder: &TempDir) -> PathBuf {
+    let [file, copy] = ["a", "copy"].map(|name| folder.path().join(name));
+    let counter = open(&file).unwrap();
+    for _ in 0..10 {
+        counter.handle("k", Direction::Incr).add_one();
+        counter.commit().unwrap();
+    }
+    fs::copy(file, &copy).unwrap();
+    copy
+}
+
+fn format(file: &Path) -> String {
+    let database = redb::Database::open(file).unwrap();
+    let meta = TableDefinition::<&str, &[u8]>::new("meta");
+    let meta = database.begin_read().unwrap().open_table(meta).unwrap();
+    String::from_utf8(meta.get("format").unwrap().unwrap().value().to_vec()).unwrap()
+}
+
+#[test]
+fn one_file_holds_every_commit_and_is_plain_after_a_close() {
+    let folder = TempDir::new().unwrap();
+    let file = killed(&folder);
+    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
+    let before = fs::read(&file).unwrap();
+    let verification = verify(&file).unwrap();
+    assert_eq!(
+        (verification.damages, verification.torn_tail),
+        (vec![], None)
+    );
+    assert!(fs::read(&file).unwrap() == before);
+    // A release without the log must refuse the file, not overlook the records.
+    assert!(before.windows(10).any(|text| text == b", with log"));
+    assert_eq!(open(&file).unwrap().read("k"), 10);
+    for file in [file, folder.path().join("a")] {
+        assert_eq!(
+            format(&file),
+            "concord/1 replicated store, text/sha-256, pruned"
+        );
+        assert_eq!(open(&file).unwrap().read("k"), 10);
+    }
+}
+
+#[test]
+fn damage_to_any_record_is_reported_and_one_anchor_suffices() {
+    let folder = TempDir::new().unwrap();
+    let file = killed(&folder);
+    let intact = fs::read(&file).unwrap();
+    let first = intact.len() - LAYOUT.growth as usize;
+    let last = intact.iter().rposition(|byte| *byte != 0).unwrap();
+    let flipped = |offset: usize| {
+        let mut bytes = intact.clone();
+        bytes[offset] ^= 1;
+        bytes
+    };
+    let zeroed = [&intact[..first], &[0; 4096]].concat();
+    let truncated = intact[..last].to_vec();
+    for bytes in [
+        flipped(first),
+        flipped(first + 300),
+        flipped(last),
+        zeroed,
+        truncated,
+    ] {
+        fs::write(&file, &bytes).unwrap();
+        let error = open(&file).unwrap_err();
+        assert!(
+            matches!(error, OpenError::Database(Error::Damaged { .. })),
+            "{error}"
+        );
+        let damages = verify(&file).unwrap().damages;
+        assert!(
+            damages[0].records.ends_with("of the latest commits"),
+            "{damages:?}"
+        );
+        assert!(fs::read(&file).unwrap() == bytes);
+    }
+    for offset in [512, 1024, 1536, last + 100] {
+        fs::write(&file, flipped(offset)).unwrap();
+        assert_eq!(open(&file).unwrap().read("k"), 10, "byte {offset}");
+    }
+}
