@@ -1,9 +1,10 @@
-//! Models of the replicated counter. Those in `node` check the core that nodes run, and those in `reference` check the
+//! Models of the replicated counter. Those in `node` and `log` check the code that nodes run, and those in `reference` check the
 //! reference core.
 //!
 //! A *bump* is one increment or decrement. Each node adds its bumps to its own *sub-counters*, one per key, direction
 //! and generation, and a read sums all sub-counters.
 
+mod log;
 mod node;
 mod reference;
 #[doc(hidden)]
@@ -48,11 +49,14 @@ pub const SYSTEM: System = System {
 };
 
 const NODE: &str = "Checks the current core, `counter::transfer::Replica`, which nodes run.";
+const LOG: &str = "Checks the write-ahead log of a store, which nodes run.";
 const REFERENCE: &str = "Checks the reference core, `counter::State`, which nodes do not run.";
 
 fn models() -> Vec<Box<dyn Subject>> {
     let reference = checking(REFERENCE, reference::models());
-    reference.chain(checking(NODE, node::models())).collect()
+    let node = checking(NODE, node::models());
+    let log = checking(LOG, [log::model()]);
+    reference.chain(node).chain(log).collect()
 }
 
 fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {

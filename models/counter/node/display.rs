@@ -160,6 +160,9 @@ pub(super) fn entries<'a>(entries: impl Iterator<Item = (&'a str, Version)>) -> 
 
 pub(super) fn message(message: &Message) -> String {
     match message {
+        Message::Compare(ranges) if ranges.iter().all(|range| range.len == 0) => {
+            "compare summaries".to_owned()
+        }
         Message::Compare(ranges) => {
             let keys = ranges.iter().filter_map(|range| short_key(&range.first));
             format!("compare {{{}}}", joined(keys, " "))

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use concord_systems::counter::transfer::{
-    Config, Defect, Incarnation, KeyRange, Replica, Retention, Ticket, Update, Version,
+    Cache, Capacity, Config, Defect, Incarnation, KeyRange, Record, Replica, Retention, Summary,
+    Ticket, Update, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation, Text};
 use concord_systems::merkle::driver::mixed;
@@ -40,6 +41,12 @@ pub(super) fn generation(number: u8) -> Generation {
 
 pub(super) fn counter(key: u8) -> (Direction, DataKey) {
     (Direction::Incr, DataKey::new(&format!("k{key}")))
+}
+
+pub(super) fn summary<'a>(entries: impl Iterator<Item = (&'a str, Version)>) -> Summary {
+    let mut summary = Summary::default();
+    entries.for_each(|(key, version)| summary.replace(key, Version::default(), version));
+    summary
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
@@ -148,6 +155,10 @@ impl Host {
         config.page_bytes = ENTRY_BYTES * usize::from(model.page_len);
         config.range_len = 1;
         config.max_pending_bytes = ENTRY_BYTES;
+        if model.has_summaries {
+            config.max_pending_bytes = 2 * ENTRY_BYTES;
+            config.message_bytes = ENTRY_BYTES;
+        }
         config.max_depth = model.max_depth();
         config.defect = model.defect;
         if model.defect == Some(Defect::ResumeUnproved) {
@@ -158,6 +169,11 @@ impl Host {
         }
         let Ok(replica) = Replica::open(config, self.disk.log.clone(), &self.disk.table);
         self.replica = replica;
+        if model.has_summaries {
+            let entries = self.disk.table.iter();
+            let summary = summary(entries.map(|(key, version)| (&**key, *version)));
+            self.replica.set_summary(summary);
+        }
         self.begin_repair(model);
         for peer in model.neighbors(self.node) {
             self.replica.require(NAMES[usize::from(peer)]);
@@ -197,6 +213,24 @@ impl Host {
             self.replica
                 .commit(vec![(counter(key), amount)], &self.disk.table, address);
         self.apply(&update);
+    }
+
+    /// Like [`Host::count`], through a cache that has evicted every counter.
+    pub(super) fn count_cached(&mut self, key: u8, amount: u64) {
+        let mut config = self.replica.config().clone();
+        config.is_resumed = true;
+        let mut cache = Cache::new(&config, Capacity::of_bytes(0));
+        self.disk
+            .table
+            .keys()
+            .for_each(|key| cache.note_stored(key));
+        let (direction, key) = counter(key);
+        let Ok(mut cached) = cache.fetch(&key, false, &self.disk.table);
+        cached.add(direction, amount);
+        cache.commit(self.replica.log_height(), &mut Record::default());
+        let update = self.replica.publish(cache.publish(), true, address);
+        self.apply(&update);
+        self.cached_sum += amount;
     }
 
     pub(super) fn apply(&mut self, update: &Update<u64>) {

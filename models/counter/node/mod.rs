@@ -6,6 +6,7 @@
 //! tell the difference.
 
 mod block_peer;
+mod cache;
 mod connections;
 mod crdt;
 mod damage;
@@ -48,6 +49,8 @@ struct Transfer {
     faulty_nodes: u8,
     /// Whether the model has the bound `damages`.
     has_damage: bool,
+    /// Whether nodes count through their cache, compare summaries before a pass, and split large messages.
+    has_summaries: bool,
     is_fair: bool,
     defect: Option<Defect>,
     driver_bug: Option<DriverBug>,
@@ -80,7 +83,7 @@ enum DriverBug {
     RepairInMemory,
 }
 
-pub(super) fn models() -> [Named; 8] {
+pub(super) fn models() -> [Named; 10] {
     let model = |name, build: fn(Budget) -> Transfer, variants| {
         let check = move |budget| {
             let check = Check::declared(build(budget)).documented(properties);
@@ -97,6 +100,8 @@ pub(super) fn models() -> [Named; 8] {
         model("counter/repair", repair, variants::repair()),
         crdt::model(),
         network::model(),
+        model("counter/reconnect", reconnect, variants::reconnect()),
+        crate::lockstep::model::<cache::Cached>(),
     ]
 }
 
@@ -108,6 +113,20 @@ fn transfer(budget: Budget) -> Transfer {
     if budget == Budget::Full {
         model.calls.push((0, 0));
         model.faults.disconnects = 1;
+    }
+    model
+}
+
+/// Returns the model of two nodes that skip the pass of a new connection if their summaries are equal.
+fn reconnect(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(2, &[(0, 0), (0, 1), (0, 0)]);
+    model.has_summaries = true;
+    model.stored = 2;
+    model.page_len = 3;
+    model.faults.disconnects = 1;
+    if budget == Budget::Full {
+        model.calls.push((1, 0));
+        model.faults.crashes = 1;
     }
     model
 }
@@ -194,6 +213,7 @@ impl Transfer {
             faults: Faults::default(),
             faulty_nodes: nodes,
             has_damage: false,
+            has_summaries: false,
             is_fair: true,
             defect: None,
             driver_bug: None,
@@ -367,6 +387,10 @@ impl Checkable for Transfer {
         let restrictions = possible_kinds(&[
             ("one message in flight per connection", has_links),
             ("replies arrive at once", has_links),
+            (
+                "no summaries before a pass",
+                has_links && !self.has_summaries,
+            ),
             ("nodes restart at once", has_faults),
             ("damage is found at once", self.faults.damages > 0),
             (

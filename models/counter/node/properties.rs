@@ -15,7 +15,7 @@ pub(super) const FAIR: Fairness = Fairness {
 
 pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
     let fairness = fairness_if(model.is_fair, FAIR);
-    let is_relay = model.nodes > 2
+    let is_relay = (model.nodes > 2 || model.has_summaries)
         && model.stored > 0
         && model.faults.data_losses + model.faults.restores + model.faults.damages == 0;
     vec![

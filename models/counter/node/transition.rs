@@ -238,7 +238,9 @@ impl Model for Transfer {
             Action::Increment { call } => {
                 let ((node, key), amount) = (self.calls[usize::from(call)], 1 << call);
                 cluster.acknowledged |= amount;
-                if node < self.nodes {
+                if self.has_summaries {
+                    cluster.host(node).count_cached(key, amount);
+                } else if node < self.nodes {
                     cluster.host(node).count(key, amount);
                 } else {
                     Arc::make_mut(cluster.block_peer.as_mut()?).count(key, amount);

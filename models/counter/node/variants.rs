@@ -135,6 +135,27 @@ pub(super) fn transfer() -> Vec<Variant> {
     ]
 }
 
+pub(super) fn reconnect() -> Vec<Variant> {
+    vec![
+        bug(
+            "summary_omits_commits",
+            CONVERGENCE,
+            "A commit does not update the summary, so a new connection skips the pass that would \
+             send it.",
+            Defect::SummaryOmitsCommits,
+            pair,
+        ),
+        bug(
+            "complete_before_last_part",
+            COMPLETE,
+            "Every part of a large message reports the sender's depth, not only the last.",
+            Defect::CompleteBeforeLastPart,
+            without_faults,
+        ),
+        unfair(),
+    ]
+}
+
 pub(super) fn relay() -> Vec<Variant> {
     vec![
         blocks_kept(),

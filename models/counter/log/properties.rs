@@ -1,0 +1,274 @@
+//! The properties and the variants of the model `counter/log`.
+
+use concord_systems::counter::wal::{Defect, Recovered};
+use serde::Serialize;
+
+use super::store::{Opened, Step, Store};
+use super::{Action, Log, State};
+use crate::checker::{Claim, Stated};
+use crate::predicates::invariant;
+use crate::registry::VariantOf;
+use crate::violation::joined;
+
+/// The outcome of the last step.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
+pub(super) struct Observed {
+    /// The acknowledged records that are neither folded nor recovered, although no damage was reported.
+    missing: u8,
+    /// The recovered records that were never appended, are already folded, or are out of order.
+    wrong: u8,
+    /// Whether the store was refused as damaged, and is left to a repair.
+    is_refused: bool,
+    is_false_alarm: bool,
+    /// The length that the database found, if it never set it.
+    wrong_len: Option<u64>,
+    has_stale_bytes: bool,
+    /// Whether both a power failure and damage have cost the log its end or its anchors, which cannot be detected.
+    is_excused: bool,
+    has_discarded: bool,
+    has_reused_space: bool,
+}
+
+impl Observed {
+    pub(super) fn of(model: &Log, state: &State, opened: &Opened) -> Self {
+        let store = &state.store;
+        let recovered = opened.recovered.as_ref();
+        let is_damaged = state.remaining.damages < model.faults.damages;
+        let has_both = is_damaged && state.remaining.power_failures < model.faults.power_failures;
+        let is_refused = recovered.is_some_and(|recovered| recovered.lost() > 0);
+        let mut found = store.database.records;
+        let mut wrong = 0;
+        for record in recovered
+            .into_iter()
+            .flat_map(Recovered::unfolded)
+            .flatten()
+        {
+            let is_appended = record.is_power_of_two() && *record < 1 << store.appends;
+            if !is_appended || *record <= found {
+                wrong |= record;
+            }
+            found |= record;
+        }
+        let missing = store.acknowledged & !found;
+        let is_end = missing & missing.wrapping_neg() > found;
+        let has_wrong_len = !store.database.lens.contains(&opened.database_len);
+        let is_excused = has_both && (is_end || has_wrong_len);
+        let is_checked = !is_refused && !is_excused;
+        Self {
+            missing: if is_checked { missing } else { 0 },
+            wrong,
+            is_refused,
+            is_false_alarm: is_refused && !is_damaged,
+            wrong_len: (is_checked && has_wrong_len).then_some(opened.database_len),
+            is_excused,
+            has_discarded: recovered.is_some_and(|recovered| recovered.torn().is_some()),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn of_step(before: &Store, after: &Store, action: Action) -> Self {
+        let mut observed = Self::default();
+        let is_same_size = before.disk.cached.len() == after.disk.cached.len();
+        match action {
+            Action::Step(Step::Append) => observed.has_reused_space = is_same_size,
+            Action::Step(Step::Grow) => {
+                let added = before.database.lens[0] as usize..after.database.lens[0] as usize;
+                let bytes = after.disk.cached.get(added);
+                observed.has_stale_bytes =
+                    bytes.is_none_or(|bytes| bytes.iter().any(|byte| *byte != 0));
+            }
+            _ => {}
+        }
+        observed
+    }
+
+    /// Returns whether the store cannot be used any further.
+    pub(super) fn is_final(&self) -> bool {
+        self.is_refused
+            || self.is_excused
+            || self.missing != 0
+            || self.wrong != 0
+            || self.wrong_len.is_some()
+    }
+}
+
+/// Returns the numbers of a set of records.
+pub(super) fn records(set: u8) -> String {
+    let numbers = (1..=u8::BITS).filter(|number| set >> (number - 1) & 1 == 1);
+    format!("{{{}}}", joined(numbers, ", "))
+}
+
+fn missing(_: &Log, state: &State) -> Option<String> {
+    let missing = state.observed.missing;
+    (missing != 0).then(|| {
+        format!(
+            "the store opens without the acknowledged records {}",
+            records(missing)
+        )
+    })
+}
+
+fn wrong(_: &Log, state: &State) -> Option<String> {
+    let wrong = state.observed.wrong;
+    (wrong != 0)
+        .then(|| format!("recovery returns the payload {wrong}, which is not a later record"))
+}
+
+fn false_alarm(_: &Log, state: &State) -> Option<String> {
+    let cause = "the store is refused as damaged, although the disk has damaged nothing";
+    state.observed.is_false_alarm.then(|| cause.to_owned())
+}
+
+fn misplaced(_: &Log, state: &State) -> Option<String> {
+    if state.observed.has_stale_bytes {
+        return Some("the database has grown by bytes other than zeros".to_owned());
+    }
+    let len = state.observed.wrong_len?;
+    Some(format!(
+        "the database finds a length of {len} bytes, which it never set"
+    ))
+}
+
+pub(super) fn properties(model: &Log) -> Vec<Stated<Log>> {
+    let faults = model.faults;
+    vec![
+        invariant!(
+            "acknowledged_records_survive",
+            missing,
+            "A store that opens has every acknowledged \
+            record. Only damage together with a power failure can remove the last ones unnoticed."
+        )
+        .id("CTR-S22")
+        .witness("recovered_after_every_fault"),
+        invariant!(
+            "records_apply_once",
+            wrong,
+            "Recovery returns only appended records that the database \
+            lacks, unchanged and in order."
+        )
+        .id("CTR-S23")
+        .witness("recovered_after_every_fault"),
+        invariant!(
+            "crash_is_not_damage",
+            false_alarm,
+            "A store is refused only if its disk has damaged it."
+        )
+        .id("CTR-S24")
+        .witness("recovered_after_every_fault"),
+        invariant!(
+            "database_is_separate",
+            misplaced,
+            "The database finds the length that it set, and \
+            grows by zeros. Assumes that damage and a power failure do not destroy both anchors."
+        )
+        .id("CTR-S25")
+        .witness("recovered_after_every_fault"),
+        Claim::sometimes(
+            "recovered_after_every_fault",
+            |model: &Log, state: &State| {
+                let remaining = state.remaining;
+                let is_closed = state.store.database.checkpoint.is_none();
+                let has_all = state.store.database.records.count_ones() == u32::from(model.appends);
+                is_closed && has_all && remaining.crashes == 0 && remaining.resizes == 0
+            },
+        )
+        .stated(
+            "Every crash and resize has occurred, all records are folded, and the log is removed.",
+        ),
+        Claim::sometimes("space_reused", |_, state: &State| {
+            state.observed.has_reused_space
+        })
+        .stated("A record takes the place of a folded one.")
+        .when(model.appends > 1),
+        Claim::sometimes("torn_record_discarded", |_, state: &State| {
+            state.observed.has_discarded
+        })
+        .stated("Recovery discards an incomplete record.")
+        .when(faults.crashes > 0 && faults.power_failures > 0),
+        Claim::sometimes("damage_reported", |_, state: &State| {
+            state.observed.is_refused
+        })
+        .stated("A store is refused as damaged.")
+        .when(faults.crashes > 0 && faults.damages > 0),
+    ]
+}
+
+pub(super) fn variants() -> Vec<VariantOf<Log>> {
+    const SURVIVE: &[&str] = &["acknowledged_records_survive"];
+    const NOT_DAMAGE: &[&str] = &["crash_is_not_damage"];
+    const SEPARATE: &[&str] = &["database_is_separate"];
+    // The last two numbers are the power failures and the damages, one of which suffices.
+    let variant = |name, violates, statement, defect, [power_failures, damages]: [u8; 2]| {
+        VariantOf::mutant(name, violates, statement, move |model: &mut Log| {
+            model.defect = Some(defect);
+            model.faults.crashes = 1;
+            model.faults.power_failures = power_failures;
+            model.faults.damages = damages;
+        })
+    };
+    vec![
+        variant(
+            "acknowledged_before_sync",
+            &["acknowledged_records_survive", "crash_is_not_damage"][..],
+            "A record is acknowledged before it is durable.",
+            Defect::NoSync,
+            [1, 0],
+        ),
+        variant(
+            "checksum_ignored",
+            &["records_apply_once"],
+            "Recovery accepts a record without checking it.",
+            Defect::NoChecksum,
+            [0, 1],
+        ),
+        variant(
+            "no_mark",
+            SURVIVE,
+            "Nothing records how far the log was durable, so damage to its end passes for a torn write.",
+            Defect::NoMark,
+            [0, 1],
+        ),
+        variant(
+            "reused_during_fold",
+            NOT_DAMAGE,
+            "The space of records is reused as soon as their fold begins.",
+            Defect::ReusedDuringFold,
+            [0, 0],
+        ),
+        variant(
+            "moved_without_sync",
+            &["acknowledged_records_survive", "crash_is_not_damage"],
+            "The anchor points to the moved log before the copy is durable.",
+            Defect::MovedWithoutSync,
+            [1, 0],
+        ),
+        variant(
+            "truncated_without_sync",
+            SEPARATE,
+            "The anchors are erased before the truncation of the file is durable.",
+            Defect::TruncatedWithoutSync,
+            [1, 0],
+        ),
+        variant(
+            "one_anchor",
+            &[
+                "acknowledged_records_survive",
+                "crash_is_not_damage",
+                "database_is_separate",
+            ],
+            "The anchor has only one copy, which a power failure can tear.",
+            Defect::OneAnchor,
+            [1, 0],
+        ),
+        VariantOf::mutant(
+            "anchors_left_different",
+            SEPARATE,
+            "Recovery keeps the two different anchors that a crash left, so later damage exposes the other.",
+            |model: &mut Log| {
+                model.defect = Some(Defect::AnchorsLeftDifferent);
+                model.appends = 1;
+                model.faults.power_failures = 0;
+            },
+        ),
+    ]
+}

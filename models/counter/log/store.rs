@@ -1,0 +1,210 @@
+//! A store's file, its database, and the process that drives the log as `adapters::Database` does.
+//!
+//! Record number `i` has the payload `[1 << i]`, so a byte is a set of records.
+
+use concord_systems::counter::wal::{Checkpoint, Config, File as _, Recovered, Wal};
+use serde::{Deserialize, Serialize};
+
+use super::disk::{Disk, Killed, Process};
+
+pub(super) const SECTOR: u64 = 32;
+
+/// The length of the header, the anchors and the mark.
+pub(super) const FIRST_PAGE: u64 = 4 * SECTOR;
+
+const INITIAL_LEN: u64 = FIRST_PAGE + 2 * SECTOR;
+
+/// One call of the process.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Step {
+    /// The database stores the first checkpoint of a new log.
+    Announce,
+    Create,
+    Append,
+    BeginFold,
+    /// The database of a fold in progress grows by three sectors.
+    Grow,
+    Shrink,
+    CommitFold,
+    Remove,
+    /// The database deletes its checkpoint.
+    Forget,
+    /// A process that has opened the file takes over its log.
+    Adopt,
+}
+
+/// The database. Its commits are atomic, and sync the file.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) struct Database {
+    pub(super) checkpoint: Option<Checkpoint>,
+    pub(super) records: u8,
+    /// The length that the database has set last, and that which it is setting.
+    pub(super) lens: [u64; 2],
+}
+
+/// The memory of a running process.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
+pub(super) struct Memory {
+    pub(super) wal: Option<Wal>,
+    /// The records since the last fold began.
+    pub(super) unfolded: u8,
+    pub(super) fold: Option<(Checkpoint, u8)>,
+    /// Whether the log takes no more records.
+    pub(super) is_closing: bool,
+    /// The length that the database found on opening, until the process has adopted the log.
+    pub(super) found_len: Option<u64>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) struct Store {
+    pub(super) disk: Disk,
+    pub(super) database: Database,
+    pub(super) memory: Option<Memory>,
+    /// The number of appends that have begun.
+    pub(super) appends: u8,
+    pub(super) acknowledged: u8,
+}
+
+/// The result of opening a file.
+pub(super) struct Opened {
+    pub(super) database_len: u64,
+    pub(super) recovered: Option<Recovered>,
+}
+
+impl Store {
+    pub(super) fn new() -> Self {
+        Self {
+            disk: Disk::new(INITIAL_LEN as usize),
+            database: Database {
+                checkpoint: None,
+                records: 0,
+                lens: [INITIAL_LEN; 2],
+            },
+            memory: Some(Memory::default()),
+            appends: 0,
+            acknowledged: 0,
+        }
+    }
+
+    /// Returns the steps that the process can take, regardless of budgets.
+    pub(super) fn steps(&self) -> Vec<Step> {
+        let Some(memory) = &self.memory else {
+            return Vec::new();
+        };
+        if memory.found_len.is_some() {
+            return vec![Step::Adopt];
+        }
+        let mut steps = match (&memory.wal, memory.fold) {
+            (None, Some(_)) => vec![Step::CommitFold],
+            (None, None) if self.database.checkpoint.is_none() => vec![Step::Announce],
+            (None, None) if memory.is_closing => vec![Step::Forget],
+            (None, None) => vec![Step::Create],
+            (Some(_), Some(_)) => vec![Step::CommitFold, Step::Grow],
+            (Some(_), None) if memory.unfolded > 0 => vec![Step::BeginFold],
+            (Some(_), None) => vec![Step::Remove],
+        };
+        if memory.wal.is_some() {
+            let may_shrink = memory.fold.is_some() && self.database.lens[1] > FIRST_PAGE + SECTOR;
+            steps.extend(may_shrink.then_some(Step::Shrink));
+            steps.extend((!memory.is_closing).then_some(Step::Append));
+        }
+        steps
+    }
+
+    /// Takes a step, unless the process is killed after `changes` changes of the file. Returns their number.
+    pub(super) fn step(&mut self, step: Step, config: Config, changes: u8) -> Result<u8, Killed> {
+        let mut memory = self.memory.take().expect("the process runs");
+        let database = &mut self.database;
+        let file = &mut Process {
+            disk: &mut self.disk,
+            remaining: changes,
+        };
+        // Each log gets its own id, as it does by chance.
+        let id = u64::from_le_bytes([0xa0 + self.appends; 8]);
+        match (step, &mut memory.wal) {
+            (Step::Announce, _) => {
+                file.sync()?;
+                database.checkpoint = Some(Checkpoint { id, folded: 0 });
+            }
+            (Step::Create, wal) => *wal = Some(Wal::create(file, config, id)?),
+            (Step::Append, Some(wal)) => {
+                let record = 1 << self.appends;
+                self.appends += 1;
+                wal.append(file, &[record])?;
+                self.acknowledged |= record;
+                memory.unfolded |= record;
+            }
+            (Step::BeginFold, Some(wal)) => {
+                memory.fold = Some((wal.begin_fold(), std::mem::take(&mut memory.unfolded)));
+            }
+            (Step::Grow | Step::Shrink, Some(wal)) => {
+                let old = database.lens[0];
+                let new = if step == Step::Grow {
+                    old + 3 * SECTOR
+                } else {
+                    old - SECTOR
+                };
+                database.lens = [old, new];
+                wal.resize_database(file, new)?;
+                database.lens = [new; 2];
+            }
+            (Step::CommitFold, wal) => {
+                let (checkpoint, records) = memory.fold.take().expect("a fold is in progress");
+                // The database may use all its pages.
+                let pages = vec![0xdb; (database.lens[0] - FIRST_PAGE) as usize];
+                file.write(FIRST_PAGE, &pages)?;
+                file.sync()?;
+                database.checkpoint = Some(checkpoint);
+                database.records |= records;
+                wal.iter_mut().for_each(Wal::end_fold);
+            }
+            (Step::Remove, wal) => {
+                wal.take().expect("a log exists").remove(file)?;
+                memory.is_closing = true;
+            }
+            (Step::Forget, _) => {
+                file.sync()?;
+                database.checkpoint = None;
+                memory.is_closing = false;
+            }
+            (Step::Adopt, wal) => {
+                wal.iter_mut().try_for_each(|wal| wal.adopt(file))?;
+                database.lens = [memory.found_len.take().expect("the file was opened"); 2];
+            }
+            (_, None) => unreachable!("the step needs a log"),
+        }
+        self.memory = Some(memory);
+        Ok(changes - file.remaining)
+    }
+
+    /// Starts a process, which will fold and remove the log that it finds.
+    pub(super) fn open(&mut self, config: Config) -> Result<Opened, Killed> {
+        let file = Process {
+            disk: &mut self.disk,
+            remaining: 0,
+        };
+        let wal = Wal::open(&file, config)?;
+        let read = |checkpoint| Recovered::read(&file, config, wal.as_ref(), checkpoint);
+        let recovered = self.database.checkpoint.map(read).transpose()?;
+        let database_len = wal.as_ref().map_or(file.size()?, Wal::database_len);
+        let fold = recovered.as_ref().map(|recovered| {
+            let records = recovered.unfolded().flatten();
+            (
+                recovered.checkpoint(),
+                records.fold(0, |all, record| all | record),
+            )
+        });
+        self.memory = Some(Memory {
+            is_closing: wal.is_some() || fold.is_some(),
+            wal,
+            unfolded: 0,
+            found_len: Some(database_len),
+            fold,
+        });
+        Ok(Opened {
+            database_len,
+            recovered,
+        })
+    }
+}
