@@ -1,0 +1,240 @@
+//! Counter nodes and Valkey as child processes on loopback, and the resources that they use.
+
+use std::env;
+use std::fs;
+use std::net::TcpListener;
+use std::ops::{Add, Range, Sub};
+use std::process::{Child, Command, Stdio};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use common::resp::{Client, encode};
+use tempfile::TempDir;
+
+/// Returns the name that `valkey-benchmark` gives the key with this number.
+pub(crate) fn key(number: u64) -> String {
+    format!("counter:{number:012}")
+}
+
+/// The CPU time of a process and the bytes that it wrote to storage, including its threads and children.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct Usage {
+    pub(crate) seconds: f64,
+    pub(crate) bytes: f64,
+}
+
+impl Add for Usage {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self {
+            seconds: self.seconds + other.seconds,
+            bytes: self.bytes + other.bytes,
+        }
+    }
+}
+
+impl Sub for Usage {
+    type Output = Self;
+
+    fn sub(self, other: Self) -> Self {
+        Self {
+            seconds: self.seconds - other.seconds,
+            bytes: self.bytes - other.bytes,
+        }
+    }
+}
+
+/// A server for Redis clients. It is killed when it is dropped.
+pub(crate) struct Server {
+    command: Command,
+    child: Child,
+    address: String,
+    /// The argument of `--peer` that names this node.
+    as_peer: String,
+    _folder: TempDir,
+}
+
+/// Returns distinct addresses that are free.
+fn free_addresses(count: usize) -> Vec<String> {
+    let bind = |_| TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let listeners = Vec::from_iter((0..count).map(bind));
+    let addresses = listeners.iter().flat_map(TcpListener::local_addr);
+    addresses.map(|address| address.to_string()).collect()
+}
+
+impl Server {
+    /// Starts nodes that all replicate with each other.
+    pub(crate) fn cluster<const N: usize>() -> [Self; N] {
+        let addresses = free_addresses(2 * N);
+        let as_peer = |index: usize| format!("n{index}={}", addresses[index]);
+        let nodes = std::array::from_fn(|index| {
+            let peers = (0..N).filter(|other| *other != index).map(as_peer);
+            Self::node(as_peer(index), &addresses[N + index], peers)
+        });
+        for node in &nodes {
+            node.await_complete();
+        }
+        nodes
+    }
+
+    /// Starts a node that replicates with `other`.
+    pub(crate) fn peer_of(other: &Self) -> Self {
+        let addresses = free_addresses(2);
+        let as_peer = format!("peer={}", addresses[0]);
+        Self::node(as_peer, &addresses[1], [other.as_peer.clone()])
+    }
+
+    fn node(as_peer: String, address: &str, peers: impl IntoIterator<Item = String>) -> Self {
+        let (name, listen) = as_peer.split_once('=').expect("a name and an address");
+        let mut command = Command::new(env::current_exe().expect("a bench has a program"));
+        command.args(["counter", "node", "--store", "store", "--name", name]);
+        command.args(["--listen", listen, "--resp", address]);
+        command.args(peers.into_iter().map(|peer| format!("--peer={peer}")));
+        Self::start(command, address, as_peer)
+    }
+
+    /// Starts Valkey, with a sync before every reply.
+    pub(crate) fn valkey() -> Self {
+        let address = &free_addresses(1)[0];
+        let (host, port) = address.split_once(':').expect("a host and a port");
+        let mut command = Command::new("valkey-server");
+        command.args(["--bind", host, "--port", port, "--save", ""]);
+        command.args(["--appendonly", "yes", "--appendfsync", "always"]);
+        Self::start(command, address, String::new())
+    }
+
+    fn start(mut command: Command, address: &str, as_peer: String) -> Self {
+        // The usual folder for temporary files may be in memory.
+        let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder");
+        command.current_dir(&folder).stdin(Stdio::null());
+        command.stdout(Stdio::null()).stderr(Stdio::null());
+        let server = Self {
+            child: command.spawn().expect("the program starts"),
+            command,
+            address: address.to_owned(),
+            as_peer,
+            _folder: folder,
+        };
+        server.await_ready();
+        server
+    }
+
+    fn await_ready(&self) {
+        wait_until(|| Client::connect(&self.address).is_ok());
+        assert_eq!(self.client().words("PING"), "PONG");
+    }
+
+    /// Stops the server gracefully, and starts it again.
+    pub(crate) fn restart(&mut self) {
+        self.terminate();
+        self.child.wait().expect("it is a child");
+        self.child = self.command.spawn().expect("the program starts");
+        self.await_ready();
+    }
+
+    /// Stops the server gracefully, and returns its final usage.
+    pub(crate) fn stop(self) -> Usage {
+        self.terminate();
+        self.usage()
+    }
+
+    /// Returns once the process has exited. Until it is reaped, its statistics stay readable.
+    fn terminate(&self) {
+        let id = self.child.id().to_string();
+        let killed = Command::new("kill").arg(id).status();
+        assert!(killed.expect("the program exists").success());
+        wait_until(|| self.read("stat").contains(") Z "));
+    }
+
+    pub(crate) fn port(&self) -> &str {
+        self.address.split_once(':').expect("a host and a port").1
+    }
+
+    pub(crate) fn client(&self) -> Client {
+        Client::connect(&self.address).expect("the server listens")
+    }
+
+    /// Increments each of these keys once.
+    pub(crate) fn count(&self, keys: Range<u64>) {
+        let mut client = self.client();
+        for first in keys.clone().step_by(1000) {
+            let pipeline = first..keys.end.min(first + 1000);
+            let requests = pipeline
+                .clone()
+                .map(|number| encode(&["INCR", &key(number)]));
+            let requests = Vec::from_iter(requests).concat();
+            client.send(&requests).expect("the server reads");
+            for _ in pipeline {
+                assert_eq!(client.reply().expect("the server replies"), 1);
+            }
+        }
+    }
+
+    /// Waits until a node has caught up with its peers, and returns how long that took.
+    pub(crate) fn await_complete(&self) -> Duration {
+        let begun = Instant::now();
+        let mut client = self.client();
+        wait_until(|| client.words("INFO").to_string().contains("complete:1"));
+        begun.elapsed()
+    }
+
+    /// Waits until the server has been idle for longer than a peer may delay its changes.
+    pub(crate) fn await_idle(&self) {
+        let mut last = self.usage();
+        let mut idle_since = Instant::now();
+        wait_until(|| {
+            sleep(Duration::from_millis(100));
+            let usage = self.usage();
+            if std::mem::replace(&mut last, usage).bytes != usage.bytes {
+                idle_since = Instant::now();
+            }
+            idle_since.elapsed() > Duration::from_millis(1100)
+        });
+    }
+
+    pub(crate) fn usage(&self) -> Usage {
+        const TICKS_PER_SECOND: f64 = 100.0;
+        let stat = self.read("stat");
+        let (_, fields) = stat.rsplit_once(") ").expect("a name in parentheses");
+        // These are the user and system times of the process and of its children.
+        let times = fields.split(' ').skip(11).take(4);
+        let ticks: f64 = times.flat_map(str::parse::<f64>).sum();
+        Usage {
+            seconds: ticks / TICKS_PER_SECOND,
+            bytes: self.field("io", "write_bytes:") as f64,
+        }
+    }
+
+    /// Returns the maximum resident memory so far, in bytes.
+    pub(crate) fn peak_memory(&self) -> u64 {
+        self.field("status", "VmHWM:") << 10
+    }
+
+    fn field(&self, file: &str, name: &str) -> u64 {
+        let text = self.read(file);
+        let mut words = text.split_whitespace().skip_while(|word| *word != name);
+        words.nth(1).and_then(|word| word.parse().ok()).expect(name)
+    }
+
+    fn read(&self, file: &str) -> String {
+        let path = format!("/proc/{}/{file}", self.child.id());
+        fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"))
+    }
+}
+
+fn wait_until(mut is_done: impl FnMut() -> bool) {
+    let begun = Instant::now();
+    while !is_done() {
+        assert!(begun.elapsed().as_secs() < 120, "a server hangs");
+        sleep(Duration::from_millis(1));
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        // Both fail only if it has already ended.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
