@@ -24,6 +24,7 @@ use std::collections::BTreeSet;
 use std::env;
 use std::fs;
 use std::num::NonZeroUsize;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::thread;
 use std::time::Instant;
@@ -53,6 +54,10 @@ struct Arguments {
     /// Sample mutants from this core only; may be repeated.
     #[arg(long, value_name = "SYSTEM", value_parser = parse_system)]
     system: Vec<&'static System>,
+
+    /// Sample mutants only from the files below this path, such as src/systems/counter/transfer; may be repeated.
+    #[arg(long, value_name = "PATH")]
+    path: Vec<PathBuf>,
 
     /// Number of mutants per core.
     #[arg(long, default_value_t = 40)]
@@ -148,6 +153,10 @@ fn draw(arguments: &Arguments, folders: &Folders) -> Result<Vec<Mutant>> {
             unknown.remove(mutant.id.as_str());
             mutant.is_equivalent = equivalent.contains_key(&mutant.id);
         }
+        let paths = &arguments.path;
+        all.retain(|mutant| {
+            paths.is_empty() || paths.iter().any(|path| mutant.file.starts_with(path))
+        });
         let mut systems = arguments.system.iter();
         let is_selected =
             arguments.system.is_empty() || systems.any(|asked| asked.name == system.name);
@@ -168,6 +177,9 @@ fn draw(arguments: &Arguments, folders: &Folders) -> Result<Vec<Mutant>> {
     }
     if let Some(id) = unknown.first() {
         bail!("there is no mutant {id}: `--list` shows them");
+    }
+    if drawn.is_empty() {
+        bail!("no mutant matches the options");
     }
     for id in stale {
         eprintln!(
