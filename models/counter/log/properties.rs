@@ -35,7 +35,7 @@ impl Observed {
         let recovered = opened.recovered.as_ref();
         let is_damaged = state.remaining.damages < model.faults.damages;
         let has_both = is_damaged && state.remaining.power_failures < model.faults.power_failures;
-        let is_refused = recovered.is_some_and(|recovered| recovered.lost() > 0);
+        let is_refused = recovered.is_some_and(|recovered| recovered.damage().is_some());
         let mut found = store.database.records;
         let mut wrong = 0;
         for record in recovered

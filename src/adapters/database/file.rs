@@ -318,7 +318,7 @@ fn check<K: Kind>(
     let recovered = file.recover(checkpoint);
     let recovered = recovered.map_err(|error| lift(error.into()))?;
     if let Some(recovered) = &recovered {
-        if let Some(damage) = log::damage(name, file.area(), recovered) {
+        if let Some(damage) = log::damage(name, recovered) {
             return Err(damaged(name, damage.detail(), kind));
         }
         monitor.note_torn_tail(log::torn_record(name, recovered));

@@ -4,7 +4,6 @@
 //! suffix, so that earlier releases, which would overlook the records, refuse it.
 
 use std::io;
-use std::ops::Range;
 use std::thread::JoinHandle;
 
 use concord_systems::counter::wal::{Checkpoint, Recovered};
@@ -187,14 +186,20 @@ pub(super) fn decode_checkpoint(bytes: &[u8]) -> Option<Checkpoint> {
     })
 }
 
-/// Describes the records that were durable but are not intact, if any.
-pub(super) fn damage(name: &str, area: Range<u64>, recovered: &Recovered) -> Option<Damage> {
-    let lost = recovered.lost();
-    (lost > 0).then(|| Damage {
+/// Describes the damage to a log, if any.
+pub(super) fn damage(name: &str, recovered: &Recovered) -> Option<Damage> {
+    let (cause, records) = match recovered.lost() {
+        0 => ("the position of the log is lost", "no records".to_owned()),
+        lost => (
+            "missing records or checksum mismatch in the log",
+            format!("{lost} of the latest commits"),
+        ),
+    };
+    recovered.damage().map(|bytes| Damage {
         file: name.to_owned(),
-        bytes: area,
-        cause: "missing records or checksum mismatch in the log".to_owned(),
-        records: format!("{lost} of the latest commits"),
+        bytes,
+        cause: cause.to_owned(),
+        records,
     })
 }
 

@@ -56,11 +56,6 @@ impl LoggedFile {
         locked(&self.0.wal).is_some()
     }
 
-    /// Returns the position of the log's records in the file.
-    pub(super) fn area(&self) -> Range<u64> {
-        locked(&self.0.wal).as_ref().map_or(0..0, Wal::area)
-    }
-
     /// Reads the records that a crash left, given the database's checkpoint. Returns `None` if there is no log.
     pub(super) fn recover(&self, checkpoint: Option<Checkpoint>) -> io::Result<Option<Recovered>> {
         let wal = locked(&self.0.wal);

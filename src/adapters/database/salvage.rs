@@ -48,7 +48,6 @@ pub(crate) struct SalvagedLog {
     pub(crate) has_checkpoint: bool,
     /// Whether the file records that the log may have data that no peer has.
     pub(crate) has_local: bool,
-    area: Range<u64>,
 }
 
 /// A read-only view of a database file that may be damaged. It holds a lock on the file.
@@ -202,7 +201,6 @@ impl Salvage {
             recovered,
             has_checkpoint: checkpoint.is_some(),
             has_local: self.meta(log::HAS_LOCAL).is_some(),
-            area: file.area(),
         }))
     }
 
@@ -268,7 +266,7 @@ impl Salvage {
             && log.has_checkpoint
         {
             records += log.recovered.unfolded().count() as u64;
-            damages.extend(log::damage(&self.name, log.area, &log.recovered));
+            damages.extend(log::damage(&self.name, &log.recovered));
         }
         (records, damages)
     }

@@ -228,6 +228,22 @@ fn mark_of_another_log_or_in_another_sector_is_ignored() {
 }
 
 #[test]
+fn records_without_an_anchor_are_found_but_count_as_damage() {
+    let (mut wal, mut file) = new_log();
+    let Ok(()) = wal.append(&mut file, b"one");
+    assert_eq!(recover(&file, 0).damage(), None);
+    file.bytes[..4096].fill(0);
+    file.bytes.resize(1 << 20, 0);
+    let recovered = recover(&file, 0);
+    assert!(recovered.unfolded().eq([b"one"]));
+    assert_eq!(
+        (recovered.lost(), recovered.damage()),
+        (0, Some(0..1 << 20))
+    );
+    assert_eq!(recover(&file, 1).damage(), None);
+}
+
+#[test]
 fn fuzz_log_area() {
     let (mut wal, mut file) = new_log();
     let payloads = [&b"one"[..], b"", b"<log id>three"];

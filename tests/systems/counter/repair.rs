@@ -242,3 +242,66 @@ fn damage_that_no_peer_can_repair_is_refused_unless_the_loss_is_accepted() {
     assert!(fs::read(folder.join("a.damaged.1")).unwrap() == before[0]);
     a.shutdown().unwrap();
 }
+
+/// Returns a folder with the store that a kill of node `a` would leave, whose log has one record for each key.
+fn killed(keys: &[&str], has_like: bool) -> TempDir {
+    let [running, copy] = [(); 2].map(|()| TempDir::new().unwrap());
+    let node = start(running.path(), "a", &[]);
+    if has_like {
+        node.posts().unwrap().act(like()).unwrap();
+    }
+    let mut requests = node.requests();
+    keys.iter().for_each(|key| requests.increment(key).unwrap());
+    fs::copy(running.path().join("a"), copy.path().join("a")).unwrap();
+    node.shutdown().unwrap();
+    copy
+}
+
+#[test]
+fn damaged_log_record_costs_only_its_own_counts() {
+    const KEYS: [&str; 3] = ["earlier key", "damaged key", "later key"];
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let peers = [("b", silent.local_addr().unwrap())];
+    for has_like in [false, true] {
+        let folder = killed(&KEYS, has_like);
+        damage(&folder.path().join("a"), KEYS[1]);
+        match start_with(folder.path(), "a", &peers, &options(OnDamage::Repair)) {
+            // The lost record could have had an action, which no peer can restore.
+            Err(error) => assert!(has_like && error.to_string().contains("--accept-loss")),
+            Ok((node, _)) => {
+                let read = node.counter().try_read("any key");
+                assert!(!has_like && matches!(read, Err(CallError::Repairing)));
+                node.shutdown().unwrap();
+            }
+        }
+        let accepting = options(OnDamage::AcceptLoss);
+        let (node, _) = start_with(folder.path(), "a", &[], &accepting).unwrap();
+        assert_eq!(KEYS.map(|key| node.counter().read(key)), [1, 0, 1]);
+        // An intact like is not counted again.
+        assert_eq!(
+            node.posts().unwrap().act(like()).unwrap(),
+            Returns::Count(1)
+        );
+        node.shutdown().unwrap();
+    }
+}
+
+#[test]
+fn log_is_rebuilt_whole_without_its_anchors() {
+    let folder = killed(&["k"], true);
+    let file = folder.path().join("a");
+    let mut bytes = fs::read(&file).unwrap();
+    bytes[512..2048].fill(0);
+    fs::write(&file, bytes).unwrap();
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let peers = [("b", silent.local_addr().unwrap())];
+    let repairing = options(OnDamage::Repair);
+    let (node, events) = start_with(folder.path(), "a", &peers, &repairing).unwrap();
+    assert!(events.try_iter().eq(["found", "rebuilt", "repaired"]));
+    assert_eq!(node.counter().read("k"), 1);
+    assert_eq!(
+        node.posts().unwrap().act(like()).unwrap(),
+        Returns::Count(1)
+    );
+    node.shutdown().unwrap();
+}

@@ -13,6 +13,9 @@ use super::{Checkpoint, Config, Defect, File, Wal, anchor};
 const NUMBER_SIZE: usize = size_of::<u64>();
 const HEADER_SIZE: usize = 3 * NUMBER_SIZE;
 
+/// The number of bytes at the end of a file that are searched for records if both anchors are missing.
+const UNANCHORED_BYTES: u64 = 256 << 20;
+
 pub(super) fn encode_record(id: u64, sequence: u64, payload: &[u8]) -> Vec<u8> {
     let mut record = Vec::with_capacity(HEADER_SIZE + payload.len() + NUMBER_SIZE);
     let header = [id, sequence, payload.len() as u64];
@@ -43,6 +46,9 @@ pub struct Recovered {
     /// The sequence number of the last record that is known to have been durable.
     last: u64,
     torn: Option<Range<u64>>,
+    /// The part of the file that was searched.
+    area: Range<u64>,
+    has_anchor: bool,
 }
 
 impl Recovered {
@@ -53,7 +59,8 @@ impl Recovered {
         wal: Option<&Wal>,
         checkpoint: Checkpoint,
     ) -> Result<Self, F::Error> {
-        let area = wal.map_or(0..0, Wal::area);
+        let size = file.size()?;
+        let area = wal.map_or(size.saturating_sub(UNANCHORED_BYTES)..size, Wal::area);
         let mut bytes = vec![0; (area.end - area.start) as usize];
         file.read(area.start, &mut bytes)?;
         let id = checkpoint.id.to_le_bytes();
@@ -83,6 +90,8 @@ impl Recovered {
             records,
             last,
             torn: broken.remove(&last.saturating_add(1)),
+            area,
+            has_anchor: wal.is_some(),
         })
     }
 
@@ -101,6 +110,13 @@ impl Recovered {
     /// Returns the number of records that were durable, but are neither folded nor intact. A crash alone leaves none.
     pub fn lost(&self) -> u64 {
         self.last - self.checkpoint.folded - self.unfolded().count() as u64
+    }
+
+    /// Returns the position of the log if it is damaged: records are lost, or no anchor protects them from the database.
+    /// The store must then be rebuilt.
+    pub fn damage(&self) -> Option<Range<u64>> {
+        let is_exposed = !self.has_anchor && self.unfolded().next().is_some();
+        (self.lost() > 0 || is_exposed).then(|| self.area.clone())
     }
 
     /// Returns the position of the header of an incomplete last record, if one is recognizable.
