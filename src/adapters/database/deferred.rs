@@ -228,6 +228,52 @@ fn overlap(start: u64, len: usize, other: u64, other_len: usize) -> Range<usize>
     clip(other)..clip(other.saturating_add(other_len as u64))
 }
 
+/// Implements the methods of [`StorageBackend`] that lock and close a file, for a wrapper of `self.0.storage`.
+macro_rules! forward_locks {
+    () => {
+        fn close(&self) -> io::Result<()> {
+            self.0.storage.close()
+        }
+
+        fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
+            self.0.storage.try_lock_range(start, end)
+        }
+
+        fn try_lock_shared_range(
+            &self,
+            start: Bound<u64>,
+            end: Bound<u64>,
+        ) -> Result<bool, BackendError> {
+            self.0.storage.try_lock_shared_range(start, end)
+        }
+
+        fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
+            self.0.storage.lock_range(start, end)
+        }
+
+        fn lock_shared_range(
+            &self,
+            start: Bound<u64>,
+            end: Bound<u64>,
+        ) -> Result<(), BackendError> {
+            self.0.storage.lock_shared_range(start, end)
+        }
+
+        fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
+            self.0.storage.unlock_range(start, end)
+        }
+
+        fn query_lock_range(
+            &self,
+            start: Bound<u64>,
+            end: Bound<u64>,
+        ) -> Result<bool, BackendError> {
+            self.0.storage.query_lock_range(start, end)
+        }
+    };
+}
+pub(super) use forward_locks;
+
 impl<B: StorageBackend> StorageBackend for DeferredWrites<B> {
     fn len(&self) -> io::Result<u64> {
         let log = self.0.log.read().unwrap_or_else(PoisonError::into_inner);
@@ -269,37 +315,7 @@ impl<B: StorageBackend> StorageBackend for DeferredWrites<B> {
         self.outlive(written, || Op::Write(offset, data.to_vec()))
     }
 
-    fn close(&self) -> io::Result<()> {
-        self.0.storage.close()
-    }
-
-    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.0.storage.try_lock_range(start, end)
-    }
-
-    fn try_lock_shared_range(
-        &self,
-        start: Bound<u64>,
-        end: Bound<u64>,
-    ) -> Result<bool, BackendError> {
-        self.0.storage.try_lock_shared_range(start, end)
-    }
-
-    fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.0.storage.lock_range(start, end)
-    }
-
-    fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.0.storage.lock_shared_range(start, end)
-    }
-
-    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.0.storage.unlock_range(start, end)
-    }
-
-    fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.0.storage.query_lock_range(start, end)
-    }
+    forward_locks!();
 }
 
 #[cfg(test)]

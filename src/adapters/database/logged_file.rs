@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 use concord_systems::counter::wal::{self, Checkpoint, Config, Recovered, Wal};
 use redb::{BackendError, StorageBackend};
 
-use super::deferred::Failure;
+use super::deferred::{Failure, forward_locks};
 use super::pages::PAGE_SIZE;
 use crate::integrity::is_media_error;
 use crate::threads::locked;
@@ -216,35 +216,5 @@ impl StorageBackend for LoggedFile {
         self.0.storage.write(offset, data)
     }
 
-    fn close(&self) -> io::Result<()> {
-        self.0.storage.close()
-    }
-
-    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.0.storage.try_lock_range(start, end)
-    }
-
-    fn try_lock_shared_range(
-        &self,
-        start: Bound<u64>,
-        end: Bound<u64>,
-    ) -> Result<bool, BackendError> {
-        self.0.storage.try_lock_shared_range(start, end)
-    }
-
-    fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.0.storage.lock_range(start, end)
-    }
-
-    fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.0.storage.lock_shared_range(start, end)
-    }
-
-    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.0.storage.unlock_range(start, end)
-    }
-
-    fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.0.storage.query_lock_range(start, end)
-    }
+    forward_locks!();
 }

@@ -1,6 +1,7 @@
 //! Parses requests: arrays of bulk strings, or lines of words.
 //!
-//! A general RESP decoder would accept nested values, and could enforce a size limit only after buffering a request.
+//! The crate `redis-protocol` 6.0 takes eight times as long, lacks inline requests, and overflows the stack on nested
+//! arrays.
 
 use thiserror::Error;
 

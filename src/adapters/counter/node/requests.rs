@@ -277,7 +277,7 @@ impl TracedCounter {
         self.request(op_name(direction), args, admit, count)
     }
 
-    /// Stages a count of one that was [admitted](Self::admit), and an encoded `action` to become durable in the same commit.
+    /// Stages a count of one that was [admitted](Self::admit), and an encoded `action` for the same commit.
     pub(super) fn stage_admitted(
         &self,
         (direction, key): Sum,
