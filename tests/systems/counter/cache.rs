@@ -2,9 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::net::TcpListener;
 use std::path::Path;
 use std::thread;
@@ -15,7 +13,7 @@ use concord_adapters::Durability;
 use concord_adapters::counter::{self, Limits, Node, Options};
 use concord_adapters::peers::Peer;
 use concord_systems::counter::transfer::{
-    Cache, Capacity, Config, Entries, Memtable, Record, Replica, Table, Version, Visitor,
+    Cache, Capacity, Config, Memtable, Record, Replica, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation};
 use concord_systems::merkle::Disk;
@@ -23,18 +21,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use tempfile::TempDir;
 
-/// A table that counts its scans.
-#[derive(Default)]
-struct Metered(Memtable, Cell<usize>);
-
-impl Table for Metered {
-    type Error = Infallible;
-
-    fn scan(&self, first: &str, visit: &mut Visitor<'_>) -> Result<(), Infallible> {
-        self.1.set(self.1.get() + 1);
-        self.0.scan(first, visit)
-    }
-}
+use crate::protocol::Metered;
 
 struct Fixture {
     cache: Cache,
@@ -53,7 +40,7 @@ impl Fixture {
         let table = Metered::default();
         let cache = Cache::new(&config, capacity);
         let Ok(replica) = Replica::open(config, Disk::default(), &table);
-        table.1.take();
+        table.scans.take();
         Self {
             cache,
             replica,
@@ -74,7 +61,9 @@ impl Fixture {
     fn publish(&mut self) -> Memtable {
         let update = self.replica.publish(self.cache.publish(), false, |_| 0);
         assert!(update.writes.is_empty());
-        self.table.0.insert(update.changes.entries.clone());
+        for (key, version) in update.changes.entries.iter() {
+            self.table.entries.insert(key.into(), version);
+        }
         let mut published = Memtable::default();
         published.insert(update.changes.entries);
         published
@@ -87,7 +76,9 @@ impl Fixture {
 
 #[test]
 fn counters_and_keys_stay_within_the_capacity() {
-    for (counters, key_bytes, expected) in [(10, 1000, 10), (1000, 21, 7), (1000, 20, 6)] {
+    for (counters, key_bytes, expected) in
+        [(1, 1000, 1), (10, 1000, 10), (1000, 21, 7), (1000, 20, 6)]
+    {
         let mut fixture = Fixture::new(counters, key_bytes);
         for key in 100..300 {
             fixture.read(&key.to_string());
@@ -101,10 +92,7 @@ fn counters_and_keys_stay_within_the_capacity() {
         (capacity.key_bytes, capacity.filter_bytes),
         (2 << 20, 1 << 20)
     );
-    assert!(
-        (24_000..40_000).contains(&capacity.counters),
-        "{capacity:?}"
-    );
+    assert_eq!(capacity.counters, 32_768);
     let largest = Capacity::of_bytes(usize::MAX);
     assert_eq!(
         (largest.counters, largest.filter_bytes),
@@ -144,17 +132,14 @@ fn table_is_scanned_only_for_stored_counters_that_are_needed() {
         total: 5,
     };
     let stored = "/STATS/incr/stored/b/0";
-    fixture
-        .table
-        .0
-        .insert(Entries::from_iter([(stored, version)]));
+    fixture.table.entries.insert(stored.into(), version);
     fixture.cache.note_stored(stored);
     (0..10).for_each(|key| assert_eq!(fixture.read(&key.to_string()), 0));
     fixture.add("stored", 1);
     assert_eq!(fixture.cache.get("stored").unwrap().sums(), None);
-    assert_eq!(fixture.table.1.get(), 0);
+    assert_eq!(fixture.table.scans.get(), 0);
     assert_eq!([fixture.read("stored"), fixture.read("stored")], [6, 6]);
-    assert_eq!(fixture.table.1.get(), 1);
+    assert_eq!(fixture.table.scans.get(), 1);
     let key = DataKey::new("stored");
     fixture.cache.raise(Direction::Incr, &key, Some(10));
     assert_eq!(fixture.read("stored"), 16);
@@ -166,6 +151,7 @@ fn table_is_scanned_only_for_stored_counters_that_are_needed() {
 fn commits_of_a_key_are_published_as_one_entry() {
     let mut fixture = Fixture::new(10, 1000);
     fixture.add("unchanged", 0);
+    assert_eq!(fixture.cache.staged_bytes(), 0);
     let mut record = Record::default();
     fixture.cache.commit(0, &mut record);
     assert!(record.bytes().is_empty());

@@ -121,6 +121,7 @@ fn file_layout_is_stable() {
     assert!(file.bytes == expected);
     let Ok(()) = wal.remove(&mut file);
     assert_eq!(file.bytes.len(), DATABASE_LEN);
+    assert_eq!(file.bytes[..1536], [0; 1536]);
     assert_eq!(Wal::open(&file, LAYOUT), Ok(None));
 }
 
@@ -145,6 +146,43 @@ fn append_is_one_sync_and_grows_the_area_in_pages() {
     assert_eq!(append(65_436), (100..65_536, 0));
     assert_eq!(append(40), (65_536..131_072, 16));
     assert_eq!(wal.unfolded_bytes(), 65_576);
+}
+
+#[test]
+fn record_takes_a_gap_of_exactly_its_size() {
+    let (mut wal, mut file) = new_log();
+    let Ok(()) = wal.append(&mut file, b"one");
+    wal.begin_fold();
+    let Ok(()) = wal.append(&mut file, b"two");
+    wal.end_fold();
+    let Ok(()) = wal.append(&mut file, b"new");
+    assert_eq!(file.bytes[DATABASE_LEN + 24..][..3], *b"new");
+}
+
+#[test]
+fn area_moves_only_if_the_database_reaches_into_it() {
+    let (mut wal, mut file) = new_log();
+    // Each change writes two anchors. New bytes of the database and a moved area take one more sync each.
+    for (len, start, syncs) in [(4096, 8192, 2), (8192, 8192, 3), (20_480, 20_480, 5)] {
+        file.syncs = 0;
+        let Ok(()) = wal.resize_database(&mut file, len);
+        assert_eq!((wal.database_len(), wal.area()), (len, start..start));
+        assert_eq!((file.bytes.len() as u64, file.syncs), (start, syncs));
+    }
+}
+
+#[test]
+fn anchor_that_recovery_would_use_is_replaced_last() {
+    let (_, mut file) = new_log();
+    assert_eq!(file.writes, [1024..1056, 512..544]);
+    file.bytes[512] ^= 1;
+    file.writes.clear();
+    let Ok(Some(mut wal)) = Wal::open(&file, LAYOUT) else {
+        panic!("one anchor is intact");
+    };
+    let Ok(()) = wal.adopt(&mut file);
+    let Ok(()) = wal.remove(&mut file);
+    assert_eq!(file.writes, [512..544, 1024..1056, 1024..1056, 512..544]);
 }
 
 #[test]
@@ -224,6 +262,8 @@ fn mark_of_another_log_or_in_another_sector_is_ignored() {
     let Ok(recovered) = Recovered::read(&file, LAYOUT, None, other);
     assert_eq!(recovered.lost(), 0);
     file.bytes.copy_within(1536..2048, 512);
+    let Ok(found) = Wal::open(&file, LAYOUT);
+    assert_eq!(found.unwrap().area(), wal.area());
     assert!(recover(&file, 0).unfolded().eq([b"one"]));
 }
 

@@ -1,5 +1,6 @@
 //! Black-box tests of the counter.
 
+mod block_log;
 mod block_peers;
 mod cache;
 mod clusters;

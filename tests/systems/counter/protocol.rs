@@ -8,11 +8,12 @@ use std::sync::Arc;
 
 use common::cases;
 use concord_systems::counter::transfer::{
-    Config, Entries, Message, Replica, Summary, Table, Update, Version, Visitor,
+    Config, Entries, KeyRange, Listing, Message, Rebuild, Replica, Summary, Table, Update, Version,
+    Visitor,
 };
 use concord_systems::counter::{DataKey, Direction, Generation, Text};
 use concord_systems::merkle::driver::mixed;
-use concord_systems::merkle::{Block, Disk, Entry, SortedMap, Write, value};
+use concord_systems::merkle::{Block, Disk, SortedMap};
 use proptest::prelude::*;
 
 /// The size of an entry of [`Node::count`] in a message.
@@ -20,9 +21,9 @@ const ENTRY_BYTES: usize = 50 + 24;
 
 /// A table that counts its scans and the entries that they visit.
 #[derive(Default)]
-struct Metered {
-    entries: SortedMap<Arc<str>, Version>,
-    scans: Cell<usize>,
+pub(crate) struct Metered {
+    pub(crate) entries: SortedMap<Arc<str>, Version>,
+    pub(crate) scans: Cell<usize>,
     visits: Cell<usize>,
 }
 
@@ -38,19 +39,19 @@ impl Table for Metered {
     }
 }
 
-fn address(block: &Block<Text<u64>>) -> u64 {
+pub(crate) fn address(block: &Block<Text<u64>>) -> u64 {
     let bytes = block.key.bytes().chain(block.value.iter().copied());
     let numbers = bytes.map(u64::from).chain([block.height]);
     mixed(numbers.chain(block.parents.iter().copied()))
 }
 
-struct Node {
-    replica: Replica<u64>,
-    table: Metered,
+pub(crate) struct Node {
+    pub(crate) replica: Replica<u64>,
+    pub(crate) table: Metered,
 }
 
 impl Node {
-    fn new(name: &str, adjust: impl FnOnce(&mut Config)) -> Self {
+    pub(crate) fn new(name: &str, adjust: impl FnOnce(&mut Config)) -> Self {
         let mut config = Config::new(name, Generation([0; 16]));
         adjust(&mut config);
         let table = Metered::default();
@@ -64,13 +65,13 @@ impl Node {
         self
     }
 
-    fn store(&mut self, update: &Update<u64>) {
+    pub(crate) fn store(&mut self, update: &Update<u64>) {
         for (key, version) in update.changes.entries.iter() {
             self.table.entries.insert(key.into(), version);
         }
     }
 
-    fn count(&mut self, keys: impl IntoIterator<Item = usize>) {
+    pub(crate) fn count(&mut self, keys: impl IntoIterator<Item = usize>) {
         let increase = |key| ((Direction::Incr, DataKey::new(&format!("{key:03}"))), 1);
         let increases = keys.into_iter().map(increase).collect();
         let Ok(update) = self.replica.commit(increases, &self.table, address);
@@ -85,7 +86,10 @@ impl Node {
         received
     }
 
-    fn merge(&mut self, entries: impl IntoIterator<Item = (String, [u64; 2])>) -> Update<u64> {
+    pub(crate) fn merge(
+        &mut self,
+        entries: impl IntoIterator<Item = (String, [u64; 2])>,
+    ) -> Update<u64> {
         let entries = entries.into_iter();
         let entries = entries.map(|(key, [priority, total])| (key, Version { priority, total }));
         let message = Message::Merge {
@@ -231,6 +235,9 @@ fn pass_sends_only_the_ranges_that_differ() {
     assert_eq!(a.drain(&mut b), [[3, 0], [0, 64], [2, 0], [0, 6]]);
     a.count([7]);
     assert_eq!(a.drain(&mut b), [[0, 1]]);
+    let mut unlimited = Node::new("c", |config| config.range_len = 0);
+    unlimited.count(0..2);
+    assert_eq!(unlimited.drain(&mut b), [[2, 0], [0, 2]]);
 }
 
 #[test]
@@ -329,36 +336,139 @@ fn only_a_resumed_replica_takes_its_own_entries_for_a_fork() {
 }
 
 #[test]
-fn entry_of_a_block_peer_is_withheld_until_it_is_old_or_its_block_arrives() {
-    let key = |name: &str| format!("/STATS/incr/{name}/old/0");
-    let mut node = Node::new("a", |_| ());
-    node.replica.require("old");
-    let Ok(update) = node.replica.export(b"nonce", &node.table, address);
-    assert!(update.head.is_some());
-    let block = |node: &mut Node, name, total| {
-        let entry = Entry {
-            priority: total,
-            value: value::encode(total),
-        };
-        let write = Write::Entry(key(name).into(), entry);
-        let Ok(_) = node.replica.merge_blocks(vec![write], &node.table, address);
-    };
-    let released = |node: &mut Node| {
-        node.replica.age_withheld(2, address);
-        let blocks = node.replica.blocks().disk().blocks.values();
-        let keys = blocks.filter_map(|block| block.key.strip_prefix("/STATS/incr/"));
-        let mut keys = Vec::from_iter(keys.map(|key| key[..1].to_owned()));
-        keys.sort();
-        keys.concat()
+fn only_newer_entries_are_relayed_and_never_to_their_origin() {
+    let mut node = Node::new("b", |_| ());
+    for peer in [0, 1] {
+        node.replica.start_sending(peer);
+        assert!(matches!(
+            node.replica.next_message(peer, &node.table),
+            Ok(Some(_))
+        ));
+        node.replica.replied(peer, &Vec::new());
+    }
+    node.merge([("k".to_owned(), [1, 1])]);
+    let counts = [0, 1].map(|peer| {
+        let Ok(message) = node.replica.next_message(peer, &node.table);
+        message.map(|message| message.entry_count())
+    });
+    assert_eq!(counts, [None, Some(1)]);
+}
+
+#[test]
+fn changes_before_a_pass_and_dropped_ones_are_not_sent_twice() {
+    let mut a = Node::new("a", |config| config.max_pending_bytes = ENTRY_BYTES);
+    let mut b = Node::new("a", |_| ());
+    a.replica.start_sending(1);
+    for keys in [0..1, 1..3] {
+        a.count(keys.clone());
+        b.count(keys);
+        assert!(a.drain(&mut b).iter().all(|[_, entries]| *entries == 0));
+    }
+}
+
+#[test]
+fn digest_covers_keys_and_a_summary_has_no_entries() {
+    let mut a = Node::new("a", |_| ()).with_summary();
+    let mut b = Node::new("a", |_| ());
+    a.count([0, 1, 3]);
+    b.count([0, 2, 3]);
+    let Some(Message::Compare(ranges)) = a.send(&mut b) else {
+        panic!("the summary comes first");
     };
     assert_eq!(
-        node.merge(["x", "y", "z"].map(|name| (key(name), [2, 2])))
-            .head,
-        None
+        (&*ranges[0].first, &*ranges[0].last, ranges[0].len),
+        ("", "", 0)
     );
-    assert_eq!(released(&mut node), "");
-    // An older block shows that the peer is still sending, and an equal one makes the entry's block unnecessary.
-    block(&mut node, "y", 1);
-    block(&mut node, "z", 2);
-    assert_eq!([(); 4].map(|()| released(&mut node)), ["", "x", "xy", "xy"]);
+    assert_eq!(a.drain(&mut b), [[1, 0], [0, 3]]);
+}
+
+#[test]
+fn entries_with_equal_bytes_but_other_keys_are_joined_by_key() {
+    let entries = |keys: [&str; 2]| {
+        Entries::from_iter(keys.map(|key| {
+            (
+                key,
+                Version {
+                    priority: 1,
+                    total: 1,
+                },
+            )
+        }))
+    };
+    let mut ours = entries(["a", "bc"]);
+    assert_eq!(ours.merge(entries(["ab", "c"])).entries.len(), 2);
+    // Equal keys are joined in place.
+    let same = ours.clone();
+    let allocations = allocation_counter::measure(|| drop(ours.merge(same)));
+    assert_eq!((ours.len(), allocations.count_total), (4, 1));
+}
+
+#[test]
+fn depth_is_one_more_than_the_least_that_a_peer_reports() {
+    let mut node = Node::new("b", |config| config.max_depth = 3);
+    node.replica.require("a");
+    let reported = |node: &mut Node| {
+        node.replica.stop_sending(1);
+        match node.send(&mut Node::new("z", |_| ())) {
+            Some(Message::Merge { depth, .. }) => depth.unwrap(),
+            other => panic!("{other:?}"),
+        }
+    };
+    assert_eq!(reported(&mut node), 0);
+    for (peer, connection, depth, expected) in [
+        ("a", 1, Some(0), 1),
+        ("a", 2, Some(5), 3),
+        ("c", 3, None, 0),
+        ("c", 3, Some(1), 2),
+    ] {
+        node.replica.set_depth(peer, connection, depth);
+        assert_eq!(
+            (reported(&mut node), node.replica.is_complete()),
+            (expected, expected == 3)
+        );
+    }
+    node.replica.stop_receiving("c", 3);
+    assert!(node.replica.is_complete());
+}
+
+#[test]
+fn lost_ranges_are_open_and_kept_once_each_until_the_repair_ends() {
+    let range = |after: &str, before: &str| KeyRange {
+        after: Some(format!("/STATS/incr/{after}").into()),
+        before: Some(format!("/STATS/incr/{before}").into()),
+    };
+    let [low, high] = [range("a/", "c/"), range("x/", "z/")];
+    let plan = Rebuild::plan(
+        Some(vec![high.clone(), low.clone()]),
+        vec![high.clone()],
+        None,
+    );
+    assert_eq!((&plan.lost, plan.keeps_ticket), (&vec![low, high], false));
+    let mut node = Node::new("b", |_| ());
+    node.replica.begin_repair(plan.lost);
+    let refused = ["a", "b", "c", "d"].map(|key| node.replica.refuses_read(&DataKey::new(key)));
+    assert_eq!(refused, [true, true, false, false]);
+    assert!(
+        !node.replica.end_repair(),
+        "no peer could have supplied the entries"
+    );
+    node.replica.require("a");
+    for (depth, ends) in [(0, false), (16, true), (16, false)] {
+        node.replica.set_depth("a", 0, Some(depth));
+        assert_eq!(node.replica.end_repair(), ends);
+    }
+}
+
+#[test]
+fn listing_continues_inside_a_counter_that_encloses_the_last_one() {
+    let mut node = Node::new("b", |_| ());
+    let keys = ["incr/a/a/a/0", "incr/a/b/0", "decr/a/b/0"];
+    node.merge(keys.map(|key| (format!("/STATS/{key}"), [1, 1])));
+    let Ok(first) = Listing::read(&node.table, "", 1);
+    assert_eq!(
+        (first.paths, first.next.as_deref()),
+        (vec!["a/a".to_owned()], Some("a/b/0"))
+    );
+    let Ok(second) = Listing::read(&node.table, "a/b/0", 1);
+    assert_eq!((second.paths, second.next), (vec!["a".to_owned()], None));
 }
