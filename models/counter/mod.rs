@@ -49,7 +49,7 @@ pub const SYSTEM: System = System {
 };
 
 const NODE: &str = "Checks the current core, `counter::transfer::Replica`, which nodes run.";
-const LOG: &str = "Checks the write-ahead log of a store, which nodes run.";
+const LOG: &str = "Checks the current core's write-ahead log, `counter::wal`, which nodes run.";
 const REFERENCE: &str = "Checks the reference core, `counter::State`, which nodes do not run.";
 
 fn models() -> Vec<Box<dyn Subject>> {

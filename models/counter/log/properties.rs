@@ -23,7 +23,7 @@ pub(super) struct Observed {
     /// The length that the database found, if it never set it.
     wrong_len: Option<u64>,
     has_stale_bytes: bool,
-    /// Whether both a power failure and damage have cost the log its end or its anchors, which cannot be detected.
+    /// Whether damage and a second fault have cost the log its end or its anchors, which cannot be detected.
     is_excused: bool,
     has_discarded: bool,
     has_reused_space: bool,
@@ -33,8 +33,10 @@ impl Observed {
     pub(super) fn of(model: &Log, state: &State, opened: &Opened) -> Self {
         let store = &state.store;
         let recovered = opened.recovered.as_ref();
-        let is_damaged = state.remaining.damages < model.faults.damages;
-        let has_both = is_damaged && state.remaining.power_failures < model.faults.power_failures;
+        let damages = model.faults.damages - state.remaining.damages;
+        let power_failures = model.faults.power_failures - state.remaining.power_failures;
+        let is_damaged = damages > 0;
+        let has_two_faults = is_damaged && damages + power_failures > 1;
         let is_refused = recovered.is_some_and(|recovered| recovered.damage().is_some());
         let mut found = store.database.records;
         let mut wrong = 0;
@@ -52,7 +54,7 @@ impl Observed {
         let missing = store.acknowledged & !found;
         let is_end = missing & missing.wrapping_neg() > found;
         let has_wrong_len = !store.database.lens.contains(&opened.database_len);
-        let is_excused = has_both && (is_end || has_wrong_len);
+        let is_excused = has_two_faults && (is_end || has_wrong_len);
         let is_checked = !is_refused && !is_excused;
         Self {
             missing: if is_checked { missing } else { 0 },
@@ -136,7 +138,7 @@ pub(super) fn properties(model: &Log) -> Vec<Stated<Log>> {
             "acknowledged_records_survive",
             missing,
             "A store that opens has every acknowledged \
-            record. Only damage together with a power failure can remove the last ones unnoticed."
+            record. Only damage together with a power failure or further damage can remove the last ones unnoticed."
         )
         .id("CTR-S22")
         .witness("recovered_after_every_fault"),
@@ -159,7 +161,7 @@ pub(super) fn properties(model: &Log) -> Vec<Stated<Log>> {
             "database_is_separate",
             misplaced,
             "The database finds the length that it set, and \
-            grows by zeros. Assumes that damage and a power failure do not destroy both anchors."
+            grows by zeros. Assumes that one anchor survives damage."
         )
         .id("CTR-S25")
         .witness("recovered_after_every_fault"),
@@ -251,11 +253,7 @@ pub(super) fn variants() -> Vec<VariantOf<Log>> {
         ),
         variant(
             "one_anchor",
-            &[
-                "acknowledged_records_survive",
-                "crash_is_not_damage",
-                "database_is_separate",
-            ],
+            NOT_DAMAGE,
             "The anchor has only one copy, which a power failure can tear.",
             Defect::OneAnchor,
             [1, 0],

@@ -80,7 +80,7 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
             replicas.any(|replica| replica.config().is_resumed && replica.has_counted())
         })
         .stated("A restarted node resumed the generation of an earlier process.")
-        .when(model.faults.closes > 0),
+        .when(model.faults.closes > 0 && !model.has_summaries),
     ]
 }
 

@@ -137,6 +137,8 @@ pub(super) fn transfer() -> Vec<Variant> {
 
 pub(super) fn reconnect() -> Vec<Variant> {
     vec![
+        blocks_kept(),
+        state_overwrites(),
         bug(
             "summary_omits_commits",
             CONVERGENCE,
