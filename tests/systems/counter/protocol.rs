@@ -397,7 +397,8 @@ fn entries_with_equal_bytes_but_other_keys_are_joined_by_key() {
     };
     let mut ours = entries(["a", "bc"]);
     assert_eq!(ours.merge(entries(["ab", "c"])).entries.len(), 2);
-    // Equal keys are joined in place.
+    // Equal keys are joined in place. The switch of a mutant allocates when it is first reached.
+    ours.merge(ours.clone());
     let same = ours.clone();
     let allocations = allocation_counter::measure(|| drop(ours.merge(same)));
     assert_eq!((ours.len(), allocations.count_total), (4, 1));
