@@ -110,11 +110,11 @@ impl Monitor {
             records: "the records of that page".to_owned(),
         };
         let error = io::Error::new(io::ErrorKind::InvalidData, damage.detail());
-        if self.0.damage.set(damage.clone()).is_ok()
-            && let Some(listener) = self.0.listener.get()
-        {
-            listener(&damage);
-        }
+        // The listener runs before another thread, such as that of a fold, can see the damage and fail.
+        self.0.damage.get_or_init(|| {
+            self.0.listener.get().inspect(|listener| listener(&damage));
+            damage
+        });
         error
     }
 }
