@@ -145,8 +145,8 @@ fn parse_durability(text: &str) -> Result<Durability, String> {
 impl NodeArguments {
     fn run(self, console: &mut Console<'_>) -> Result<u8> {
         #[cfg(target_os = "linux")]
-        if console.owns_process && self.cache.is_some_and(|bytes| bytes < 128 << 20) {
-            // The allocator's partly used huge pages would take more memory than such a cache.
+        if console.owns_process && self.cache.is_some_and(|bytes| bytes < 256 << 20) {
+            // The allocator's partly used huge pages add too much to a cache below the default.
             // A kernel that refuses only makes the node use more memory.
             let _ = nix::sys::prctl::set_thp_disable(true);
         }
