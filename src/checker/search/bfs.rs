@@ -298,6 +298,10 @@ impl Search<'_> {
             let is_new = if let Some(inserted) = inserted {
                 inserted[at]
             } else if steps.are_new {
+                if explored.states() >= self.max_states {
+                    full = Some(*place as usize);
+                    break;
+                }
                 true
             } else {
                 let fingerprint = &steps.unknown[at];

@@ -309,6 +309,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let removed = self.cluster.observed_removal(&change.traffic).cloned();
         if let Some((node, after)) = change.host {
             let protocol = &self.cluster.protocol;
+            // The history variables observe the incarnation, which a reduced search does not intern.
+            let unreduced = (machine.is_reduced).then(|| Arc::new(after.clone().watched(node)));
             let after = self.parts.number_host(protocol, node, after, machine);
             changes.push((self.parts.host(node), NewValue::Value(after)));
             let is_whole = !matches!(action, ActionOf::CrashDuring { .. });
@@ -319,7 +321,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
                 action: cause,
                 node,
                 before: Arc::clone(&self.loaded.state.hosts[node]),
-                after: Arc::clone(&self.parts.hosts[node][after]),
+                after: unreduced.unwrap_or_else(|| Arc::clone(&self.parts.hosts[node][after])),
                 step,
                 interruption,
                 delivered: removed,

@@ -9,7 +9,7 @@ use super::super::network::{Network, Timer};
 use super::super::protocol::Protocol;
 use super::super::reads::{MAX_NODES, View};
 use super::super::state::{Client, Counts, Host, State};
-use crate::search::memo::{Contents, Decoder, Interner, Machine, View as Seen};
+use crate::search::memo::{Budgets, Contents, Decoder, Interner, Machine, View as Seen};
 
 /// The interners for the parts of cluster states, and for the coarser values (classes) derived from them.
 ///
@@ -24,6 +24,8 @@ pub(super) struct Parts<P: Protocol> {
     pub(super) inboxes: Vec<Interner<Arc<Network<P::Message>>>>,
     pub(super) ghosts: Interner<Arc<P::Ghost>>,
     pub(super) counts: Interner<Counts>,
+    /// The counts without their budgets.
+    bases: Interner<Counts>,
     left: Interner<Faults>,
     clients: Interner<Vec<Client>>,
     /// The sets of timers that wait for their messages.
@@ -55,6 +57,7 @@ impl<P: Protocol> Parts<P> {
             inboxes: (0..nodes).map(|_| Interner::default()).collect(),
             ghosts: Interner::default(),
             counts: Interner::default(),
+            bases: Interner::default(),
             left: Interner::default(),
             clients: Interner::default(),
             throttled: Interner::default(),
@@ -126,9 +129,13 @@ impl<P: Protocol> Parts<P> {
         &mut self,
         protocol: &P,
         node: usize,
-        host: Host<P>,
+        mut host: Host<P>,
         machine: &mut Machine,
     ) -> u32 {
+        // Only an unfinished start needs to know whether it is the node's first.
+        if machine.is_reduced && !host.is_busy(protocol) {
+            host.lives = host.lives.min(1);
+        }
         let (number, is_new) = self.hosts[node].insert(Arc::new(host.watched(node)));
         if is_new {
             let host = &self.hosts[node][number];
@@ -170,7 +177,10 @@ impl<P: Protocol> Parts<P> {
         u32::from(senders) | self.throttled.intern(throttled) << 9
     }
 
-    pub(super) fn number_counts(&mut self, counts: Counts, machine: &mut Machine) -> u32 {
+    pub(super) fn number_counts(&mut self, mut counts: Counts, machine: &mut Machine) -> u32 {
+        if machine.is_reduced {
+            counts.struck = 0;
+        }
         let (number, is_new) = self.counts.insert(counts);
         if is_new {
             let counts = &self.counts[number];
@@ -182,6 +192,14 @@ impl<P: Protocol> Parts<P> {
             classes[ISOLATED].push(counts.isolated.into());
             classes[CLIENTS].push(self.clients.intern(counts.clients.clone()));
             classes[STRUCK].push(counts.struck);
+            if machine.is_reduced {
+                let base = self.bases.intern(Counts {
+                    left: Faults::default(),
+                    ..counts.clone()
+                });
+                let left = counts.left.named().map(|(_, left)| left);
+                machine.budgets.push(Budgets { base, left });
+            }
         }
         number
     }

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use super::covering::Covering;
 use super::digests::Digests;
 use super::expanded::{Expanded, Piece};
 use super::worker::{Context, Worker};
@@ -35,6 +36,8 @@ pub(crate) struct Memoized<'a> {
     /// The number of model calls that an unmemoized search would have made, which paces the determinism checks. `None`
     /// if the additional checks at the start of a search are off.
     calls: Option<usize>,
+    /// The visited set of a reduced search, which replaces that of the caller.
+    covering: Option<Covering>,
 }
 
 /// A model's memoization tables, with the adapter that runs the model to fill them on a miss.
@@ -100,6 +103,7 @@ impl<'a> Memoized<'a> {
         let width = learner.width();
         // The fingerprint of a representative is computed from its contents anyway.
         let needs_digests = identifier.is_shared() && !machine.is_symmetric;
+        let covering = machine.is_reduced.then(Covering::default);
         let model = MemoizedModel {
             digests: needs_digests.then(|| Digests::new(identifier.hashing(), width)),
             machine,
@@ -120,6 +124,7 @@ impl<'a> Memoized<'a> {
             block: Vec::new(),
             open: 0,
             calls: is_audited.then_some(0),
+            covering,
         }
     }
 
@@ -165,6 +170,17 @@ impl<'a> Memoized<'a> {
                 all.fold(0_u64, |sum, it| sum.wrapping_add(it.low))
             });
         sums.into_iter().fold(0, u64::wrapping_add)
+    }
+
+    /// In a reduced search, decides which successors of the last batch are new.
+    fn omit_covered(&mut self, mut block: Vec<Steps>) -> Vec<Steps> {
+        if let Some(covering) = &mut self.covering {
+            let budgets = &self.model.machine.budgets;
+            for (steps, expanded) in block.iter_mut().zip(&mut self.block) {
+                covering.number(steps, expanded, budgets, self.model.width);
+            }
+        }
+        block
     }
 
     /// Compares memoized transitions with the model's own, and panics if they differ. Checks at least one state of the
@@ -218,11 +234,14 @@ impl Frontier for Memoized<'_> {
         );
         expanded.unknown = steps.places.iter().map(|step| (*step, 0)).collect();
         self.block = vec![expanded];
-        steps
+        self.omit_covered(vec![steps]).remove(0)
     }
 
     fn next_layer(&mut self) {
         self.layer = std::mem::take(&mut self.next);
+        if let Some(covering) = &mut self.covering {
+            covering.keeps_covered = self.model.machine.ends_covering & !self.open != 0;
+        }
     }
 
     fn expand(&mut self, visited: &Visited, clock: &Clock<'_>) -> Vec<Steps> {
@@ -250,10 +269,13 @@ impl Frontier for Memoized<'_> {
         }
         let (context, detail) = (self.model.context(), self.detail);
         let pieces = self.block[..count].iter_mut();
-        self.pool
+        let visited = self.covering.as_ref().map_or(visited, |it| &it.bases);
+        let block = self
+            .pool
             .in_turn(&mut self.workers, pieces, |worker, expanded| {
                 worker.steps(expanded, visited, detail, context)
-            })
+            });
+        self.omit_covered(block)
     }
 
     fn keep(&mut self, fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>> {

@@ -1,5 +1,6 @@
 //! The storage of a model's memoized actions (*moves*) and predicate values.
 
+use super::Budgets;
 use super::tables::{Missing, OPEN, Question, RowLookup, Tables};
 use crate::search::fairness::Labels;
 use crate::search::numbers::{NONE, prefetch};
@@ -102,6 +103,14 @@ pub(crate) struct Machine {
     pub(crate) is_bounded: bool,
     /// Whether symmetry reduction is on, so that a state has the fingerprint of its representative.
     pub(crate) is_symmetric: bool,
+    /// Whether the search may merge states that differ only in their record of past faults, and omit
+    /// [covered](super::covering) states.
+    pub(crate) is_reduced: bool,
+    /// The budgets in each value of the last part. Filled only in a reduced search.
+    pub(crate) budgets: Vec<Budgets>,
+    /// The bits of the invariants after whose violation the goal of an `eventually` may cease to hold. A reduced search
+    /// then keeps covered states, because the covering state may be reachable only through the goal.
+    pub(crate) ends_covering: u64,
     is_ranked: bool,
     /// The encoded actions and action lists, in one arena for locality. A list is its length and its entries. An action
     /// is its rank and kind, label, follow-up list, number of changes, and two words per change.

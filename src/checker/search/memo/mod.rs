@@ -3,6 +3,7 @@
 //! A state is split into components (*parts*), each of which is interned, as in Spin's collapse compression. The search
 //! handles only *rows*, the arrays of these ids, and calls the model when a table lookup misses.
 
+mod covering;
 mod digests;
 mod expanded;
 mod frontier;
@@ -17,6 +18,7 @@ use std::any::Any;
 use std::fmt::Debug;
 use std::hash::Hash;
 
+pub(crate) use covering::Budgets;
 pub(crate) use frontier::Memoized;
 pub(crate) use interner::Interner;
 pub(crate) use machine::{Entry, MAX_PARTS, Machine, Move, NewValue};

@@ -62,7 +62,8 @@ impl Context<'_> {
 }
 
 impl Worker {
-    /// Returns the fingerprint of each state in `rows`, or `None` for a state outside the model's boundary.
+    /// Returns the fingerprint of each state in `rows`, or `None` for a state outside the model's boundary. In a reduced
+    /// search, it is the fingerprint of the state's [base](super::covering).
     ///
     /// A state in `visited` is known to be within the boundary. Any other is decoded for the boundary check, and its
     /// unmemoized predicates are evaluated at the same time.
@@ -78,6 +79,13 @@ impl Worker {
         match context.digests {
             Some(digests) => digests.encode(rows, &mut self.bytes),
             None => (self.bytes).extend(rows.iter().flat_map(|number| number.to_le_bytes())),
+        }
+        if context.machine.is_reduced {
+            let (parts, _) = self.bytes.as_chunks_mut();
+            for last in parts.iter_mut().skip(width - 1).step_by(width) {
+                let budgets = context.machine.budgets[u32::from_le_bytes(*last) as usize];
+                *last = budgets.base.to_le_bytes();
+            }
         }
         let size = self.bytes.len().checked_div(rows.len() / width);
         let (encoded, hashing) = (
@@ -160,10 +168,14 @@ impl Worker {
         expanded.evaluated = std::mem::take(&mut self.evaluated);
         steps.places.extend(0..steps.unknown.len() as u32);
         let mut may_be_new = Vec::new();
-        if detail == Detail::Graph {
+        if detail == Detail::Graph || context.machine.is_reduced {
             let label = |(step, _): &(u32, u32)| expanded.labels[*step as usize];
             steps.labels = expanded.unknown.iter().map(label).collect();
             visited.find_all(&steps.unknown, &mut steps.targets);
+            if context.machine.is_reduced {
+                // A state with a known base may still be new.
+                return steps.tally();
+            }
             may_be_new.extend(steps.targets.iter().map(|id| *id == UNKNOWN));
         } else {
             // Filter only by the cache: the search looks up the remaining successors when it inserts them.
@@ -246,7 +258,7 @@ fn slot(fingerprint: &Fingerprint) -> usize {
 }
 
 /// Keeps the items whose flag is set. The flags are unpredictable, so there is no branch on them.
-fn retain<T: Copy>(items: &mut Vec<T>, flags: &[bool]) {
+pub(super) fn retain<T: Copy>(items: &mut Vec<T>, flags: &[bool]) {
     let mut len = 0;
     for (at, flag) in flags.iter().enumerate() {
         items[len] = items[at];

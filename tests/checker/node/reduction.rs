@@ -1,0 +1,256 @@
+//! Compares the reduced search, which ignores past faults and omits covered states, with the unreduced one.
+
+use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use concord_checker::checker::{AuditReport, Bounds, Diagnostics, Disk, Limits, Progress};
+use concord_checker::cluster::ActionOf;
+use concord_checker::{Check, Checked};
+use concord_node::{Context, Model, Node, Nodes, Scenario};
+use fuzzer::{seed, soak};
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+
+const PHASES: u8 = 3;
+const SAFETY: [&str; 2] = ["assertions", "apart"];
+const LIVENESS: [&str; 4] = ["converges", "quiesces", "calls_return", "leaves"];
+
+/// The parameters of a random protocol.
+#[derive(Clone, Copy)]
+struct Rules {
+    seed: u64,
+    has_durations: bool,
+}
+
+/// A node whose reaction to each input is a pseudorandom function of its phase.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Random {
+    phase: u8,
+    sent: u8,
+    open_call: Option<u32>,
+}
+
+impl Random {
+    fn handle(&mut self, input: impl Hash, context: &mut Context<Self>) {
+        let rules = *context.config::<Rules>();
+        let mut hasher = DefaultHasher::new();
+        (rules.seed, context.node(), self.phase, input).hash(&mut hasher);
+        let mut rng = ChaCha8Rng::seed_from_u64(hasher.finish());
+        self.phase = rng.random_range(0..PHASES);
+        if rng.random_ratio(1, 8) {
+            self.phase = context.choose(2) as u8;
+        }
+        context.assert(!rng.random_ratio(1, 50), "unlucky");
+        if rng.random() {
+            context.save(&self.phase);
+        }
+        if rng.random() && self.sent < 2 {
+            // An uncounted message can circulate forever.
+            self.sent += u8::from(rng.random_ratio(3, 4));
+            context.send(rng.random_range(0..context.nodes()), rng.random());
+        }
+        if rng.random_ratio(1, 4) {
+            let duration = Duration::from_millis(rng.random_range(1..4));
+            context.set_timer((), rules.has_durations.then_some(duration));
+        }
+        if let Some(id) = self.open_call.take_if(|_| rng.random_ratio(3, 4)) {
+            context.reply(id, ());
+        }
+    }
+}
+
+impl Node for Random {
+    type Call = ();
+    type Reply = ();
+    type Message = bool;
+    type Timer = ();
+    type View = u8;
+
+    fn start(context: &mut Context<Self>) -> Self {
+        let mut node = Random {
+            phase: context.durable().unwrap_or_default(),
+            ..Random::default()
+        };
+        node.handle("start", context);
+        node
+    }
+
+    fn call(&mut self, id: u32, (): (), context: &mut Context<Self>) {
+        self.open_call = Some(id);
+        self.handle("call", context);
+    }
+
+    fn receive(&mut self, _: usize, message: bool, context: &mut Context<Self>) {
+        self.handle(message, context);
+    }
+
+    fn timer(&mut self, (): (), context: &mut Context<Self>) {
+        self.handle("timer", context);
+    }
+
+    fn view(&self) -> u8 {
+        self.phase
+    }
+}
+
+/// Skips the probe for growth, which takes longer than a search that ends at its limit.
+struct NoDiagnostics;
+
+impl Diagnostics for NoDiagnostics {
+    fn trace(&self, _: &dyn Fn()) {}
+
+    fn audit(&self, _: &Limits) -> Result<AuditReport, String> {
+        Ok(AuditReport {
+            text: String::new(),
+            json: serde_json::Value::Null,
+        })
+    }
+
+    fn growth(&self, _: &Bounds) -> Option<String> {
+        None
+    }
+
+    fn early_growth(&self, _: &Bounds, _: &Progress) -> Option<String> {
+        None
+    }
+}
+
+type Views = Arc<Mutex<BTreeSet<Vec<Option<u8>>>>>;
+
+/// Returns the check of a random protocol and scenario, and the set in which it records the views.
+fn random_check(seed: u64) -> (Check<Model>, Views) {
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    let has_durations = rng.random_ratio(1, 4);
+    let mut scenario = Scenario::without_faults()
+        .nodes(2)
+        .clients([[()]])
+        .quiesces(true)
+        .fifo(rng.random_ratio(1, 4))
+        .timer_messages(1)
+        .clock_drift(0.0)
+        .crashes(rng.random_range(0..3))
+        .losses(rng.random_range(0..3))
+        .duplicates(rng.random_ratio(1, 3).into())
+        .partitions(rng.random_ratio(1, 6).into())
+        .data_losses(rng.random_ratio(1, 6).into());
+    if has_durations && rng.random() {
+        scenario = scenario.max_delay(Duration::from_millis(2));
+    }
+    let views = Views::default();
+    let recorded = Arc::clone(&views);
+    let nodes = Nodes::<Random>::cloned(scenario)
+        .config(Rules {
+            seed,
+            has_durations,
+        })
+        .invariant("recorded", move |views| {
+            recorded.lock().unwrap().insert(views.to_vec());
+            true
+        })
+        .invariant("apart", |views| views != [Some(2), Some(2)])
+        .eventually_always("leaves", |views| views[0] != Some(2));
+    let check = nodes.check().diagnostics(Arc::new(NoDiagnostics));
+    (check.threads(1), views)
+}
+
+/// A predicate of the user can read the whole state, so it disables the reduction.
+fn unreduced(check: Check<Model>) -> Check<Model> {
+    check.always("anything", |_, _| true)
+}
+
+fn warnings(checked: &Checked<Model>) -> &[String] {
+    &checked.assurance().unwrap().warnings
+}
+
+#[test]
+fn reduced_search_matches_unreduced_search() {
+    println!("seed {}", seed());
+    let mut rng = ChaCha8Rng::seed_from_u64(seed());
+    let mut compared = 0;
+    let mut states = [0, 0];
+    while compared < soak(12, 1_000) {
+        let case = rng.random();
+        let (check, all_views) = random_check(case);
+        let full = unreduced(check).max_states(soak(600, 5_000)).run();
+        if !full.is_complete() {
+            continue;
+        }
+        compared += 1;
+        let (check, views) = random_check(case);
+        let reduced = check.run();
+        let report = format!("case {case}:\n{full}\n{reduced}");
+        assert!(reduced.is_complete(), "{report}");
+        assert_eq!(*views.lock().unwrap(), *all_views.lock().unwrap());
+        assert_eq!(warnings(&reduced), warnings(&full), "{report}");
+        for property in SAFETY {
+            assert_eq!(reduced.steps(property), full.steps(property), "{report}");
+        }
+        for property in SAFETY.into_iter().chain(LIVENESS) {
+            let verdicts = [&reduced, &full].map(|checked| checked.verdict(property));
+            assert_eq!(verdicts[0], verdicts[1], "{property} in {report}");
+        }
+        let parallel = random_check(case).0.threads(3).run();
+        assert_eq!(parallel.states(), reduced.states(), "{report}");
+        for property in LIVENESS {
+            let expected = reduced.counterexample(property);
+            assert_eq!(parallel.counterexample(property), expected, "{report}");
+        }
+        states[0] += reduced.states();
+        states[1] += full.states();
+    }
+    println!("{} of {} states", states[0], states[1]);
+    assert!(states[0] < states[1]);
+}
+
+/// A node that announces each call once.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Announcer;
+
+impl Node for Announcer {
+    type Call = ();
+    type Reply = ();
+    type Message = ();
+    type Timer = ();
+    type View = ();
+
+    fn start(_: &mut Context<Self>) -> Self {
+        Announcer
+    }
+
+    fn call(&mut self, id: u32, (): (), context: &mut Context<Self>) {
+        context.broadcast(());
+        context.reply(id, ());
+    }
+
+    fn receive(&mut self, _: usize, (): (), _: &mut Context<Self>) {}
+
+    fn view(&self) {}
+}
+
+fn announcers() -> Check<Model> {
+    let scenario = Scenario::without_faults().nodes(2).clients([[()]]);
+    Nodes::<Announcer>::cloned(scenario.crashes(1).losses(1)).check()
+}
+
+#[test]
+fn added_predicates_see_budgets_and_incarnations() {
+    let checked = announcers()
+        .sometimes("spent", |model, state| model.spent(state).losses == 1)
+        .sometimes("restarted", |_, state| state.hosts[0].lives == 2)
+        .sometimes("struck", |_, state| state.struck != 0)
+        .run();
+    checked.assert_holds();
+}
+
+#[test]
+fn added_fairness_deadlock_checks_and_disk_disable_the_reduction() {
+    let all = unreduced(announcers()).run().states();
+    assert!(announcers().run().states() < all);
+    let fair = announcers().weakly_fair(|action| matches!(action, ActionOf::Crash { .. }));
+    assert_eq!(fair.run().states(), all);
+    assert_eq!(announcers().no_deadlock().run().states(), all);
+    let on_disk = announcers().run_on_disk(&Disk::temporary());
+    assert_eq!(on_disk.unwrap().states(), all);
+}
