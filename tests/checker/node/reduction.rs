@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use concord_checker::checker::{AuditReport, Bounds, Diagnostics, Disk, Limits, Progress};
-use concord_checker::cluster::ActionOf;
-use concord_checker::{Check, Checked};
+use concord_checker::cluster::{ActionOf, Faults};
+use concord_checker::{Check, Checked, Verdict};
 use concord_node::{Context, Model, Node, Nodes, Scenario};
 use fuzzer::{seed, soak};
 use rand::{RngExt, SeedableRng};
@@ -16,6 +16,12 @@ use rand_chacha::ChaCha8Rng;
 const PHASES: u8 = 3;
 const SAFETY: [&str; 2] = ["assertions", "apart"];
 const LIVENESS: [&str; 4] = ["converges", "quiesces", "calls_return", "leaves"];
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
 
 /// The parameters of a random protocol.
 #[derive(Clone, Copy)]
@@ -35,11 +41,10 @@ struct Random {
 impl Random {
     fn handle(&mut self, input: impl Hash, context: &mut Context<Self>) {
         let rules = *context.config::<Rules>();
-        let mut hasher = DefaultHasher::new();
-        (rules.seed, context.node(), self.phase, input).hash(&mut hasher);
-        let mut rng = ChaCha8Rng::seed_from_u64(hasher.finish());
+        let rule = hash((rules.seed, context.node(), self.phase, input));
+        let mut rng = ChaCha8Rng::seed_from_u64(rule);
         self.phase = rng.random_range(0..PHASES);
-        if rng.random_ratio(1, 8) {
+        if rng.random_ratio(1, 5) {
             self.phase = context.choose(2) as u8;
         }
         context.assert(!rng.random_ratio(1, 50), "unlucky");
@@ -51,7 +56,7 @@ impl Random {
             self.sent += u8::from(rng.random_ratio(3, 4));
             context.send(rng.random_range(0..context.nodes()), rng.random());
         }
-        if rng.random_ratio(1, 4) {
+        if rng.random_ratio(1, 3) {
             let duration = Duration::from_millis(rng.random_range(1..4));
             context.set_timer((), rules.has_durations.then_some(duration));
         }
@@ -117,12 +122,13 @@ impl Diagnostics for NoDiagnostics {
     }
 }
 
-type Views = Arc<Mutex<BTreeSet<Vec<Option<u8>>>>>;
+type Bases = Arc<Mutex<BTreeSet<u64>>>;
 
-/// Returns the check of a random protocol and scenario, and the set in which it records the views.
-fn random_check(seed: u64) -> (Check<Model>, Views) {
+/// Returns the check of a random protocol and scenario, and the set in which it records the hash of each state
+/// without its budgets and past faults.
+fn random_check(seed: u64) -> (Check<Model>, Bases) {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let has_durations = rng.random_ratio(1, 4);
+    let has_durations = rng.random();
     let mut scenario = Scenario::without_faults()
         .nodes(2)
         .clients([[()]])
@@ -138,21 +144,27 @@ fn random_check(seed: u64) -> (Check<Model>, Views) {
     if has_durations && rng.random() {
         scenario = scenario.max_delay(Duration::from_millis(2));
     }
-    let views = Views::default();
-    let recorded = Arc::clone(&views);
     let nodes = Nodes::<Random>::cloned(scenario)
         .config(Rules {
             seed,
             has_durations,
         })
-        .invariant("recorded", move |views| {
-            recorded.lock().unwrap().insert(views.to_vec());
-            true
-        })
         .invariant("apart", |views| views != [Some(2), Some(2)])
         .eventually_always("leaves", |views| views[0] != Some(2));
     let check = nodes.check().diagnostics(Arc::new(NoDiagnostics));
-    (check.threads(1), views)
+    let bases = Bases::default();
+    let recorded = Arc::clone(&bases);
+    let check = check.always("recorded", move |_, state| {
+        let mut base = state.clone();
+        base.left = Faults::default();
+        base.struck = 0;
+        for host in &mut base.hosts {
+            Arc::make_mut(host).lives = 0;
+        }
+        recorded.lock().unwrap().insert(hash(base));
+        true
+    });
+    (check.reducible().threads(1), bases)
 }
 
 /// A predicate of the user can read the whole state, so it disables the reduction.
@@ -172,17 +184,18 @@ fn reduced_search_matches_unreduced_search() {
     let mut states = [0, 0];
     while compared < soak(12, 1_000) {
         let case = rng.random();
-        let (check, all_views) = random_check(case);
+        let (check, all_bases) = random_check(case);
         let full = unreduced(check).max_states(soak(600, 5_000)).run();
         if !full.is_complete() {
             continue;
         }
         compared += 1;
-        let (check, views) = random_check(case);
+        let (check, bases) = random_check(case);
         let reduced = check.run();
         let report = format!("case {case}:\n{full}\n{reduced}");
         assert!(reduced.is_complete(), "{report}");
-        assert_eq!(*views.lock().unwrap(), *all_views.lock().unwrap());
+        let has_all_bases = *bases.lock().unwrap() == *all_bases.lock().unwrap();
+        assert!(has_all_bases, "{report}");
         assert_eq!(warnings(&reduced), warnings(&full), "{report}");
         for property in SAFETY {
             assert_eq!(reduced.steps(property), full.steps(property), "{report}");
@@ -253,4 +266,57 @@ fn added_fairness_deadlock_checks_and_disk_disable_the_reduction() {
     assert_eq!(announcers().no_deadlock().run().states(), all);
     let on_disk = announcers().run_on_disk(&Disk::temporary());
     assert_eq!(on_disk.unwrap().states(), all);
+}
+
+/// A node that never answers its second call if it has restarted with a blank value. That takes either a failure of
+/// the first call and a crash, or a duplicate and a crash.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Forgetful {
+    has_value: bool,
+    received: u8,
+}
+
+impl Node for Forgetful {
+    type Call = bool;
+    type Reply = ();
+    type Message = ();
+    type Timer = ();
+    type View = ();
+
+    fn start(context: &mut Context<Self>) -> Self {
+        let has_value = context.durable().unwrap_or(false);
+        context.save(&has_value);
+        Forgetful {
+            has_value,
+            received: 0,
+        }
+    }
+
+    fn call(&mut self, id: u32, is_first: bool, context: &mut Context<Self>) {
+        if is_first {
+            let fails = context.choose(2) == 0;
+            context.assert(!fails, "unlucky");
+            self.has_value = true;
+            context.save(&true);
+            context.send(0, ());
+        }
+        if self.has_value || self.received > 0 {
+            context.reply(id, ());
+        }
+    }
+
+    fn receive(&mut self, _: usize, (): (), context: &mut Context<Self>) {
+        self.received += 1;
+        self.has_value = self.received < 2;
+        context.save(&self.has_value);
+    }
+
+    fn view(&self) {}
+}
+
+#[test]
+fn state_behind_a_failure_hides_no_unanswered_call() {
+    let scenario = Scenario::without_faults().nodes(1).clients([[true, false]]);
+    let checked = Nodes::<Forgetful>::cloned(scenario.crashes(1).duplicates(1)).run();
+    assert_eq!(checked.verdict("calls_return"), Verdict::Violated);
 }
