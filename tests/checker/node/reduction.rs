@@ -78,11 +78,6 @@ impl Node for Random {
             phase: context.durable().unwrap_or_default(),
             ..Random::default()
         };
-        if context.config::<Rules>().has_durations {
-            // The clock of this timer depends on whether an unfinished start is the first.
-            context.choose(2);
-            context.set_timer((), Duration::from_millis(2));
-        }
         node.handle("start", context);
         node
     }
