@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use concord_checker::checker::{Explanation, Limits, States};
+use concord_checker::checker::{Explanation, Limits, Method, States};
 use concord_checker::readable::{Selection, visible};
 use concord_checker::registry::{Budget, Subject};
 use serde::{Deserialize, Serialize};
@@ -42,6 +42,28 @@ impl BudgetName {
         match self {
             BudgetName::Quick => Budget::Quick,
             BudgetName::Full => Budget::Full,
+        }
+    }
+}
+
+/// The method by which nodes are checked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum MethodName {
+    /// Try the pair invariant first, unless --max-states is given or the search is not in memory.
+    Auto,
+    /// Only search.
+    Search,
+    /// Only try the pair invariant. Without a proof, the run is inconclusive.
+    Pairs,
+}
+
+impl MethodName {
+    pub(crate) fn method(self) -> Method {
+        match self {
+            MethodName::Auto => Method::Auto,
+            MethodName::Search => Method::Search,
+            MethodName::Pairs => Method::Pairs,
         }
     }
 }

@@ -59,8 +59,10 @@ pub(crate) fn caveats(run: &Run, assurance: Option<&Assurance>) -> Vec<String> {
         return Vec::new();
     };
     let warnings = assurance.warnings.iter().map(|it| format!("warning: {it}"));
-    let restrictions = assurance.restrictions_line().into_iter();
-    restrictions.chain(warnings).collect()
+    let proof = assurance.proof_lines().unwrap_or_default();
+    let proof = proof.lines().map(|line| line.trim().to_owned());
+    let restrictions = assurance.restrictions_line();
+    proof.chain(restrictions).chain(warnings).collect()
 }
 
 /// Formats a duration: `0.4 s`, `123 s`.

@@ -9,7 +9,7 @@ use concord_node::internal::{Answer, Evaluation, Input, Json, Runtime, Snapshots
 use concord_node::{Context, Error, Key, Node};
 
 use crate::process::Process;
-use crate::protocol::{self, StepRequest};
+use crate::protocol::{self, KnownAnswers, StepRequest};
 
 /// The maximum number of lines of standard error in an error message.
 const MAX_LINES: usize = 20;
@@ -108,6 +108,7 @@ pub(crate) struct Connection {
     process: Arc<Mutex<Process>>,
     /// Whether every answer counts as `ordered`.
     keeps_order: bool,
+    answers: Arc<Mutex<KnownAnswers>>,
 }
 
 impl Connection {
@@ -115,6 +116,7 @@ impl Connection {
         Connection {
             process: Arc::new(Mutex::new(process)),
             keeps_order: false,
+            answers: Arc::default(),
         }
     }
 
@@ -124,7 +126,8 @@ impl Connection {
 
     fn step(&self, request: String, nodes: u8) -> Result<Answer, Error> {
         let line = self.process().ask(request)?;
-        protocol::parse_answer(&line, nodes, self.keeps_order).map_err(Error::Invalid)
+        let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+        (answers.parse(line, nodes, self.keeps_order)).map_err(Error::Invalid)
     }
 
     /// Stops the process, and returns the last part of its standard error.

@@ -23,7 +23,7 @@ use concord_checker::checker::Limits;
 use concord_checker::model;
 pub use concord_node::internal::Audit;
 use concord_node::internal::{
-    Diagnostics, Driver, Features, Language, NodeSimulator, Table, check,
+    Diagnostics, Driver, Features, Language, NodeSimulator, Table, check, with_prover,
 };
 pub use concord_node::{Error, Scenario};
 
@@ -103,7 +103,7 @@ impl ForeignNode {
                     .diagnostics(self.diagnostics.clone())
             };
             let simulator = NodeSimulator::new(table, self.sessions.clone(), scenario, &features);
-            let real = check(false).simulator(simulator);
+            let real = with_prover(check(false), &self.diagnostics, &features).simulator(simulator);
             models.push(model("node/cluster", real).former(check(true)));
         }
         if let Some(options) = &scenario.crdt {

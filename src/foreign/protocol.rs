@@ -163,6 +163,38 @@ pub(crate) fn parse_answer(line: &[u8], nodes: u8, keeps_order: bool) -> Result<
     parse_fields(Fields::parse(line)?, line, nodes, keeps_order)
 }
 
+/// The answers that a program has given, by their text. Many steps lead to one state without an output.
+#[derive(Default)]
+pub(crate) struct KnownAnswers {
+    answers: HashMap<(Vec<u8>, u8, bool), Answer>,
+    /// The size of the texts.
+    bytes: usize,
+}
+
+impl KnownAnswers {
+    const MAX_BYTES: usize = 1 << 20;
+
+    /// Returns the result of [`parse_answer`].
+    pub(crate) fn parse(
+        &mut self,
+        line: Vec<u8>,
+        nodes: u8,
+        keeps_order: bool,
+    ) -> Result<Answer, String> {
+        let key = (line, nodes, keeps_order);
+        if let Some(answer) = self.answers.get(&key) {
+            return Ok(answer.clone());
+        }
+        let answer = parse_answer(&key.0, nodes, keeps_order)?;
+        if self.bytes > Self::MAX_BYTES {
+            *self = KnownAnswers::default();
+        }
+        self.bytes += key.0.len();
+        self.answers.insert(key, answer.clone());
+        Ok(answer)
+    }
+}
+
 /// The calls that a program has offered, by their text. Most recur in every answer, and parsing them would cost more
 /// than the rest of a step.
 #[derive(Default)]

@@ -28,6 +28,7 @@ const MAX_FIRINGS: usize = 50;
 const CRASH_POINT: &str = "crash_write";
 
 /// The protocol of a cluster of [`Node`](crate::Node)s.
+#[derive(Clone)]
 pub struct Adapter {
     pub(crate) table: Arc<Table>,
     pub(crate) scenario: Scenario,
@@ -90,6 +91,16 @@ pub struct Message {
     is_repeated: bool,
 }
 
+impl Message {
+    pub(crate) fn new(body: Json) -> Self {
+        Message {
+            body,
+            by_timer: false,
+            is_repeated: false,
+        }
+    }
+}
+
 /// A call of a client.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -133,7 +144,7 @@ pub struct Ghost {
 type Effects = Vec<Effect<Adapter>>;
 
 impl Adapter {
-    fn step_of(&self, machine: &Machine, input: Input) -> Step {
+    pub(crate) fn step_of(&self, machine: &Machine, input: Input) -> Step {
         let before = match (&input.event, &machine.disk) {
             (Event::Restart { .. }, Disk::Whole(state)) => Some(state.clone()),
             _ => machine.state.clone(),
@@ -305,7 +316,7 @@ pub(crate) fn with_fresh(body: &Json, id: u32) -> Json {
 }
 
 /// Returns the input that an event passes to the node. A call that is yet to be picked passes none.
-fn input(event: cluster::Event<Adapter>) -> Option<Input> {
+pub(crate) fn input(event: cluster::Event<Adapter>) -> Option<Input> {
     let event = match event {
         cluster::Event::Call {
             token,

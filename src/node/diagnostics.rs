@@ -32,7 +32,9 @@ pub struct Diagnostics {
     pub(crate) scenario: Scenario,
     pub(crate) language: Language,
     /// Returns an empty table for the same node, which shares nothing with the search.
-    pub(crate) new_table: AssertUnwindSafe<Box<NewTable>>,
+    pub(crate) new_table: AssertUnwindSafe<Arc<NewTable>>,
+    /// The maximum number of steps, and of evaluations, that an audit repeats.
+    pub(crate) max_audited: usize,
     audits: Mutex<Audits>,
     /// The last hint, with the bounds that it is for.
     hint: Mutex<Option<(Bounds, Option<Hint>)>>,
@@ -57,10 +59,24 @@ impl Diagnostics {
             table: Arc::clone(table),
             scenario: scenario.clone(),
             language,
-            new_table: AssertUnwindSafe(Box::new(new_table)),
+            new_table: AssertUnwindSafe(Arc::new(new_table)),
+            max_audited: audit::MAX_STEPS,
             audits: Mutex::default(),
             hint: Mutex::default(),
         })
+    }
+
+    /// Returns the diagnostics of another table of the same node.
+    pub(crate) fn of_table(&self, table: Arc<Table>, max_audited: usize) -> Self {
+        Diagnostics {
+            table,
+            scenario: self.scenario.clone(),
+            language: self.language,
+            new_table: AssertUnwindSafe(Arc::clone(&self.new_table)),
+            max_audited,
+            audits: Mutex::default(),
+            hint: Mutex::default(),
+        }
     }
 
     /// Repeats the memoized steps within the timeout of `limits`, or 30 seconds if it has none.

@@ -61,6 +61,7 @@ mod node;
 mod nodes;
 mod operations;
 mod ordered;
+mod pairs;
 mod properties;
 mod scenario;
 mod simulation;
@@ -69,7 +70,7 @@ mod step;
 mod table;
 mod zone;
 
-pub use concord_checker::checker::Walks;
+pub use concord_checker::checker::{Method, Walks};
 pub use context::Context;
 pub use node::{Key, Node};
 pub use nodes::{Model, Nodes, Operation};
@@ -94,6 +95,8 @@ pub mod internal {
     pub use crate::executor::{Driver, Evaluation, Runtime};
     pub use crate::json::{Json, excerpt};
     pub use crate::ordered::Ordered;
+    pub use crate::pairs::defects::{Defect, with as with_defect};
+    pub use crate::pairs::{NOT_INDUCTIVE, with_prover};
     pub use crate::properties::{Features, Predicate, check, with_facts};
     pub use crate::scenario::{CrdtOptions, Delivery, SPECIFICATIONS};
     pub use crate::simulation::{Instance, LiveRuntime, Moment, NodeSimulator, Wanted};

@@ -13,6 +13,7 @@ use crate::cluster::Adapter;
 use crate::diagnostics::{Diagnostics, Language};
 use crate::executor::{Driver, Evaluation, Runtime};
 use crate::json::Json;
+use crate::pairs::with_prover;
 use crate::properties::{self, Features, Predicate};
 use crate::simulation::{Instance, LiveRuntime, Local, NodeSimulator};
 use crate::snapshots::{Clones, show};
@@ -217,7 +218,7 @@ fn check(
     let diagnostics = Diagnostics::new(&table, scenario, Language::Rust, move || Ok(new_table()));
     let check = properties::check(&table, scenario, &features, false);
     let simulator = NodeSimulator::new(&table, live, scenario, &features);
-    check
+    with_prover(check, &diagnostics, &features)
         .named(name)
         .diagnostics(diagnostics)
         .simulator(simulator)

@@ -114,7 +114,7 @@ pub struct Status {
 }
 
 /// The answer to a step. With `choose` or `failure`, the other fields are empty.
-#[derive(Default, PartialEq)]
+#[derive(Clone, Default, PartialEq)]
 pub struct Answer {
     pub choose: Option<u8>,
     pub failure: Option<Failure>,

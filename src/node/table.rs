@@ -110,7 +110,7 @@ impl Table {
         if let Some(reaction) = memo.reactions.get(step) {
             return Ok(Arc::clone(reaction));
         }
-        let answer = memo.ask(|memo, runtime| {
+        let mut answer = memo.ask(|memo, runtime| {
             let answer = memo.take(runtime, step);
             let answer = answer.inspect_err(|_| memo.failed_step = Some(step.clone()))?;
             if answer.choose.is_some() && step.input.choices.len() == MAX_CHOICES {
@@ -121,6 +121,10 @@ impl Table {
             Ok(answer)
         })?;
         let after = answer.is_done().then(|| memo.intern(step, &answer.status));
+        // Most steps lead to a known state, whose values they can share.
+        if let Some(after) = &after {
+            answer.status.clone_from(after);
+        }
         let reaction = Arc::new(Reaction { answer, after });
         memo.reactions.insert(step.clone(), Arc::clone(&reaction));
         Ok(reaction)

@@ -28,6 +28,7 @@ use crate::search::disk::Disk;
 use crate::search::distributed::Process;
 use crate::search::fairness::Strength;
 use crate::search::limits::{Limits, Observer, Progress};
+use crate::search::proof::{Method, Prover};
 use crate::simulator::Simulator;
 
 /// A model with its properties, fairness and search limits.
@@ -100,6 +101,22 @@ impl<M: Model + 'static> Check<M> {
     #[must_use]
     pub fn simulator(mut self, simulator: Arc<dyn Simulator>) -> Self {
         self.definition.simulator = Some(simulator);
+        self
+    }
+
+    /// Sets the function that returns the prover of the model under its current bounds.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn prover(mut self, prover: Box<dyn Fn(&M) -> Arc<dyn Prover> + Send + Sync>) -> Self {
+        self.definition.prover = Some(prover);
+        self
+    }
+
+    /// Sets the method by which nodes are checked. By default, a check in memory without a maximum number of states or a
+    /// maximum depth tries the pair invariant first.
+    #[must_use]
+    pub fn method(mut self, method: Method) -> Self {
+        self.options.method = method;
         self
     }
 
@@ -751,7 +768,8 @@ impl<M: Searchable> Check<M> {
         search.wants_examples = true;
         search.prints_hint = true;
         let is_bounded = self.limits.max_states.or(self.max_depth).is_some();
-        search.open = (matches!(backend, Backend::Memory) && !is_bounded).then_some(OpenCheck {
+        search.may_prove = matches!(backend, Backend::Memory) && !is_bounded;
+        search.open = search.may_prove.then_some(OpenCheck {
             budget: self.limits.timeout,
             seed: 0,
         });

@@ -5,6 +5,7 @@ use std::fmt::{self, Debug, Display};
 use stateright::Model;
 
 use super::findings::{Findings, Job};
+use super::proving::PAIRS;
 use super::report::Run;
 use super::simulation::SIMULATION;
 use crate::counterexample::explanation::{Explanation, Saved};
@@ -54,7 +55,8 @@ pub struct Path<M: Model> {
 }
 
 impl<M: Model> Checked<M> {
-    /// Returns the number of distinct states found.
+    /// Returns the number of distinct states found. After [a proof](Assurance::proof), the search may have found only
+    /// some of them.
     #[must_use]
     pub fn states(&self) -> usize {
         self.summary.run.states
@@ -72,7 +74,7 @@ impl<M: Model> Checked<M> {
         self.summary.run.depth
     }
 
-    /// Returns whether the search explored every reachable state.
+    /// Returns whether the search explored every reachable state, or a proof covers them.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.summary.run.complete
@@ -115,7 +117,7 @@ impl<M: Model> Checked<M> {
     }
 
     /// Returns a property's counterexample, or the example of a reached `sometimes`. A path without a cycle is a
-    /// shortest one.
+    /// shortest one, except for an example that a random walk has found after [a proof](Assurance::proof).
     ///
     /// # Panics
     ///
@@ -292,7 +294,7 @@ impl Display for Summary {
             }
             Some(Stop::Memory) => Some("the memory limit"),
             Some(Stop::Interrupt) => Some("an interrupt"),
-            None if is_simulation => None,
+            None if is_simulation || self.run.strategy == PAIRS => None,
             None if has_failed => Some("a step that cannot be computed"),
             None if self.options.fails_fast && self.has(Verdict::Violated) => {
                 Some("the first violation")
@@ -326,8 +328,11 @@ impl Display for Summary {
         };
         // A verdict with a path does not depend on how states were compared.
         let has_proof = self.has(Verdict::Holds) || self.has(Verdict::Unreached);
-        if has_proof || assurance.symmetry || self.options.is_exact {
+        if assurance.proof.is_none() && (has_proof || assurance.symmetry || self.options.is_exact) {
             writeln!(f, "{assurance}")?;
+        }
+        if let Some(lines) = assurance.proof_lines() {
+            writeln!(f, "{lines}")?;
         }
         if let Some(line) = assurance.restrictions_line().filter(|_| has_proof) {
             writeln!(f, "{line}")?;

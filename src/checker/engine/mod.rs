@@ -7,6 +7,7 @@ mod diagnostics;
 mod exploration;
 pub(crate) mod findings;
 pub(crate) mod open_bound;
+mod proving;
 pub(crate) mod report;
 pub(crate) mod run;
 pub(crate) mod shape;

@@ -4,8 +4,9 @@
 use std::cell::RefCell;
 use std::time::{Duration, Instant};
 
-use super::deepening::{self, Describe, RunSearch, has_violation};
+use super::deepening::{Describe, RunSearch, has_violation};
 use super::findings::Findings;
+use super::proving;
 use super::run::Search;
 use super::simulation::Walks;
 use super::simulation::campaign::{Campaign, scope};
@@ -14,6 +15,7 @@ use crate::search::backend::SearchError;
 use crate::search::diagnostics::Diagnosis;
 use crate::search::invalid::catch_mistake;
 use crate::search::limits::{Limits, Stop};
+use crate::search::proof::{Method, Proof};
 
 pub(crate) const DEFAULT_TIME: Duration = Duration::from_secs(10);
 pub(crate) const DEFAULT_MEMORY: usize = 4 << 30;
@@ -40,10 +42,14 @@ pub(super) fn search<'m>(
     diagnosis: &mut Diagnosis,
 ) -> Result<(Description<'m>, Findings), SearchError> {
     let Some(open) = search.open else {
-        return deepening::search(search, describe, run, diagnosis);
+        return proving::search(search, describe, run, diagnosis);
     };
-    let Some((bound, default, max)) = open_bound(&describe(&[])) else {
-        return deepening::search(search, describe, run, diagnosis);
+    let model = describe(&[]);
+    let is_proved = model.options.method == Method::Pairs && model.schema().prover.is_some();
+    let bound = open_bound(&model).filter(|_| !is_proved);
+    drop(model);
+    let Some((bound, default, max)) = bound else {
+        return proving::search(search, describe, run, diagnosis);
     };
     let started = Instant::now();
     let budget = open.budget.unwrap_or(DEFAULT_TIME);
@@ -54,15 +60,18 @@ pub(super) fn search<'m>(
     };
     let describe = RefCell::new(describe);
     // Returns the findings with the bounds that their model had.
-    let mut search_with = |value: u64, limits: &Limits| {
+    let mut search_with = |value: u64, limits: &Limits, may_prove: bool| {
         let mut last = Vec::new();
         let mut describe = |others: &[(&'static str, u64)]| {
             last = others.to_vec();
             last.extend((value != default).then_some((bound, value)));
             describe.borrow_mut()(&last)
         };
-        let (_, findings) =
-            deepening::search(&search.within(limits), &mut describe, run, diagnosis)?;
+        let search = Search {
+            may_prove: may_prove && search.may_prove,
+            ..search.within(limits)
+        };
+        let (_, findings) = proving::search(&search, &mut describe, run, diagnosis)?;
         Ok::<_, SearchError>((findings, last))
     };
 
@@ -73,7 +82,7 @@ pub(super) fn search<'m>(
         }),
         ..search.limits.clone()
     };
-    let (mut findings, mut bounds) = search_with(default, &first_limits)?;
+    let (mut findings, mut bounds) = search_with(default, &first_limits, true)?;
     // Without a timeout, the walks only interrupt the search.
     let is_postponed =
         timeout.is_none() && until(share(budget, SEARCH_SHARE)) == Some(Duration::ZERO);
@@ -96,12 +105,12 @@ pub(super) fn search<'m>(
         {
             break;
         }
-        let (larger, larger_bounds) = search_with(value, &limits)?;
-        let growth = larger.run.states as f64 / findings.run.states as f64;
+        let (larger, larger_bounds) = search_with(value, &limits, proof(&findings).is_some())?;
+        let growth = size(&larger) as f64 / size(&findings) as f64;
         if is_final(&larger, &limits) {
             return Ok((describe.borrow_mut()(&larger_bounds), larger));
         }
-        if !larger.run.complete || larger.run.states == findings.run.states {
+        if !larger.run.complete || size(&larger) == size(&findings) {
             break;
         }
         // Half the expected time: a search that may just finish is worth starting.
@@ -136,7 +145,7 @@ pub(super) fn search<'m>(
     drop(model);
     let is_interrupted = sample.stop == Some(Stop::Interrupt);
     if is_postponed && sample.findings.is_empty() && !is_interrupted {
-        (findings, bounds) = search_with(default, search.limits)?;
+        (findings, bounds) = search_with(default, search.limits, true)?;
     }
     if is_interrupted {
         findings.stop = sample.stop;
@@ -144,6 +153,15 @@ pub(super) fn search<'m>(
     findings.add(&sample);
     findings.run.seconds = started.elapsed().as_secs_f64();
     Ok((describe.borrow_mut()(&bounds), findings))
+}
+
+fn proof(findings: &Findings) -> Option<&Proof> {
+    findings.assurance.as_ref()?.proof.as_ref()
+}
+
+/// Returns the number of states from which the growth of a check is estimated.
+fn size(findings: &Findings) -> usize {
+    proof(findings).map_or(findings.run.states, |proof| proof.local_states)
 }
 
 /// Returns the name, the default and the maximum of the model's open bound.

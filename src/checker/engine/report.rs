@@ -55,17 +55,17 @@ pub struct Run {
     pub variant: String,
     /// The bounds of the model.
     pub bounds: Bounds,
-    /// The name of the search strategy.
+    /// The name of the strategy: `bfs`, `simulation`, or `pairs` for the pair invariant of nodes.
     pub strategy: String,
     /// The number of threads used.
     pub threads: usize,
-    /// The number of unique states.
+    /// The number of unique states that were visited.
     pub states: usize,
     /// The number of transitions: the enabled actions, summed over all expanded states.
     pub transitions: u64,
     /// The maximum distance of a state from the initial states, in steps.
     pub depth: usize,
-    /// Whether the whole state space was explored and every property was decided.
+    /// Whether the whole state space was explored or covered by a proof, and every property was decided.
     pub complete: bool,
     /// The run's duration in seconds.
     pub seconds: f64,

@@ -8,6 +8,7 @@ use super::diagnostics::GrowthWatch;
 use super::exploration::explore;
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::open_bound::{self, OpenCheck};
+use super::proving::{Paced, Pacer};
 use super::report::Run;
 use super::{symmetry, vacuity};
 use crate::counterexample::path::Path;
@@ -54,6 +55,10 @@ pub(crate) struct Search<'a> {
     pub(super) prints_hint: bool,
     /// The settings for a model with an open bound, unless the caller bounds the check itself.
     pub(crate) open: Option<OpenCheck>,
+    /// Whether a proof may replace the search, because the caller neither bounds it nor chooses its backend.
+    pub(crate) may_prove: bool,
+    /// The proof attempt that shares the search's time.
+    pub(super) pacer: Option<&'a Pacer<'a>>,
 }
 
 impl<'a> Search<'a> {
@@ -68,6 +73,8 @@ impl<'a> Search<'a> {
             wants_examples: false,
             prints_hint: false,
             open: None,
+            may_prove: false,
+            pacer: None,
         }
     }
 
@@ -342,19 +349,17 @@ impl Phases<'_> {
             peak_bytes: self.clock.memory().peak_bytes,
             ..Run::counted(model, &origin, threads, states, &explored.actions, seconds)
         };
+        let comparison = if states <= SMALL_SPACE || model.states.is_exact() {
+            Comparison::Exact
+        } else {
+            Comparison::Sampled
+        };
         let assurance = Assurance {
-            comparison: match states <= SMALL_SPACE || model.states.is_exact() {
-                true => Comparison::Exact,
-                false => Comparison::Sampled,
-            },
-            fingerprint_bits: model.options.hashing.bits(),
-            fingerprint_seed: model.options.hashing.seed,
             symmetry: has_symmetry,
             cut_transitions: explored.complete.then_some(explored.cut),
             warnings: vacuity::warnings(model, &explored, &run),
             restrictions: vacuity::restrictions(model, &run),
-            partial_states: None,
-            sampled: None,
+            ..Assurance::new(model.options.hashing, comparison)
         };
         let has_diverged = properties
             .iter()
@@ -388,12 +393,19 @@ impl Phases<'_> {
             observer,
             max_depth,
             stops_at_once,
+            pacer,
             ..
         } = self.search;
         let (enough, fails_fast) = self.search.awaited(model);
         let (clock, goes_on) = (&self.clock, job.variant.is_none() && enough.is_empty());
         let speculation = &self.speculation;
         ThreadPool::run(limits.threads, observer, |pool, observer| {
+            let observer = &Paced {
+                observer,
+                pacer,
+                clock,
+                paused: Cell::default(),
+            };
             let setting = SearchContext {
                 compiled: &model.compiled,
                 enough: &enough,

@@ -61,9 +61,22 @@ pub(super) fn warnings(model: &Description<'_>, explored: &Explored, run: &Run) 
             ));
         }
     }
-    for (index, warning) in model.premises.clone().zip(&model.schema().premises) {
+    warnings.extend(unwitnessed(model, run, &|index| {
         let is_ahead = explored.ahead.reached & model.compiled.claims[index].mask() != 0;
-        if explored.found[index].is_none() && !is_ahead {
+        explored.found[index].is_none() && !is_ahead
+    }));
+    warnings
+}
+
+/// Returns the warnings for the premises that are unreached, and for the faults and actions that a run has not taken.
+pub(super) fn unwitnessed(
+    model: &Description<'_>,
+    run: &Run,
+    is_unreached: &dyn Fn(usize) -> bool,
+) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (index, warning) in model.premises.clone().zip(&model.schema().premises) {
+        if is_unreached(index) {
             warnings.push(warning.clone());
         }
     }
@@ -85,9 +98,16 @@ pub(super) fn warnings(model: &Description<'_>, explored: &Explored, run: &Run) 
 
 /// Returns the restrictions of a run: those of the model, and the properties that were left out.
 pub(super) fn restrictions(model: &Description<'_>, run: &Run) -> Vec<String> {
-    let schema = model.schema();
     let own = |declared: &dyn Declared| declared.restrictions(&|kind| run.has_taken(kind));
-    let mut restrictions = model.model.declared().map_or_else(Vec::new, own);
+    with_own_restrictions(model, model.model.declared().map_or_else(Vec::new, own))
+}
+
+/// Appends the restrictions that the check adds to those of its model.
+pub(super) fn with_own_restrictions(
+    model: &Description<'_>,
+    mut restrictions: Vec<String>,
+) -> Vec<String> {
+    let schema = model.schema();
     restrictions.extend(schema.restrictions.iter().cloned());
     if !schema.skipped.is_empty() {
         restrictions.push("only the selected properties".to_owned());

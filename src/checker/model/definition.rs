@@ -16,8 +16,10 @@ use super::{
 use crate::search::diagnostics::Diagnostics;
 use crate::search::fairness::Strength;
 use crate::search::identifier::Identifier;
+use crate::search::proof::Prover;
 use crate::simulator::Simulator;
 
+type NewProver<M> = Box<dyn Fn(&M) -> Arc<dyn Prover> + Send + Sync>;
 /// The name of the invariant that every state has an enabled action, unless the system has terminated.
 pub(crate) const NO_DEADLOCK: &str = "no_deadlock";
 
@@ -156,6 +158,7 @@ pub(crate) struct Definition<M: Model> {
     pub(crate) line_constraints: Vec<LineConstraint<M>>,
     pub(crate) diagnostics: Option<Arc<dyn Diagnostics>>,
     pub(crate) simulator: Option<Arc<dyn Simulator>>,
+    pub(crate) prover: Option<NewProver<M>>,
 }
 
 impl<M: Model + 'static> Definition<M> {
@@ -201,6 +204,7 @@ impl<M: Model + 'static> Definition<M> {
             line_constraints: Vec::new(),
             diagnostics: None,
             simulator: None,
+            prover: None,
         }
     }
 
@@ -225,6 +229,7 @@ impl<M: Model + 'static> Definition<M> {
         schema.is_strict = self.is_strict;
         schema.diagnostics.clone_from(&self.diagnostics);
         schema.simulator.clone_from(&self.simulator);
+        schema.prover = self.prover.as_ref().map(|prover| prover(model));
         schema.has_selectors =
             !(self.weak.is_empty() && self.strong.is_empty() && self.groups.is_empty());
         let is_actor_model = std::any::type_name::<M>().starts_with("stateright::actor::");

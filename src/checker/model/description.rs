@@ -18,6 +18,7 @@ use crate::search::lookahead::{Lookahead, Speculation};
 use crate::search::memo::Memoized;
 use crate::search::notes::SharedNotes;
 use crate::search::pool::ThreadPool;
+use crate::search::proof::Method;
 use crate::search::properties::{CompiledProperties, Expectation};
 use crate::search::signature::{Sampler, Signer};
 
@@ -47,6 +48,7 @@ pub(crate) enum Mode {
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Options {
     pub(crate) mode: Mode,
+    pub(crate) method: Method,
     /// Whether every state has a stuttering step.
     pub(crate) may_stop: bool,
     pub(crate) safety_only: bool,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::declared::Declared;
 use super::{Bounds, COMPUTABLE, Kind, NO_DEADLOCK, Property, PropertyInfo};
 use crate::search::diagnostics::Diagnostics;
+use crate::search::proof::Prover;
 use crate::simulator::Simulator;
 
 /// The maximum number of predicates in one check, because their values in a state are the bits of one `u64`.
@@ -40,6 +41,7 @@ pub(crate) struct Schema {
     pub(crate) is_strict: bool,
     pub(crate) diagnostics: Option<Arc<dyn Diagnostics>>,
     pub(crate) simulator: Option<Arc<dyn Simulator>>,
+    pub(crate) prover: Option<Arc<dyn Prover>>,
 }
 
 impl Schema {

@@ -32,6 +32,7 @@ use crate::search::disk::Disk;
 #[cfg(feature = "distributed")]
 use crate::search::distributed::Process;
 use crate::search::limits::{Limits, Observer};
+use crate::search::proof::Method;
 
 #[expect(deprecated, reason = "keeps the public path")]
 pub use crate::compat::registry::{Family, family};
@@ -77,6 +78,8 @@ pub struct CheckOptions {
     pub fingerprint_seed: Option<u64>,
     /// Whether fingerprints have 128 bits.
     pub wide_fingerprints: bool,
+    /// The method by which nodes are checked.
+    pub method: Option<Method>,
 }
 
 /// The error for a model that supports no [`Reduction`] or [`CheckOptions`].

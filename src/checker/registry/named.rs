@@ -175,6 +175,7 @@ impl Named {
         options.fails_fast |= added.fail_fast;
         options.denies_warnings |= added.strict;
         options.is_exact |= added.exact;
+        options.method = added.method.unwrap_or(options.method);
         options.hashing.is_wide |= added.wide_fingerprints;
         options.hashing.seed = added.fingerprint_seed.unwrap_or(options.hashing.seed);
         let mut model = Description::new(configured.model, options);
@@ -226,7 +227,10 @@ impl Named {
     ) -> Result<Outcome, SearchError> {
         let mut search = Search::new(self.job(variant), limits, observer);
         search.stops_early = matches!(self.source(variant, budget), Source::OnDemand(_));
-        let is_open = matches!(backend, Backend::Memory) && self.settings.bounds.is_empty();
+        let is_in_memory = matches!(backend, Backend::Memory);
+        // An open check has a state limit only for one of its rounds.
+        search.may_prove = is_in_memory && (self.open.is_some() || limits.max_states.is_none());
+        let is_open = is_in_memory && self.settings.bounds.is_empty();
         search.open = self.open.filter(|_| is_open);
         search.deepened_outcome(
             &mut |bounds| self.describe_with(variant, budget, bounds),

@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
+use super::fingerprint::Hashing;
+use super::proof::Proof;
 use super::sampling::Sampling;
 
 /// How a search decided whether two states are equal.
@@ -40,9 +42,41 @@ pub struct Assurance {
     /// The random walks that followed the search of a CRDT or of nodes without an explicit bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sampled: Option<Sampling>,
+    /// The pair invariant that proves the properties of nodes. The search then only provides witnesses.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proof: Option<Proof>,
+    /// The reason why the pair invariant has not decided the check, if it was tried and no property is violated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unproved: Option<String>,
 }
 
 impl Assurance {
+    /// Creates the assurance of a run without reductions, warnings or restrictions.
+    pub(crate) fn new(hashing: Hashing, comparison: Comparison) -> Self {
+        Assurance {
+            comparison,
+            fingerprint_bits: hashing.bits(),
+            fingerprint_seed: hashing.seed,
+            symmetry: false,
+            cut_transitions: None,
+            warnings: Vec::new(),
+            restrictions: Vec::new(),
+            partial_states: None,
+            sampled: None,
+            proof: None,
+            unproved: None,
+        }
+    }
+
+    /// Returns the lines about the pair invariant, or `None` if it was not tried.
+    #[must_use]
+    pub fn proof_lines(&self) -> Option<String> {
+        let unproved = |why| format!("no pass by the pair invariant: {why}");
+        let lines = self.proof.iter().map(Proof::to_string);
+        let lines = lines.chain(self.unproved.iter().map(unproved));
+        lines.reduce(|first, second| format!("{first}\n{second}"))
+    }
+
     /// Returns the line that lists the restrictions, or `None` if there are none.
     #[must_use]
     pub fn restrictions_line(&self) -> Option<String> {

@@ -169,6 +169,7 @@ pub(crate) struct Clock<'a> {
     started: Instant,
     deadline: Option<Instant>,
     interrupt: Option<&'a AtomicBool>,
+    has_expired: AtomicBool,
     memory: Mutex<Memory>,
 }
 
@@ -180,6 +181,7 @@ impl<'a> Clock<'a> {
             // A timeout too long to add is no timeout.
             deadline: limits.timeout.and_then(|t| started.checked_add(t)),
             interrupt: limits.interrupt.as_deref(),
+            has_expired: AtomicBool::new(false),
             memory: Mutex::new(Memory::limited(limits.memory)),
         }
     }
@@ -193,10 +195,15 @@ impl<'a> Clock<'a> {
         if self.interrupt.is_some_and(|i| i.load(Ordering::Relaxed)) {
             return Some(Stop::Interrupt);
         }
-        match self.deadline {
-            Some(deadline) if Instant::now() >= deadline => Some(Stop::Time),
-            _ => None,
-        }
+        let is_late = self
+            .deadline
+            .is_some_and(|deadline| Instant::now() >= deadline);
+        (is_late || self.has_expired.load(Ordering::Relaxed)).then_some(Stop::Time)
+    }
+
+    /// Ends the run as its timeout would.
+    pub(crate) fn expire(&self) {
+        self.has_expired.store(true, Ordering::Relaxed);
     }
 
     /// Returns whether half of the time limit or half of the memory limit is used.

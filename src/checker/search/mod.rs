@@ -36,6 +36,7 @@ pub(crate) mod panics;
 pub(crate) mod pool;
 pub(crate) mod predicates;
 pub(crate) mod progress;
+pub(crate) mod proof;
 pub(crate) mod properties;
 pub(crate) mod sampling;
 pub(crate) mod signature;

@@ -13,6 +13,9 @@ use crate::text::{
     self, BOLD, DIM, Layout, MAX_NAMES, RED, WRITABLE, YELLOW, counted, explained, wrap,
 };
 
+/// The strategy of a run that the pair invariant has decided, or has tried alone.
+const PAIRS: &str = "pairs";
+
 /// Renders failures as text.
 struct Renderer<'a> {
     check: &'a Check,
@@ -265,7 +268,7 @@ fn simplest_first(done: &Finished) -> Vec<&Counterexample> {
 
 /// Returns whether the time limit had expired before this run started.
 pub(super) fn is_late(outcome: &Outcome) -> bool {
-    outcome.stop == Some(Stop::Time) && outcome.run.depth == 0
+    outcome.stop == Some(Stop::Time) && outcome.run.depth == 0 && outcome.run.strategy != PAIRS
 }
 
 /// Describes the limit that stopped a run, and the properties that remain undecided.
@@ -286,9 +289,12 @@ pub(super) fn stop_reason(check: &Check, done: &Finished) -> String {
     let open = run.properties.iter().filter(is_open);
     let open: Vec<_> = open.map(|property| property.name.as_str()).collect();
     let states = counted(run.states, "state");
-    let mut stop_reason = match run.complete {
-        true => format!("covered {states}"),
-        false => format!("ended by {limit} after {states} at depth {}", run.depth),
+    let mut stop_reason = if run.complete {
+        format!("covered {states}")
+    } else if run.strategy == PAIRS && done.outcome.stop.is_none() {
+        "--method pairs gives no pass".to_owned()
+    } else {
+        format!("ended by {limit} after {states} at depth {}", run.depth)
     };
     if !open.is_empty() {
         stop_reason.push_str("; inconclusive: ");

@@ -21,7 +21,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use clap::Args;
+use clap::{Args, ValueEnum};
 use concord_checker::check::Named;
 use concord_checker::checker::{
     Assurance, AuditReport, Disk, Explanation, Judgement, Limits, Notice, Outcome, Report, Run,
@@ -31,8 +31,8 @@ use concord_checker::registry::{Budget, CheckOptions, Reduction};
 use serde::{Deserialize, Serialize};
 
 use crate::options::{
-    BoundChange, BudgetName, Format, Partition, StateFilter, StatesShown, cores, parse_seconds,
-    parse_size,
+    BoundChange, BudgetName, Format, MethodName, Partition, StateFilter, StatesShown, cores,
+    parse_seconds, parse_size,
 };
 use crate::registry::{Registry, Selected, Which, open, set_options};
 use crate::text::counted;
@@ -136,6 +136,10 @@ pub struct Check {
     #[arg(long, value_name = "N", conflicts_with_all = ["max_states", "hosts"])]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=MAX_WORKERS))]
     workers: Option<u16>,
+
+    /// Method by which nodes are checked (default: auto).
+    #[arg(long, value_enum)]
+    method: Option<MethodName>,
 
     /// Skip liveness properties, and the variants that violate only those.
     #[arg(long)]
@@ -284,6 +288,11 @@ impl Check {
         ensure!(
             cfg!(feature = "distributed") || !self.is_distributed(),
             "--hosts and --workers need the Cargo feature `distributed`, which this build lacks"
+        );
+        ensure!(
+            self.method != Some(MethodName::Pairs)
+                || self.disk().is_none() && !self.is_distributed(),
+            "--method pairs runs in memory: remove --disk, --checkpoint, --hosts and --workers"
         );
         self.program.clone_from(&registry.program);
         self.flags.clone_from(&registry.flags);
@@ -549,6 +558,7 @@ impl Check {
         options.exact = self.exact;
         options.fingerprint_seed = self.fingerprint_seed;
         options.wide_fingerprints = self.wide_fingerprints;
+        options.method = self.method.map(MethodName::method);
         options
     }
 
@@ -661,6 +671,8 @@ impl Check {
         words.extend(self.memory.map(|bytes| format!("--memory {bytes}")));
         words.extend(self.disk.map(|bytes| format!("--disk {bytes}")));
         words.push("--threads 1".to_owned());
+        let method = self.method.as_ref().and_then(ValueEnum::to_possible_value);
+        words.extend(method.map(|method| format!("--method {}", method.get_name())));
         words.extend(self.reductions().map(|(_, flag)| flag.to_owned()));
         let is_checked = |name: &&String| run.properties.iter().any(|it| it.name == **name);
         for name in self.property.iter().filter(is_checked) {

@@ -161,7 +161,14 @@ pub(super) fn restrictions(done: &[Finished]) -> Option<String> {
 
 /// Renders the [`weakest`] guarantees. `with_odds` adds the probability of a fingerprint collision.
 pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
-    let mut text = weakest(done).map_or_else(String::new, |it| format!("{DIM}{it}{DIM:#}\n"));
+    let has_search = relevant(done).any(|(_, it)| it.proof.is_none());
+    let weakest = weakest(done).filter(|_| has_search);
+    let mut text = weakest.map_or_else(String::new, |it| format!("{DIM}{it}{DIM:#}\n"));
+    for (run, assurance) in assured(done) {
+        let name = (done.len() > 1).then(|| format!("{}: ", run.name()));
+        let name = name.unwrap_or_default();
+        text.extend((assurance.proof_lines()).map(|lines| format!("{DIM}{name}{lines}{DIM:#}\n")));
+    }
     text.extend(restrictions(done).map(|line| format!("{DIM}{line}{DIM:#}\n")));
     if with_odds {
         let odds = assured(done)
@@ -188,16 +195,15 @@ pub(super) fn samples(done: &[Finished]) -> String {
         let bounds = ["replicas", "calls", "operations"].into_iter();
         let bounds = bounds.filter_map(|name| Some(format!("{name}={}", run.bounds.get(name)?)));
         let bounds = Vec::from_iter(bounds).join(", ");
-        let extent = if run.complete {
-            "exhaustive"
-        } else {
-            "searched in part"
-        };
         let states = counted(run.states, "state");
-        text += &format!(
-            "{DIM}{}:\n  {extent}: {bounds} ({states})\n  sampled: {sampled}\n",
-            run.name()
-        );
+        let extent = if assurance.proof.is_some() {
+            format!("proved: {bounds}")
+        } else if run.complete {
+            format!("exhaustive: {bounds} ({states})")
+        } else {
+            format!("searched in part: {bounds} ({states})")
+        };
+        text += &format!("{DIM}{}:\n  {extent}\n  sampled: {sampled}\n", run.name());
         text.extend(
             sampled
                 .restrictions_line()

@@ -29,7 +29,7 @@ use crate::step::{Answer, Failure};
 use crate::table::{NodeState, Step, Table, evaluate};
 
 /// The maximum number of steps, and of evaluations of invariants, that are repeated.
-const MAX_STEPS: usize = 50_000;
+pub(crate) const MAX_STEPS: usize = 50_000;
 /// The maximum time of an audit, unless the search has a timeout.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 /// A node with fewer steps is audited in several rounds, because one may miss a random order of a small hash table.
@@ -42,7 +42,7 @@ const MAX_DETOUR: usize = 6;
 /// That maximum for one further sequence of a node in Rust, whose steps cost no round trip.
 const MAX_LONG_DETOUR: usize = 48;
 /// The stack of a thread that repeats steps. A node may need as much as a main thread has.
-const STACK_BYTES: usize = 16 << 20;
+pub(crate) const STACK_BYTES: usize = 16 << 20;
 /// The number of times that a step with a differing answer is repeated, to distinguish randomness from hidden state.
 const REPETITIONS: usize = 25;
 /// The field of a snapshot that lists the objects that it holds twice. It is not compared, because a live node may also
@@ -55,7 +55,7 @@ pub struct Audit {
     /// The number of distinct steps that the search took.
     steps: usize,
     /// The number of steps that were repeated without a snapshot.
-    repeated: usize,
+    pub(crate) repeated: usize,
     /// The number of repeated steps that were also repeated after an alternative input sequence.
     after_other_histories: usize,
     /// The number of distinct evaluations of invariants.
@@ -207,11 +207,11 @@ fn repeat_all(node: &Diagnostics, traces: &[Vec<Step>], limits: &Limits) -> Resu
     }
     let traced = steps.len();
     let mut others = Vec::from_iter(reactions.keys());
-    if others.len() > MAX_STEPS {
+    if others.len() > node.max_audited {
         others.shuffle(&mut auditor.random);
     }
     steps.extend(others);
-    steps.truncate(MAX_STEPS.max(traced));
+    steps.truncate(node.max_audited.max(traced));
     let started = Instant::now();
     let timeout = limits.timeout.unwrap_or(DEFAULT_TIMEOUT);
     let is_interrupted = || (limits.interrupt.iter()).any(|flag| flag.load(Ordering::Relaxed));
@@ -219,7 +219,7 @@ fn repeat_all(node: &Diagnostics, traces: &[Vec<Step>], limits: &Limits) -> Resu
     // Invariants leave at least half of the time to the steps.
     for (evaluation, violation) in evaluations
         .iter()
-        .take(MAX_STEPS)
+        .take(node.max_audited)
         .take_while(|_| is_within(timeout / 2))
     {
         if evaluate(&auditor.runtime, evaluation)?.is_some() != violation.is_some() {
@@ -239,7 +239,7 @@ fn repeat_all(node: &Diagnostics, traces: &[Vec<Step>], limits: &Limits) -> Resu
         audit.repeated += 1;
     }
     audit.cut_short = audit.repeated < steps.len()
-        || audit.repeated_evaluations < evaluations.len().min(MAX_STEPS);
+        || audit.repeated_evaluations < evaluations.len().min(node.max_audited);
     let rounds = (MIN_STEPS / steps.len().max(1)).min(MAX_ROUNDS);
     let further = (1..rounds).flat_map(|_| &steps);
     for step in further.take_while(|_| is_within(timeout)) {

@@ -408,6 +408,15 @@ impl Scenario {
         restrictions
     }
 
+    /// Returns the restrictions of a proof, which covers any order and timing.
+    pub(crate) fn proof_restrictions(&self) -> Vec<String> {
+        let untimed = Scenario {
+            max_delay: None,
+            ..self.clone()
+        };
+        untimed.restrictions(false)
+    }
+
     fn faulty_names(&self) -> String {
         let nodes = (0..MAX_NODES as u8).filter(|node| self.faulty_mask() >> node & 1 == 1);
         Vec::from_iter(nodes.map(|node| letter(node).to_string())).join(", ")

@@ -8,6 +8,7 @@ mod console;
 mod growth;
 mod handlers;
 mod lease;
+mod pairs;
 mod reduction;
 mod ticks;
 mod twin;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use concord_checker::Verdict;
-use concord_node::{Context, Node, Nodes, Scenario, Walks};
+use concord_node::{Context, Method, Node, Nodes, Scenario, Walks};
 use fuzzer::{seed, soak};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -444,6 +444,7 @@ fn timed_verdicts_agree_with_a_brute_force_over_ticks() {
             })
             .invariant("avoids", move |views| views != forbidden)
             .check()
+            .method(Method::Search)
             .safety_only()
             .run();
         assert!(checked.is_complete(), "seed {seed}: {checked}");

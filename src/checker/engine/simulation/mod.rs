@@ -8,6 +8,7 @@ mod model_walks;
 mod random_walk;
 pub(crate) mod recording;
 pub(crate) mod shrink;
+pub(super) mod witnesses;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 

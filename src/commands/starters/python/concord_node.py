@@ -37,6 +37,8 @@ Invariant = Callable[[list[Any]], "bool | str"]
 HistoryInvariant = Callable[[list[Body], list[Any]], "bool | str"]
 _Path = list[Any]
 _Function = TypeVar("_Function", bound=Callable[..., Any])
+_encode = json.JSONEncoder(allow_nan=False).encode
+_decode = json.JSONDecoder().raw_decode
 
 
 class _Needed(BaseException):
@@ -175,7 +177,8 @@ class Node:
             answer = self._check(request) if "invariant" in request else self._answer(request)
             if self._drawn:
                 answer["choices"] = self._drawn
-            print(json.dumps(answer, allow_nan=False), file=self._output, flush=True)
+            self._output.write(_encode(answer) + "\n")
+            self._output.flush()
 
     def _check(self, request: Body) -> Body:
         if "calls" in request:
@@ -265,8 +268,8 @@ class Node:
         snapshot = _copy(state)
         if snapshot != state:
             raise TypeError("the state is not JSON data: use lists, and strings as keys")
-        if shared := list(_find_shared(state, [], {})):
-            snapshot["$shared"] = shared
+        if _has_shared(state):
+            snapshot["$shared"] = list(_find_shared(state, [], {}))
         return snapshot
 
     def _restore(self, state: Body) -> None:
@@ -284,6 +287,15 @@ def _random(seed: int, index: int) -> int:
     for _ in range(2):
         bits = (bits ^ bits >> 16) * 0x45D9F3B % 2**32
     return bits ^ bits >> 16
+
+
+def _has_shared(state: Body) -> bool:
+    """Returns whether a list or dict is stored more than once, faster than `_find_shared`."""
+    containers: list[Any] = [state]
+    for container in containers:
+        items = container.values() if isinstance(container, dict) else container
+        containers += [item for item in items if isinstance(item, (dict, list))]
+    return len(set(map(id, containers))) < len(containers)
 
 
 def _find_shared(value: Any, path: _Path, seen: dict[int, _Path]) -> Iterator[list[_Path]]:
@@ -308,7 +320,7 @@ def _register(table: dict[str, _Function], name: str, function: _Function) -> _F
 
 
 def _copy(value: Any) -> Any:
-    return json.loads(json.dumps(value, allow_nan=False))
+    return _decode(_encode(value))[0]
 
 
 def _describe(error: Exception) -> str:

@@ -1,0 +1,68 @@
+//! Random walks that show that a proof is not vacuous.
+
+use super::coverage::WalkCoverage;
+use super::random_walk::{self, Policy};
+use crate::counterexample::path::Path;
+use crate::engine::findings::{Finding, Findings};
+use crate::engine::vacuity;
+use crate::model::{Description, Kind, Verdict};
+use crate::search::limits::Clock;
+
+const DEPTH: usize = 200;
+/// The number of walks that are taken even if the time is up, so that common witnesses do not depend on the load.
+const MIN_WALKS: u64 = 8;
+
+/// Walks until the findings have a witness of every `sometimes` property, premise, requested fault and action kind. If
+/// the time ends first, returns one that is missing.
+pub(in crate::engine) fn find(
+    model: &Description<'_>,
+    findings: &mut Findings,
+    clock: &Clock<'_>,
+) -> Option<String> {
+    let model = &model.with(|options| options.is_search = true);
+    let indices = 0..model.properties.len();
+    let mut open = Vec::from_iter(indices.filter(|index| {
+        let is_reached = || findings.properties[*index].verdict == Verdict::Reached;
+        model.properties[*index].kind == Kind::Sometimes
+            && (model.premises.contains(index) || !is_reached())
+    }));
+    let mut covered = WalkCoverage::new(model.compiled.kinds);
+    let limits = Default::default();
+    let unlimited = Clock::start(&limits);
+    for number in 0.. {
+        let unreached = open.iter().find(|index| !model.premises.contains(index));
+        let warning = || vacuity::unwitnessed(model, &findings.run, &|it| open.contains(&it)).pop();
+        let missing = match unreached {
+            Some(index) => format!("`{}`", model.properties[*index].doc.name),
+            None => format!("the opposite of \"{}\"", warning()?),
+        };
+        if number >= MIN_WALKS && clock.stop().is_some() {
+            return Some(missing);
+        }
+        let masks = open
+            .iter()
+            .map(|index| model.compiled.claims[*index].mask());
+        let mask = masks.fold(0, |all, mask| all | mask);
+        let policy = Policy::new(0, number, &covered);
+        let walk = random_walk::make(model, policy, DEPTH, mask, &unlimited);
+        covered.add(&[], &walk.kinds);
+        for (kind, count) in model.coverage(&covered.actions) {
+            if count > 0 && !findings.run.has_taken(&kind) {
+                findings.run.actions.insert(kind, 1);
+                findings.run.transitions += 1;
+            }
+        }
+        open.retain(|index| {
+            let Some(steps) = walk.found[*index] else {
+                return true;
+            };
+            if !model.premises.contains(index) {
+                let path = Path::of_listed(model, &walk.choices[..=steps as usize]);
+                let finding = Finding::new(model.properties[*index], Verdict::Reached);
+                findings.properties[*index] = finding.with_path(model, path);
+            }
+            false
+        });
+    }
+    None
+}

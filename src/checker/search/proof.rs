@@ -1,0 +1,78 @@
+//! The interface of a method that proves properties without listing the states.
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::limits::Limits;
+
+/// The method by which the properties of nodes are checked. Every other model is searched.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Method {
+    /// Tries the pair invariant within a share of the time, and searches unless it proves the properties.
+    #[default]
+    Auto,
+    /// Only searches.
+    Search,
+    /// Only tries the pair invariant. Without a proof, the check is inconclusive.
+    Pairs,
+}
+
+/// The size and the scope of a pair invariant that proves the properties of nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Proof {
+    /// The faults of which the proof covers any number, by the names of their budgets.
+    pub unbounded: Vec<&'static str>,
+    /// The number of local states of all nodes together.
+    pub local_states: usize,
+    /// The number of distinct steps of the nodes.
+    pub steps: usize,
+    /// The number of those steps that the audit has repeated.
+    pub audited_steps: usize,
+}
+
+/// Formats the proof on two lines.
+impl fmt::Display for Proof {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "proved for any number of ")?;
+        for (index, fault) in self.unbounded.iter().enumerate() {
+            let separator = match index {
+                0 => "",
+                _ if index + 1 == self.unbounded.len() => " and ",
+                _ => ", ",
+            };
+            write!(f, "{separator}{}", fault.replace('_', " "))?;
+        }
+        write!(
+            f,
+            ", in any order and timing\n  by a pair invariant: {} local states, {} steps, {} audited",
+            self.local_states, self.steps, self.audited_steps
+        )
+    }
+}
+
+/// The state of an attempt to prove properties.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub enum Attempt {
+    /// The attempt is undecided after this much time.
+    Paused(Duration),
+    /// The properties hold under these restrictions, which replace those of the model.
+    Proved(Proof, Vec<String>),
+    /// The attempt has ended for this reason. The properties may or may not hold.
+    Failed(String),
+}
+
+/// Proves properties of one model under its current bounds.
+#[doc(hidden)]
+pub trait Prover: Send + Sync {
+    /// Continues the attempt to prove these properties, until it is decided or has taken `total` time.
+    fn advance(&self, properties: &[&'static str], total: Duration, limits: &Limits) -> Attempt;
+
+    /// Ends the current attempt, and frees its memory.
+    fn abandon(&self, why: &str);
+}

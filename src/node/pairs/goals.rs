@@ -1,0 +1,194 @@
+//! Checks the properties of a cluster on the tuples of an invariant.
+
+use foldhash::fast::RandomState;
+use indexmap::IndexMap;
+
+use concord_checker::checker::Kind;
+
+use super::Unproved;
+use super::defects::{self, Defect};
+use super::fairness::Fairness;
+use super::invariant::Relation;
+use super::pause::Pause;
+use super::stage::Stage;
+use super::system::{Fact, Local, System};
+use super::tuples::{self, Class};
+use crate::Scenario;
+use crate::executor::Evaluation;
+use crate::json::Json;
+use crate::properties::{
+    ASSERTIONS, CALLS_RETURN, CONVERGES, EXPECTED_VALUE, Features, NO_EXCEPTION, reading,
+};
+
+/// A property that the invariant must imply. It implies by itself that no handler fails.
+pub(super) enum Goal {
+    /// The named predicate holds for the views in every state.
+    Invariant(&'static str),
+    /// The named predicate eventually holds for the views forever.
+    Stable(&'static str),
+    Converges,
+    ExpectedValue(Json),
+    CallsReturn,
+}
+
+impl Goal {
+    /// Returns the goals of the named properties, or fails if one is not supported.
+    pub(super) fn all(
+        properties: &[&'static str],
+        scenario: &Scenario,
+        features: &Features,
+    ) -> Result<Vec<Goal>, Unproved> {
+        let mut goals = Vec::new();
+        for &name in properties {
+            let predicate = features.predicates.iter().find(|it| it.name == name);
+            goals.push(match (predicate, name, scenario.expect.as_deref()) {
+                (Some(it), ..) if it.kind == Kind::Eventually => Goal::Stable(name),
+                (Some(it), ..) if it.kind == Kind::Always && !it.reads_calls => {
+                    Goal::Invariant(name)
+                }
+                (None, NO_EXCEPTION | ASSERTIONS, _) => continue,
+                (None, CONVERGES, _) if scenario.converges && features.has_view => Goal::Converges,
+                (None, EXPECTED_VALUE, Some(view)) => Goal::ExpectedValue(Json::view(view)),
+                (None, CALLS_RETURN, _) => Goal::CallsReturn,
+                _ => return Err(format!("it does not support the property `{name}`")),
+            });
+        }
+        Ok(goals)
+    }
+
+    fn name(&self) -> &'static str {
+        match self {
+            Goal::Invariant(name) | Goal::Stable(name) => name,
+            Goal::Converges => CONVERGES,
+            Goal::ExpectedValue(_) => EXPECTED_VALUE,
+            Goal::CallsReturn => CALLS_RETURN,
+        }
+    }
+
+    /// Returns whether the goal holds in a whole stage, whatever the views are.
+    fn is_trivial(&self, stage: &Stage) -> bool {
+        match self {
+            Goal::ExpectedValue(_) => stage.has_unknown_outcome,
+            Goal::CallsReturn => stage.waiting == 0,
+            Goal::Invariant(_) | Goal::Stable(_) | Goal::Converges => false,
+        }
+    }
+
+    /// Returns whether a goal that is not trivial holds for a tuple, if the nodes in the bit mask `down` are down.
+    fn holds(&self, system: &System, tuple: &[&Local], down: u32) -> bool {
+        let mut views = tuple.iter().map(|local| local.view());
+        match self {
+            Goal::Invariant(name) | Goal::Stable(name) => {
+                let view = |local: &&Local| {
+                    local
+                        .view()
+                        .filter(|_| down >> local.node & 1 == 0)
+                        .cloned()
+                };
+                let evaluation = Evaluation {
+                    name,
+                    views: tuple.iter().map(view).collect(),
+                    operations: None,
+                };
+                system.adapter.table.violation(evaluation).is_none()
+            }
+            Goal::Converges => views.all(|view| view.is_some() && view == tuple[0].view()),
+            Goal::ExpectedValue(expected) => views.all(|view| view == Some(expected)),
+            Goal::CallsReturn => false,
+        }
+    }
+}
+
+/// Fails unless the goals hold in a stage: invariants for every tuple, and the others for every tuple that a fair
+/// execution can visit infinitely often.
+pub(super) fn check(
+    goals: &[Goal],
+    system: &System,
+    stage: &Stage,
+    pairs: &Relation,
+    pause: &Pause,
+) -> Result<(), Unproved> {
+    let (invariants, others): (Vec<_>, Vec<_>) = goals
+        .iter()
+        .filter(|goal| !goal.is_trivial(stage))
+        .partition(|goal| matches!(goal, Goal::Invariant(_)));
+    for goal in invariants {
+        check_goal(
+            goal,
+            system,
+            pairs,
+            &down_sets(system, stage),
+            pause,
+            &|_| Ok(true),
+        )?;
+    }
+    if others.is_empty() {
+        return Ok(());
+    }
+    let fairness = Fairness::new(system, stage, pairs, pause)?;
+    let recurrent = fairness.recurrent_pairs(pairs)?;
+    for goal in others {
+        check_goal(goal, system, &recurrent, &[0], pause, &|tuple| {
+            fairness.may_recur(tuple)
+        })?;
+    }
+    Ok(())
+}
+
+/// Returns the bit masks of the nodes that can be down together.
+fn down_sets(system: &System, stage: &Stage) -> Vec<u32> {
+    let faults = system.bounds.faults;
+    let max = u32::from(faults.crashes - stage.crashes)
+        + u32::from(faults.data_losses - stage.data_losses);
+    let max = if defects::has(Defect::NoDownNodes) {
+        0
+    } else {
+        max
+    };
+    let is_faulty =
+        |down: u32| (0..system.nodes()).all(|node| down >> node & 1 == 0 || system.is_faulty(node));
+    let sets = 0..1_u32 << system.nodes();
+    Vec::from_iter(sets.filter(|down| down.count_ones() <= max && is_faulty(*down)))
+}
+
+/// Fails if a goal does not hold for a tuple of `pairs` that `is_possible`.
+fn check_goal(
+    goal: &Goal,
+    system: &System,
+    pairs: &Relation,
+    down_sets: &[u32],
+    pause: &Pause,
+    is_possible: &dyn Fn(&[Fact]) -> Result<bool, Unproved>,
+) -> Result<(), Unproved> {
+    let classes = system.states.iter().map(|states| {
+        let mut classes = IndexMap::<_, Vec<Fact>, RandomState>::default();
+        for state in pairs.present(states) {
+            let members = classes.entry(system.local(state).view()).or_default();
+            members.push(state);
+        }
+        Vec::from_iter(classes.values().map(|members| Class::new(members, pairs)))
+    });
+    tuples::any(&Vec::from_iter(classes), pause, &mut |classes| {
+        let tuple = Vec::from_iter(classes.iter().map(|class| system.local(class.state)));
+        let Some(down) = (down_sets.iter()).find(|down| !goal.holds(system, &tuple, **down)) else {
+            return Ok(false);
+        };
+        if !tuples::any_of_members(classes, pairs, pause, &mut |tuple| is_possible(tuple))? {
+            return Ok(false);
+        }
+        let readings = tuple.iter().map(|local| {
+            let is_running = down >> local.node & 1 == 0;
+            reading(
+                local.node as u8,
+                local.view().filter(|_| is_running),
+                is_running,
+            )
+        });
+        let readings = Vec::from_iter(readings).join(", ");
+        Err(format!(
+            "it does not imply `{}` where {readings}",
+            goal.name()
+        ))
+    })
+    .map(drop)
+}
