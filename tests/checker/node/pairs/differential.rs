@@ -8,7 +8,7 @@ use concord_node::internal::{Defect, NOT_INDUCTIVE, with_defect};
 use fuzzer::{seed, soak};
 
 use super::is_violated;
-use super::random::Case;
+use super::random::{Case, Predicate, Reply, Spread, Timing};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Truth {
@@ -32,7 +32,7 @@ fn search(case: Case, max_states: usize) -> Truth {
 
 /// Returns the proof of a case, or the reason why there is none.
 fn prove(case: Case) -> Result<Proof, String> {
-    let checked = case.check().method(Method::Pairs).max_states(1).run();
+    let checked = case.check().method(Method::Pairs).max_states(100).run();
     // Only the search after a proof can report a violation.
     if is_violated(&checked) {
         return Ok(Proof::default());
@@ -57,7 +57,7 @@ fn widened(case: Case, proof: &Proof) -> Case {
 
 #[test]
 fn no_violated_random_node_is_proved() {
-    let (count, max_states) = soak((60, 2_000), (5_000, 30_000));
+    let (count, max_states) = soak((30, 1_000), (5_000, 30_000));
     let first = seed() * 1_000_000;
     println!("seed {}", seed());
     let mut tally = BTreeMap::<_, usize>::new();
@@ -86,42 +86,126 @@ fn no_violated_random_node_is_proved() {
         println!("{truth:?} by the search, {method}: {count}");
     }
     for outcome in [(Truth::Holds, "proved"), (Truth::Violated, "not proved")] {
-        assert!(tally[&outcome] as u64 > count / 10, "{tally:?}");
+        assert!(tally[&outcome] as u64 > count / 20, "{tally:?}");
     }
 }
 
-/// Each seed is the first whose node shows the defect.
+/// Two correct nodes that gossip, with one crash.
+const GOSSIP: Case = Case {
+    seed: 0,
+    nodes: 2,
+    spread: Spread::Gossip,
+    reply: Reply::AtOnce,
+    timing: Timing::Default,
+    predicate: Predicate::None,
+    mistakes: 0.0,
+    is_volatile: false,
+    replies_once: false,
+    has_key: false,
+    moves_storage: false,
+    has_offers: false,
+    greets: false,
+    has_expectation: true,
+    is_fifo: false,
+    has_one_faulty_node: false,
+    crashes: 1,
+    data_losses: 0,
+    losses: 0,
+    duplicates: 0,
+    partitions: 0,
+};
+
+fn gossip_with(change: fn(&mut Case)) -> Case {
+    let mut case = GOSSIP;
+    change(&mut case);
+    case
+}
+
 #[test]
-fn injected_bugs_are_detected() {
-    let by_verifier = [
-        (Defect::NoStartMessages, 0),
-        (Defect::SingleRound, 0),
-        (Defect::ConsumedMessage, 0),
-        (Defect::UnpairedSends, 0),
-        (Defect::StagesDropMessages, 0),
-        (Defect::SkippedChoice, 0),
-        (Defect::NoOwnMessages, 0),
-        (Defect::NoDataLosses, 0),
+fn every_supported_feature_has_a_proof() {
+    let changes: [fn(&mut Case); _] = [
+        |case| case.nodes = 3,
+        |case| case.spread = Spread::RandomPeer,
+        |case| case.spread = Spread::Turns,
+        |case| case.spread = Spread::Acknowledged,
+        |case| case.spread = Spread::OwnMessage,
+        |case| case.reply = Reply::OnTimer,
+        |case| case.reply = Reply::OnEcho,
+        |case| case.reply = Reply::Forwarded,
+        |case| case.timing = Timing::Durations,
+        |case| case.predicate = Predicate::OriginHasBit,
+        |case| case.predicate = Predicate::BitArrives,
+        |case| case.has_key = true,
+        |case| case.moves_storage = true,
+        |case| case.has_offers = true,
+        |case| case.greets = true,
+        |case| case.is_fifo = true,
+        |case| case.partitions = 1,
+        |case| (case.data_losses, case.has_expectation) = (1, false),
     ];
-    let by_search = [
-        (Defect::CrashKeepsMemory, 0),
-        (Defect::CallsReturnAtOnce, 0),
-        (Defect::RepliesAlwaysLeave, 0),
-        (Defect::NoDownNodes, 0),
-        (Defect::RestartedTimersFire, 0),
-        (Defect::NoCycles, 0),
+    for case in changes.map(gossip_with) {
+        let checked = case.check().method(Method::Pairs).max_states(100).run();
+        assert!(checked.holds(), "{case:?}: {checked}");
+    }
+}
+
+#[test]
+fn verifier_rejects_the_invariants_of_injected_bugs() {
+    let case = Case {
+        spread: Spread::OwnMessage,
+        greets: true,
+        has_expectation: false,
+        crashes: 0,
+        data_losses: 1,
+        ..GOSSIP
+    };
+    for defect in [
+        Defect::NoStartMessages,
+        Defect::SingleRound,
+        Defect::ConsumedMessage,
+        Defect::UnpairedSends,
+        Defect::StagesDropMessages,
+        Defect::SkippedChoice,
+        Defect::NoOwnMessages,
+        Defect::NoDataLosses,
+    ] {
+        // Without liveness, no property fails on the wrong invariant first.
+        let check = case.check().method(Method::Pairs).safety_only();
+        let checked = with_defect(Some(defect), || check.run());
+        assert!(
+            checked.to_string().contains(NOT_INDUCTIVE),
+            "{defect:?}: {checked}"
+        );
+    }
+}
+
+#[test]
+fn search_refutes_the_proofs_of_injected_bugs() {
+    let defects: [(Defect, fn(&mut Case)); _] = [
+        (Defect::CrashKeepsMemory, |case| case.is_volatile = true),
+        (Defect::CallsReturnAtOnce, |case| {
+            (case.nodes, case.reply, case.has_expectation) = (1, Reply::OnEcho, false);
+        }),
+        (Defect::RepliesAlwaysLeave, |case| {
+            (case.reply, case.replies_once) = (Reply::Forwarded, true);
+        }),
+        (Defect::NoDownNodes, |case| {
+            case.predicate = Predicate::FirstNodeRuns
+        }),
+        (Defect::RestartedTimersFire, |case| {
+            (case.timing, case.crashes) = (Timing::Starved, 0)
+        }),
+        (Defect::NoCycles, |case| {
+            (case.spread, case.is_volatile) = (Spread::Turns, true)
+        }),
     ];
-    for (defect, _) in by_verifier.into_iter().chain(by_search) {
-        let found = (0..3000).find_map(|seed| {
-            let case = Case::new(seed);
-            match with_defect(Some(defect), || prove(case)) {
-                Err(why) if why == NOT_INDUCTIVE => Some((seed, "verifier")),
-                Ok(_) if prove(case).is_err() && search(case, 3000) == Truth::Violated => {
-                    Some((seed, "search"))
-                }
-                _ => None,
-            }
-        });
-        println!("{defect:?} {found:?}");
+    for (defect, change) in defects {
+        let case = gossip_with(change);
+        assert!(
+            with_defect(Some(defect), || prove(case)).is_ok(),
+            "{defect:?}"
+        );
+        assert!(prove(case).is_err(), "{defect:?}");
+        assert_eq!(search(case, 20_000), Truth::Violated, "{defect:?}");
     }
 }

@@ -1,6 +1,7 @@
 //! Tests of the pair invariant.
 
 mod differential;
+mod method;
 mod random;
 
 use concord_checker::Checked;

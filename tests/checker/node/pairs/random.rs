@@ -36,7 +36,7 @@ pub(super) enum Reply {
     OnTimer,
     /// The node replies once a peer has shown that it has the node's bits.
     OnEcho,
-    /// The node asks the next one to reply, until that has confirmed it.
+    /// The node asks the next one to reply, periodically.
     Forwarded,
 }
 
@@ -50,7 +50,8 @@ pub(super) enum Timing {
     Durations,
     /// As `Durations`, and a message restarts the timer of the last node.
     Restarted,
-    MaxDelay,
+    /// As `Restarted`, and messages are fast, so that this timer may never fire.
+    Starved,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -76,6 +77,10 @@ pub(super) struct Case {
     pub(super) predicate: Predicate,
     /// The probability of each kind of mistake in a rule.
     pub(super) mistakes: f64,
+    /// Whether the first node keeps its bits only in memory.
+    pub(super) is_volatile: bool,
+    /// Whether a forwarded call gets only one reply, which a crash may keep back.
+    pub(super) replies_once: bool,
     /// Whether nodes are replayed and compared by key.
     pub(super) has_key: bool,
     /// Whether the node keeps its storage in `restart`, and saves nothing.
@@ -122,7 +127,7 @@ impl Case {
                 random,
                 &[
                     Default, Default, Default, Default, Fast, Slow, Bounded, Durations, Restarted,
-                    MaxDelay,
+                    Starved,
                 ],
             ),
             predicate: pick(
@@ -138,6 +143,8 @@ impl Case {
                 ],
             ),
             mistakes: pick(random, &[0.0, 0.01, 0.03, 0.1]),
+            is_volatile: random.random_bool(0.2),
+            replies_once: random.random_bool(0.3),
             has_key: random.random_bool(0.25),
             moves_storage: random.random_bool(0.25),
             has_offers: random.random_bool(0.25),
@@ -207,7 +214,7 @@ impl Case {
             Timing::Slow => scenario.slow_timers(true),
             Timing::Bounded => scenario.timer_firings(2),
             Timing::Durations | Timing::Restarted => scenario.clock_drift(0.0),
-            Timing::MaxDelay => scenario
+            Timing::Starved => scenario
                 .clock_drift(0.0)
                 .max_delay(Duration::from_millis(1)),
         }
@@ -236,7 +243,6 @@ enum Message {
     Push(u8),
     Echo(u8),
     Forward(u32),
-    Replied(u32),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -270,7 +276,7 @@ impl Bits {
         let case = *context.config::<Case>();
         let millis = 2 + 3 * context.node() as u64;
         let has_duration =
-            [Timing::Durations, Timing::Restarted, Timing::MaxDelay].contains(&case.timing);
+            [Timing::Durations, Timing::Restarted, Timing::Starved].contains(&case.timing);
         context.set_timer((), has_duration.then(|| Duration::from_millis(millis)));
     }
 
@@ -292,7 +298,7 @@ impl Bits {
             !case.errs(("panics", &rule)) || case.roll(&rule) < 0.8,
             "a random rule"
         );
-        if case.errs(("volatile", &rule)) || case.errs(("all volatile", context.node())) {
+        if case.errs(("volatile", &rule)) || case.is_volatile && context.node() == 0 {
             self.volatile = merged;
         } else {
             self.stored = self.stored & REPLIED | merged;
@@ -363,24 +369,23 @@ impl Node for Bits {
     fn receive(&mut self, from: usize, message: Message, context: &mut Context<Self>) {
         let case = *context.config::<Case>();
         self.steps += usize::from(case.has_key);
-        if case.timing == Timing::Restarted && context.node() + 1 == case.nodes {
+        if matches!(case.timing, Timing::Restarted | Timing::Starved)
+            && context.node() + 1 == case.nodes
+        {
             self.set_timer(context);
         }
         match message {
             Message::Hello => context.send(from, Message::Echo(self.view())),
             Message::Forward(id) => {
-                // A mistake replies only once, although a crash may keep that reply back.
                 let is_repeated = self.stored & REPLIED != 0;
-                if case.roll("replies once") < 0.3 {
+                if case.replies_once {
                     self.stored |= REPLIED;
                     self.save(context);
                 }
                 if !is_repeated {
                     context.reply(id, ());
                 }
-                context.send(from, Message::Replied(id));
             }
-            Message::Replied(id) => _ = self.open_call.take_if(|open| *open == id),
             Message::Wake => self.push(&Vec::from_iter(context.peers()), context),
             Message::Push(bits) => {
                 self.merge(bits, "push", context);
