@@ -1,6 +1,7 @@
 """Checks a case with `concord check --node`."""
 
 import json
+import os
 import shlex
 import subprocess
 import sys
@@ -22,6 +23,19 @@ def scenario_file(case: Case) -> str:
 def node_command(case: Case, log: Path) -> str:
     program = [case.program.__module__, case.program.__name__, case.seed]
     return shlex.join([sys.executable, "-S", server.__file__, *program, str(log)])
+
+
+def is_proved(concord: Path, case: Case) -> bool:
+    """Returns whether the pair invariant proves the case. Only a proof leads to a violation."""
+    with tempfile.TemporaryDirectory() as folder:
+        scenario = Path(folder, "scenario.json")
+        scenario.write_text(scenario_file(case))
+        command = [str(concord), "check", "--node", node_command(case, Path(os.devnull))]
+        command += ["--scenario", str(scenario), "--format", "json", "--method", "pairs"]
+        process = subprocess.run([*command, "--timeout", "5"], capture_output=True, text=True)
+    if process.returncode not in (0, 1, 3):
+        raise RuntimeError(f"{case}: exit code {process.returncode}\n{process.stderr}")
+    return process.returncode == 1 or "proof" in json.loads(process.stdout)["runs"][0]
 
 
 def check(concord: Path, case: Case) -> Result:

@@ -68,6 +68,9 @@ def differences(expected: Result, actual: Result) -> Iterator[str]:
 def compare(concord: Path, case: Case, expected: Result) -> list[str]:
     """Returns concord's differences from the explorer's result, with a command that shows them."""
     lines = list(differences(expected, command.check(concord, case)))
+    is_tried = "violated" in expected.verdicts.values() and (SOAK or not case.seed)
+    if is_tried and command.is_proved(concord, case):
+        lines.append("the pair invariant proves it, but the explorer finds a violation")
     if not lines:
         return []
     lines.append(f"node: {command.node_command(case, Path(os.devnull))}")

@@ -188,8 +188,9 @@ class Project:
 
 def check_counter(project: Project) -> Counts:
     language, scenario = project.language, "--scenario=scenario.toml"
-    counts = project.holds("counter", scenario)
+    counts = project.holds("counter", scenario, "--method=search", "--bound=replicas=2")
     project.require(len(counts) == 2, f"expected two models, got {list(counts)}")
+    project.check("proof", 0, scenario, "node/cluster", "--bound=replicas=5", "--method=pairs")
 
     source = (project.folder / language.source).read_text()
     marked = source.partition("For a first counterexample")[2].splitlines()[1]
@@ -212,7 +213,7 @@ def check_fixture(project: Project, folder: Path, cases: list[Case]) -> Counts:
     for case in cases:
         scenario = project.scenario(**case.scenario)
         if case.violates is None:
-            counts |= project.holds(case.name, scenario)
+            counts |= project.holds(case.name, scenario, "--method=search")
             continue
         report = project.check(case.name, 1, scenario)
         for part in [f"violates {case.violates}", *case.shows]:
@@ -348,7 +349,7 @@ def check_twin(project: Project) -> None:
         (project.folder / "case.json").write_text(json.dumps(scenario))
         node = " ".join([project.language.command, *case["options"]])
         command = [str(project.concord), "check", "--node", node, "--scenario=case.json"]
-        command += ["--format=json"]
+        command += ["--format=json", "--method=search"]
         result = subprocess.run(command, cwd=project.folder, capture_output=True, text=True)
         project.require(result.returncode != 2, f"{case['name']}: no verdict", result.stderr)
         [run] = json.loads(result.stdout)["runs"]

@@ -45,8 +45,8 @@ pub(super) fn search<'m>(
         return proving::search(search, describe, run, diagnosis);
     };
     let model = describe(&[]);
-    let is_proved = model.options.method == Method::Pairs && model.schema().prover.is_some();
-    let bound = open_bound(&model).filter(|_| !is_proved);
+    let only_proves = model.options.method == Method::Pairs && model.schema().prover.is_some();
+    let bound = open_bound(&model).filter(|_| !only_proves);
     drop(model);
     let Some((bound, default, max)) = bound else {
         return proving::search(search, describe, run, diagnosis);

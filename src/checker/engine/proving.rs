@@ -5,6 +5,7 @@
 //! this search will take. A proof witnesses nothing, so it counts only once the short search and random walks have
 //! reached every `sometimes` property, premise, fault and action kind.
 
+use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -92,7 +93,7 @@ pub(super) fn search<'m>(
         let (model, findings) = search_rest(Some(&pacer), describe)?;
         attempt = pacer.status();
         if !matches!(attempt, Attempt::Proved(..)) || is_final(&findings) {
-            return Ok((model, pacer.unproved(findings, reason(attempt))));
+            return Ok((model, pacer.unproved(findings, pacer.reason(attempt))));
         }
     }
     let model = describe(&[]);
@@ -109,7 +110,7 @@ pub(super) fn search<'m>(
                 }
             }
         }
-        attempt => pacer.unproved(pacer.undecided(search, &model), reason(attempt)),
+        attempt => pacer.unproved(pacer.undecided(search, &model), pacer.reason(attempt)),
     };
     diagnosis.add(&model);
     Ok((model, findings))
@@ -120,14 +121,6 @@ fn is_final(findings: &Findings) -> bool {
     has_violation(findings)
         || findings.assurance.is_none()
         || findings.stop == Some(Stop::Interrupt)
-}
-
-fn reason(attempt: Attempt) -> Option<String> {
-    match attempt {
-        Attempt::Paused(_) => Some("it needs more than its share of the time".to_owned()),
-        Attempt::Proved(..) => None,
-        Attempt::Failed(why) => Some(why),
-    }
 }
 
 /// Grants time to a prover.
@@ -162,11 +155,30 @@ impl Pacer<'_> {
                 None => !self.is_forced && self.clock.memory().is_half_spent(),
             };
             if is_short {
-                self.prover.abandon("it needs more memory");
+                self.prover.abandon(&self.shortage("memory"));
             }
             attempt = (self.prover).advance(&self.properties, total.min(spent + POLL), self.limits);
         }
         attempt
+    }
+
+    /// Returns the reason why an attempt has no proof.
+    fn reason(&self, attempt: Attempt) -> Option<String> {
+        match attempt {
+            Attempt::Paused(_) => Some(self.shortage("time")),
+            Attempt::Proved(..) => None,
+            Attempt::Failed(why) => Some(why),
+        }
+    }
+
+    fn shortage(&self, resource: &str) -> String {
+        if self.is_forced {
+            format!("it needs more {resource}")
+        } else {
+            format!(
+                "it needs more than its share of the {resource}; the method `pairs` gives it all"
+            )
+        }
     }
 
     fn remaining_limits(&self) -> Limits {
@@ -176,9 +188,16 @@ impl Pacer<'_> {
         }
     }
 
-    /// Adds the reason why there is no proof to the findings, and the prover's time.
+    /// Includes the prover's time and memory in a report.
+    fn account(&self, run: &mut Run) {
+        run.seconds = self.clock.elapsed().as_secs_f64();
+        run.states_per_second = (run.states as f64 / run.seconds.max(1e-6)) as u64;
+        run.peak_bytes = run.peak_bytes.max(self.clock.memory().peak_bytes);
+    }
+
+    /// Adds the reason why there is no proof to the findings.
     fn unproved(&self, mut findings: Findings, why: Option<String>) -> Findings {
-        findings.run.seconds = self.clock.elapsed().as_secs_f64();
+        self.account(&mut findings.run);
         if !has_violation(&findings)
             && let Some(assurance) = &mut findings.assurance
         {
@@ -255,7 +274,7 @@ impl Pacer<'_> {
             findings.run.complete = missing.is_none();
             findings.stop = None;
         }
-        findings.run.seconds = self.clock.elapsed().as_secs_f64();
+        self.account(&mut findings.run);
         (findings, missing)
     }
 }
@@ -266,22 +285,29 @@ pub(super) struct Paced<'a> {
     pub(super) pacer: Option<&'a Pacer<'a>>,
     pub(super) clock: &'a Clock<'a>,
     /// The time for which the search has paused.
-    pub(super) paused: std::cell::Cell<Duration>,
+    pub(super) paused: Cell<Duration>,
 }
 
 impl Paced<'_> {
+    /// Returns the progress without the pauses, which would make the search look endless.
+    fn own(&self, progress: &Progress) -> Progress {
+        Progress {
+            elapsed: progress.elapsed.saturating_sub(self.paused.get()),
+            ..*progress
+        }
+    }
+
     fn pace(&self, progress: &Progress) {
         let pacer = (self.pacer).filter(|pacer| !pacer.has_violation.load(Ordering::Relaxed));
         let Some(pacer) = pacer else {
             return;
         };
-        let searched = progress.elapsed.saturating_sub(self.paused.get());
         let expanded = progress.states.saturating_sub(progress.queue).max(1);
         // A search whose queue multiplies its states in this way will do so for several more layers.
         let growth = (progress.states as f64 / expanded as f64).powi(3);
         let ratio = SHARE * if pacer.ends_early { 1.0 } else { growth };
         let started = Instant::now();
-        if let Attempt::Proved(..) = pacer.advance(share(searched, ratio.min(MAX_LEAD))) {
+        if let Attempt::Proved(..) = pacer.advance(share(progress.elapsed, ratio.min(MAX_LEAD))) {
             self.clock.expire();
         }
         self.paused.update(|paused| paused + started.elapsed());
@@ -290,11 +316,13 @@ impl Paced<'_> {
 
 impl Observer for Paced<'_> {
     fn progress(&self, progress: &Progress) {
+        let progress = &self.own(progress);
         self.observer.progress(progress);
         self.pace(progress);
     }
 
     fn estimated(&self, progress: &Progress, estimate: &Estimate) {
+        let progress = &self.own(progress);
         self.observer.estimated(progress, estimate);
         self.pace(progress);
     }

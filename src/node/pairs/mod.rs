@@ -36,9 +36,9 @@ use crate::{Error, Model};
 
 /// The bounds of a cluster that the proof does not model, and that must therefore be 0.
 const UNSUPPORTED: [&str; 5] = ["closes", "backups", "deaths", "one_way_links", "restarts"];
-/// The number of steps that the audit repeats in any case. It repeats one in [`AUDITED_ONE_IN`] of the others.
+/// The number of steps that the audit repeats in any case. It adds one for every [`AUDITED_ONE_IN`] steps.
 const MIN_AUDITED: usize = 1_000;
-const AUDITED_ONE_IN: usize = 50;
+const AUDITED_ONE_IN: usize = 200;
 
 /// The reason why there is no proof. It says nothing about the properties.
 type Unproved = String;

@@ -24,7 +24,7 @@ const MAX_REPETITIONS: usize = 64;
 /// The maximum number of inputs on the first path to a local state.
 const MAX_DEPTH: usize = 512;
 const MAX_FACTS: usize = 100_000;
-const MAX_MOVES: usize = 4_000_000;
+const MAX_MOVES: usize = 2_000_000;
 
 /// The index of a fact.
 pub(super) type Fact = usize;

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::process::Command;
 use std::{env, fs, thread};
 
-use concord::node::Scenario;
+use concord::node::{Method, Scenario};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -83,10 +83,11 @@ fn node_has_the_same_states_as_its_rust_twin() {
     if let Ok(variant) = env::var("NODE_VARIANT") {
         node::serve(&variant);
     }
-    let twin = counter::check(Scenario::read(FAULTY.as_bytes()).unwrap()).run();
+    let twin = counter::check(Scenario::read(FAULTY.as_bytes()).unwrap());
+    let twin = twin.method(Method::Search).run();
     twin.assert_holds();
     for variant in ["snapshot", "key", "durable"] {
-        let ran = Project::new(FAULTY).check(variant, "--format json");
+        let ran = Project::new(FAULTY).check(variant, "--format json --method search");
         let document = ran.document();
         assert_valid(&document);
         let (run, audit) = (&document["runs"][0], &document["audit"]);
@@ -103,9 +104,20 @@ fn node_has_the_same_states_as_its_rust_twin() {
 }
 
 #[test]
+fn proof_and_its_absence_match_the_schema() {
+    for (variant, field) in [("snapshot", "proof"), ("once", "unproved")] {
+        let ran = Project::new(SMALL).check(variant, "--format json");
+        let document = ran.document();
+        assert_valid(&document);
+        assert!(!document["runs"][0][field].is_null(), "{document}");
+    }
+}
+
+#[test]
 fn each_distinct_step_is_requested_once_and_matches_the_schema() {
     let project = Project::new(format!("{SMALL}crashes = 1\naudit = false"));
-    let steps = project.check("recorded", "--format json").document()["audit"]["steps"].take();
+    let ran = project.check("recorded", "--format json --method search");
+    let steps = ran.document()["audit"]["steps"].take();
     let lines = fs::read_to_string(project.0.path().join("lines")).unwrap();
     let requests = Vec::from_iter(lines.lines().step_by(2));
     assert_eq!(steps, requests.len());
@@ -148,12 +160,13 @@ fn scenario_properties_hold_or_report_their_values() {
         // A node that has failed meets every liveness property.
         ("exception", SMALL, "--property converges", 1, &["no_exception is violated"]),
         ("assertion", SMALL, "--property no_exception", 1, &["assertions is violated"]),
-        ("snapshot", SMALL, "", 0, &["restrictions: at most 2 messages of a timer per link\n"]),
+        ("snapshot", SMALL, "", 0, &["proved for any number of losses, duplicates and partitions"]),
+        ("snapshot", SMALL, "--method search", 0, &["restrictions: at most 2 messages of a timer per link\n"]),
         ("snapshot", SMALL, "--max-states 400", 0, &["at most 1 message", "timer_messages=2 searched only up to 400 states"]),
         // A time limit searches in rounds of growing size, which must not end the second search early.
-        ("snapshot", FAULTY, "--timeout 600", 0, &["at most 2 messages"]),
+        ("snapshot", FAULTY, "--timeout 600 --method search", 0, &["at most 2 messages"]),
         ("snapshot", "calls = [[1], []]\nslow_timers = true", "", 0, &["restrictions: timers wait for all messages\n"]),
-        ("snapshot", "calls = [[1], []]\norder = 'fifo'\nfast_timers = true", "", 0, &["restrictions: equal messages merged\n"]),
+        ("snapshot", "calls = [[1], []]\norder = 'fifo'\nfast_timers = true", "--method search", 0, &["restrictions: equal messages merged\n"]),
         ("snapshot", "calls = [[1], []]\ndata_losses = 1\nexpect = 1", "", 1, &["lose_data a"]),
         ("operations-once", "calls = [[], []]\nlosses = 1", "--strict", 1, &["fault never injected: losses=1"]),
         ("register-forwards", "calls = [[{ type = 'write', value = 1 }]]\nlinearizable = 'register'", "--strict", 1, &["no read returns"]),

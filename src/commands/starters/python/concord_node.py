@@ -37,6 +37,7 @@ Invariant = Callable[[list[Any]], "bool | str"]
 HistoryInvariant = Callable[[list[Body], list[Any]], "bool | str"]
 _Path = list[Any]
 _Function = TypeVar("_Function", bound=Callable[..., Any])
+_CONTAINERS = (dict, list)
 _encode = json.JSONEncoder(allow_nan=False).encode
 _decode = json.JSONDecoder().raw_decode
 
@@ -199,7 +200,7 @@ class Node:
                 self._seed = step.get("seed") if is_live else None
                 self._apply(step)
             state = None if "state" in skip else self._snapshot()
-            timers = _copy(self._listed_timers())
+            timers = state["timers"] if state else _copy(self._listed_timers())
             observed = {k: _copy(read()) for k, read in self._observers.items() if k not in skip}
         except _Needed as needed:
             return dict(needed.args[0])
@@ -293,8 +294,9 @@ def _has_shared(state: Body) -> bool:
     """Returns whether a list or dict is stored more than once, faster than `_find_shared`."""
     containers: list[Any] = [state]
     for container in containers:
-        items = container.values() if isinstance(container, dict) else container
-        containers += [item for item in items if isinstance(item, (dict, list))]
+        for item in container.values() if isinstance(container, dict) else container:
+            if isinstance(item, _CONTAINERS):
+                containers.append(item)
     return len(set(map(id, containers))) < len(containers)
 
 
