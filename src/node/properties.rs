@@ -206,7 +206,12 @@ pub fn check(
                 || state.clients().iter().any(|client| client.made > 0)
         });
     }
-    check
+    // The simplified network reads a node's incarnation in more steps than its start.
+    if is_simplified {
+        check
+    } else {
+        check.reducible()
+    }
 }
 
 /// Adds a property of the user.

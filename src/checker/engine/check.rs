@@ -120,6 +120,15 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
+    /// Allows the reduced search of a cluster, whose conditions are in `docs/internals/cluster-model.md`. Any later
+    /// property, premise or fairness constraint withdraws that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reducible(mut self) -> Self {
+        self.definition.reducible = Some(self.definition.closures());
+        self
+    }
+
     /// Adds a property with the predicate `p`. For a `leads_to`, the trigger predicate must already be added.
     fn property(
         mut self,

@@ -154,6 +154,7 @@ impl<'a> Search<'a> {
         let model = &model.with(|options| {
             options.is_shared = backend.shares_fingerprints();
             options.is_search = true;
+            options.may_reduce = matches!(backend, Backend::Memory);
         });
         let mut limits = self.limits.clone();
         if let Backend::Disk(_) = backend {

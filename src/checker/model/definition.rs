@@ -159,6 +159,8 @@ pub(crate) struct Definition<M: Model> {
     pub(crate) diagnostics: Option<Arc<dyn Diagnostics>>,
     pub(crate) simulator: Option<Arc<dyn Simulator>>,
     pub(crate) prover: Option<NewProver<M>>,
+    /// The number of [closures](Definition::closures) that allow a reduced search.
+    pub(crate) reducible: Option<usize>,
 }
 
 impl<M: Model + 'static> Definition<M> {
@@ -205,12 +207,26 @@ impl<M: Model + 'static> Definition<M> {
             diagnostics: None,
             simulator: None,
             prover: None,
+            reducible: None,
         }
     }
 
     /// Returns whether action kinds come from [`Checkable`], instead of being inferred from actions.
     pub(crate) fn declares_kinds(&self) -> bool {
         self.hooks.is_some()
+    }
+
+    /// Returns the number of predicates, premises and fairness closures.
+    pub(crate) fn closures(&self) -> usize {
+        let fairness = self.weak.len() + self.strong.len() + self.groups.len();
+        self.predicates.len() + self.premises.len() + fairness
+    }
+
+    /// Returns whether nothing that is checked can tell the states apart that a reduced search merges or omits.
+    pub(super) fn is_reducible(&self, model: &M, schema: &Schema) -> bool {
+        self.reducible == Some(self.closures())
+            && !schema.checks_deadlock
+            && (self.hooks.iter()).all(|hooks| (hooks.claims)(model).is_empty())
     }
 
     /// Sets `schema` to the property metadata of `model` under its current bounds, and returns the predicates.

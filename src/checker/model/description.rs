@@ -60,6 +60,8 @@ pub(crate) struct Options {
     pub(crate) is_shared: bool,
     /// Whether this is an exhaustive search, the only use in which the model's partial-order reduction applies.
     pub(crate) is_search: bool,
+    /// Whether this is a search in memory, the only one that can omit covered states.
+    pub(crate) may_reduce: bool,
     pub(crate) fails_fast: bool,
     /// Whether the search may run purely depth first, so that a pass reports neither the exact depth nor example paths.
     pub(crate) is_depth_first: bool,

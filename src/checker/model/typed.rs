@@ -491,6 +491,14 @@ impl<'a, M: Searchable> Space<'a, M> {
         let machine = &mut tabling.1;
         machine.stutter = of.options.may_stop.then(|| of.kinds.pseudo());
         machine.is_symmetric = of.is_symmetric();
+        machine.is_reduced = of.options.may_reduce
+            && !machine.is_symmetric
+            && typed.definition.is_reducible(self.model, &typed.schema);
+        for (property, claim) in of.properties.iter().zip(&of.compiled.claims) {
+            if property.is_required {
+                machine.ends_covering |= claim.mask() & of.compiled.invariants;
+            }
+        }
         // These predicates execute the steps out of a state.
         let deadlock = typed
             .schema

@@ -127,7 +127,7 @@ pub(crate) struct Steps {
     /// frontier recomputes states from these indices.
     pub(crate) positions: Vec<u8>,
     /// Whether the frontier has deduplicated the successors with its own visited set. If so, `places` lists exactly the
-    /// transitions to new states, and `kinds` and `unknown` are empty.
+    /// transitions to new states, `unknown` is empty, and `kinds` may be.
     pub(crate) are_new: bool,
     /// The number of transitions that left the model's boundary and were dropped.
     pub(crate) cut: u64,
