@@ -8,7 +8,7 @@ use std::time::Duration;
 use concord_checker::checker::{AuditReport, Bounds, Diagnostics, Disk, Limits, Progress};
 use concord_checker::cluster::{ActionOf, Faults};
 use concord_checker::{Check, Checked, Verdict};
-use concord_node::{Context, Model, Node, Nodes, Scenario};
+use concord_node::{Context, Method, Model, Node, Nodes, Scenario};
 use fuzzer::{seed, soak};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -151,7 +151,10 @@ fn random_check(seed: u64) -> (Check<Model>, Bases) {
         })
         .invariant("apart", |views| views != [Some(2), Some(2)])
         .eventually_always("leaves", |views| views[0] != Some(2));
-    let check = nodes.check().diagnostics(Arc::new(NoDiagnostics));
+    let check = nodes
+        .check()
+        .method(Method::Search)
+        .diagnostics(Arc::new(NoDiagnostics));
     let bases = Bases::default();
     let recorded = Arc::clone(&bases);
     let check = check.always("recorded", move |_, state| {
@@ -244,7 +247,9 @@ impl Node for Announcer {
 
 fn announcers() -> Check<Model> {
     let scenario = Scenario::without_faults().nodes(2).clients([[()]]);
-    Nodes::<Announcer>::cloned(scenario.crashes(1).losses(1)).check()
+    Nodes::<Announcer>::cloned(scenario.crashes(1).losses(1))
+        .check()
+        .method(Method::Search)
 }
 
 #[test]
