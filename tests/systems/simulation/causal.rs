@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::{NAMES, assert_passes, assert_violates, incarnation, scenario};
 
-const USER: &str = "u";
+pub(crate) const USER: &str = "u";
 
 struct Member {
     replica: Replica,
@@ -40,7 +40,7 @@ fn settings(node: usize) -> Arc<Settings> {
 }
 
 /// Returns the name and the tag of each mailbox.
-fn mailboxes(store: &Store) -> impl Iterator<Item = (char, &str)> {
+pub(crate) fn mailboxes(store: &Store) -> impl Iterator<Item = (char, &str)> {
     let pairs = store.sets().values().flat_map(|set| set.iter());
     pairs.map(|(pair, _)| (pair.value.parse().unwrap(), pair.tag.as_str()))
 }

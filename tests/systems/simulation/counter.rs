@@ -21,7 +21,7 @@ const KEYS: [&str; 2] = ["x", "y"];
 /// The size of about two entries. Such small limits make passes take several pages, and queues overflow.
 const PAGE_BYTES: usize = 150;
 
-type Table = SortedMap<Arc<str>, Version>;
+pub(crate) type Table = SortedMap<Arc<str>, Version>;
 
 /// The sender's incarnation, and the number of its message.
 type RequestId = (Incarnation, u64);
@@ -35,7 +35,7 @@ enum Packet {
 
 /// A [`Message`] that can be deserialized.
 #[derive(Serialize, Deserialize)]
-enum Body {
+pub(crate) enum Body {
     Compare(Vec<(String, String, u64, [u8; 16])>),
     Merge(Vec<(String, u64, u64)>, Option<u8>),
 }

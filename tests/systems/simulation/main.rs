@@ -1,9 +1,10 @@
-//! Simulates five replicas of each core that nodes run, in long random walks with faults.
+//! Simulates five replicas of each core that nodes run, in long random walks with faults. `proofs` proves small cases.
 
 #![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
 
 mod causal;
 mod counter;
+mod proofs;
 
 use common::{seed, soak};
 use concord_checker::Verdict;

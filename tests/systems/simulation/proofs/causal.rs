@@ -1,0 +1,151 @@
+//! The causal replica. Each call creates a mailbox, whose tag lists the mailboxes that its node has delivered. So the
+//! order of delivery is checked without the core's own clocks.
+//!
+//! The core needs no connections: a timer repeats the offers, and each update travels in its wire format.
+//!
+//! The glue leaves out:
+//! - the journal: each commit is durable, even one that needs no sync, and a restart reads a checkpoint;
+//! - the probe that opens a connection, and the fragments of large updates;
+//! - operations other than `Create`, overflows of the backlog, and peers of earlier releases.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use common::soak;
+use concord_node::{Context, Node, Nodes};
+use concord_systems::causal::replica::{Defect, Replica, Store, Update};
+use concord_systems::causal::{
+    self, Clock, FramedRequest, Group, Name, Profile, Settings, Strategies,
+};
+use data_encoding::BASE64;
+
+use super::Topology::{self, Line, Mesh, Ring};
+use super::{Case, assert_proved, assert_refuted};
+use crate::NAMES;
+use crate::causal::{USER, mailboxes};
+
+/// Each delivered mailbox, with the mailboxes that its creator had delivered before.
+type Causes = BTreeMap<char, String>;
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Member(Replica);
+
+// The checker renders every local state, so this omits the store.
+impl fmt::Debug for Member {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "incarnation {}", self.0.incarnation())
+    }
+}
+
+fn settings(context: &Context<Member>) -> Arc<Settings> {
+    let names = NAMES[..context.nodes()].iter().copied();
+    Arc::new(Settings {
+        profile: Profile::Framed,
+        group: Group::new(names.map(Name::new)).unwrap(),
+        me: causal::Node(context.node() as u16),
+        initial: Clock::zero(context.nodes()),
+        strategies: Strategies::CORRECT,
+    })
+}
+
+fn send(to: usize, update: &Update, context: &mut Context<Member>) {
+    context.send(to, BASE64.encode(&update.to_bytes()));
+}
+
+impl Member {
+    fn open(store: Store, incarnation: u64, context: &mut Context<Self>) -> Self {
+        let (_, defect): (Topology, Option<Defect>) = *context.config();
+        context.set_timer((), None);
+        Member(Replica::new(settings(context), store, incarnation).with_defect(defect))
+    }
+}
+
+impl Node for Member {
+    type Call = u8;
+    type Reply = ();
+    type Message = String;
+    type Timer = ();
+    type View = Causes;
+
+    fn start(context: &mut Context<Self>) -> Self {
+        Member::open(Store::new(&settings(context)), 1, context)
+    }
+
+    fn restart(self, context: &mut Context<Self>) -> Self {
+        let settings = self.0.settings();
+        let checkpoint = self.0.store().to_bytes(settings);
+        let store = Store::from_bytes(settings, &checkpoint.into()).unwrap();
+        Member::open(store, self.0.incarnation() + 1, context)
+    }
+
+    fn call(&mut self, id: u32, number: u8, context: &mut Context<Self>) {
+        let causes = String::from_iter(self.view().into_keys());
+        let request = FramedRequest::Create {
+            user: USER.into(),
+            mailbox: number.to_string().into(),
+            tag: format!("t{causes}").into(),
+        };
+        self.0.submit(&request).unwrap();
+        context.reply(id, ());
+    }
+
+    fn receive(&mut self, from: usize, text: String, context: &mut Context<Self>) {
+        let update = Update::from_bytes(&BASE64.decode(text.as_bytes()).unwrap().into()).unwrap();
+        if let (_, Some(answer)) = self.0.receive(update).unwrap() {
+            send(from, &answer, context);
+        }
+    }
+
+    fn timer(&mut self, (): (), context: &mut Context<Self>) {
+        let (topology, _): (Topology, Option<Defect>) = *context.config();
+        for peer in topology.neighbors(context.node(), context.nodes()) {
+            send(peer, &self.0.offer(causal::Node(peer as u16)), context);
+        }
+        context.set_timer((), None);
+    }
+
+    fn view(&self) -> Causes {
+        let mailboxes = mailboxes(self.0.store());
+        Causes::from_iter(mailboxes.map(|(name, tag)| (name, tag[1..].to_owned())))
+    }
+}
+
+fn has_all_causes(view: &Causes) -> bool {
+    let mut causes = view.values().flat_map(|causes| causes.chars());
+    causes.all(|cause| view.contains_key(&cause))
+}
+
+fn members(case: Case, defect: Option<Defect>) -> Nodes<Member> {
+    let total = usize::from(case.write_count());
+    Nodes::<Member>::cloned(case.scenario())
+        .config((case.topology, defect))
+        .invariant("causal_order", |views| {
+            views.iter().flatten().all(has_all_causes)
+        })
+        .eventually_always("all_delivered", move |views| {
+            views.iter().flatten().all(|view| view.len() == total)
+        })
+}
+
+#[test]
+fn all_messages_are_delivered_in_causal_order() {
+    let short = vec![Case::new(Line, &[1, 1, 0], 0), Case::new(Line, &[1, 0], 1)];
+    let long = vec![
+        Case::new(Mesh, &[1, 1, 0, 0, 0], 0),
+        Case::new(Mesh, &[1, 0, 0, 0, 0], 1),
+        Case::new(Ring, &[1, 1, 1, 0, 0], 0),
+        Case::new(Ring, &[1, 1, 0, 0, 0], 1),
+        Case::new(Line, &[1, 1, 1, 1, 0], 0),
+    ];
+    for case in soak(short, long) {
+        assert_proved(case, members(case, None));
+    }
+}
+
+#[test]
+fn delivery_in_the_order_of_each_sender_is_not_proved() {
+    let case = Case::new(Line, &[1, 1, 0], 0);
+    let nodes = || members(case, Some(Defect::FifoDelivery));
+    assert_refuted(nodes, "does not imply `causal_order`", "causal_order");
+}

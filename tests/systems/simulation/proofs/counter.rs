@@ -1,0 +1,233 @@
+//! The counter's state transfer, over connections that have finitely many states.
+//!
+//! The core expects connections, and request numbers would grow forever. So a timer repeats the open request, and a
+//! reply quotes its request. The core therefore also gets repeated and late messages, which TCP would discard. Each
+//! start sends a reset to the neighbors. The network can delay and duplicate it, so a proof covers any finite number
+//! of reconnections, at any times.
+//!
+//! The glue leaves out:
+//! - the handshake: a connection reopens at once, a peer's index is its incarnation, and a connection can outlast a
+//!   crash of its receiver;
+//! - the cache, the log and the database: `Replica::commit` counts, and each step is durable;
+//! - decrements, a second key, passes of several pages, and overflows of a queue;
+//! - the block log, repairs, resumed generations, and the depths behind `Replica::is_complete`.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use common::soak;
+use concord_node::{Context, Node, Nodes};
+use concord_systems::counter::transfer::{
+    Config, Defect, Message, Replica, Reply, Summary, Update, Version,
+};
+use concord_systems::counter::{DataKey, Direction, Generation};
+use concord_systems::merkle::{Disk, Write};
+use serde::{Deserialize, Serialize};
+
+use super::Topology::{self, Line, Mesh, Ring};
+use super::{Case, assert_proved, assert_refuted};
+use crate::NAMES;
+use crate::counter::{Body, Table};
+
+const KEY: &str = "x";
+
+#[derive(Clone, Copy)]
+struct Setup {
+    topology: Topology,
+    /// Whether connections break without a crash of their sender.
+    has_resets: bool,
+    defect: Option<Defect>,
+}
+
+#[derive(Serialize, Deserialize)]
+enum Packet {
+    Request(Body),
+    /// A reply, with the request that it answers.
+    Reply(Body, Reply),
+    /// Breaks the connection from the recipient to the sender.
+    Reset,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Counter {
+    replica: Replica<u64>,
+    /// The disk. Each step writes to it atomically.
+    table: Table,
+    /// The request that awaits a reply, for each neighbor.
+    requests: BTreeMap<usize, Option<Message>>,
+}
+
+// The checker renders every local state, so this omits the replica.
+impl fmt::Debug for Counter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} entries", self.table.len())
+    }
+}
+
+impl Counter {
+    fn open(table: Table, context: &mut Context<Self>) -> Self {
+        let setup: Setup = *context.config();
+        let name = NAMES[context.node()];
+        // Each earlier generation that has counted has one entry, so this generation has none.
+        let infix = format!("/{name}/");
+        let generation = table.keys().filter(|key| key.contains(&infix)).count();
+        let mut config = Config::new(name, Generation((generation as u128).to_be_bytes()));
+        config.max_depth = 0;
+        config.defect = setup.defect;
+        let Ok(mut replica) = Replica::open(config, Disk::default(), &table);
+        replica.pruned();
+        let mut summary = Summary::default();
+        for (key, version) in table.iter() {
+            summary.replace(key, Version::default(), *version);
+        }
+        replica.set_summary(summary);
+        let mut requests = BTreeMap::new();
+        for peer in setup.topology.neighbors(context.node(), context.nodes()) {
+            replica.set_depth(NAMES[peer], 0, Some(0));
+            assert!(replica.start_sending(peer as u64));
+            requests.insert(peer, None);
+            if setup.has_resets {
+                context.send(peer, Packet::Reset);
+            }
+        }
+        context.set_timer((), None);
+        let mut counter = Counter {
+            replica,
+            table,
+            requests,
+        };
+        counter.send_requests(context);
+        counter
+    }
+
+    fn write(&mut self, update: Update<u64>, context: &mut Context<Self>) {
+        for write in update.writes {
+            let Write::Entry(key, entry) = write else {
+                panic!("the block log is off");
+            };
+            let version = Version::of(&entry);
+            let old = self.table.insert(key, version).unwrap_or_default();
+            context.assert(version.total >= old.total, "an increment is undone");
+        }
+    }
+
+    fn send_requests(&mut self, context: &mut Context<Self>) {
+        for (peer, request) in &mut self.requests {
+            if let Ok(Some(message)) = self.replica.next_message(*peer as u64, &self.table) {
+                context.send(*peer, Packet::Request(message.clone().into()));
+                *request = Some(message);
+            }
+        }
+    }
+}
+
+impl Node for Counter {
+    type Call = u8;
+    type Reply = ();
+    type Message = Packet;
+    type Timer = ();
+    type View = u64;
+
+    fn start(context: &mut Context<Self>) -> Self {
+        Counter::open(Table::new(), context)
+    }
+
+    fn restart(self, context: &mut Context<Self>) -> Self {
+        Counter::open(self.table, context)
+    }
+
+    fn call(&mut self, id: u32, number: u8, context: &mut Context<Self>) {
+        let increases = vec![((Direction::Incr, DataKey::new(KEY)), amount(number))];
+        let Ok(update) = self.replica.commit(increases, &self.table, |_| 0);
+        self.write(update, context);
+        self.send_requests(context);
+        context.reply(id, ());
+    }
+
+    fn receive(&mut self, from: usize, packet: Packet, context: &mut Context<Self>) {
+        let peer = from as u64;
+        match packet {
+            Packet::Request(body) => {
+                let message = Message::from(body);
+                let origin = (NAMES[from], 0, peer);
+                let Ok((update, reply)) =
+                    self.replica
+                        .receive(origin, message.clone(), &self.table, |_| 0);
+                self.write(update, context);
+                context.send(from, Packet::Reply(message.into(), reply));
+            }
+            Packet::Reply(body, reply) => {
+                if self.requests[&from] == Some(body.into()) {
+                    self.requests.insert(from, None);
+                    self.replica.replied(peer, &reply);
+                }
+            }
+            Packet::Reset => {
+                self.requests.insert(from, None);
+                self.replica.stop_sending(peer);
+                assert!(self.replica.start_sending(peer));
+            }
+        }
+        self.send_requests(context);
+    }
+
+    fn timer(&mut self, (): (), context: &mut Context<Self>) {
+        for (peer, request) in &self.requests {
+            if let Some(message) = request {
+                context.send(*peer, Packet::Request(message.clone().into()));
+            }
+        }
+        context.set_timer((), None);
+    }
+
+    fn view(&self) -> u64 {
+        let Ok(sum) = Replica::<u64>::sum(&self.table, Direction::Incr, &DataKey::new(KEY));
+        sum
+    }
+}
+
+/// Returns the amount of a write. It is a power of 4, so that a write that counts twice cannot replace a lost one.
+fn amount(number: u8) -> u64 {
+    4_u64.pow(number.into())
+}
+
+fn counters(case: Case, has_resets: bool, defect: Option<Defect>) -> Nodes<Counter> {
+    let sum: u64 = (0..case.write_count()).map(amount).sum();
+    let setup = Setup {
+        topology: case.topology,
+        has_resets,
+        defect,
+    };
+    Nodes::cloned(case.scenario().expect(sum)).config(setup)
+}
+
+#[test]
+fn counters_reach_the_sum_despite_reconnections() {
+    let short = vec![Case::new(Line, &[1, 0, 0], 1)];
+    let long = vec![
+        Case::new(Line, &[1, 0, 1, 0, 1], 0),
+        Case::new(Ring, &[1, 0, 1, 0, 0], 1),
+    ];
+    for case in soak(short, long) {
+        assert_proved(case, counters(case, true, None));
+    }
+}
+
+#[test]
+fn counters_reach_the_sum_over_stable_connections() {
+    let short = vec![Case::new(Line, &[1, 1], 0)];
+    let long = vec![
+        Case::new(Line, &[1, 1, 0, 1, 1], 0),
+        Case::new(Mesh, &[1, 0, 0, 0, 0], 0),
+    ];
+    for case in soak(short, long) {
+        assert_proved(case, counters(case, false, None));
+    }
+}
+
+#[test]
+fn late_entry_that_overwrites_a_newer_one_is_not_proved() {
+    let case = Case::new(Line, &[2, 0], 0);
+    let nodes = || counters(case, false, Some(Defect::StateOverwrites));
+    assert_refuted(nodes, "may fail on `receive", "assertions");
+}
