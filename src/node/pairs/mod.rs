@@ -34,8 +34,18 @@ use crate::properties::Features;
 use crate::table::Table;
 use crate::{Error, Model};
 
-/// The bounds of a cluster that the proof does not model, and that must therefore be 0.
-const UNSUPPORTED: [&str; 5] = ["closes", "backups", "deaths", "one_way_links", "restarts"];
+/// The numeric bounds of a cluster that the proof models. All others must be 0.
+const SUPPORTED: [&str; 9] = [
+    "replicas",
+    "clients",
+    "calls",
+    "crashes",
+    "data_losses",
+    "losses",
+    "duplicates",
+    "partitions",
+    "timer_messages",
+];
 /// The number of steps that the audit repeats in any case. It adds one for every [`AUDITED_ONE_IN`] steps.
 const MIN_AUDITED: usize = 1_000;
 const AUDITED_ONE_IN: usize = 200;
@@ -116,8 +126,10 @@ impl Pairs {
 
     /// Starts the thread of an attempt, and waits for the nodes' start, which every execution has.
     fn spawn(&self, properties: &[&'static str]) -> Result<Worker, Unproved> {
-        let is_set = |name: &&str| self.named_bounds.get(*name).is_some_and(|it| *it != 0);
-        if let Some(name) = UNSUPPORTED.into_iter().find(is_set) {
+        let mut bounds = self.named_bounds.iter();
+        let unsupported = bounds
+            .find(|(name, value)| value.as_u64() > Some(0) && !SUPPORTED.contains(&name.as_str()));
+        if let Some((name, _)) = unsupported {
             return Err(format!("it does not support the bound `{name}`"));
         }
         let goals = Goal::all(properties, &self.adapter.scenario, &self.shared.features)?;

@@ -156,7 +156,6 @@ fn verifier_rejects_the_invariants_of_injected_bugs() {
         greets: true,
         has_expectation: false,
         crashes: 0,
-        data_losses: 1,
         ..GOSSIP
     };
     for defect in [
@@ -169,6 +168,12 @@ fn verifier_rejects_the_invariants_of_injected_bugs() {
         Defect::NoOwnMessages,
         Defect::NoDataLosses,
     ] {
+        // A restart would repeat the messages of the start.
+        let data_losses = u8::from(defect == Defect::NoDataLosses);
+        let case = Case {
+            data_losses,
+            ..case
+        };
         // Without liveness, no property fails on the wrong invariant first.
         let check = case.check().method(Method::Pairs).safety_only();
         let checked = with_defect(Some(defect), || check.run());
