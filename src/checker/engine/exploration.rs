@@ -48,7 +48,11 @@ pub(super) fn explore(
         {
             Ok((Vec::new(), bfs::explore(&mut *frontier, setting, None)))
         }
-        (None, _) => exploration.unmemoized(backend),
+        (None, _) => {
+            // A withdrawn lookahead has sampled the same states under other fingerprints.
+            model.states.clear();
+            exploration.unmemoized(backend)
+        }
     }
 }
 

@@ -520,7 +520,7 @@ impl<'a, M: Searchable> Space<'a, M> {
         is_within(self.typed.definition.boundary.as_ref(), self.model, state)
     }
 
-    #[inline]
+    #[inline(always)]
     fn kind(self, action: &M::Action) -> u16 {
         match &self.typed.definition.hooks {
             Some(hooks) => self
@@ -687,6 +687,14 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
         self.of
             .states
             .identify(representative.as_ref().unwrap_or(state))
+    }
+
+    #[inline(always)]
+    fn transient_fingerprint(self, state: &M::State) -> u64 {
+        let representative = self.searched_representative(state);
+        let state = representative.as_ref().unwrap_or(state);
+        let hash = self.of.options.hashing.transient(state);
+        self.of.states.identify_hashed(hash, state).low
     }
 
     fn evaluate(self, state: &M::State, open: u64) -> u64 {

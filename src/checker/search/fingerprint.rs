@@ -1,4 +1,4 @@
-//! Fingerprints: XXH3 over the bytes that `Hash` writes.
+//! Fingerprints: hashes of the bytes that `Hash` writes. Those that files or other processes may see use XXH3.
 
 use std::hash::{Hash, Hasher};
 
@@ -33,6 +33,21 @@ impl Hashing {
         };
         value.hash(&mut hasher);
         self.truncate(hasher.digest())
+    }
+
+    /// Returns a 64-bit fingerprint that is faster to compute, but differs from [`Hashing::fingerprint`]. It must not
+    /// outlive its search.
+    #[inline(always)]
+    pub(crate) fn transient<S: Hash + ?Sized>(self, value: &S) -> Fingerprint {
+        let mut hasher = WordHasher {
+            front: PI[0] ^ self.spread_seed(),
+            back: PI[1],
+        };
+        value.hash(&mut hasher);
+        Fingerprint {
+            low: hasher.finish(),
+            high: 0,
+        }
     }
 
     /// Returns the fingerprint of a value that is already encoded.
@@ -124,6 +139,82 @@ impl Hasher for BlockHasher {
     }
 }
 
+/// The first fractional digits of pi, as arbitrary constants. The last one is odd.
+const PI: [u64; 3] = [
+    0x243f_6a88_85a3_08d3,
+    0x1319_8a2e_0370_7344,
+    0xa409_3822_299f_31d1,
+];
+
+/// A hasher without a buffer: it mixes in each number that `Hash` writes by one wide multiplication, as wyhash does.
+///
+/// Unlike there, the product is not folded. A round permutes 128 bits of state, so long values collide no more often
+/// than short ones.
+#[derive(Clone, Copy)]
+struct WordHasher {
+    front: u64,
+    back: u64,
+}
+
+impl WordHasher {
+    /// Mixes in a number and its size in bytes, so that equal numbers of different sizes hash differently.
+    #[inline(always)]
+    fn mix(&mut self, number: u64, size: usize) {
+        let product = u128::from(self.front ^ number) * u128::from(PI[2]);
+        self.front = self.back ^ (product >> 64) as u64;
+        self.back = (product as u64).wrapping_add(size as u64);
+    }
+}
+
+impl Hasher for WordHasher {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) {
+        let (words, rest) = bytes.as_chunks();
+        for word in words {
+            self.mix(u64::from_le_bytes(*word), 8);
+        }
+        if !rest.is_empty() {
+            let last = rest.iter().rfold(0, |all, it| all << 8 | u64::from(*it));
+            self.mix(last, rest.len());
+        }
+    }
+
+    #[inline(always)]
+    fn write_u8(&mut self, number: u8) {
+        self.mix(number.into(), 1);
+    }
+
+    #[inline(always)]
+    fn write_u16(&mut self, number: u16) {
+        self.mix(number.into(), 2);
+    }
+
+    #[inline(always)]
+    fn write_u32(&mut self, number: u32) {
+        self.mix(number.into(), 4);
+    }
+
+    #[inline(always)]
+    fn write_u64(&mut self, number: u64) {
+        self.mix(number, 8);
+    }
+
+    #[inline(always)]
+    fn write_usize(&mut self, number: usize) {
+        self.mix(number as u64, 8);
+    }
+
+    #[inline(always)]
+    fn finish(&self) -> u64 {
+        let mut last = *self;
+        // These rounds spread the last number over all bits.
+        for _ in 0..3 {
+            last.mix(0, 0);
+        }
+        last.front ^ last.back
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -137,7 +228,7 @@ mod tests {
         runs.map(|run| run * (run - 1) / 2).sum::<usize>() as f64
     }
 
-    /// Asserts that the 64-bit halves of the fingerprints never collide, and that 26-bit windows collide as often as
+    /// Asserts that transient fingerprints and the halves of wide ones never collide, and that 26-bit windows collide as often as
     /// random numbers do.
     fn assert_birthday_bound<S: Hash>(state: impl Fn(usize) -> S) {
         let expected = (STATES * STATES / 2) as f64 / f64::from(1 << 26);
@@ -148,7 +239,8 @@ mod tests {
             };
             let all = (0..STATES).map(|n| hashing.fingerprint(&state(n)));
             let halves: (Vec<_>, Vec<_>) = all.map(|it| (it.low, it.high)).unzip();
-            for half in <[_; 2]>::from(halves) {
+            let transient = Vec::from_iter((0..STATES).map(|n| hashing.transient(&state(n)).low));
+            for half in [halves.0, halves.1, transient] {
                 assert_eq!(colliding_pairs(half.iter().copied()), 0.0, "seed {seed}");
                 for shift in [0, 19, 38] {
                     let pairs = colliding_pairs(half.iter().map(|hash| hash << shift >> 38));
@@ -203,11 +295,18 @@ mod tests {
     }
 
     #[test]
+    fn transient_fingerprint_depends_on_the_size_of_a_number() {
+        let hashing = Hashing::default();
+        assert_ne!(hashing.transient(&1_u8), hashing.transient(&1_u32));
+    }
+
+    #[test]
     fn seed_changes_the_fingerprint() {
         let hashing = Hashing {
             seed: 1,
             is_wide: false,
         };
         assert_ne!(hashing.fingerprint(&7).low, hash(&7));
+        assert_ne!(hashing.transient(&7), Hashing::default().transient(&7));
     }
 }

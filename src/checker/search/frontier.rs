@@ -51,6 +51,12 @@ pub(crate) trait StateSpace: Copy + Send + Sync {
     /// Returns the fingerprint of the state or, under symmetry, of its representative.
     fn fingerprint(self, state: &Self::State) -> Fingerprint;
 
+    /// Returns a 64-bit fingerprint for a search that neither saves nor sends it. One search must not mix it with
+    /// [`StateSpace::fingerprint`].
+    fn transient_fingerprint(self, state: &Self::State) -> u64 {
+        self.fingerprint(state).low
+    }
+
     /// Evaluates the predicates whose bits are set in `open`, and returns their values as a bit mask.
     fn evaluate(self, state: &Self::State, open: u64) -> u64;
 

@@ -45,9 +45,15 @@ pub struct Identifier {
     collision: OnceLock<String>,
 }
 
-trait StoredValue: Any + Debug + Send + Sync {}
+trait StoredValue: Any + Debug + Send + Sync {
+    fn copy(&self) -> Box<dyn StoredValue>;
+}
 
-impl<T: Any + Debug + Send + Sync> StoredValue for T {}
+impl<T: Any + Clone + Debug + Send + Sync> StoredValue for T {
+    fn copy(&self) -> Box<dyn StoredValue> {
+        Box::new(self.clone())
+    }
+}
 
 /// A type-erased reference to a value, which can be compared with a stored value or copied into the table.
 trait Probe: Debug {
@@ -82,7 +88,7 @@ impl Identifier {
     #[inline(always)]
     pub(crate) fn identify<S>(&self, state: &S) -> Fingerprint
     where
-        S: Hash + PartialEq + Debug + ToOwned<Owned: Any + Debug + Send + Sync> + ?Sized,
+        S: Hash + PartialEq + Debug + ToOwned<Owned: Any + Clone + Debug + Send + Sync> + ?Sized,
     {
         self.identify_hashed(self.hashing.fingerprint(state), state)
     }
@@ -92,7 +98,7 @@ impl Identifier {
     #[inline(always)]
     pub(crate) fn identify_hashed<S>(&self, mut fingerprint: Fingerprint, state: &S) -> Fingerprint
     where
-        S: PartialEq + Debug + ToOwned<Owned: Any + Debug + Send + Sync> + ?Sized,
+        S: PartialEq + Debug + ToOwned<Owned: Any + Clone + Debug + Send + Sync> + ?Sized,
     {
         if has(Defect::MergedStates) {
             fingerprint.low <<= 56;
@@ -109,6 +115,14 @@ impl Identifier {
     {
         let fingerprint = self.hashing.fingerprint(&(TypeId::of::<K>(), key));
         self.resolve(fingerprint, &key).low
+    }
+
+    /// Empties the sample, before a search with another fingerprint function. A collision is remembered.
+    pub(crate) fn clear(&self) {
+        let mut table = self.kept.write().unwrap_or_else(PoisonError::into_inner);
+        table.clear();
+        self.count.store(0, Ordering::Relaxed);
+        self.mask.store(0, Ordering::Relaxed);
     }
 
     /// Returns the `Debug` text of the first two unequal values that had the same fingerprint, if any.
@@ -160,7 +174,9 @@ impl Identifier {
         if count > SMALL_SPACE && !self.is_exact() {
             let mask = (FIRST_INTERVAL << ((count - SMALL_SPACE) / SAMPLES)) - 1;
             if self.mask.swap(mask, Ordering::Relaxed) != mask {
-                table.retain(|fingerprint, _| fingerprint.low & mask == 0);
+                // Left in place, the remaining values would keep the allocator from reusing the pages of the others.
+                let sample = table.iter().filter(|(it, _)| it.low & mask == 0);
+                *table = sample.map(|(it, value)| (*it, (**value).copy())).collect();
             }
         }
         true

@@ -1,34 +1,28 @@
 //! The state graph that the depth-first lookahead records, and that the breadth-first search then traverses.
 
+use super::pages::Pages;
 use super::recorder::Recorder;
-use crate::search::edges::{pop_varint, unzigzag};
+use super::row;
 use crate::search::frontier::Steps;
 use crate::search::numbers::prefetch;
 
-/// The number of node entries per allocated page. Pages avoid the temporary copy that growing one vector needs.
-const PAGE: usize = 1 << 14;
+/// The capacity of a chunk in bytes. Only a chunk with a single row can be larger.
+const CHUNK: usize = 1 << 14;
 
 #[derive(Default)]
 pub(super) struct Graph {
-    entries: Vec<Box<[Entry]>>,
-    /// The encoded adjacency lists: one chunk of [`Recorder::bytes`] per thread and lookahead round.
-    chunks: Vec<Box<[u8]>>,
+    /// The address of each expanded node's row: `CHUNK` times the index of its chunk, plus its position there. Five
+    /// little-endian bytes address a terabyte.
+    addresses: Pages<[u8; 5]>,
+    /// The [rows](row) of the expanded nodes.
+    chunks: Vec<Vec<u8>>,
     /// A bit set of the nodes that the breadth-first search has reached.
-    reached: Vec<u64>,
+    reached: Pages<u64>,
     /// The bit mask of the properties that at least one recorded state decides.
     settled: u64,
     len: usize,
     ahead: usize,
 }
-
-/// The location of a node's encoded adjacency list in the graph's chunks.
-#[derive(Clone, Copy)]
-struct Entry {
-    chunk: u32,
-    position: u32,
-}
-
-const UNEXPANDED: u32 = u32::MAX;
 
 impl Graph {
     pub(super) fn len(&self) -> usize {
@@ -45,37 +39,39 @@ impl Graph {
         self.settled
     }
 
-    /// Returns the bytes that start with a node's encoded adjacency list, or `None` if the node is not expanded.
-    fn row<'a>(&self, chunks: &'a [Box<[u8]>], node: u32) -> Option<&'a [u8]> {
-        let entry = self.entries.get(node as usize / PAGE)?[node as usize % PAGE];
-        Some(&chunks.get(entry.chunk as usize)?[entry.position as usize..])
+    /// Returns for each of these expanded nodes the bytes that start with its row. The cache misses overlap.
+    fn rows<'a>(&self, chunks: &'a [Vec<u8>], nodes: &[u32]) -> Vec<&'a [u8]> {
+        let rows = Vec::from_iter(nodes.iter().map(|node| {
+            let mut address = [0; 8];
+            address[..5].copy_from_slice(&self.addresses[*node as usize]);
+            let address = u64::from_le_bytes(address);
+            &chunks[(address / CHUNK as u64) as usize][address as usize % CHUNK..]
+        }));
+        prefetch(rows.iter().map(|row| row[0].into()));
+        rows
     }
 
-    fn entry_mut(&mut self, node: u32) -> &mut Entry {
-        let blank = Entry {
-            chunk: UNEXPANDED,
-            position: 0,
-        };
-        while self.entries.len() <= node as usize / PAGE {
-            self.entries.push(vec![blank; PAGE].into());
+    fn push(&mut self, node: u32, row: &[u8]) {
+        let has_room = |chunk: &Vec<u8>| chunk.len() + row.len() <= CHUNK;
+        if !self.chunks.last().is_some_and(has_room) {
+            self.chunks.push(Vec::with_capacity(CHUNK));
         }
-        &mut self.entries[node as usize / PAGE][node as usize % PAGE]
+        let last = self.chunks.len() - 1;
+        let address = last as u64 * CHUNK as u64 + self.chunks[last].len() as u64;
+        assert!(address >> 40 == 0, "the graph takes less than a terabyte");
+        self.addresses[node as usize].copy_from_slice(&address.to_le_bytes()[..5]);
+        self.chunks[last].extend_from_slice(row);
     }
 
-    pub(super) fn is_expanded(&self, node: u32) -> bool {
-        self.row(&self.chunks, node).is_some()
-    }
-
-    /// Returns for each node the bit mask of the properties that its state decides, or `None` if it is not expanded.
-    pub(super) fn settles(&self, nodes: &[u32]) -> Vec<Option<u64>> {
-        let rows = Vec::from_iter(nodes.iter().map(|node| self.row(&self.chunks, *node)));
-        rows.into_iter().map(|row| pop_varint(&mut row?)).collect()
+    /// Returns for each of these expanded nodes the bit mask of the properties that its state decides.
+    pub(super) fn settles(&self, nodes: &[u32]) -> Vec<u64> {
+        Vec::from_iter(self.rows(&self.chunks, nodes).into_iter().map(row::settles))
     }
 
     /// Moves the threads' recorded adjacency lists into the graph. All node ids are below `nodes`. Returns a [`Steps`]
     /// that holds only transition counts.
     pub(super) fn adopt(&mut self, recorders: &mut [Recorder], nodes: usize) -> Steps {
-        self.reached.resize(nodes.div_ceil(64), 0);
+        self.reached.grow(nodes.div_ceil(64));
         let mut steps = Steps {
             are_new: true,
             tally: vec![0; recorders[0].tally.len()],
@@ -85,16 +81,16 @@ impl Graph {
             self.len += recorder.found;
             self.ahead += std::mem::take(&mut recorder.found);
             self.settled |= recorder.settled;
-            let chunk = self.chunks.len() as u32;
-            self.chunks
-                .extend((!recorder.bytes.is_empty()).then(|| recorder.bytes[..].into()));
-            recorder.bytes.clear();
-            for (node, position) in recorder.rows.drain(..) {
-                let entry = self.entry_mut(node);
-                entry.chunk = chunk;
-                entry.position =
-                    u32::try_from(position).expect("the steps of a turn take less than 4 GiB");
+            if !recorder.rows.is_empty() {
+                self.addresses.grow(nodes);
             }
+            let mut bytes = &recorder.bytes[..];
+            for (node, len) in recorder.rows.drain(..) {
+                let row;
+                (row, bytes) = bytes.split_at(len as usize);
+                self.push(node, row);
+            }
+            recorder.bytes.clear();
             steps.cut += std::mem::take(&mut recorder.cut);
             for (all, own) in steps.tally.iter_mut().zip(&mut recorder.tally) {
                 *all += std::mem::take(own);
@@ -107,40 +103,34 @@ impl Graph {
     /// reached nodes to `new`.
     pub(super) fn expand(&mut self, nodes: &[u32], steps: &mut Steps, new: &mut Vec<u32>) {
         let chunks = std::mem::take(&mut self.chunks);
-        let rows = Vec::from_iter(nodes.iter().filter_map(|node| self.row(&chunks, *node)));
-        assert_eq!(rows.len(), nodes.len(), "the nodes are expanded");
-        prefetch(rows.iter().map(|row| row[0].into()));
         let mut first = 0;
-        for (node, mut row) in nodes.iter().zip(rows) {
-            let mut numbers = std::iter::from_fn(|| pop_varint(&mut row));
-            let count = numbers.nth(1).unwrap_or(0);
-            let targets = numbers.take(count as usize).map(|it| unzigzag(it, *node));
-            self.follow(first, targets, steps, new);
-            first += count as u32;
+        for (node, row) in nodes.iter().zip(self.rows(&chunks, nodes)) {
+            let count = row::decode(row, *node, |index, target| {
+                self.follow(first + index, target, steps, new);
+            });
+            steps.counts.push(count);
+            first += count;
         }
         self.chunks = chunks;
     }
 
-    /// Appends one state's transitions to `steps`, starting at index `first`, and its newly reached targets to `new`.
+    /// Follows the transition with index `place`. If it is the first to reach `target`, appends it to `steps` and its
+    /// target to `new`.
     #[inline]
     pub(super) fn follow(
         &mut self,
-        first: u32,
-        targets: impl Iterator<Item = u32>,
+        place: u32,
+        target: u32,
         steps: &mut Steps,
         new: &mut Vec<u32>,
     ) {
-        let mut place = first;
-        for target in targets {
-            let (word, bit) = (&mut self.reached[target as usize / 64], 1 << (target % 64));
-            if *word & bit == 0 {
-                *word |= bit;
-                self.ahead -= 1;
-                steps.places.push(place);
-                new.push(target);
-            }
-            place += 1;
+        let word = &mut self.reached[target as usize / 64];
+        let bit = 1 << (target % 64);
+        if *word & bit == 0 {
+            *word |= bit;
+            self.ahead -= 1;
+            steps.places.push(place);
+            new.push(target);
         }
-        steps.counts.push(place - first);
     }
 }

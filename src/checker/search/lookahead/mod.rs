@@ -4,31 +4,36 @@
 //! Depth first, a state is expanded while it is still in the CPU cache, and few states are in memory at a time. The
 //! breadth-first search still numbers the states, so depths and counterexamples are the same as with any other
 //! frontier. When it reaches an unexpanded state, that state is expanded on demand, followed by a bounded number of
-//! depth-first expansions. One such round of expansions is a *turn*.
+//! depth-first expansions. One round of expansions on all threads is a *turn*.
 //!
 //! In pure depth-first mode no graph is recorded, and the breadth-first search sees only the initial states.
 
 mod graph;
+mod leaves;
 mod nodes;
+mod pages;
 mod recorder;
+mod row;
 mod speculation;
 mod turn;
 
-use std::collections::VecDeque;
+use std::iter::Flatten;
 use std::sync::Mutex;
+use std::vec;
 
 use super::fairness::Instance;
 use super::frontier::{Frontier, LookaheadResults, StateSpace, Steps};
-use super::limits::Clock;
+use super::limits::{Clock, Stop};
 use super::numbers::NONE;
 use super::pool::ThreadPool;
 use super::properties::CompiledProperties;
 use super::visited::Visited;
 use graph::Graph;
+use leaves::{Leaf, Leaves, Stack};
 use nodes::Nodes;
 use recorder::Recorder;
 pub(crate) use speculation::Speculation;
-use turn::{Leaf, Leaves, Stack, Turn};
+use turn::Turn;
 
 /// The number of speculative depth-first expansions allowed for each state that the breadth-first search needs. It
 /// bounds the factor by which the lookahead delays a shallow state.
@@ -37,6 +42,8 @@ const BUDGET: usize = if cfg!(test) { 8 } else { 256 };
 const MIN_STATES: usize = if cfg!(test) { 16 } else { 1024 };
 /// The number of states that each thread expands depth first before the breadth-first search continues.
 const TURN: usize = 4096;
+/// The maximum number of states in a batch of the breadth-first search.
+const BATCH: usize = 1024;
 
 pub(crate) struct Lookahead<'a, M: StateSpace> {
     space: M,
@@ -47,8 +54,9 @@ pub(crate) struct Lookahead<'a, M: StateSpace> {
     graph: Graph,
     leaves: Leaves<M::State>,
     recorders: Vec<Recorder>,
-    layer: VecDeque<u32>,
-    next: VecDeque<u32>,
+    layer: Flatten<vec::IntoIter<Vec<u32>>>,
+    /// The next layer in batches, whose small allocations fit into the memory that the visited set frees.
+    next: Vec<Vec<u32>>,
     /// The nodes that the breadth-first search reached for the first time in its last batch.
     new: Vec<u32>,
     /// The bits of the predicates that the breadth-first search still needs.
@@ -68,12 +76,12 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
             compiled,
             pool,
             speculation,
-            nodes: Nodes::new(),
+            nodes: Nodes::default(),
             graph: Graph::default(),
-            leaves: Leaves::default(),
+            leaves: Leaves::new(),
             recorders: (0..pool.threads()).map(recorder).collect(),
-            layer: VecDeque::new(),
-            next: VecDeque::new(),
+            layer: Vec::new().into_iter().flatten(),
+            next: Vec::new(),
             new: Vec::new(),
             open: compiled.open(&vec![None; compiled.claims.len()]),
         }
@@ -88,9 +96,13 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         }
     }
 
-    /// Expands `roots`, and depth first up to `budget` further states per root. Returns a [`Steps`] that holds only
-    /// transition counts and any limit that was reached.
-    fn explore(&mut self, roots: Stack<M::State>, budget: usize, clock: &Clock<'_>) -> Steps {
+    /// Expands `roots`, and then up to `budget` states depth first. Returns any limit that was reached.
+    fn explore(
+        &mut self,
+        roots: Stack<M::State>,
+        budget: usize,
+        clock: &Clock<'_>,
+    ) -> Option<Stop> {
         if budget > 0 {
             self.speculation.begin();
         }
@@ -100,38 +112,46 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
             clock,
             nodes: &self.nodes,
             leaves: Mutex::new(&mut self.leaves),
-            budget: ((budget * roots.len()) as isize).into(),
+            budget: (budget as isize).into(),
             invariants: self.compiled.invariants,
             open: self.open,
         };
         // A few expansions are not worth distributing among threads.
-        let is_few = roots.len() * (budget + 1) < 8 * self.pool.threads();
+        let is_few = roots.len() + budget < 8 * self.pool.threads();
         let pool = if is_few { ThreadPool::ALONE } else { self.pool };
         let recorders = &mut self.recorders[..pool.threads()];
         let results = pool.in_runs(recorders, roots.into_iter(), |recorder, roots| {
             turn.run(roots, recorder)
         });
-        self.nodes.settle(pool);
-        let mut steps = self.graph.adopt(&mut self.recorders, self.nodes.end());
+        let leaves = if budget == 0 {
+            &mut self.leaves.shallow
+        } else {
+            &mut self.leaves.deep
+        };
+        let mut first_stop = None;
         for (stack, stop) in results {
-            self.leaves.extend(stack);
-            steps.stop = steps.stop.or(stop);
+            leaves.extend(stack);
+            first_stop = first_stop.or(stop);
         }
-        steps
+        first_stop
+    }
+
+    /// Moves the recorded rows into the graph. Returns a [`Steps`] that holds only transition counts and `stop`.
+    fn adopt(&mut self, stop: Option<Stop>) -> Steps {
+        let steps = self.graph.adopt(&mut self.recorders, self.nodes.end());
+        Steps { stop, ..steps }
     }
 
     /// Runs one round of the pure depth-first search, which records no graph. The initial states are reported as
     /// expanded only after the last round.
     fn descend(&mut self, clock: &Clock<'_>) -> Steps {
-        let roots = (0..self.pool.threads())
-            .filter_map(|_| self.leaves.pop())
-            .collect();
-        let mut steps = self.explore(roots, TURN, clock);
+        let stop = self.explore(Vec::new(), self.pool.threads() * TURN, clock);
+        let mut steps = self.adopt(stop);
         if self.is_violated() {
             self.speculation.need_graph();
         }
         if self.leaves.is_empty() && steps.stop.is_none() {
-            steps.counts = self.layer.drain(..).map(|_| 0).collect();
+            steps.counts = self.layer.by_ref().map(|_| 0).collect();
         }
         steps
     }
@@ -144,13 +164,10 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
 
 impl<M: StateSpace> Frontier for Lookahead<'_, M> {
     fn begin(&mut self) -> Steps {
-        let (recorder, initial, mut new) =
-            (&mut self.recorders[0], self.space.initial(), Vec::new());
-        for state in &initial {
-            recorder
-                .fingerprints
-                .push(self.space.fingerprint(state).low);
-        }
+        let recorder = &mut self.recorders[0];
+        let mut initial = self.space.initial();
+        initial.retain(|state| recorder.push(self.space.transient_fingerprint(state)));
+        let mut new = Vec::new();
         recorder.look_up(&self.nodes, &mut new);
         for (state, node) in initial
             .into_iter()
@@ -158,7 +175,7 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
             .filter(|(_, node)| *node != NONE)
         {
             let settles = self.space.evaluate(&state, self.open) ^ self.compiled.invariants;
-            self.leaves.insert(
+            self.leaves.shallow.insert(
                 node,
                 Leaf {
                     state,
@@ -167,15 +184,18 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
                 },
             );
         }
-        let mut steps = self.graph.adopt(&mut self.recorders, self.nodes.end());
-        let targets = self.recorders[0].targets.drain(..);
-        self.graph.follow(0, targets, &mut steps, &mut self.new);
+        let mut steps = self.adopt(None);
+        let targets = &mut self.recorders[0].targets;
+        steps.counts.push(targets.len() as u32);
+        for (place, target) in (0..).zip(targets.drain(..)) {
+            self.graph.follow(place, target, &mut steps, &mut self.new);
+        }
         steps.is_beginning = true;
         steps
     }
 
     fn next_layer(&mut self) {
-        self.layer = std::mem::take(&mut self.next);
+        self.layer = std::mem::take(&mut self.next).into_iter().flatten();
     }
 
     fn expand(&mut self, _: &Visited, clock: &Clock<'_>) -> Vec<Steps> {
@@ -185,17 +205,26 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
         let (budget, mut roots, mut states) = (self.budget(clock), Vec::new(), Vec::new());
         let max_roots = self.pool.threads() * TURN / budget.max(16);
         while roots.len() < max_roots
-            && states.len() < TURN
-            && let Some(node) = self.layer.pop_front()
+            && states.len() < BATCH
+            && let Some(node) = self.layer.next()
         {
             states.push(node);
-            if !self.graph.is_expanded(node) {
-                roots.extend(self.leaves.swap_remove_entry(&node));
-            }
+            roots.extend(self.leaves.remove(node));
         }
         roots.reverse();
-        let mut steps = self.explore(roots, budget, clock);
-        steps.stop = steps.stop.or_else(|| clock.stop());
+        let budget = budget * roots.len();
+        let mut stop = None;
+        if !roots.is_empty() {
+            stop = self.explore(roots, 0, clock);
+        }
+        if budget > 0 && stop.is_none() {
+            stop = self.explore(Vec::new(), budget, clock);
+        }
+        let mut steps = self.adopt(stop.or_else(|| clock.stop()));
+        if self.leaves.is_empty() {
+            // The graph is complete, and the rest of the search can reuse this memory.
+            self.nodes = Nodes::default();
+        }
         if steps.stop.is_none() {
             self.graph.expand(&states, &mut steps, &mut self.new);
         }
@@ -209,12 +238,19 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
         } else {
             open
         };
-        let settles = self.graph.settles(&self.new).into_iter().zip(&self.new);
-        let settles = settles.map(|(bits, node)| bits.unwrap_or_else(|| self.leaves[node].settles));
-        let bits = settles
-            .map(|bits| bits ^ self.compiled.invariants)
-            .collect();
-        self.next.extend(self.new.drain(..));
+        let mut bits = vec![self.compiled.invariants; self.new.len()];
+        // Most rows need not be read: in a complete graph, often no state decides an open property.
+        if !self.leaves.is_empty() || self.graph.settled() & open != 0 {
+            let mut expanded = self.new.clone();
+            expanded.retain(|node| self.leaves.get(*node).is_none());
+            let mut recorded = self.graph.settles(&expanded).into_iter();
+            for (bits, node) in bits.iter_mut().zip(&self.new) {
+                let settles = self.leaves.get(*node).map(|leaf| leaf.settles);
+                *bits ^= settles.or_else(|| recorded.next()).unwrap_or(0);
+            }
+        }
+        self.next.push(self.new.clone());
+        self.new.clear();
         vec![bits]
     }
 

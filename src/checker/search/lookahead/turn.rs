@@ -4,10 +4,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicIsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use foldhash::fast::FixedState;
-use indexmap::IndexMap;
-
 use super::Speculation;
+use super::leaves::{Leaf, Leaves, Stack};
 use super::nodes::Nodes;
 use super::recorder::Recorder;
 use crate::search::audit;
@@ -17,22 +15,9 @@ use crate::search::limits::{Clock, Stop};
 use crate::search::numbers::NONE;
 
 /// The number of successors that are looked up together, so that their cache misses overlap.
-const BATCH: usize = 24;
+const BATCH: usize = 12;
 /// The number of state expansions between two checks of the run's limits and of the shared expansion budget.
 const STRIDE: usize = 32;
-
-/// A state that the lookahead has found but not expanded yet.
-pub(super) struct Leaf<S> {
-    pub(super) state: S,
-    /// The bit mask of the properties that the state decides.
-    pub(super) settles: u64,
-    /// The length of the path on which the state was found.
-    pub(super) depth: u32,
-}
-
-/// The unexpanded states by node id, the most recently found last.
-pub(super) type Leaves<S> = IndexMap<u32, Leaf<S>, FixedState>;
-pub(super) type Stack<S> = Vec<(u32, Leaf<S>)>;
 
 /// The data that the threads share during one round of depth-first expansions.
 pub(super) struct Turn<'a, M: StateSpace> {
@@ -61,37 +46,42 @@ impl<M: StateSpace> Turn<'_, M> {
         loop {
             let first = recorder.expanded;
             while successors.len() < BATCH && recorder.expanded < first + STRIDE {
-                let next = roots.pop().or_else(|| {
-                    if credit == 0 && self.budget.fetch_sub(STRIDE as isize, Ordering::Relaxed) > 0
-                    {
+                let source = if roots.is_empty() {
+                    if credit == 0 {
+                        if self.budget.fetch_sub(STRIDE as isize, Ordering::Relaxed) <= 0 {
+                            break;
+                        }
                         credit = STRIDE;
                     }
-                    credit = credit.checked_sub(1)?;
-                    let leaves = || self.leaves.lock().unwrap_or_else(PoisonError::into_inner);
-                    stack
-                        .pop()
-                        .or_else(|| successors.is_empty().then(|| leaves().pop())?)
-                });
-                let Some((node, leaf)) = next else { break };
-                self.expand(&leaf, recorder, &mut actions, &mut successors);
-                recorder.end_state(node, leaf.settles, leaf.depth);
+                    credit -= 1;
+                    if stack.is_empty() && successors.is_empty() {
+                        let mut leaves = self.leaves.lock().unwrap_or_else(PoisonError::into_inner);
+                        stack.extend(leaves.pop());
+                    }
+                    &mut stack
+                } else {
+                    &mut roots
+                };
+                // A state can be large, so it is expanded and dropped where it is.
+                let Some((node, leaf)) = source.last() else {
+                    break;
+                };
+                self.expand(leaf, recorder, &mut actions, &mut successors);
+                recorder.end_state(*node, leaf.settles, leaf.depth);
+                source.truncate(source.len() - 1);
             }
             recorder.look_up(self.nodes, &mut new);
             recorder.end_batch();
-            for ((state, depth), node) in successors.drain(..).zip(&new) {
+            let mut ids = new.iter();
+            successors.retain_mut(|(node, leaf)| {
+                *node = *ids.next().unwrap_or(&NONE);
                 if *node != NONE {
-                    let settles = self.evaluate(&state);
-                    recorder.settled |= settles;
-                    stack.push((
-                        *node,
-                        Leaf {
-                            state,
-                            settles,
-                            depth,
-                        },
-                    ));
+                    leaf.settles = self.evaluate(&leaf.state);
+                    recorder.settled |= leaf.settles;
                 }
-            }
+                *node != NONE
+            });
+            stack.append(&mut successors);
             if recorder.expanded == first {
                 return (stack, None);
             }
@@ -104,28 +94,34 @@ impl<M: StateSpace> Turn<'_, M> {
         }
     }
 
-    /// Computes a state's successors, appends them with their depth to `successors`, and records their fingerprints.
+    /// Computes a state's successors, records them, and appends those that may be new to `successors`.
     #[inline]
     fn expand(
         &self,
         Leaf { state, depth, .. }: &Leaf<M::State>,
         recorder: &mut Recorder,
         actions: &mut Vec<M::Action>,
-        successors: &mut Vec<(M::State, u32)>,
+        successors: &mut Stack<M::State>,
     ) {
         if let repeats @ 1.. = audit::repeats(recorder.calls, recorder.expanded) {
             self.space.audit(state, repeats);
         }
-        let before = successors.len();
+        let before = recorder.targets.len();
         recorder.cut += self.space.steps(state, actions, |action, next| {
-            if successors.len() > before + 1 && has(Defect::SkippedSuccessor) {
+            if recorder.targets.len() > before + 1 && has(Defect::SkippedSuccessor) {
                 return;
             }
             recorder.tally[usize::from(self.space.classify(state, action).0)] += 1;
-            recorder
-                .fingerprints
-                .push(self.space.fingerprint(&next).low);
-            successors.push((next, depth + 1));
+            if recorder.push(self.space.transient_fingerprint(&next)) {
+                successors.push((
+                    NONE,
+                    Leaf {
+                        state: next,
+                        settles: 0,
+                        depth: depth + 1,
+                    },
+                ));
+            }
         });
     }
 
