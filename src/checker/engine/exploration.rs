@@ -1,6 +1,9 @@
 //! Chooses the search strategy for a model (memoized, depth-first lookahead or plain), and runs it on a backend.
 
+use std::time::Instant;
+
 use super::findings::Job;
+use super::slow_property;
 use crate::digest::digest;
 use crate::model::Description;
 use crate::search::backend::{Backend, SearchError};
@@ -38,8 +41,9 @@ pub(super) fn explore(
             false => Detail::NewStates,
         },
     };
+    let start = Instant::now();
     let rows = model.memoized(setting.pool, exploration.detail);
-    match (rows.map(ReloadedRows::new), backend) {
+    let (answers, mut explored) = match (rows.map(ReloadedRows::new), backend) {
         (Some(rows), Backend::Memory) => exploration.run(Box::new(rows), true, backend),
         (Some(rows), _) => exploration.while_tables_fit(rows, backend),
         (None, Backend::Memory)
@@ -53,7 +57,14 @@ pub(super) fn explore(
             model.states.clear();
             exploration.unmemoized(backend)
         }
+    }?;
+    if let Backend::Memory = backend
+        && let Some(hint) =
+            slow_property::hint(model, &explored, start.elapsed(), setting.pool.threads())
+    {
+        setting.tell(Notice::Hint(hint), &mut explored);
     }
+    Ok((answers, explored))
 }
 
 struct Exploration<'a> {

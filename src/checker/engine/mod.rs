@@ -12,6 +12,7 @@ pub(crate) mod report;
 pub(crate) mod run;
 pub(crate) mod shape;
 pub(crate) mod simulation;
+mod slow_property;
 mod symmetry;
 #[cfg(test)]
 pub(crate) mod tests;

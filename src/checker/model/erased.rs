@@ -50,6 +50,8 @@ pub(crate) trait DynModel: Send + Sync {
     fn actions(&self, of: &Description<'_>, state: &dyn AnyValue) -> Vec<Action>;
     fn successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<State>;
     fn evaluate(&self, state: &dyn AnyValue, open: u64) -> u64;
+    /// Returns the bits of an actor model's predicates that do not declare their reads, and zero for any other model.
+    fn memoizable_predicates(&self) -> u64;
     fn kind(&self, of: &Description<'_>, action: &dyn AnyValue) -> u16;
     fn instance(
         &self,

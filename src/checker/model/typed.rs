@@ -293,6 +293,16 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
         self.evaluate_typed(state.get(), open)
     }
 
+    fn memoizable_predicates(&self) -> u64 {
+        // Only `Check::actors` sets a diagram.
+        if !self.schema.could_memoize && self.definition.diagram.is_none() {
+            return 0;
+        }
+        let conditions = (0..u64::BITS).zip(&self.conditions);
+        let opaque = conditions.filter(|(_, it)| !matches!(it, Condition::Partial(..)));
+        opaque.map(|(bit, _)| 1 << bit).sum()
+    }
+
     fn kind(&self, of: &Description<'_>, action: &dyn AnyValue) -> u16 {
         self.space(of).kind(action.get())
     }
