@@ -27,6 +27,8 @@ pub(crate) enum Class {
     Cluster,
     SharedMemory,
     Plain,
+    /// An actor model under `Check::new`, which does not memoize it.
+    UnmemoizedActors,
     /// Has no speed goal, since stateright's BFS would take too long.
     Large,
     /// The hand-packed two-phase commit with this many managers, which is compared only with Spin.
@@ -46,6 +48,18 @@ macro_rules! actors {
     };
 }
 
+/// The actor model of the space `$baseline`, under `Check::new`.
+macro_rules! unmemoized {
+    ($name:literal, $baseline:expr, $module:ident($($size:expr),*)) => {
+        Space {
+            baseline: $baseline,
+            ..Space::new($name, Class::UnmemoizedActors, |search| {
+                search.plain($module::with_properties($module::system($($size),*)))
+            })
+        }
+    };
+}
+
 macro_rules! built_in {
     ($name:literal, $class:ident) => {
         Space::new($name, Class::$class, |search| search.built_in($name, Quick))
@@ -53,13 +67,16 @@ macro_rules! built_in {
 }
 
 const PAXOS: &str = "Paxos, 3 clients";
+const QUORUM: &str = "quorum register, 3 servers";
+const ELECTION: &str = "leader election, 4 nodes";
+const LOG: &str = "replicated log, 3 restarts";
 
 /// The spaces of the goals.
 pub(crate) static SPACES: &[Space] = &[
     actors!(PAXOS, paxos(3)).largest(),
-    actors!("quorum register, 3 servers", quorum(3, 2, 4)),
-    actors!("leader election, 4 nodes", election(4, 2)),
-    actors!("replicated log, 3 restarts", replicated_log(2, 3, 3)),
+    actors!(QUORUM, quorum(3, 2, 4)),
+    actors!(ELECTION, election(4, 2)),
+    actors!(LOG, replicated_log(2, 3, 3)),
     built_in!("counter/replicated", Cluster),
     built_in!("causal/text", Cluster),
     built_in!("causal/framed", Cluster),
@@ -92,12 +109,14 @@ pub(crate) static SPACES: &[Space] = &[
             max_ticket: 3,
         })
     }),
-    Space {
-        baseline: PAXOS,
-        ..Space::new("Paxos as a plain model", Class::Plain, |search| {
-            search.plain(paxos::with_properties(paxos::system(3)))
-        })
-    },
+    unmemoized!("Paxos as a plain model", PAXOS, paxos(3)),
+    unmemoized!("quorum register as a plain model", QUORUM, quorum(3, 2, 4)),
+    unmemoized!("leader election as a plain model", ELECTION, election(4, 2)),
+    unmemoized!(
+        "replicated log as a plain model",
+        LOG,
+        replicated_log(2, 3, 3)
+    ),
     Space::new(
         "hand-packed two-phase commit, 7 managers",
         Class::Packed(7),

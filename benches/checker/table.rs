@@ -19,13 +19,14 @@ const FASTER: &str = "stateright 0.31, faster of BFS and DFS";
 const MIN_STATES_FOR_MEMORY: usize = 1_000_000;
 
 /// The id, the spaces, concord's engine, and the minimum speedup of each space and of their median.
-const SPEED_GOALS: [(&str, Class, Engine, f64, Option<f64>); 6] = [
+const SPEED_GOALS: [(&str, Class, Engine, f64, Option<f64>); 7] = [
     ("S1", Class::Actors, Concord, 2.5, Some(5.0)),
     ("S2", Class::Actors, Declared, 10.0, Some(10.0)),
     ("S3", Class::Cluster, Concord, 2.0, Some(4.0)),
     ("S4", Class::SharedMemory, Concord, 2.0, None),
-    ("S5", Class::Plain, Concord, 1.1, None),
+    ("S5", Class::Plain, Concord, 1.1, Some(1.5)),
     ("S5", Class::Plain, DepthFirst, 1.1, None),
+    ("S10", Class::UnmemoizedActors, Concord, 0.9, None),
 ];
 
 /// One run of the goals.
@@ -57,7 +58,10 @@ pub(crate) fn measure(goals: &mut Goals, filter: &str) {
         spaces.partition(|space| matches!(space.class, Class::Packed(_)));
     for space in &others {
         table.memory(space, Concord);
-        if matches!(space.class, Class::Plain | Class::Large) {
+        if matches!(
+            space.class,
+            Class::Plain | Class::UnmemoizedActors | Class::Large
+        ) {
             table.memory(space, DepthFirst);
         }
     }
