@@ -107,8 +107,11 @@ impl<M: Model + 'static> Check<M> {
     /// Sets the function that returns the prover of the model under its current bounds.
     #[doc(hidden)]
     #[must_use]
-    pub fn prover(mut self, prover: Box<dyn Fn(&M) -> Arc<dyn Prover> + Send + Sync>) -> Self {
-        self.definition.prover = Some(prover);
+    pub fn prover(
+        mut self,
+        prover: impl Fn(&M) -> Arc<dyn Prover> + Send + Sync + 'static,
+    ) -> Self {
+        self.definition.prover = Some(Box::new(prover));
         self
     }
 

@@ -65,14 +65,14 @@ pub fn with_prover(
         features: features.clone(),
         current: Mutex::default(),
     });
-    check.prover(Box::new(move |model| {
+    check.prover(move |model| {
         Arc::new(Pairs {
             shared: Arc::clone(&shared),
             adapter: model.protocol.clone(),
             bounds: model.bounds.clone(),
             named_bounds: model.bounds(),
         })
-    }))
+    })
 }
 
 /// The part of a prover that outlasts a change of bounds.
