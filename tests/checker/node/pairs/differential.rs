@@ -115,7 +115,9 @@ const GOSSIP: Case = Case {
     partitions: 0,
 };
 
-fn gossip_with(change: fn(&mut Case)) -> Case {
+type Change = fn(&mut Case);
+
+fn gossip_with(change: Change) -> Case {
     let mut case = GOSSIP;
     change(&mut case);
     case
@@ -123,7 +125,7 @@ fn gossip_with(change: fn(&mut Case)) -> Case {
 
 #[test]
 fn every_supported_feature_has_a_proof() {
-    let changes: [fn(&mut Case); _] = [
+    let changes: [Change; _] = [
         |case| case.nodes = 3,
         |case| case.spread = Spread::RandomPeer,
         |case| case.spread = Spread::Turns,
@@ -186,7 +188,7 @@ fn verifier_rejects_the_invariants_of_injected_bugs() {
 
 #[test]
 fn search_refutes_the_proofs_of_injected_bugs() {
-    let defects: [(Defect, fn(&mut Case)); _] = [
+    let defects: [(Defect, Change); _] = [
         (Defect::CrashKeepsMemory, |case| case.is_volatile = true),
         (Defect::CallsReturnAtOnce, |case| {
             (case.nodes, case.reply, case.has_expectation) = (1, Reply::OnEcho, false);
