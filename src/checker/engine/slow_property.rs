@@ -80,7 +80,7 @@ mod tests {
     use stateright::actor::ActorModel;
 
     use super::*;
-    use crate::Check;
+    use crate::engine::check::Check;
 
     #[test]
     fn only_an_open_property_without_declared_reads_is_named() {
