@@ -153,29 +153,24 @@ fn every_supported_feature_has_a_proof() {
 
 #[test]
 fn verifier_rejects_the_invariants_of_injected_bugs() {
-    let case = Case {
-        spread: Spread::OwnMessage,
-        greets: true,
-        has_expectation: false,
-        crashes: 0,
-        ..GOSSIP
-    };
-    for defect in [
-        Defect::NoStartMessages,
-        Defect::SingleRound,
-        Defect::ConsumedMessage,
-        Defect::UnpairedSends,
-        Defect::StagesDropMessages,
-        Defect::SkippedChoice,
-        Defect::NoOwnMessages,
-        Defect::NoDataLosses,
-    ] {
-        // A restart would repeat the messages of the start.
-        let data_losses = u8::from(defect == Defect::NoDataLosses);
-        let case = Case {
-            data_losses,
-            ..case
-        };
+    let defects: [(Defect, Change); _] = [
+        (Defect::NoStartMessages, |case| {
+            (case.greets, case.crashes) = (true, 0)
+        }),
+        (Defect::SingleRound, |_| {}),
+        (Defect::ConsumedMessage, |case| case.spread = Spread::Once),
+        (Defect::UnpairedSends, |_| {}),
+        (Defect::StagesDropMessages, |_| {}),
+        (Defect::SkippedChoice, |case| {
+            case.spread = Spread::RandomPeer
+        }),
+        (Defect::NoOwnMessages, |case| {
+            case.spread = Spread::OwnMessage
+        }),
+        (Defect::NoDataLosses, |case| case.data_losses = 1),
+    ];
+    for (defect, change) in defects {
+        let case = gossip_with(change);
         // Without liveness, no property fails on the wrong invariant first.
         let check = case.check().method(Method::Pairs).safety_only();
         let checked = with_defect(Some(defect), || check.run());
