@@ -28,7 +28,7 @@ class Case:
     protocol: str
     nodes: int
     writers: int
-    faults: dict[str, int] = field(default_factory=FAULTS.copy)
+    keys: dict[str, int] = field(default_factory=FAULTS.copy)
 
     def __str__(self) -> str:
         return f"{self.protocol}, {self.writers} of {self.nodes} nodes write"
@@ -45,7 +45,7 @@ class Case:
             # The first node has the two calls of the starter's scenario.
             deltas = [[2, -1]] + [[1]] * (self.writers - 1)
             calls = [[{"type": "add", "delta": delta} for delta in own] for own in deltas]
-        return {"nodes": self.nodes, "calls": calls, **self.faults}
+        return {"nodes": self.nodes, "calls": calls, **self.keys}
 
 
 PROVED = [
@@ -63,8 +63,12 @@ UNPROVED = [
     (Case("gossiped_set lossy", 2, 2), 1),
     (Case("gossiped_set lossy", 3, 3), 1),
     (Case("log lossy", 3, 2), 1),
-    (Case("delta_counter", 3, 3, faults={}), 0),
-    (Case("delta_counter", 4, 4, faults={}), 0),
+    (Case("delta_counter", 3, 3, keys={}), 0),
+    (Case("delta_counter", 4, 4, keys={}), 0),
+    (Case("acknowledged_set lossy", 4, 3), 1),
+    # Under `slow_timers`, the attempt fails only at its end.
+    (Case("register", 5, 4, keys={"slow_timers": True}), 0),
+    (Case("acknowledged_set", 5, 5, keys={"slow_timers": True}), 0),
 ]
 
 
