@@ -2,11 +2,6 @@
 //! order of delivery is checked without the core's own clocks.
 //!
 //! The core needs no connections: a timer repeats the offers, and each update travels in its wire format.
-//!
-//! The glue leaves out:
-//! - the journal: each commit is durable, even one that needs no sync, and a restart reads a checkpoint;
-//! - the probe that opens a connection, and the fragments of large updates;
-//! - operations other than `Create`, overflows of the backlog, and peers of earlier releases.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -24,6 +19,13 @@ use super::Topology::{self, Line, Mesh, Ring};
 use super::{Case, assert_proved, assert_refuted};
 use crate::NAMES;
 use crate::causal::{USER, mailboxes};
+
+/// What the glue leaves out.
+const RESTRICTIONS: &[&str] = &[
+    "no journal: each commit is durable, even one that needs no sync, and a restart reads a checkpoint",
+    "no probe to open a connection, and no fragments of large updates",
+    "no operation other than `Create`, no overflow of the backlog, and no peer of an earlier release",
+];
 
 /// Each delivered mailbox, with the mailboxes that its creator had delivered before.
 type Causes = BTreeMap<char, String>;
@@ -139,7 +141,7 @@ fn all_messages_are_delivered_in_causal_order() {
         Case::new(Line, &[1, 1, 1, 1, 0], 0),
     ];
     for case in soak(short, long) {
-        assert_proved(case, members(case, None));
+        assert_proved(case, members(case, None), RESTRICTIONS);
     }
 }
 

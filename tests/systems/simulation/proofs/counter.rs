@@ -4,13 +4,6 @@
 //! reply quotes its request. The core therefore also gets repeated and late messages, which TCP would discard. Each
 //! start sends a reset to the neighbors. The network can delay and duplicate it, so a proof covers any finite number
 //! of reconnections, at any times.
-//!
-//! The glue leaves out:
-//! - the handshake: a connection reopens at once, a peer's index is its incarnation, and a connection can outlast a
-//!   crash of its receiver;
-//! - the cache, the log and the database: `Replica::commit` counts, and each step is durable;
-//! - decrements, a second key, passes of several pages, and overflows of a queue;
-//! - the block log, repairs, resumed generations, and the depths behind `Replica::is_complete`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -28,6 +21,15 @@ use super::Topology::{self, Line, Mesh, Ring};
 use super::{Case, assert_proved, assert_refuted};
 use crate::NAMES;
 use crate::counter::{Body, Table};
+
+/// What the glue leaves out.
+const RESTRICTIONS: &[&str] = &[
+    "no handshake: a connection reopens at once, a peer's index is its incarnation, and a connection can outlast a \
+     crash of its receiver",
+    "no cache, log or database: `Replica::commit` counts, and each step is durable",
+    "no decrement, second key, pass of several pages, or overflow of a queue",
+    "no block log, repair or resumed generation, and no depths behind `Replica::is_complete`",
+];
 
 const KEY: &str = "x";
 
@@ -209,7 +211,7 @@ fn counters_reach_the_sum_despite_reconnections() {
         Case::new(Ring, &[1, 0, 1, 0, 0], 1),
     ];
     for case in soak(short, long) {
-        assert_proved(case, counters(case, true, None));
+        assert_proved(case, counters(case, true, None), RESTRICTIONS);
     }
 }
 
@@ -221,7 +223,8 @@ fn counters_reach_the_sum_over_stable_connections() {
         Case::new(Mesh, &[1, 0, 0, 0, 0], 0),
     ];
     for case in soak(short, long) {
-        assert_proved(case, counters(case, false, None));
+        let restrictions = [RESTRICTIONS, &["no reconnections"]].concat();
+        assert_proved(case, counters(case, false, None), &restrictions);
     }
 }
 

@@ -9,7 +9,7 @@ mod counter;
 use std::time::Duration;
 
 use common::soak;
-use concord_checker::{Checked, Verdict};
+use concord_checker::{Check, Checked, Verdict};
 use concord_node::{Method, Model, Node, Nodes, Scenario};
 
 /// The pairs of nodes that exchange messages.
@@ -63,29 +63,34 @@ impl Case {
     }
 }
 
-fn run<N: Node>(nodes: Nodes<N>, method: Method) -> Checked<Model> {
-    let check = nodes.check().method(method).threads(1).fail_fast();
+fn run(check: Check<Model>, method: Method) -> Checked<Model> {
+    let check = check.method(method).threads(1).fail_fast();
     let timeout = Duration::from_secs(soak(120, 3_600));
     check.memory(4 << 30).timeout(timeout).run()
 }
 
+/// Asserts that the nodes are proved, and prints the verdict with the topology and the restrictions of the glue.
 #[track_caller]
-fn assert_proved<N: Node>(case: Case, nodes: Nodes<N>) {
-    let checked = run(nodes, Method::Pairs);
+fn assert_proved<N: Node>(case: Case, nodes: Nodes<N>, glue: &[&str]) {
+    let topology = format!("topology: {:?}", case.topology).to_lowercase();
+    let check = nodes.check().restriction(&topology);
+    let check = glue.iter().copied().fold(check, Check::restriction);
+    let checked = run(check, Method::Pairs);
     assert!(checked.holds(), "{case:?}: {checked}");
-    let proof = checked.assurance().unwrap().proof.as_ref().unwrap();
-    println!("{case:?}: {} local states", proof.local_states);
+    assert!(checked.assurance().unwrap().proof.is_some(), "{checked}");
+    assert!(checked.to_string().contains(&topology), "{checked}");
+    println!("{case:?}: {checked}");
 }
 
 /// Asserts that the proof fails for a reason with this text, and that the search finds the property violated.
 #[track_caller]
 fn assert_refuted<N: Node>(nodes: impl Fn() -> Nodes<N>, reason: &str, property: &str) {
-    let attempt = run(nodes(), Method::Pairs);
+    let attempt = run(nodes().check(), Method::Pairs);
     let unproved = attempt.assurance().unwrap().unproved.as_ref();
     assert!(
         unproved.is_some_and(|why| why.contains(reason)),
         "{attempt}"
     );
-    let searched = run(nodes(), Method::Search);
+    let searched = run(nodes().check(), Method::Search);
     assert_eq!(searched.verdict(property), Verdict::Violated, "{searched}");
 }
