@@ -1,4 +1,4 @@
-//! Checks that an invariant is inductive. It shares no code with the computation, and only reads the rows.
+//! Checks that an invariant is inductive. It reads the rows, and shares only `System` and `Stage` with the computation.
 
 use std::collections::BTreeMap;
 
