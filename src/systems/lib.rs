@@ -14,6 +14,7 @@ pub mod machine;
 pub mod map;
 pub mod merkle;
 mod proto;
+mod provable;
 pub mod pullsync;
 mod simd;
 pub mod stats;

@@ -12,6 +12,7 @@ use super::clock::{Clock, Node};
 use super::message::{Message, Operation};
 use super::strategy::Strategies;
 use crate::map::SortedMap;
+use crate::provable::provable;
 
 pub(super) use effect::Edit;
 
@@ -100,26 +101,33 @@ impl Set {
     }
 }
 
+provable!(
+    mod causal_orset {
+        impl<D: AnyDot> Set<D> {
+            /// Adds `pair` on behalf of message `dot`, replacing any contents that this message gave it before.
+            /// O(log n).
+            pub fn add(&mut self, pair: Pair, dot: D, contents: Contents) {
+                self.pairs.or_default(pair).insert(dot, contents);
+            }
+
+            /// Removes the adds of `pair` that the removing message had observed, according to `is_observed`.
+            pub(super) fn remove_where(&mut self, pair: &Pair, is_observed: impl Fn(&D) -> bool) {
+                let Some(dots) = self.pairs.get_mut(pair) else {
+                    return;
+                };
+                dots.retain(|dot, _| !is_observed(dot));
+                if dots.is_empty() {
+                    self.pairs.remove(pair);
+                }
+            }
+        }
+    }
+);
+
 impl<D: AnyDot> Set<D> {
     pub(super) const fn new() -> Self {
         Self {
             pairs: SortedMap::new(),
-        }
-    }
-
-    /// Adds `pair` on behalf of message `dot`, replacing any contents that this message gave it before. O(log n).
-    pub fn add(&mut self, pair: Pair, dot: D, contents: Contents) {
-        self.pairs.or_default(pair).insert(dot, contents);
-    }
-
-    /// Removes the adds of `pair` that the removing message had observed, according to `is_observed`.
-    pub(super) fn remove_where(&mut self, pair: &Pair, is_observed: impl Fn(&D) -> bool) {
-        let Some(dots) = self.pairs.get_mut(pair) else {
-            return;
-        };
-        dots.retain(|dot, _| !is_observed(dot));
-        if dots.is_empty() {
-            self.pairs.remove(pair);
         }
     }
 

@@ -15,6 +15,7 @@ use crate::catalog::keys;
 use crate::catalog::route::Route;
 use crate::catalog::store::{Commit, CommitAt, CommitStep, Mutation, Store};
 use crate::catalog::strategy::{Children, Level, Settings};
+use crate::provable::provable;
 
 /// The choice of a split's commit timestamp: the one after the store's last commit (spec 7).
 const AT: CommitAt = CommitAt::After(0);
@@ -67,18 +68,17 @@ impl SplitPlan {
             return Err(Error::CatalogConflict { expected });
         }
         let parent = parent.ok_or(Error::UnknownRoute { route_id })?;
-        refuse_outside(&parent, key)?;
-        let id = next_id(store, read_ts, largest_id)?;
-        if expected == u64::MAX {
-            return Err(Error::VersionOverflow);
-        }
-        if id + 1 == u64::MAX {
-            return Err(Error::SplitRouteIdOverflow);
-        }
+        let key = Bytes::copy_from_slice(key);
+        refuse_outside(&parent, &key)?;
+        let id = allocate_id(version, largest_id, stored_next_id_at(store, read_ts)?)?;
+        let state = match settings.strategies.children {
+            Children::Inherit => parent.state,
+            Children::Active => 0,
+        };
         let mut plan = Self {
             expected,
             read_ts,
-            children: Arc::new(children(&parent, id, key, settings)),
+            children: Arc::new(children(&parent, id, key, state)),
             commit: None,
         };
         if settings.level == Level::One {
@@ -188,7 +188,8 @@ impl SplitPlan {
             put_route(left, settings)?,
             put_route(right, settings)?,
         ];
-        mutations.extend(put_numbers(self.next_version(), right.id + 1));
+        let (version, next_id) = numbers_after(self.expected, right);
+        mutations.extend(put_numbers(version, next_id));
         Ok(mutations)
     }
 
@@ -228,47 +229,62 @@ impl Split {
     }
 }
 
-fn refuse_outside(parent: &Route, key: &[u8]) -> Result<(), Error> {
-    let route_id = parent.id;
-    let (start, end) = (parent.start.as_ref(), parent.end.as_deref());
-    if key == start || Some(key) == end {
-        Err(Error::SplitKeyAtBoundary { route_id })
-    } else if key < start || end.is_some_and(|end| key > end) {
-        Err(Error::InvalidSplitKey { route_id })
-    } else {
-        Ok(())
+provable!(
+    mod catalog_split {
+        fn refuse_outside(parent: &Route, key: &Bytes) -> Result<(), Error> {
+            let route_id = parent.id;
+            let (start, end) = (&parent.start, parent.end.as_ref());
+            if key == start || Some(key) == end {
+                Err(Error::SplitKeyAtBoundary { route_id })
+            } else if key < start || end.is_some_and(|end| key > end) {
+                Err(Error::InvalidSplitKey { route_id })
+            } else {
+                Ok(())
+            }
+        }
+
+        /// Returns the id of the left child, and checks that [`numbers_after`] does not overflow.
+        fn allocate_id(
+            version: u64,
+            largest_id: u64,
+            stored_next_id: Option<u64>,
+        ) -> Result<u64, Error> {
+            // Without a stored next id, the largest route id plus one is used.
+            let floor = largest_id.checked_add(1);
+            let id = floor.map(|floor| floor.max(stored_next_id.unwrap_or(0)));
+            let id = id.filter(|id| *id != u64::MAX);
+            let id = id.ok_or(Error::SplitRouteIdOverflow)?;
+            if version == u64::MAX {
+                return Err(Error::VersionOverflow);
+            }
+            if id + 1 == u64::MAX {
+                return Err(Error::SplitRouteIdOverflow);
+            }
+            Ok(id)
+        }
+
+        /// Returns the two child routes of splitting `parent` at `key`. A parent in any state can be split (H13).
+        fn children(parent: &Route, id: u64, key: Bytes, state: u8) -> [Route; 2] {
+            let left = Route {
+                id,
+                end: Some(key.clone()),
+                parent: parent.id,
+                state,
+                split_at: 0,
+                ..parent.clone()
+            };
+            let right = Route {
+                id: id + 1,
+                start: key,
+                end: parent.end.clone(),
+                ..left.clone()
+            };
+            [left, right]
+        }
+
+        /// Returns the catalog's version and next id after a split of this version.
+        fn numbers_after(version: u64, right: &Route) -> (u64, u64) {
+            (version + 1, right.id + 1)
+        }
     }
-}
-
-/// Returns the id of the left child, and checks that the right child's id does not overflow.
-fn next_id<S: Store>(store: &S, read_ts: u64, largest_id: u64) -> Result<u64, Error> {
-    // Without a stored next id, the largest route id plus one is used.
-    let stored = stored_next_id_at(store, read_ts)?.unwrap_or(0);
-    let floor = largest_id.checked_add(1);
-    let id = floor.map(|floor| floor.max(stored));
-    id.filter(|id| *id != u64::MAX)
-        .ok_or(Error::SplitRouteIdOverflow)
-}
-
-/// Returns the two child routes of splitting `parent` at `key`. A parent in any state can be split (H13).
-fn children(parent: &Route, id: u64, key: &[u8], settings: &Settings) -> [Route; 2] {
-    let key = Bytes::copy_from_slice(key);
-    let left = Route {
-        id,
-        end: Some(key.clone()),
-        parent: parent.id,
-        state: match settings.strategies.children {
-            Children::Inherit => parent.state,
-            Children::Active => 0,
-        },
-        split_at: 0,
-        ..parent.clone()
-    };
-    let right = Route {
-        id: id + 1,
-        start: key,
-        end: parent.end.clone(),
-        ..left.clone()
-    };
-    [left, right]
-}
+);

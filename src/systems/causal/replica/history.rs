@@ -11,6 +11,7 @@ use serde::Serialize;
 use crate::causal::orset::AnyDot;
 use crate::causal::{Clock, Node};
 use crate::map::SortedMap;
+use crate::provable::provable;
 
 /// The identity of a message.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
@@ -70,6 +71,29 @@ impl AnyDot for MessageId {
     }
 }
 
+/// The direct dependencies of a message.
+type Past = [MessageId];
+
+provable!(
+    mod causal_delivery {
+        impl History {
+            pub(super) fn contains(&self, id: MessageId) -> bool {
+                let span = self.spans.get(&id.origin());
+                span.is_some_and(|span| (span.first..=span.last).contains(&id.seq))
+            }
+
+            /// Returns whether message `id`, which depends on the messages `past`, can be delivered now.
+            pub(super) fn admits(&self, id: MessageId, past: &Past) -> bool {
+                let continues = match self.spans.get(&id.origin()) {
+                    Some(span) => id.seq == span.last + 1,
+                    None => (past.iter()).all(|head| head.member != id.member || head.seq < id.seq),
+                };
+                continues && past.iter().all(|head| self.contains(*head))
+            }
+        }
+    }
+);
+
 impl History {
     /// Builds a history from each incarnation's range of messages. Returns `None` if a range is empty or has an invalid
     /// parent.
@@ -128,11 +152,6 @@ impl History {
         self.spans.get(&origin).map_or(0, |span| span.last)
     }
 
-    pub(super) fn contains(&self, id: MessageId) -> bool {
-        let span = self.spans.get(&id.origin());
-        span.is_some_and(|span| (span.first..=span.last).contains(&id.seq))
-    }
-
     /// Returns whether no two messages have the same member and sequence number.
     pub(super) fn is_linear(&self) -> bool {
         let mut heads = self.heads.iter();
@@ -146,15 +165,6 @@ impl History {
         let span = self.spans.get(&origin);
         let last = span.map_or(self.counts.get(member), |span| span.last);
         MessageId::new(origin, last + 1)
-    }
-
-    /// Returns whether message `id`, which depends on the messages `past`, can be delivered now.
-    pub(super) fn admits(&self, id: MessageId, past: &[MessageId]) -> bool {
-        let continues = match self.spans.get(&id.origin()) {
-            Some(span) => id.seq == span.last + 1,
-            None => (past.iter()).all(|head| head.member != id.member || head.seq < id.seq),
-        };
-        continues && past.iter().all(|head| self.contains(*head))
     }
 
     /// Adds a message that [`Self::admits`] accepted.

@@ -9,15 +9,36 @@ use crate::counter::space::prefix_of;
 use crate::counter::{DataKey, Direction, Text};
 use crate::merkle::value::{Bytes, decode, encode};
 use crate::merkle::{Entry, Ids};
+use crate::provable::provable;
 
-/// The state of a sub-counter. Versions are ordered by priority, then by total, as blocks are (CTR-16). The default
-/// stands for a missing entry.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize)]
-pub struct Version {
-    /// The version's rank in merges. It rises with every write of the sub-counter.
-    pub priority: u64,
-    pub total: u64,
-}
+provable!(
+    mod counter_version {
+        /// The state of a sub-counter. Versions are ordered by priority, then by total, as blocks are (CTR-16). The
+        /// default stands for a missing entry.
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, serde::Serialize)]
+        pub struct Version {
+            /// The version's rank in merges. It rises with every write of the sub-counter.
+            pub priority: u64,
+            pub total: u64,
+        }
+
+        impl Version {
+            /// Returns the version after a commit of `amount`, while the highest head of the block log has `height`
+            /// (CTR-22).
+            pub(super) fn after_commit(self, amount: u64, height: u64) -> Self {
+                Self {
+                    priority: self.priority.max(height).saturating_add(1),
+                    total: self.total.saturating_add(amount),
+                }
+            }
+
+            /// Returns the version that wins a merge (CTR-22).
+            pub(super) fn join(self, other: Self) -> Self {
+                self.max(other)
+            }
+        }
+    }
+);
 
 impl Version {
     /// Returns the version that a stored entry holds.
@@ -25,14 +46,6 @@ impl Version {
         Self {
             priority: entry.priority,
             total: decode(&entry.value),
-        }
-    }
-
-    /// Returns the version after a commit of `amount`, while the highest head of the block log has `height` (CTR-22).
-    pub(super) fn after_commit(self, amount: u64, height: u64) -> Self {
-        Self {
-            priority: self.priority.max(height).saturating_add(1),
-            total: self.total.saturating_add(amount),
         }
     }
 
@@ -206,7 +219,7 @@ impl Entries {
         if self.ends == other.ends && self.keys == other.keys {
             let previous = self.versions.clone();
             for (ours, theirs) in self.versions.iter_mut().zip(&other.versions) {
-                *ours = (*ours).max(*theirs);
+                *ours = ours.join(*theirs);
             }
             return previous;
         }
@@ -224,7 +237,7 @@ impl Entries {
                 }
                 ours.next();
             }
-            joined.push(key, version.max(old));
+            joined.push(key, version.join(old));
             previous.push(old);
         }
         ours.for_each(|(key, version)| joined.push(key, version));

@@ -59,7 +59,7 @@ impl Memtable {
         let mut visit_through = |key: &str, mut version: Version| {
             while let Some((next, new)) = newer.next_if(|(next, _)| *next <= key) {
                 if next == key {
-                    version = version.max(new);
+                    version = version.join(new);
                 } else {
                     visit(next, new)?;
                 }

@@ -132,7 +132,7 @@ impl Replay {
                 key = &own_key;
             }
             match self.entries.get_mut(key) {
-                Some(known) => *known = version.max(*known),
+                Some(known) => *known = version.join(*known),
                 None => drop(self.entries.insert(key.to_owned(), version)),
             }
         }

@@ -1,7 +1,6 @@
 //! The blocked form of an interval set: sorted ranges in short blocks, with an index of the blocks' starts. An
 //! insertion shifts only one block.
 
-use std::hint::select_unpredictable;
 use std::mem;
 
 use super::list::{self, Range};
@@ -13,7 +12,7 @@ pub(super) const CAPACITY: usize = 64;
 const JOINED: usize = CAPACITY / 2;
 
 /// The number of ranges per block when building from sorted input. The rest is spare capacity.
-const FILL: usize = CAPACITY / 4 * 3;
+pub(super) const FILL: usize = CAPACITY / 4 * 3;
 
 /// Sorted ranges in one or more nonempty blocks.
 #[derive(Clone)]
@@ -31,7 +30,8 @@ impl Blocks {
         Self::of(ranges.chunks(FILL).map(<[_]>::to_vec).collect())
     }
 
-    fn of(blocks: Vec<Vec<Range>>) -> Self {
+    /// Indexes nonempty blocks of sorted ranges.
+    pub(super) fn of(blocks: Vec<Vec<Range>>) -> Self {
         Self {
             firsts: blocks.iter().map(|block| block[0].0).collect(),
             grown: blocks.len() + 1,
@@ -173,87 +173,5 @@ impl Blocks {
                 self.firsts.remove(first + 1);
             }
         }
-    }
-}
-
-/// A builder that takes ranges sorted by start, and merges those that touch.
-pub(super) struct Collector {
-    full: Vec<Vec<Range>>,
-    buffer: [Range; FILL],
-    /// The number of ranges in the buffer.
-    length: usize,
-    /// The last range, which may still grow.
-    open: Range,
-}
-
-impl Collector {
-    pub(super) fn new(first: Range) -> Self {
-        Self {
-            full: Vec::new(),
-            buffer: [(0, 0); FILL],
-            length: 0,
-            open: first,
-        }
-    }
-
-    /// Merges two sorted lists until one is empty, and returns the remainders. Branch-free, because order and overlap
-    /// are unpredictable.
-    pub(super) fn take<'a>(&mut self, [left, right]: [&'a [Range]; 2]) -> [&'a [Range]; 2] {
-        let (mut i, mut j) = (0, 0);
-        while i < left.len() && j < right.len() {
-            self.make_room();
-            let (mut open, mut length) = (self.open, self.length);
-            while i < left.len() && j < right.len() && length < FILL {
-                let (one, other) = (left[i], right[j]);
-                let is_one = one.0 <= other.0;
-                i += usize::from(is_one);
-                j += usize::from(!is_one);
-                let from = one.0.min(other.0);
-                let to = select_unpredictable(is_one, one.1, other.1);
-                let is_apart = from > open.1.saturating_add(1);
-                self.buffer[length] = open;
-                length += usize::from(is_apart);
-                open.0 = select_unpredictable(is_apart, from, open.0);
-                open.1 = open.1.max(to);
-            }
-            (self.open, self.length) = (open, length);
-        }
-        [&left[i..], &right[j..]]
-    }
-
-    /// Adds a range that does not start before any earlier one.
-    pub(super) fn push(&mut self, range: Range) {
-        if range.0 > self.open.1.saturating_add(1) {
-            self.make_room();
-            self.buffer[self.length] = self.open;
-            self.length += 1;
-            self.open = range;
-        } else {
-            self.open.1 = self.open.1.max(range.1);
-        }
-    }
-
-    fn make_room(&mut self) {
-        if self.length == FILL {
-            self.full.push(self.block());
-            self.length = 0;
-        }
-    }
-
-    fn block(&self) -> Vec<Range> {
-        let mut block = Vec::with_capacity(CAPACITY + 1);
-        block.extend_from_slice(&self.buffer[..self.length]);
-        block
-    }
-
-    /// Returns the ranges as `Ok` if they fit in one vector, and otherwise as `Err` with blocks.
-    pub(super) fn finish(mut self) -> Result<Vec<Range>, Blocks> {
-        let mut last = self.block();
-        last.push(self.open);
-        if self.full.is_empty() {
-            return Ok(last);
-        }
-        self.full.push(last);
-        Err(Blocks::of(self.full))
     }
 }

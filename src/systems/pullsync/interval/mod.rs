@@ -11,6 +11,7 @@ mod list;
 #[cfg(test)]
 mod tests;
 mod text;
+mod union;
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -19,8 +20,9 @@ use std::{iter, mem, slice};
 use serde::{Serialize, Serializer};
 
 use bits::Bits;
-use blocks::{Blocks, CAPACITY, Collector};
+use blocks::{Blocks, CAPACITY};
 use list::Range;
+use union::union;
 
 pub use text::ParseError;
 
@@ -111,13 +113,19 @@ impl IntervalSet {
             _ => Vec::new(),
         };
         let others = other.slices().chain(iter::once(&listed[..]));
-        self.form = union(
+        let (mut blocks, last) = union(
             self.slices(),
             others.map(|ranges| {
                 let below = ranges.partition_point(|range| range.0 < self.start);
                 &ranges[below..]
             }),
         );
+        self.form = if blocks.is_empty() {
+            Form::Flat(last)
+        } else {
+            blocks.push(last);
+            Form::Blocked(Box::new(Blocks::of(blocks)))
+        };
         self.condense();
     }
 
@@ -298,42 +306,6 @@ fn dense(start: u64, slices: &[Vec<Range>]) -> Option<Bits> {
         bits.add(*from, *to);
     }
     Some(bits)
-}
-
-/// Returns the canonical union of two sorted lists, each given as slices.
-fn union<'a>(
-    left: impl Iterator<Item = &'a [Range]>,
-    right: impl Iterator<Item = &'a [Range]>,
-) -> Form {
-    let mut left = left.filter(|ranges| !ranges.is_empty());
-    let mut right = right.filter(|ranges| !ranges.is_empty());
-    let mut next = [
-        left.next().unwrap_or_default(),
-        right.next().unwrap_or_default(),
-    ];
-    let Some(first) = next.into_iter().filter_map(<[_]>::first).min() else {
-        return Form::Flat(Vec::new());
-    };
-    let mut collector = Collector::new(*first);
-    loop {
-        next = collector.take(next);
-        match next {
-            [[], _] => match left.next() {
-                Some(more) => next[0] = more,
-                None => break,
-            },
-            _ => match right.next() {
-                Some(more) => next[1] = more,
-                None => break,
-            },
-        }
-    }
-    let rest = next.into_iter().chain(left).chain(right);
-    rest.flatten().for_each(|range| collector.push(*range));
-    match collector.finish() {
-        Ok(ranges) => Form::Flat(ranges),
-        Err(blocks) => Form::Blocked(Box::new(blocks)),
-    }
 }
 
 impl Gap {

@@ -1,0 +1,22 @@
+//! Exports the text of functions to `concord-proofs`, so that this crate needs no dependency on the prover.
+
+/// Declares the items of a module in place, and exports their text as a macro with the module's name.
+///
+/// The exported macro inserts the text into a module of the caller, under the attribute `provable`. That module
+/// supplies every other name that the text uses.
+macro_rules! provable {
+    (mod $name:ident { $($text:tt)* }) => {
+        $($text)*
+
+        #[doc(hidden)]
+        #[macro_export]
+        macro_rules! $name {
+            ($module:item) => {
+                #[provable($($text)*)]
+                $module
+            };
+        }
+    };
+}
+
+pub(crate) use provable;
