@@ -52,7 +52,7 @@ pub use crate::search::panics::catch_panic;
 pub use crate::search::progress::Estimate;
 #[doc(hidden)]
 pub use crate::search::proof::{Attempt, Prover};
-pub use crate::search::proof::{Method, Proof};
+pub use crate::search::proof::{Induction, Method, Proof};
 pub use crate::search::sampling::{FindingGroup, Sampling};
 
 /// A deprecated alias of [`SearchError`].

@@ -55,7 +55,7 @@ pub struct Run {
     pub variant: String,
     /// The bounds of the model.
     pub bounds: Bounds,
-    /// The name of the strategy: `bfs`, `simulation`, or `pairs` for the pair invariant of nodes.
+    /// The name of the strategy: `bfs`, `simulation`, `induction`, or `pairs` for the pair invariant of nodes.
     pub strategy: String,
     /// The number of threads used.
     pub threads: usize,

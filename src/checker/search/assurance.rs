@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::fingerprint::Hashing;
-use super::proof::Proof;
+use super::proof::{Induction, Proof};
 use super::sampling::Sampling;
 
 /// How a search decided whether two states are equal.
@@ -48,6 +48,9 @@ pub struct Assurance {
     /// The reason why the pair invariant has not decided the check, if it was tried and no property is violated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unproved: Option<String>,
+    /// The attempt of `concord::prove` that the search has accompanied.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub induction: Option<Induction>,
 }
 
 impl Assurance {
@@ -65,15 +68,17 @@ impl Assurance {
             sampled: None,
             proof: None,
             unproved: None,
+            induction: None,
         }
     }
 
-    /// Returns the lines about the pair invariant, or `None` if it was not tried.
+    /// Returns the lines about the pair invariant or the induction, or `None` if neither was tried.
     #[must_use]
     pub fn proof_lines(&self) -> Option<String> {
         let unproved = |why| format!("no pass by the pair invariant: {why}");
         let lines = self.proof.iter().map(Proof::to_string);
         let lines = lines.chain(self.unproved.iter().map(unproved));
+        let lines = lines.chain(self.induction.iter().map(Induction::to_string));
         lines.reduce(|first, second| format!("{first}\n{second}"))
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::limits::Limits;
+use crate::readable::counted;
 
 /// The method by which the properties of nodes are checked. Every other model is searched.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +52,53 @@ impl fmt::Display for Proof {
             f,
             ", in any order and timing\n  by a pair invariant: {} local states, {} steps, {} audited",
             self.local_states, self.steps, self.audited_steps
+        )
+    }
+}
+
+/// The result of an attempt to prove properties by induction, with an SMT solver.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Induction {
+    /// `proved`, `violated`, `not inductive` or `unknown`.
+    pub verdict: &'static str,
+    /// The scope of a proof, the origin of a counterexample, or the reason why there is neither.
+    pub reason: String,
+    /// The name and value of each input of a counterexample to induction.
+    pub states: Vec<(String, String)>,
+    /// The solver's name and version.
+    pub solver: String,
+    /// The number of queries to the solver.
+    pub queries: usize,
+    /// The number of calls on which the native and the symbolic form agreed.
+    pub compared: usize,
+    /// The number of states of the bounded search.
+    pub searched: usize,
+    /// The number of steps of the random walks.
+    pub walked: usize,
+    /// The seed of the comparison and the walks.
+    pub seed: u64,
+}
+
+/// Formats the verdict, the states and the effort, each on its own lines.
+impl fmt::Display for Induction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "{}: {}", self.verdict, self.reason)?;
+        for (name, value) in &self.states {
+            writeln!(f, "    {name} = {value}")?;
+        }
+        write!(
+            f,
+            "  {} to {}; {} compared, {} searched, {} walked; seed {}",
+            match self.queries {
+                1 => "1 query".to_owned(),
+                queries => format!("{queries} queries"),
+            },
+            self.solver,
+            counted(self.compared, "call"),
+            counted(self.searched, "state"),
+            counted(self.walked, "step"),
+            self.seed
         )
     }
 }
