@@ -57,6 +57,7 @@
 //! | to check | use |
 //! |---|---|
 //! | a CRDT, on every small history | [`crdt::Replicated`] and [`crdt::Convergence`] |
+//! | a CRDT, for any number of replicas, operations and values | the module `prove` |
 //! | nodes that exchange messages, under crashes and losses | `node::Node` |
 //! | safety and liveness of any state machine | [`Check`], on a [`stateright::Model`] |
 //! | algebraic laws of a merge function | [`models::laws`] |
@@ -75,6 +76,8 @@
 //! |---|---|
 //! | `cli` | `command` and the binary; with `systems`, also `cli::main` and `cli::run` |
 //! | `node` | `node`, which checks nodes that exchange messages; implied by `cli` |
+//! | `prove` | `prove`; with `cli`, also `prove::command` |
+//! | `proofs` | the proofs of the built-in systems, and the subcommand `prove`; implies `prove` and `systems` |
 //! | `systems` | the six built-in systems, their models, and `goals` |
 //! | `nodes` | `adapters`, and the subcommands that run nodes; implies `systems` |
 //! | `distributed` | `Process`, `--hosts` and `--workers` |
@@ -122,6 +125,19 @@ pub mod cli {
     pub use crate::commands::{main, run};
 }
 
+/// Proves replicated data types for any number of replicas, operations and values, with an SMT solver.
+///
+/// Write the type in a [`provable`](prove::provable) module, and run its [`Proof`](prove::Proof). The manual is
+/// `docs/use/proving.md`.
+#[cfg(feature = "prove")]
+pub mod prove {
+    #[cfg(feature = "cli")]
+    pub use concord_cli::{prove_command as command, prove_command_with as command_with};
+    #[cfg(feature = "proofs")]
+    pub use concord_proofs::proofs;
+    pub use concord_prove::*;
+}
+
 /// The programs of the manual.
 #[cfg(doctest)]
 mod manual {
@@ -141,6 +157,8 @@ mod manual {
     struct Logs;
     #[doc = include_str!("../docs/use/nodes.md")]
     struct Nodes;
+    #[doc = include_str!("../docs/use/proving.md")]
+    struct Proving;
     #[doc = include_str!("../docs/use/pullsync.md")]
     struct Pullsync;
     #[doc = include_str!("../docs/use/tutorial.md")]

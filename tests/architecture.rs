@@ -234,6 +234,7 @@ fn checker_packages_depend_on_no_system() {
         "src/cli",
         "src/node",
         "src/foreign",
+        "src/prove",
     ] {
         let manifest = fs::read_to_string(root(package).join("Cargo.toml")).expect("it exists");
         for system in ["concord-systems", "concord-models", "concord-adapters"] {

@@ -25,12 +25,16 @@ mod specification;
 mod text;
 mod validate;
 
+#[cfg(feature = "prove")]
+pub use check::prove::{command as prove_command, command_with as prove_command_with};
 pub use command::{command, command_with};
 pub use console::Console;
 
 /// Building blocks of the `concord` binary. Not part of the public API.
 #[doc(hidden)]
 pub mod internal {
+    #[cfg(feature = "prove")]
+    pub use crate::check::prove::Prove;
     pub use crate::check::{Bar, Check, Resume, verdict};
     pub use crate::command::Inspect;
     pub use crate::console::with_process_console;

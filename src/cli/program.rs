@@ -21,7 +21,7 @@ pub fn execute<C: FromArgMatches>(
     named: Vec<Named>,
     arguments: Vec<OsString>,
     console: &mut Console<'_>,
-    dispatch: fn(C, &Registry, &mut Console<'_>) -> anyhow::Result<u8>,
+    dispatch: impl FnOnce(C, &Registry, &mut Console<'_>) -> anyhow::Result<u8>,
 ) -> u8 {
     let file = arguments.first().map(Path::new).and_then(Path::file_name);
     let file = file.map_or("concord".into(), |file| file.to_string_lossy());
@@ -32,6 +32,8 @@ pub fn execute<C: FromArgMatches>(
         install_hint: None,
         named,
         flags: String::new(),
+        proofs: Vec::new(),
+        is_proving: false,
     };
     let matches = renamed(parser, program).try_get_matches_from(&arguments);
     let command = match matches.and_then(|mut matches| C::from_arg_matches_mut(&mut matches)) {

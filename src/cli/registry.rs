@@ -7,6 +7,8 @@ use anyhow::{Result, anyhow, bail, ensure};
 use concord_checker::check::Named;
 use concord_checker::checker::{CORRECT, OpenCheck};
 use concord_checker::registry::{Budget, CheckOptions, Listing, Subject, System, Target};
+#[cfg(feature = "prove")]
+use concord_prove::Proof;
 use strsim::{damerau_levenshtein, jaro_winkler};
 use wildmatch::WildMatch;
 
@@ -54,7 +56,14 @@ pub struct Registry {
     pub(crate) named: Vec<Named>,
     /// The flags that select these models, such as `--node`, for suggested commands. Each flag follows a space.
     pub(crate) flags: String,
+    pub(crate) proofs: Vec<Proof>,
+    /// Whether names select the proofs instead of the models.
+    pub(crate) is_proving: bool,
 }
+
+/// A build without the prover has no proofs.
+#[cfg(not(feature = "prove"))]
+type Proof = Named;
 
 impl Registry {
     /// Returns a registry of the models of a `--node` program, which `flags` select.
@@ -66,7 +75,23 @@ impl Registry {
             install_hint: None,
             named,
             flags,
+            proofs: Vec::new(),
+            is_proving: false,
         }
+    }
+
+    /// Returns this registry with the proofs that `prove` runs and `rerun` finds.
+    #[cfg(feature = "prove")]
+    #[must_use]
+    pub fn with_proofs(&self, proofs: Vec<Proof>) -> Self {
+        Registry {
+            proofs,
+            ..self.clone()
+        }
+    }
+
+    fn proofs(&self) -> impl Iterator<Item = Box<dyn Subject>> {
+        self.proofs.iter().cloned().map(Into::into)
     }
 
     /// Returns whether the models are those of a `--node` program.
@@ -81,6 +106,15 @@ impl Registry {
 
     fn models(&self) -> impl Fn(&System) -> Vec<Box<dyn Subject>> {
         |system| {
+            if self.is_proving {
+                // A program's own proofs all belong to its one system.
+                let is_own = system.name == crate::command::SYSTEMS[0].name;
+                let belongs = |name: &str| is_own || name.split('/').next() == Some(system.name);
+                return self
+                    .proofs()
+                    .filter(|proof| belongs(proof.name()))
+                    .collect();
+            }
             let named = self.named.iter().map(|model| Box::new(model.clone()) as _);
             (system.models)().into_iter().chain(named).collect()
         }
@@ -91,7 +125,8 @@ impl Registry {
     }
 
     pub(crate) fn find(&self, model: &str) -> Option<Box<dyn Subject>> {
-        self.subjects().find(|subject| subject.name() == model)
+        let mut subjects = self.subjects().chain(self.proofs());
+        subjects.find(|subject| subject.name() == model)
     }
 
     pub(crate) fn listing(&self) -> Listing {
@@ -181,7 +216,10 @@ impl Registry {
         }
         match Target::resolve(self.systems, &self.models(), name) {
             Some(targets) => Ok(targets),
-            None if self.system(name).is_ok() => bail!("the system `{name}` has no models"),
+            None if self.system(name).is_ok() => {
+                let subjects = if self.is_proving { "proofs" } else { "models" };
+                bail!("the system `{name}` has no {subjects}")
+            }
             None => {
                 let known = Target::names(self.systems, &self.models());
                 Err(self.unknown("system, model or variant", name, known))
@@ -196,7 +234,12 @@ impl Registry {
 
     fn list_hint(&self) -> String {
         if !self.has_node() {
-            return format!("`{} list` shows every name", self.program);
+            let list = if self.is_proving {
+                "prove --list"
+            } else {
+                "list"
+            };
+            return format!("`{} {list}` shows every name", self.program);
         }
         let names = Vec::from_iter(self.named.iter().map(Subject::name));
         format!("the node's models are: {}", names.join(", "))

@@ -120,7 +120,16 @@ fn patches(sources: &Path) -> Result<String> {
     }
     // Cargo warns about unused patches.
     table += "# Uncomment these if you enable further features of concord.\n";
-    for name in ["adapters", "cli", "foreign", "models", "systems"] {
+    for name in [
+        "adapters",
+        "cli",
+        "foreign",
+        "models",
+        "proofs",
+        "prove",
+        "prove-macros",
+        "systems",
+    ] {
         table += &format!("# {}", patch(name)?);
     }
     Ok(table)

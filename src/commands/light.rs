@@ -12,7 +12,7 @@ const ABOUT: &str = "Model-check a node in any language, and check recorded hist
 
 const OVERVIEW: &str = "\
 Start with `init`. This build has no built-in systems; the default features add them, with the subcommands \
-list, replay, validate, cases, report, counter, causal, pullsync and verify.";
+list, prove, replay, validate, cases, report, counter, causal, pullsync and verify.";
 
 const CHECK: &str = "\
 Examples:

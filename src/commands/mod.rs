@@ -57,6 +57,8 @@ enum Command {
     List(concord_cli::internal::List),
     Init(init::Init),
     Check(Check),
+    #[cfg(feature = "proofs")]
+    Prove(concord_cli::internal::Prove),
     Resume(Resume),
     Simulate(simulate::Simulate),
     #[cfg(feature = "systems")]
@@ -103,6 +105,7 @@ fn missing_feature(subcommand: &str) -> Option<&'static str> {
         "list" | "replay" | "validate" | "cases" | "report" if !cfg!(feature = "systems") => {
             Some("systems")
         }
+        "prove" if !cfg!(feature = "proofs") => Some("proofs"),
         _ => None,
     }
 }
@@ -139,6 +142,8 @@ fn run_collected(systems: &'static [System], args: Vec<OsString>, console: &mut 
 fn invoke(invocation: Invocation, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
     #[cfg(not(feature = "systems"))]
     let registry = &light::with_install_hint(registry);
+    #[cfg(feature = "proofs")]
+    let registry = &registry.with_proofs(concord_proofs::proofs());
     let Invocation(command, Some(node)) = invocation else {
         return dispatch(invocation.0, registry, console);
     };
@@ -155,6 +160,8 @@ fn dispatch(command: Command, registry: &Registry, console: &mut Console<'_>) ->
         Command::List(list) => list.run(registry, console),
         Command::Init(init) => init.run(&registry.program, console),
         Command::Check(check) => check.run(registry, console),
+        #[cfg(feature = "proofs")]
+        Command::Prove(prove) => prove.run(registry, console),
         Command::Resume(resume) => resume.check()?.run(registry, console),
         Command::Simulate(simulate) => simulate.run(registry, console),
         #[cfg(feature = "systems")]

@@ -14,12 +14,17 @@ mod following;
 mod foreign;
 mod graph;
 mod history;
+#[cfg(feature = "proofs")]
+#[path = "../prove/installed.rs"]
+mod installed;
 mod logs;
 mod names;
 mod output;
 mod own;
 mod parameters;
 mod process;
+#[cfg(feature = "proofs")]
+mod prove;
 mod report;
 mod rerun;
 mod resume;

@@ -149,7 +149,10 @@ impl Renderer<'_> {
             stopped.iter().partition(|done| is_late(&done.outcome));
         for done in open {
             let (name, stop_reason) = (done.outcome.run.name(), stop_reason(self.check, done));
-            let stop_reason = wrap(&format!("  {stop_reason}"), 4, self.terminal);
+            let lines = stop_reason
+                .lines()
+                .map(|line| wrap(&format!("  {line}"), 4, self.terminal));
+            let stop_reason = Vec::from_iter(lines).join("\n");
             writeln!(
                 out,
                 "\n{YELLOW}inconclusive{YELLOW:#} {BOLD}{name}{BOLD:#}\n{stop_reason}"
@@ -273,6 +276,9 @@ pub(super) fn is_late(outcome: &Outcome) -> bool {
 
 /// Describes the limit that stopped a run, and the properties that remain undecided.
 pub(super) fn stop_reason(check: &Check, done: &Finished) -> String {
+    if let Some(induction) = done.induction() {
+        return induction.to_string();
+    }
     let run: &Run = &done.outcome.run;
     let limit = match done.outcome.stop {
         Some(Stop::States) if check.max_states.is_some() => "--max-states",

@@ -25,7 +25,7 @@ pub(crate) struct FileCase {
 
 /// Writes the report on all runs.
 pub(super) fn write(file: &Path, check: &Check, done: &[Finished], seconds: f64) -> Result<()> {
-    let mut report = quick_junit::Report::new(format!("{} check", check.program));
+    let mut report = quick_junit::Report::new(format!("{} {}", check.program, check.subcommand()));
     report.set_time(Duration::from_secs_f64(seconds));
     for runs in done.chunk_by(|a, b| a.outcome.run.model == b.outcome.run.model) {
         let mut suite = TestSuite::new(&runs[0].outcome.run.model);

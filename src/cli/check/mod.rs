@@ -8,6 +8,8 @@ mod document;
 mod failures;
 mod github;
 pub(crate) mod junit;
+#[cfg(feature = "prove")]
+pub(crate) mod prove;
 mod resume;
 mod runner;
 pub(crate) mod saved;
@@ -24,8 +26,8 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::{Args, ValueEnum};
 use concord_checker::check::Named;
 use concord_checker::checker::{
-    Assurance, AuditReport, Disk, Explanation, Judgement, Limits, Notice, Outcome, Report, Run,
-    SearchError, Stop,
+    Assurance, AuditReport, Disk, Explanation, Induction, Judgement, Limits, Notice, Outcome,
+    Report, Run, SearchError, Stop,
 };
 use concord_checker::registry::{Budget, CheckOptions, Reduction};
 use serde::{Deserialize, Serialize};
@@ -65,7 +67,7 @@ left a run inconclusive.";
 /// Check that the correct models satisfy their properties, and that every variant is caught.
 ///
 /// Prints one row per run on a terminal, and otherwise one line per system. Failures are always explained.
-#[derive(Args, Clone, Serialize, Deserialize)]
+#[derive(Args, Clone, Default, Serialize, Deserialize)]
 #[command(after_help = EXAMPLES)]
 pub struct Check {
     /// Systems, models or variants, or patterns such as `counter/*` (default: all).
@@ -236,6 +238,11 @@ pub struct Check {
     #[serde(skip)]
     flags: String,
 
+    /// The flags of `prove` that reproduce a run, if that subcommand has made these arguments.
+    #[arg(skip)]
+    #[serde(skip)]
+    prove_flags: Option<Vec<String>>,
+
     /// Whether the models are those of `--node`. A checkpoint records only this, never the command.
     #[arg(skip)]
     #[serde(default)]
@@ -271,6 +278,10 @@ impl Finished {
             Notice::Audit(report) => Some(report),
             _ => None,
         })
+    }
+
+    fn induction(&self) -> Option<&Induction> {
+        self.assurance.as_ref()?.induction.as_ref()
     }
 
     /// Returns the reason why the search of a node does not finish.
@@ -655,12 +666,25 @@ impl Check {
         ))
     }
 
+    fn subcommand(&self) -> &'static str {
+        if self.prove_flags.is_some() {
+            "prove"
+        } else {
+            "check"
+        }
+    }
+
     /// Returns the command that reproduces one run.
     fn command(&self, run: &Run) -> String {
         let mut words = vec![format!(
-            "{} check{} {}@{}",
-            self.program, self.flags, run.model, run.variant
+            "{} {}{} {}@{}",
+            self.program,
+            self.subcommand(),
+            self.flags,
+            run.model,
+            run.variant
         )];
+        words.extend(self.prove_flags.iter().flatten().cloned());
         words.extend((self.budget == BudgetName::Full).then(|| "--budget full".to_owned()));
         for BoundChange { name, to } in &self.bound {
             words.push(format!("--bound {name}={to}"));

@@ -10,7 +10,8 @@ use crate::registry::Selected;
 use crate::text::{self, BOLD, DIM, GREEN, RED, YELLOW, counted};
 
 /// The verdicts of runs, in the order in which they are printed.
-const WORDS: [&str; 6] = [
+const WORDS: [&str; 7] = [
+    "proved",
     "holds",
     "caught",
     "VIOLATED",
@@ -145,7 +146,8 @@ pub(super) fn restrictions(done: &[Finished]) -> Option<String> {
     const MAX_LINES: usize = 4;
     let all = weakest(done)?;
     let mut runs = Vec::from_iter(relevant(done));
-    if runs.len() > MAX_LINES || (runs.iter()).all(|(_, it)| it.restrictions == all.restrictions) {
+    let is_long = runs.len() > MAX_LINES && all.induction.is_none();
+    if is_long || (runs.iter()).all(|(_, it)| it.restrictions == all.restrictions) {
         return all.restrictions_line();
     }
     runs.retain(|(_, it)| !it.restrictions.is_empty());
@@ -161,10 +163,16 @@ pub(super) fn restrictions(done: &[Finished]) -> Option<String> {
 
 /// Renders the [`weakest`] guarantees. `with_odds` adds the probability of a fingerprint collision.
 pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
-    let has_search = relevant(done).any(|(_, it)| it.proof.is_none());
+    let has_search = relevant(done).any(|(_, it)| it.proof.is_none() && it.induction.is_none());
     let weakest = weakest(done).filter(|_| has_search);
     let mut text = weakest.map_or_else(String::new, |it| format!("{DIM}{it}{DIM:#}\n"));
     for (run, assurance) in assured(done) {
+        // An inconclusive induction is explained with the failures.
+        let is_shown = run.judgement() != Judgement::Inconclusive
+            && (run.is_correct() || with_odds || done.len() == 1);
+        if assurance.induction.is_some() && !is_shown {
+            continue;
+        }
         let name = (done.len() > 1).then(|| format!("{}: ", run.name()));
         let name = name.unwrap_or_default();
         text.extend((assurance.proof_lines()).map(|lines| format!("{DIM}{name}{lines}{DIM:#}\n")));

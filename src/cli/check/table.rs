@@ -9,6 +9,7 @@ use crate::text::{self, BOLD, DIM, GREEN, RED, WIDTH, YELLOW, counted, grouped};
 pub fn verdict(run: &Run) -> (&'static str, anstyle::Style) {
     let is_violated = |property: &PropertyVerdict| property.verdict == Verdict::Violated;
     match (run.judgement(), run.is_correct()) {
+        (Judgement::Pass, true) if run.strategy == "induction" => ("proved", GREEN),
         (Judgement::Pass, true) => ("holds", GREEN),
         (Judgement::Pass, false) => ("caught", GREEN),
         (Judgement::Fail, true) if run.properties.iter().any(is_violated) => ("VIOLATED", RED),

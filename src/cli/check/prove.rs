@@ -1,0 +1,233 @@
+//! `concord prove`: runs proofs, and reports them as `check` reports models.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::Result;
+use clap::{Args, CommandFactory as _, Parser};
+use concord_prove::Proof;
+
+use super::Check;
+use crate::command::SYSTEMS;
+use crate::options::{BudgetName, Format, Partition, StatesShown, parse_seconds};
+use crate::registry::Registry;
+use crate::text::{BOLD, wrap};
+use crate::{Console, console, exit, program, rerun};
+
+const EXAMPLES: &str = "\
+Examples:
+  concord prove                                  all proofs, and their variants
+  concord prove --list                           their names and statements
+  concord prove --no-faults --solver cvc5 --save-queries queries
+  concord prove --format json --junit prove.xml --out counterexamples
+
+Exit codes: 0 if all correct types are proved and all variants are caught, 1 if a run fails,
+2 without a solver, 3 if a run is not inductive or unknown.";
+
+/// Prove properties for any number of replicas, operations and values, with z3 or cvc5.
+///
+/// Each proof comes with a bounded search, and with a comparison of the native and the symbolic form of its code.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub struct Prove {
+    /// Systems, proofs or variants, or patterns with `*` (default: all).
+    #[arg(value_name = "NAME")]
+    names: Vec<String>,
+
+    /// List the proofs and their variants instead of running them.
+    #[arg(long, conflicts_with_all = ["format", "junit", "out"])]
+    list: bool,
+
+    /// Run only the variants (code with a seeded bug).
+    #[arg(long, conflicts_with = "no_faults")]
+    faults: bool,
+
+    /// Run only the proofs of the correct code.
+    #[arg(long)]
+    no_faults: bool,
+
+    /// Run only shard M of N, to split the runs among CI jobs.
+    #[arg(long, value_name = "M/N")]
+    partition: Option<Partition>,
+
+    /// The name or path of z3 or cvc5 (default: the first of them in PATH).
+    #[arg(long, value_name = "PROGRAM")]
+    solver: Option<PathBuf>,
+
+    /// Maximum CPU time of the solver for one query, in seconds (default: 10, unless a proof sets it).
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    query_timeout: Option<Duration>,
+
+    /// Save every query in this directory, as SMT-LIB with the solver's answer.
+    #[arg(long, value_name = "DIR")]
+    save_queries: Option<PathBuf>,
+
+    /// Size of the search, the random walks and the comparison. `full` is 50 times `quick`.
+    #[arg(long, value_enum, default_value_t)]
+    budget: BudgetName,
+
+    /// Seed of the random walks and the comparison.
+    #[arg(long, value_name = "S")]
+    seed: Option<u64>,
+
+    /// Number of runs at once (default: one per core). Does not affect the result.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    threads: Option<u16>,
+
+    /// Maximum time for all runs together, in seconds.
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    timeout: Option<Duration>,
+
+    /// End at the first run that fails.
+    #[arg(long)]
+    fail_fast: bool,
+
+    /// Print every run, and explain every failure.
+    #[arg(short, long, conflicts_with = "quiet")]
+    verbose: bool,
+
+    /// Print only the verdict and its restrictions.
+    #[arg(short, long)]
+    quiet: bool,
+
+    /// How much of each state to print in a counterexample.
+    #[arg(long, value_enum, default_value_t)]
+    states: StatesShown,
+
+    /// Output format. `json` prints one `concord.check/1` document.
+    #[arg(long, value_enum, default_value_t)]
+    format: Format,
+
+    /// Also write a JUnit report to this file.
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+
+    /// Also save every counterexample in this directory, for `concord rerun`.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+}
+
+impl Prove {
+    /// Runs the subcommand on the registry's proofs.
+    pub fn run(self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        let mut registry = registry.clone();
+        registry.is_proving = true;
+        registry.proofs = registry
+            .proofs
+            .into_iter()
+            .map(|proof| self.configure(proof))
+            .collect();
+        let check = Check {
+            prove_flags: Some(self.flags()),
+            names: self.names,
+            faults: self.faults,
+            no_faults: self.no_faults,
+            partition: self.partition,
+            budget: self.budget,
+            threads: self.threads,
+            timeout: self.timeout,
+            fail_fast: self.fail_fast,
+            verbose: self.verbose,
+            quiet: self.quiet,
+            states: self.states,
+            format: self.format,
+            junit: self.junit,
+            out: self.out,
+            ..Check::default()
+        };
+        if self.list {
+            list(&check, &registry, console)
+        } else {
+            check.run(&registry, console)
+        }
+    }
+
+    fn configure(&self, mut proof: Proof) -> Proof {
+        proof = self.solver.iter().fold(proof, Proof::solver);
+        proof = self
+            .query_timeout
+            .into_iter()
+            .fold(proof, Proof::query_timeout);
+        proof = self.save_queries.iter().fold(proof, Proof::save_queries);
+        self.seed.into_iter().fold(proof, Proof::seed)
+    }
+
+    /// Returns the flags that reproduce a run, beyond those of `check`.
+    fn flags(&self) -> Vec<String> {
+        let quoted = |program: &PathBuf| program.to_string_lossy().replace('\'', r"'\''");
+        let solver = self
+            .solver
+            .as_ref()
+            .map(|program| format!("--solver '{}'", quoted(program)));
+        let timeout = self
+            .query_timeout
+            .map(|timeout| format!("--query-timeout {}", timeout.as_secs_f64()));
+        let seed = self.seed.map(|seed| format!("--seed {seed}"));
+        [solver, timeout, seed].into_iter().flatten().collect()
+    }
+}
+
+fn list(check: &Check, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+    for selected in registry.select(&check.names, check.which())? {
+        let subject = &selected.subject;
+        let variants = subject
+            .faults()
+            .iter()
+            .filter(|variant| selected.variants.contains(&Some(variant.name)));
+        let summary = Some(subject.summary()).filter(|summary| !summary.is_empty());
+        let lines = summary.map(|summary| format!("  {summary}")).into_iter();
+        console.print(format_args!("{BOLD}{}{BOLD:#}\n", subject.name()))?;
+        for line in lines
+            .chain(variants.map(|variant| format!("  @{}: {}", variant.name, variant.statement)))
+        {
+            console.print(wrap(&line, 4, console.width) + "\n")?;
+        }
+    }
+    Ok(exit::HOLDS)
+}
+
+/// Prove the types of this program.
+#[derive(Parser)]
+enum Command {
+    Prove(Prove),
+    Rerun(rerun::Rerun),
+}
+
+/// Runs a command line for these proofs, as the whole of a program's `main`. Its subcommands are `prove` and `rerun`.
+pub fn command(proofs: impl IntoIterator<Item = Proof>) -> ExitCode {
+    console::with_process_console(|console| command_with(proofs, std::env::args_os(), console))
+}
+
+/// Like [`command()`], with the given arguments and streams. Returns the exit code.
+///
+/// The first argument is the name of the program, which hints and help refer to.
+pub fn command_with(
+    proofs: impl IntoIterator<Item = Proof>,
+    arguments: impl IntoIterator<Item = OsString>,
+    console: &mut Console<'_>,
+) -> u8 {
+    run(Vec::from_iter(proofs), Vec::from_iter(arguments), console)
+}
+
+// Not generic, so that callers do not compile the command again.
+fn run(proofs: Vec<Proof>, arguments: Vec<OsString>, console: &mut Console<'_>) -> u8 {
+    let parser = program::edit_help(Command::command(), &|help| {
+        help.replace("concord check", "concord prove")
+    });
+    program::execute(
+        parser,
+        SYSTEMS,
+        Vec::new(),
+        arguments,
+        console,
+        |command, registry, console| {
+            let registry = &registry.with_proofs(proofs);
+            match command {
+                Command::Prove(prove) => prove.run(registry, console),
+                Command::Rerun(rerun) => rerun.run(registry, console),
+            }
+        },
+    )
+}

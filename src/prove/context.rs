@@ -1,0 +1,288 @@
+//! Runs a rule or a step of an execution, on native values or on terms.
+//!
+//! Conditions are terms in both cases, and are constant for native values. One text of each rule thus yields both the
+//! queries and the native replay of their models.
+
+use concord_checker::checker::catch_panic;
+
+use crate::property::{self, Property};
+use crate::shape::Shape;
+use crate::symbolic::paths::{self, Summary};
+use crate::symbolic::term::{IndexSet, Term};
+use crate::text::{Function, Program, find};
+use crate::value::Value;
+
+/// The source of arbitrary values.
+pub(crate) enum Inputs {
+    /// Terms for values with maps of any size.
+    Unbounded,
+    /// Terms for values with at most this many entries in each map.
+    Finite(usize),
+    /// Native values, from a model of the `Finite` inputs with this many entries.
+    Native(usize, std::vec::IntoIter<i128>),
+}
+
+/// A possible violation.
+pub(crate) struct Failure {
+    pub(crate) property: Property,
+    /// The assumptions that precede the check.
+    pub(crate) assumed: Term,
+    /// The condition under which the check fails.
+    pub(crate) condition: Term,
+    /// The description of a native violation.
+    pub(crate) cause: String,
+}
+
+/// The assumptions and the failures of one run.
+pub(crate) struct Context<'a> {
+    pub(crate) program: &'a Program,
+    inputs: Inputs,
+    pub(crate) assumed: Term,
+    /// The condition under which the current statement runs. It is false after a native failure.
+    guard: Term,
+    pub(crate) failures: Vec<Failure>,
+    /// Every property that was checked.
+    pub(crate) checked: IndexSet<Property>,
+    /// The integers of which the symbolic inputs consist.
+    pub(crate) unknowns: Vec<Term>,
+    /// The name and the text of each native input.
+    pub(crate) shown: Vec<(String, String)>,
+    /// The distinct shapes of the inputs.
+    shapes: Vec<Shape>,
+}
+
+impl<'a> Context<'a> {
+    pub(crate) fn new(program: &'a Program, inputs: Inputs) -> Self {
+        Self {
+            program,
+            inputs,
+            assumed: Term::TRUE,
+            guard: Term::TRUE,
+            failures: Vec::new(),
+            checked: IndexSet::default(),
+            unknowns: Vec::new(),
+            shown: Vec::new(),
+            shapes: Vec::new(),
+        }
+    }
+
+    /// Returns a context for native values that the caller supplies.
+    pub(crate) fn native(program: &'a Program) -> Self {
+        Self::new(program, Inputs::Native(0, Vec::new().into_iter()))
+    }
+
+    fn is_native(&self) -> bool {
+        matches!(self.inputs, Inputs::Native(..))
+    }
+
+    fn is_active(&self) -> bool {
+        let has_failed = self.is_native() && !self.failures.is_empty();
+        self.guard != Term::FALSE && self.assumed != Term::FALSE && !has_failed
+    }
+
+    /// Returns an arbitrary value.
+    pub(crate) fn any(&mut self, name: &str, shape: &Shape) -> Value {
+        let entries = match &mut self.inputs {
+            Inputs::Unbounded => None,
+            Inputs::Finite(entries) => Some(*entries),
+            Inputs::Native(entries, model) => {
+                let value = shape.generate(*entries, &mut |_, min, max| {
+                    model.next().unwrap_or(0).clamp(min, max)
+                });
+                self.shown
+                    .push((name.to_owned(), format!("{:?}", shape.show(&value))));
+                return value;
+            }
+        };
+        let known = self.shapes.iter().position(|known| known == shape);
+        let mut family = known.unwrap_or(self.shapes.len()) << 16;
+        self.shapes.extend(known.is_none().then(|| shape.clone()));
+        let leaves = shape.arbitrary(entries, 0, &mut |arity, min, max| {
+            family += 1;
+            *self.unknowns.push_mut(Term::input(family, arity, min, max))
+        });
+        Value::Leaves(leaves.into())
+    }
+
+    /// Runs `run` under a condition.
+    pub(crate) fn when<T>(&mut self, condition: Term, run: impl FnOnce(&mut Self) -> T) -> T {
+        let outer = self.guard;
+        self.guard = outer.and(condition);
+        let result = run(self);
+        self.guard = outer;
+        result
+    }
+
+    pub(crate) fn assume(&mut self, condition: Term) {
+        if self.is_active() {
+            self.assumed = self.assumed.and(self.guard.implies(condition));
+        }
+    }
+
+    /// Assumes that a predicate returns true. That is an induction hypothesis, so it does not panic either.
+    pub(crate) fn assume_that(&mut self, predicate: &str, arguments: &[&Value]) {
+        let earlier = self.failures.len();
+        let holds = self.test(predicate, arguments);
+        let fails = Term::any(
+            self.failures
+                .drain(earlier..)
+                .map(|failure| failure.condition),
+        );
+        self.assume(holds.and(fails.not()));
+    }
+
+    /// Checks the predicate that has the name of this property.
+    pub(crate) fn ensure(&mut self, property: Property, arguments: &[&Value]) {
+        let holds = self.test(property, arguments);
+        let function = find(&self.program.native, property);
+        self.fail(property, holds.not(), || {
+            format!("{} is false", show_call(function, arguments))
+        });
+    }
+
+    /// Checks that two states are equal. `about` has the states that they were computed from.
+    pub(crate) fn ensure_equal(
+        &mut self,
+        property: Property,
+        results: [&Value; 2],
+        about: &[&Value],
+    ) {
+        let shape = &self.program.state;
+        let show = |states: &[&Value]| {
+            Vec::from_iter(
+                states
+                    .iter()
+                    .map(|state| format!("{:?}", shape.show(state))),
+            )
+            .join(" and ")
+        };
+        let differ = self.equal(shape, results[0], results[1]).not();
+        self.fail(property, differ, || {
+            let [about, results] = [about, &results].map(show);
+            match property {
+                property::IDEMPOTENT => format!("a state and its merge with itself are {results}"),
+                property::COMMUTATIVE => {
+                    format!("{about} merge to {results}, depending on the order")
+                }
+                property::ASSOCIATIVE => {
+                    format!("{about} merge to {results}, depending on the grouping")
+                }
+                property::INFLATES => {
+                    format!("the new state and its merge with the old state {about} are {results}")
+                }
+                _ if about.is_empty() => {
+                    format!("replicas with the same operations have the states {results}")
+                }
+                _ => format!(
+                    "two concurrent operations turn {about} into {results}, depending on the order"
+                ),
+            }
+        });
+    }
+
+    fn fail(&mut self, property: Property, condition: Term, cause: impl FnOnce() -> String) {
+        self.checked.insert(property);
+        let condition = self.guard.and(condition);
+        if self.is_active() && condition != Term::FALSE {
+            let cause = if self.is_native() {
+                cause()
+            } else {
+                String::new()
+            };
+            self.failures.push(Failure {
+                property,
+                assumed: self.assumed,
+                condition,
+                cause,
+            });
+        }
+    }
+
+    pub(crate) fn equal(&self, shape: &Shape, left: &Value, right: &Value) -> Term {
+        match (left, right) {
+            (Value::Leaves(left), Value::Leaves(right)) if !self.is_native() => {
+                shape.are_equal(left, right)
+            }
+            _ => Term::Bool(left == right),
+        }
+    }
+
+    /// Returns the result of a predicate.
+    pub(crate) fn test(&mut self, predicate: &str, arguments: &[&Value]) -> Term {
+        match self.call(predicate, arguments) {
+            Value::Leaves(leaves) => leaves[0].equals(Term::Int(1)),
+            native => Term::Bool(native.case().0 == 1),
+        }
+    }
+
+    /// Returns the result of a function, which is meaningless if it panics or the statement does not run.
+    pub(crate) fn call(&mut self, name: &str, arguments: &[&Value]) -> Value {
+        let program = self.program;
+        let function = find(
+            if self.is_native() {
+                &program.native
+            } else {
+                &program.symbolic
+            },
+            name,
+        );
+        let nothing = || Value::Leaves(function.result.zeros().into());
+        if !self.is_active() {
+            return nothing();
+        }
+        if self.is_native() {
+            return call_natively(function, arguments).unwrap_or_else(|panic| {
+                let cause = || format!("{} panics: {panic}", show_call(function, arguments));
+                self.fail(property::of_panic(&panic), Term::TRUE, cause);
+                nothing()
+            });
+        }
+        let Summary { leaves, failures } = call_symbolically(function, arguments);
+        for (property, condition) in failures {
+            self.fail(property, condition, String::new);
+        }
+        leaves.map_or_else(nothing, |leaves| Value::Leaves(leaves.into()))
+    }
+}
+
+/// Returns the result of a native function, or the message of its panic.
+pub(crate) fn call_natively(function: &Function, arguments: &[&Value]) -> Result<Value, String> {
+    catch_panic(|| (function.call)(&Vec::from_iter(arguments.iter().copied().cloned())))
+}
+
+pub(crate) fn call_symbolically(function: &Function, arguments: &[&Value]) -> Summary {
+    paths::explore(0, &|_| {
+        let arguments = function.parameters.iter().zip(arguments);
+        let arguments = arguments.map(|((_, shape), value)| shape.unflatten(&shape.flatten(value)));
+        function
+            .result
+            .flatten(&(function.call)(&Vec::from_iter(arguments)))
+    })
+}
+
+/// Formats a call with its native arguments.
+pub(crate) fn show_call(function: &Function, arguments: &[&Value]) -> String {
+    let arguments = function
+        .parameters
+        .iter()
+        .zip(arguments)
+        .filter(|((name, _), _)| !name.starts_with('_'));
+    let arguments =
+        arguments.map(|((name, shape), value)| format!("{name} = {:?}", shape.show(value)));
+    format!(
+        "{}({})",
+        function.name,
+        Vec::from_iter(arguments).join(", ")
+    )
+}
+
+/// Returns one of two values of the same shape.
+pub(crate) fn select(condition: Term, yes: &Value, no: &Value) -> Value {
+    match (condition, yes, no) {
+        (Term::FALSE, ..) => no.clone(),
+        (Term::Node(_), Value::Leaves(yes), Value::Leaves(no)) => {
+            Value::Leaves(paths::select(condition, yes, no).into())
+        }
+        _ => yes.clone(),
+    }
+}

@@ -1,0 +1,244 @@
+//! Converts items to their symbolic form. The symbolic prelude shadows the integer types, so little else changes.
+
+use quote::ToTokens as _;
+use syn::punctuated::Punctuated;
+use syn::spanned::Spanned as _;
+use syn::visit_mut::{self, VisitMut};
+use syn::{
+    Attribute, Block, Expr, Item, Lit, Macro, Stmt, Token, Type, UseTree, parse_quote,
+    parse_quote_spanned,
+};
+
+use crate::{data, purity};
+
+/// The derives that the symbolic form keeps.
+const DERIVES: &[&str] = &[
+    "Clone",
+    "Copy",
+    "Debug",
+    "Default",
+    "Eq",
+    "Ord",
+    "PartialEq",
+    "PartialOrd",
+];
+
+/// Returns the symbolic form of an item.
+pub(crate) fn convert(mut item: Item) -> Item {
+    match &mut item {
+        Item::Use(item) => {
+            nest_import(&mut item.tree, 1);
+            if !purity::is_from_std(&item.tree) {
+                import_symbolic(&mut item.tree);
+            }
+        }
+        Item::Struct(syn::ItemStruct { attrs, vis, .. })
+        | Item::Enum(syn::ItemEnum { attrs, vis, .. }) => {
+            let mut derives = data::derives(attrs);
+            derives.retain(|name| DERIVES.iter().any(|kept| name == kept));
+            *attrs = vec![parse_quote!(#[derive(#(#derives),*)])];
+            *vis = parse_quote!(pub);
+        }
+        Item::Const(syn::ItemConst { vis, .. })
+        | Item::Fn(syn::ItemFn { vis, .. })
+        | Item::Type(syn::ItemType { vis, .. }) => {
+            *vis = parse_quote!(pub);
+        }
+        _ => {}
+    }
+    Converter.visit_item_mut(&mut item);
+    item
+}
+
+/// Adjusts a relative import for a module that is `depth` levels deeper.
+pub(crate) fn nest_import(tree: &mut UseTree, depth: usize) {
+    if matches!(tree, UseTree::Path(path) if path.ident == "super") {
+        for _ in 0..depth {
+            *tree = parse_quote!(super::#tree);
+        }
+    }
+}
+
+/// Turns `use module::Item` into `use module::symbolic::Item`.
+fn import_symbolic(tree: &mut UseTree) {
+    match tree {
+        // The variants of an enum are found through its own import.
+        UseTree::Path(path) if path.ident.to_string().starts_with(char::is_uppercase) => {}
+        UseTree::Path(path) => import_symbolic(&mut path.tree),
+        UseTree::Group(group) => group.items.iter_mut().for_each(import_symbolic),
+        _ => *tree = parse_quote!(symbolic::#tree),
+    }
+}
+
+/// Lets integer literals become symbolic where the context fixes their type.
+///
+/// Operands, indices and untyped bindings stay native. Symbolic operators accept them, and a conversion would leave
+/// `usize` arithmetic ambiguous.
+struct Converter;
+
+impl Converter {
+    /// Converts an expression, unless it is a literal. Then only the conditions that choose its value are converted.
+    fn visit_operand(&mut self, operand: &mut Expr) {
+        if !is_literal(operand) {
+            return self.visit_expr_mut(operand);
+        }
+        match operand {
+            Expr::If(choice) => {
+                self.visit_expr_mut(&mut choice.cond);
+                self.visit_branch(&mut choice.then_branch);
+                choice
+                    .else_branch
+                    .iter_mut()
+                    .for_each(|(_, other)| self.visit_operand(other));
+            }
+            Expr::Block(block) => self.visit_branch(&mut block.block),
+            Expr::Paren(syn::ExprParen { expr, .. }) | Expr::Unary(syn::ExprUnary { expr, .. }) => {
+                self.visit_operand(expr)
+            }
+            Expr::Binary(binary) => {
+                self.visit_operand(&mut binary.left);
+                self.visit_operand(&mut binary.right);
+            }
+            Expr::Tuple(tuple) => tuple
+                .elems
+                .iter_mut()
+                .for_each(|item| self.visit_operand(item)),
+            _ => {}
+        }
+    }
+
+    fn visit_branch(&mut self, branch: &mut Block) {
+        if let [Stmt::Expr(value, None)] = &mut branch.stmts[..] {
+            self.visit_operand(value);
+        }
+    }
+
+    /// Trait methods are not `const`, so a constant needs the inherent constructor.
+    fn visit_constant(&mut self, kind: &Type, value: &mut Expr) {
+        if is_literal(value) && kind.to_token_stream().to_string() != "usize" {
+            *value = parse_quote_spanned!(value.span()=> <#kind>::new(#value));
+        }
+    }
+}
+
+impl VisitMut for Converter {
+    fn visit_expr_mut(&mut self, expression: &mut Expr) {
+        match expression {
+            Expr::Tuple(_) | Expr::If(_) | Expr::Block(_) | Expr::Paren(_) => {
+                visit_mut::visit_expr_mut(self, expression)
+            }
+            _ if is_literal(expression) => {
+                self.visit_operand(expression);
+                *expression =
+                    parse_quote_spanned!(expression.span()=> __prove::literal(#expression));
+            }
+            Expr::Binary(binary) => {
+                self.visit_operand(&mut binary.left);
+                self.visit_operand(&mut binary.right);
+            }
+            Expr::Index(index) => {
+                self.visit_expr_mut(&mut index.expr);
+                self.visit_operand(&mut index.index);
+            }
+            Expr::Range(range) => {
+                let ends = range.start.iter_mut().chain(&mut range.end);
+                ends.for_each(|end| self.visit_operand(end));
+            }
+            Expr::Repeat(repeat) => self.visit_expr_mut(&mut repeat.expr),
+            _ => visit_mut::visit_expr_mut(self, expression),
+        }
+    }
+
+    fn visit_local_mut(&mut self, local: &mut syn::Local) {
+        match &mut local.init {
+            Some(init) if init.diverge.is_none() && !matches!(local.pat, syn::Pat::Type(_)) => {
+                self.visit_operand(&mut init.expr)
+            }
+            _ => visit_mut::visit_local_mut(self, local),
+        }
+    }
+
+    fn visit_macro_mut(&mut self, call: &mut Macro) {
+        let Ok(mut arguments) =
+            call.parse_body_with(Punctuated::<Expr, Token![,]>::parse_terminated)
+        else {
+            return;
+        };
+        if call.path.is_ident("vec") {
+            arguments
+                .iter_mut()
+                .for_each(|item| self.visit_expr_mut(item));
+        } else if !call.path.is_ident("matches") {
+            arguments
+                .iter_mut()
+                .for_each(|item| self.visit_operand(item));
+        }
+        call.tokens = arguments.into_token_stream();
+    }
+
+    fn visit_item_const_mut(&mut self, item: &mut syn::ItemConst) {
+        self.visit_constant(&item.ty, &mut item.expr);
+    }
+
+    fn visit_impl_item_const_mut(&mut self, item: &mut syn::ImplItemConst) {
+        self.visit_constant(&item.ty, &mut item.expr);
+    }
+
+    fn visit_signature_mut(&mut self, signature: &mut syn::Signature) {
+        signature.constness = None;
+    }
+
+    /// A relative visibility would be narrower in the submodule.
+    fn visit_visibility_mut(&mut self, visibility: &mut syn::Visibility) {
+        if matches!(visibility, syn::Visibility::Restricted(_)) {
+            *visibility = parse_quote!(pub(crate));
+        }
+    }
+
+    fn visit_field_mut(&mut self, field: &mut syn::Field) {
+        field.attrs.clear();
+        self.visit_visibility_mut(&mut field.vis);
+    }
+
+    fn visit_variant_mut(&mut self, variant: &mut syn::Variant) {
+        variant
+            .attrs
+            .retain(|attribute| attribute.path().is_ident("default"));
+        self.visit_fields_mut(&mut variant.fields);
+    }
+
+    fn visit_attributes_mut(&mut self, attributes: &mut Vec<Attribute>) {
+        attributes.retain(|attribute| !attribute.path().is_ident("expect"));
+    }
+
+    fn visit_pat_mut(&mut self, _: &mut syn::Pat) {}
+    fn visit_type_mut(&mut self, _: &mut Type) {}
+    fn visit_path_mut(&mut self, _: &mut syn::Path) {}
+}
+
+/// Returns whether the value of an expression consists only of integer literals without a suffix.
+fn is_literal(expression: &Expr) -> bool {
+    let is_literal_block =
+        |block: &Block| matches!(&block.stmts[..], [Stmt::Expr(value, None)] if is_literal(value));
+    match expression {
+        Expr::If(choice) => {
+            is_literal_block(&choice.then_branch)
+                && choice
+                    .else_branch
+                    .as_ref()
+                    .is_some_and(|(_, other)| is_literal(other))
+        }
+        Expr::Block(block) => is_literal_block(&block.block),
+        Expr::Lit(literal) => matches!(&literal.lit, Lit::Int(int) if int.suffix().is_empty()),
+        Expr::Binary(binary) => {
+            use syn::BinOp::{Add, Mul, Shl, Sub};
+            matches!(binary.op, Add(_) | Sub(_) | Mul(_) | Shl(_))
+                && is_literal(&binary.left)
+                && is_literal(&binary.right)
+        }
+        Expr::Paren(inner) => is_literal(&inner.expr),
+        Expr::Unary(unary) => matches!(unary.op, syn::UnOp::Neg(_)) && is_literal(&unary.expr),
+        Expr::Tuple(tuple) => !tuple.elems.is_empty() && tuple.elems.iter().all(is_literal),
+        _ => false,
+    }
+}

@@ -1,0 +1,141 @@
+//! The builder of a proof.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use concord_checker::checker::Limits;
+
+use crate::prover;
+use crate::report::Report;
+use crate::text::{Provable, Text};
+
+/// A proof about a [`Provable`] type, with its settings.
+#[derive(Clone)]
+pub struct Proof {
+    pub(crate) name: &'static str,
+    #[cfg_attr(
+        not(feature = "registry"),
+        expect(dead_code, reason = "only the command prints it")
+    )]
+    pub(crate) summary: &'static str,
+    pub(crate) text: Text,
+    /// The name of the variant that `text` belongs to.
+    pub(crate) variant: Option<&'static str>,
+    pub(crate) restrictions: Vec<String>,
+    pub(crate) settings: Settings,
+}
+
+#[derive(Clone)]
+pub(crate) struct Settings {
+    pub(crate) solver: Option<PathBuf>,
+    pub(crate) query_timeout: Duration,
+    pub(crate) queries: Option<PathBuf>,
+    pub(crate) seed: u64,
+    pub(crate) effort: usize,
+}
+
+impl Proof {
+    /// Creates the proof of a type. Reports and the command line call it `name`.
+    #[must_use]
+    pub fn new<T: Provable>(name: &'static str) -> Self {
+        let settings = Settings {
+            solver: None,
+            query_timeout: Duration::from_secs(10),
+            queries: None,
+            seed: 0,
+            effort: 1,
+        };
+        Self {
+            name,
+            summary: "",
+            text: T::text(),
+            variant: None,
+            restrictions: Vec::new(),
+            settings,
+        }
+    }
+
+    /// Sets the sentence that `prove --list` prints below the name.
+    #[must_use]
+    pub fn with_summary(self, summary: &'static str) -> Self {
+        Self { summary, ..self }
+    }
+
+    /// Adds a restriction to print with the verdict, such as a bound that the precondition imposes.
+    #[must_use]
+    pub fn restriction(mut self, restriction: impl Into<String>) -> Self {
+        self.restrictions.push(restriction.into());
+        self
+    }
+
+    /// Sets the name or the path of z3 or cvc5. By default, the first of them in `PATH` is used.
+    #[must_use]
+    pub fn solver(mut self, program: impl Into<PathBuf>) -> Self {
+        self.settings.solver = Some(program.into());
+        self
+    }
+
+    /// Sets the solver's maximum CPU time for one query, rounded up to seconds. The default is 10 seconds.
+    #[must_use]
+    pub fn query_timeout(mut self, timeout: Duration) -> Self {
+        self.settings.query_timeout = timeout;
+        self
+    }
+
+    /// Saves every query as an SMT-LIB file in this directory, with the solver's answer as its `:status`.
+    #[must_use]
+    pub fn save_queries(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.settings.queries = Some(directory.into());
+        self
+    }
+
+    /// Sets the seed of the comparison and of the random walks, 0 by default.
+    #[must_use]
+    pub fn seed(mut self, seed: u64) -> Self {
+        self.settings.seed = seed;
+        self
+    }
+
+    /// Multiplies the sizes of the bounded search, the random walks and the comparison. The default is 1.
+    #[must_use]
+    pub fn effort(mut self, factor: usize) -> Self {
+        self.settings.effort = factor.clamp(1, 1_000_000);
+        self
+    }
+
+    /// Returns the name of the proof, followed by `@` and the name of its variant if it has a seeded bug.
+    #[must_use]
+    pub fn name(&self) -> String {
+        self.variant.map_or_else(
+            || self.name.to_owned(),
+            |variant| format!("{}@{variant}", self.name),
+        )
+    }
+
+    /// Returns the proof of each `#[variant]` of the type's module. None of them should succeed.
+    #[must_use]
+    pub fn variants(&self) -> Vec<Proof> {
+        let variants = self.text.variants.iter();
+        variants
+            .map(|(name, summary, text)| Self {
+                summary,
+                text: text.clone(),
+                variant: Some(name),
+                ..self.clone()
+            })
+            .collect()
+    }
+
+    /// Compares the two forms of the type, searches its executions, and attempts the proof.
+    #[must_use = "call `assert_proved` or inspect the report"]
+    pub fn run(&self) -> Report {
+        prover::run(self, &Limits::default())
+    }
+
+    /// Returns whether the solver alone proves the type, for tests of the prover's soundness.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_inductive(&self) -> bool {
+        prover::is_inductive(self)
+    }
+}

@@ -1,0 +1,157 @@
+//! The result of a proof.
+
+use std::fmt::{self, Debug, Display};
+
+use concord_checker::Checked;
+use concord_checker::checker::{Assurance, Induction, Saved, States, Stop, tell};
+use concord_checker::readable::visible;
+
+use crate::execution::Execution;
+use crate::proof::Proof;
+use crate::property::{NO_OVERFLOW, NO_PANIC, Property};
+use crate::symbolic::term::IndexSet;
+
+/// The result of a proof.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Verdict {
+    /// Every property holds in every execution.
+    Proved,
+    /// An execution from the initial state violates a property. It was replayed natively.
+    Violated,
+    /// A step violates a property in states that satisfy the hints. Either the hints are too weak, or the violation
+    /// needs a long execution.
+    NotInductive,
+    /// There is neither a proof nor a counterexample, because of a limit or an [error](Report::error).
+    Unknown,
+}
+
+/// The verdict on a provable type, with its evidence.
+#[derive(Clone)]
+pub struct Report {
+    name: String,
+    verdict: Verdict,
+    pub(crate) induction: Induction,
+    pub(crate) properties: IndexSet<Property>,
+    pub(crate) violation: Option<Saved>,
+    pub(crate) error: Option<String>,
+    pub(crate) stop: Option<Stop>,
+    pub(crate) restrictions: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+    /// The settings, the number of transitions and the depth of the bounded search.
+    pub(crate) search: Option<(Assurance, u64, usize)>,
+}
+
+impl Report {
+    pub(crate) fn new(proof: &Proof) -> Self {
+        let mut induction = Induction::default();
+        induction.seed = proof.settings.seed;
+        Self {
+            name: proof.name(),
+            verdict: Verdict::Unknown,
+            induction,
+            properties: IndexSet::from_iter([NO_PANIC, NO_OVERFLOW]),
+            violation: None,
+            error: None,
+            stop: None,
+            restrictions: proof.restrictions.clone(),
+            warnings: Vec::new(),
+            search: None,
+        }
+    }
+
+    pub(crate) fn record_search(&mut self, checked: &Checked<Execution>) {
+        self.induction.searched = checked.states();
+        self.search = checked
+            .assurance()
+            .map(|assurance| (assurance.clone(), checked.transitions(), checked.depth()));
+    }
+
+    pub(crate) fn conclude(&mut self, verdict: Verdict, reason: impl Into<String>) {
+        self.verdict = verdict;
+        self.induction.reason = reason.into();
+        self.induction.verdict = match verdict {
+            Verdict::Proved => "proved",
+            Verdict::Violated => "violated",
+            Verdict::NotInductive => "not inductive",
+            Verdict::Unknown => "unknown",
+        };
+    }
+
+    /// Returns the verdict.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict {
+        self.verdict
+    }
+
+    /// Asserts that the type is proved.
+    ///
+    /// # Panics
+    ///
+    /// If it is not. The message has the whole report.
+    #[track_caller]
+    pub fn assert_proved(&self) {
+        assert!(self.verdict == Verdict::Proved, "{self}");
+    }
+
+    /// Returns the counterexample, in the form that `concord prove --out` saves.
+    #[must_use]
+    pub fn violation(&self) -> Option<&Saved> {
+        self.violation.as_ref()
+    }
+
+    /// Returns the reason for the verdict, the states of a counterexample to induction, and the effort.
+    #[must_use]
+    pub fn details(&self) -> &Induction {
+        &self.induction
+    }
+
+    /// Returns why the proof could not be attempted, such as a missing solver or a contradictory precondition.
+    #[must_use]
+    pub fn error(&self) -> Option<&str> {
+        self.error.as_deref()
+    }
+
+    /// Returns the warnings about a violation: that the two forms of the type differ, or that the solver has missed it.
+    #[must_use]
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+}
+
+impl Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(why) = &self.error {
+            return writeln!(f, "{}: error: {why}", self.name);
+        }
+        writeln!(f, "{}: {}", self.name, self.induction)?;
+        if self.verdict == Verdict::Proved && !self.restrictions.is_empty() {
+            writeln!(f, "  restrictions: {}", self.restrictions.join("; "))?;
+        }
+        (self.warnings.iter()).try_for_each(|warning| writeln!(f, "  warning: {warning}"))?;
+        let Some(Saved {
+            counterexample,
+            explanation,
+        }) = &self.violation
+        else {
+            return Ok(());
+        };
+        if let Some(explanation) = explanation {
+            writeln!(
+                f,
+                "  {}\n  {}: {}",
+                visible(&explanation.cause),
+                counterexample.property,
+                explanation.statement
+            )?;
+        }
+        let lines = tell(counterexample, explanation.as_ref(), States::Changes);
+        lines.iter().try_for_each(|line| writeln!(f, "{line}"))
+    }
+}
+
+impl Debug for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Display::fmt(self, f)
+    }
+}

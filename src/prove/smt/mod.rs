@@ -1,0 +1,12 @@
+//! Turns terms into quantifier-free queries, and has a solver decide them.
+
+mod expansion;
+mod instantiation;
+mod lifting;
+mod script;
+mod solver;
+mod triggers;
+
+pub(crate) use expansion::expand;
+pub(crate) use instantiation::instantiate;
+pub(crate) use solver::{Answer, Halt, Solver};

@@ -1,0 +1,234 @@
+//! Lets the command line run a proof as it runs a model.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Instant;
+
+use concord_checker::Check;
+use concord_checker::check::{Named, erased_model_with};
+use concord_checker::checker::{
+    self, Bounds, CORRECT, Counterexample, Drawing, Explanation, Kind, Limits, Notice, Observer,
+    Outcome, Peer, PropertyVerdict, Reference, Reproduction, Rerun, Run, Trial,
+};
+use concord_checker::registry::{Budget, Claimed, Property, Subject, Variant};
+use serde_json::Value as Json;
+
+use crate::execution::Execution;
+use crate::proof::Proof;
+use crate::prover::{self, catch_abort};
+use crate::report::{Report, Verdict};
+
+/// The factor by which `--budget full` enlarges the native checks.
+const FULL_EFFORT: usize = 50;
+
+/// A proof with the documentation of its variants.
+struct Registered {
+    proof: Proof,
+    variants: Vec<Variant>,
+}
+
+impl From<Proof> for Box<dyn Subject> {
+    fn from(proof: Proof) -> Self {
+        let variants = proof
+            .text
+            .variants
+            .iter()
+            .map(|(name, statement, _)| Variant::mutant(name, &[], statement));
+        Box::new(Registered {
+            variants: variants.collect(),
+            proof,
+        })
+    }
+}
+
+impl Registered {
+    fn proof(&self, variant: Option<&str>) -> Option<Proof> {
+        let mut all = self
+            .proof
+            .variants()
+            .into_iter()
+            .chain([self.proof.clone()]);
+        all.find(|proof| proof.variant.unwrap_or(CORRECT) == variant.unwrap_or(CORRECT))
+    }
+
+    /// Returns the model of the bounded search, for the commands that need a state space.
+    fn model(&self, variant: Option<&str>) -> Named {
+        let text = self
+            .proof(variant)
+            .expect("the caller names a listed variant")
+            .text;
+        erased_model_with(
+            self.proof.name,
+            move |_| Check::declared(Execution::bounded(&Arc::new(text.program()))),
+            Vec::new(),
+        )
+    }
+
+    fn execution(&self, recorded: &Counterexample) -> Result<Execution, String> {
+        let proof = self.proof(Some(&recorded.variant));
+        let proof = proof
+            .ok_or_else(|| format!("{} has no variant `{}`", self.proof.name, recorded.variant))?;
+        let execution =
+            Execution::recorded(&Arc::new(catch_abort(|| proof.text.program())?), recorded);
+        execution
+            .ok_or_else(|| "the saved ids or operations do not have the current types".to_owned())
+    }
+}
+
+impl Subject for Registered {
+    fn name(&self) -> &'static str {
+        self.proof.name
+    }
+
+    fn summary(&self) -> &'static str {
+        self.proof.summary
+    }
+
+    fn faults(&self) -> &[Variant] {
+        &self.variants
+    }
+
+    /// A proof has no bounds.
+    fn bounds(&self, _: Budget) -> Bounds {
+        Bounds::new()
+    }
+
+    /// The properties are known only after a symbolic run, which finds each `ensure`.
+    fn properties(&self) -> &[Property] {
+        &[]
+    }
+
+    fn claims(&self, _: Option<&str>, _: Budget) -> Vec<Claimed> {
+        Vec::new()
+    }
+
+    fn check(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        observer: &dyn Observer,
+    ) -> Outcome {
+        let started = Instant::now();
+        let mut proof = self
+            .proof(variant)
+            .expect("the caller names a listed variant");
+        proof.settings.effort *= if budget == Budget::Full {
+            FULL_EFFORT
+        } else {
+            1
+        };
+        let report = prover::run(&proof, limits);
+        if let Some(why) = &report.error {
+            observer.notice(&Notice::Invalid(why.clone()));
+        }
+        if let Some((mut assurance, ..)) = report.search.clone() {
+            assurance.restrictions.clone_from(&report.restrictions);
+            assurance.warnings.clone_from(&report.warnings);
+            assurance.induction = Some(report.induction.clone());
+            observer.finished(&assurance);
+        }
+        let run = run_of(&proof, &report, started.elapsed().as_secs_f64());
+        Outcome {
+            run,
+            counterexamples: Vec::from_iter(report.violation.map(|saved| saved.counterexample)),
+            stop: report.stop,
+        }
+    }
+
+    fn rerun(&self, recorded: &Counterexample) -> Rerun {
+        self.reproduce(recorded, None).into()
+    }
+
+    fn reproduce(
+        &self,
+        recorded: &Counterexample,
+        explanation: Option<&Explanation>,
+    ) -> Reproduction {
+        let execution = match self.execution(recorded) {
+            Ok(execution) => execution,
+            Err(why) => return Reproduction::unusable(why),
+        };
+        match execution.last_state() {
+            (steps, Some((property, cause))) if property != recorded.property => {
+                Reproduction::OtherViolation {
+                    step: steps.checked_sub(1),
+                    property: property.to_owned(),
+                    cause: Some(cause),
+                }
+            }
+            _ => checker::reproduce(&execution, recorded, explanation),
+        }
+    }
+
+    fn explain(&self, found: &Counterexample) -> Option<Explanation> {
+        self.execution(found).ok()?.explain(found)
+    }
+
+    fn trial(&self, variant: Option<&str>, budget: Budget, steps: &[Json]) -> Trial {
+        self.model(variant).trial(None, budget, steps)
+    }
+
+    #[expect(deprecated, reason = "the trait requires it")]
+    fn explore(&self, variant: Option<&str>, budget: Budget, address: &str) -> io::Result<()> {
+        self.model(variant).explore(None, budget, address)
+    }
+
+    #[expect(deprecated, reason = "the trait requires it")]
+    fn graph(&self, variant: Option<&str>, budget: Budget, max_states: usize) -> Drawing {
+        self.model(variant).graph(None, budget, max_states)
+    }
+
+    fn peer(&self, variant: Option<&str>, budget: Budget) -> Peer {
+        self.model(variant).peer(None, budget)
+    }
+
+    fn peer_depth_first(&self, variant: Option<&str>, budget: Budget) -> Peer {
+        self.model(variant).peer_depth_first(None, budget)
+    }
+}
+
+/// The properties are proved together, so one violation leaves the others unknown. Any violation catches a variant.
+fn run_of(proof: &Proof, report: &Report, seconds: f64) -> Run {
+    use checker::Verdict::{Holds, Unknown, Violated};
+    let is_proved = report.verdict() == Verdict::Proved;
+    let violation = report.violation().map(|saved| &saved.counterexample);
+    let properties = report.properties.iter().map(|name| {
+        let found = violation.filter(|found| found.property == *name);
+        PropertyVerdict {
+            name: (*name).to_owned(),
+            kind: Kind::Always,
+            fairness: None,
+            verdict: found.map_or(if is_proved { Holds } else { Unknown }, |_| Violated),
+            expected: match proof.variant {
+                None => Some(Holds),
+                Some(_) => (found.is_some() || violation.is_none()).then_some(Violated),
+            },
+            counterexample: found.map(|found| Reference {
+                length: found.steps.len(),
+                file: None,
+            }),
+        }
+    });
+    let (transitions, depth) = report
+        .search
+        .as_ref()
+        .map_or((0, 0), |search| (search.1, search.2));
+    Run {
+        system: proof.name.split('/').next().unwrap_or_default().to_owned(),
+        model: proof.name.to_owned(),
+        variant: proof.variant.unwrap_or(CORRECT).to_owned(),
+        bounds: Bounds::new(),
+        strategy: "induction".to_owned(),
+        threads: 1,
+        states: report.induction.searched,
+        transitions,
+        depth,
+        complete: is_proved,
+        seconds,
+        states_per_second: (report.induction.searched as f64 / seconds) as u64,
+        peak_bytes: 0,
+        actions: Default::default(),
+        properties: properties.collect(),
+    }
+}

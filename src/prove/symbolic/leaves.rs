@@ -1,0 +1,193 @@
+//! The encoding of a value as a list of integer terms, its *leaves*.
+//!
+//! An enum is its tag followed by the fields of every variant, of which the inactive ones are zero. A map has the leaves
+//! of its values, as functions of the key. Values are therefore equal exactly if their leaves are.
+
+use super::paths::{self, branch};
+use super::term::{Head, Term};
+use crate::shape::{Case, Shape};
+use crate::value::Value;
+
+impl Shape {
+    /// Returns the number of leaves.
+    pub(crate) fn width(&self) -> usize {
+        match self {
+            Shape::Int { .. } => 1,
+            Shape::Map(entry) => entry.value.width(),
+            Shape::Cases(cases) => {
+                usize::from(cases.len() > 1) + cases.iter().map(Case::width).sum::<usize>()
+            }
+        }
+    }
+
+    pub(crate) fn zeros(&self) -> Vec<Term> {
+        vec![Term::ZERO; self.width()]
+    }
+
+    /// Returns the leaves of a native or a symbolic value.
+    pub(crate) fn flatten(&self, value: &Value) -> Vec<Term> {
+        match (self, value) {
+            (_, Value::Int(term)) => vec![*term],
+            (_, Value::Leaves(leaves)) => leaves.to_vec(),
+            (Shape::Map(entry), Value::Entries(entries)) => {
+                entries.iter().fold(self.zeros(), |map, (key, value)| {
+                    store(&map, &entry.key.flatten(key), &entry.value.flatten(value))
+                })
+            }
+            (Shape::Cases(cases), Value::Case(tag, fields)) => {
+                let mut leaves = Vec::from_iter((cases.len() > 1).then(|| Term::index(*tag)));
+                for (at, case) in cases.iter().enumerate() {
+                    for (index, shape) in case.shapes().enumerate() {
+                        leaves.extend(if at == *tag {
+                            shape.flatten(&fields[index])
+                        } else {
+                            shape.zeros()
+                        });
+                    }
+                }
+                leaves
+            }
+            _ => unreachable!("a value has its type's shape"),
+        }
+    }
+
+    /// Returns the symbolic value with these leaves. It branches on every tag outside of maps.
+    pub(crate) fn unflatten(&self, leaves: &[Term]) -> Value {
+        match self {
+            Shape::Int { .. } => Value::Int(leaves[0]),
+            Shape::Map(_) => Value::Leaves(leaves.into()),
+            Shape::Cases(cases) => {
+                let last = cases.len() - 1;
+                let tag = (0..last)
+                    .find(|tag| branch(leaves[0].equals(Term::index(*tag))))
+                    .unwrap_or(last);
+                let fields = fields(cases, leaves).filter(|field| field.0 == tag);
+                Value::Case(
+                    tag,
+                    fields
+                        .map(|(_, shape, leaves)| shape.unflatten(leaves))
+                        .collect(),
+                )
+            }
+        }
+    }
+
+    /// Returns whether the leaves of a key encode a value.
+    pub(crate) fn is_valid(&self, leaves: &[Term]) -> Term {
+        match self {
+            Shape::Int { min, max } => leaves[0].is_within(*min, *max),
+            Shape::Map(_) => unreachable!("keys are `Copy`"),
+            Shape::Cases(cases) if cases.len() == 1 => {
+                Term::all(fields(cases, leaves).map(|(_, shape, leaves)| shape.is_valid(leaves)))
+            }
+            Shape::Cases(cases) => {
+                let fields = fields(cases, leaves).map(|(tag, shape, field)| {
+                    let is_active = leaves[0].equals(Term::index(tag));
+                    is_active.select(
+                        shape.is_valid(field),
+                        Term::are_equal(field, &shape.zeros()),
+                    )
+                });
+                leaves[0]
+                    .is_within(0, cases.len() as i128 - 1)
+                    .and(Term::all(fields))
+            }
+        }
+    }
+
+    /// Returns whether two values are equal.
+    pub(crate) fn are_equal(&self, left: &[Term], right: &[Term]) -> Term {
+        self.are_equal_at(paths::level(), left, right)
+    }
+
+    fn are_equal_at(&self, level: usize, left: &[Term], right: &[Term]) -> Term {
+        match self {
+            _ if left == right => Term::TRUE,
+            Shape::Int { .. } => left[0].equals(right[0]),
+            Shape::Cases(cases) => {
+                let tags = (cases.len() > 1).then(|| left[0].equals(right[0]));
+                let pairs = fields(cases, left).zip(fields(cases, right));
+                let fields = pairs
+                    .map(|((_, shape, left), (.., right))| shape.are_equal_at(level, left, right));
+                Term::all(tags.into_iter().chain(fields))
+            }
+            Shape::Map(entry) => {
+                let width = entry.key.width();
+                let key = paths::variables(level..level + width, Head::Free);
+                let body =
+                    entry
+                        .value
+                        .are_equal_at(level + width, &load(left, &key), &load(right, &key));
+                Head::All(width).of(&[entry.key.is_valid(&key).implies(body).bind(level, width)])
+            }
+        }
+    }
+
+    /// Returns the leaves of an arbitrary value. `input` gets the number of enclosing key leaves and an integer's range.
+    ///
+    /// With `entries`, each map has at most this many, and `input` is called in the order of [`Shape::generate`].
+    pub(crate) fn arbitrary(
+        &self,
+        entries: Option<usize>,
+        arity: usize,
+        input: &mut dyn FnMut(usize, i128, i128) -> Term,
+    ) -> Vec<Term> {
+        match (self, entries) {
+            (Shape::Int { min, max }, _) => vec![input(arity, *min, *max)],
+            (Shape::Map(entry), None) => {
+                entry
+                    .value
+                    .arbitrary(None, arity + entry.key.width(), input)
+            }
+            (Shape::Map(entry), Some(count)) => (0..count).fold(self.zeros(), |map, _| {
+                let key = entry.key.arbitrary(entries, 0, input);
+                store(&map, &key, &entry.value.arbitrary(entries, 0, input))
+            }),
+            (Shape::Cases(cases), _) => {
+                let tag = (cases.len() > 1).then(|| input(arity, 0, cases.len() as i128 - 1));
+                let mut leaves = Vec::from_iter(tag);
+                for (at, case) in cases.iter().enumerate() {
+                    let is_active = tag.map_or(Term::TRUE, |tag| tag.equals(Term::index(at)));
+                    for shape in case.shapes() {
+                        let field = shape.arbitrary(entries, arity, input);
+                        leaves.extend(paths::select(is_active, &field, &shape.zeros()));
+                    }
+                }
+                leaves
+            }
+        }
+    }
+}
+
+impl Case {
+    fn width(&self) -> usize {
+        self.shapes().map(Shape::width).sum()
+    }
+}
+
+/// Returns the tag, the shape and the leaves of every field of every variant.
+fn fields<'a>(
+    cases: &'a [Case],
+    leaves: &'a [Term],
+) -> impl Iterator<Item = (usize, &'a Shape, &'a [Term])> {
+    let shapes = cases
+        .iter()
+        .enumerate()
+        .flat_map(|(tag, case)| case.shapes().map(move |shape| (tag, shape)));
+    shapes.scan(
+        &leaves[usize::from(cases.len() > 1)..],
+        |rest, (tag, shape)| Some((tag, shape, rest.split_off(..shape.width())?)),
+    )
+}
+
+/// Returns the leaves of a map's value at `key`.
+pub(crate) fn load(map: &[Term], key: &[Term]) -> Vec<Term> {
+    map.iter().map(|leaf| leaf.instantiate(key)).collect()
+}
+
+/// Returns the leaves of a map with `value` at `key`.
+pub(crate) fn store(map: &[Term], key: &[Term], value: &[Term]) -> Vec<Term> {
+    let is_key = Term::are_equal(&paths::variables(0..key.len(), Head::Bound), key);
+    let value = Vec::from_iter(value.iter().map(|leaf| leaf.bind(usize::MAX, key.len())));
+    paths::select(is_key, &value, map)
+}
