@@ -18,6 +18,8 @@ const SWITCH: &str = include_str!("switch.rs");
 /// A constant overflow in one mutant must not fail the build of all.
 const LINTS: &str = "#![allow(warnings, arithmetic_overflow, unconditional_panic)]";
 
+const FEATURES: &str = "concord/cli,concord/nodes,concord/distributed";
+
 /// The key in [`Built::tests`] of the cores' unit tests.
 pub(crate) const UNIT_TESTS: &str = "concord_systems";
 
@@ -82,7 +84,7 @@ pub(crate) fn build(
     mutants: &[Mutant],
     judges: &BTreeSet<&str>,
 ) -> Result<Built> {
-    let mut arguments = vec!["test", "--no-run", "--message-format=json"];
+    let mut arguments = vec!["test", "--no-run"];
     arguments.extend([
         "-p",
         "concord",
@@ -94,19 +96,32 @@ pub(crate) fn build(
     // Cargo builds the command for any integration test of its package.
     arguments.extend(["--lib", "--test", "architecture"]);
     arguments.extend(judges.iter().flat_map(|judge| ["--test", judge]));
+    // The proofs include the text of some cores, and cannot be built with switches in it.
+    arguments.extend(["--no-default-features", "--features", FEATURES]);
+    let (mut programs, unviable) = compile(folders, mutants, &arguments, str::to_owned)?;
+    Ok(Built {
+        command: programs
+            .remove("concord")
+            .context("cargo built no command")?,
+        tests: programs,
+        unviable,
+    })
+}
+
+/// Runs cargo until it succeeds, on sources to which `edit` is applied. Returns the programs by the names of their
+/// targets, and the numbers of the mutants that do not compile.
+pub(crate) fn compile(
+    folders: &Folders,
+    mutants: &[Mutant],
+    arguments: &[&str],
+    edit: fn(&str) -> String,
+) -> Result<(BTreeMap<String, PathBuf>, BTreeSet<usize>)> {
     let mut unviable = BTreeSet::new();
     loop {
-        let written = write_copy(folders, mutants, &unviable)?;
-        let (succeeded, lines) = cargo(folders, &arguments)?;
+        let written = write_copy(folders, mutants, &unviable, edit)?;
+        let (succeeded, lines) = cargo(folders, arguments)?;
         if succeeded {
-            let mut programs = programs(lines);
-            return Ok(Built {
-                command: programs
-                    .remove("concord")
-                    .context("cargo built no command")?,
-                tests: programs,
-                unviable,
-            });
+            return Ok((programs(lines), unviable));
         }
         let messages = lines.iter().filter_map(|line| line.message.as_ref());
         let errors = messages.filter(|message| message.level == "error");
@@ -129,6 +144,7 @@ fn write_copy(
     folders: &Folders,
     mutants: &[Mutant],
     without: &BTreeSet<usize>,
+    edit: fn(&str) -> String,
 ) -> Result<BTreeMap<PathBuf, Written>> {
     let mut by_file: BTreeMap<&PathBuf, Vec<_>> = BTreeMap::new();
     for (number, mutant) in mutants.iter().enumerate() {
@@ -144,7 +160,7 @@ fn write_copy(
     }
     let texts = written
         .iter()
-        .map(|(file, written)| (file.clone(), written.text.clone()));
+        .map(|(file, written)| (file.clone(), edit(&written.text)));
     let mut changed: BTreeMap<_, _> = texts.collect();
     let library = PathBuf::from("src/systems/lib.rs");
     let text = fs::read_to_string(folders.root.join(&library))?;
@@ -193,6 +209,7 @@ fn cargo(folders: &Folders, arguments: &[&str]) -> Result<(bool, Vec<Line>)> {
     let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let output = Command::new(cargo)
         .args(arguments)
+        .arg("--message-format=json")
         .current_dir(folders.copy())
         .env("CARGO_TARGET_DIR", folders.work.join("build"))
         // Debug information is not needed.

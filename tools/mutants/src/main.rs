@@ -12,6 +12,7 @@ mod mutants;
 mod parallel;
 mod places;
 mod process;
+mod proofs;
 mod report;
 mod systems;
 mod test;
@@ -59,7 +60,11 @@ struct Arguments {
     #[arg(long, value_name = "PATH")]
     path: Vec<PathBuf>,
 
-    /// Number of mutants per core.
+    /// Mutate the proved texts instead, and check that no mutant that fails natively is proved. Needs z3.
+    #[arg(long, conflicts_with_all = ["system", "path", "coverage", "only", "list", "format"])]
+    proofs: bool,
+
+    /// Number of mutants per core, or in all with --proofs.
     #[arg(long, default_value_t = 40)]
     count: usize,
 
@@ -124,6 +129,12 @@ fn run(arguments: &Arguments) -> Result<bool> {
         work: root.join("target/mutants"),
         root,
     };
+    if arguments.proofs {
+        let jobs = arguments
+            .jobs
+            .map_or_else(thread::available_parallelism, Ok)?;
+        return proofs::run(&folders, &arguments.seed, arguments.count, jobs);
+    }
     let drawn = draw(arguments, &folders)?;
     if arguments.list {
         for mutant in &drawn {

@@ -43,9 +43,18 @@ impl Display for Mutant {
 
 /// Returns every mutant of a core.
 pub(crate) fn all(root: &Path, system: &'static System) -> Result<Vec<Mutant>> {
+    of_files(root, system, systems::files(root, system)?)
+}
+
+/// Returns every mutant of these files.
+pub(crate) fn of_files(
+    root: &Path,
+    system: &'static System,
+    files: Vec<PathBuf>,
+) -> Result<Vec<Mutant>> {
     let mut sources = Vec::new();
     let mut constants = BTreeSet::new();
-    for file in systems::files(root, system)? {
+    for file in files {
         let source = fs::read_to_string(root.join(&file));
         let source = source.with_context(|| format!("cannot read {}", file.display()))?;
         let parsed = syn::parse_file(&source);

@@ -53,6 +53,11 @@ pub(crate) fn constants(file: &syn::File) -> BTreeSet<String> {
         fn visit_item_const(&mut self, item: &'ast syn::ItemConst) {
             self.add(&item.ident, &item.ty);
         }
+        fn visit_item_macro(&mut self, item: &'ast syn::ItemMacro) {
+            if let Ok(module) = item.mac.parse_body::<syn::ItemMod>() {
+                visit::visit_item_mod(self, &module);
+            }
+        }
         fn visit_impl_item_const(&mut self, item: &'ast syn::ImplItemConst) {
             self.add(&item.ident, &item.ty);
         }
@@ -246,7 +251,12 @@ impl<'ast> Visit<'ast> for Finder<'_> {
                 self.owner = outer;
             }
             Item::Mod(item) if !is_test(&item.attrs) => visit::visit_item_mod(self, item),
-            // Constants, types and macros have no run-time code to mutate.
+            Item::Macro(item) if item.mac.path.is_ident("provable") => {
+                if let Ok(module) = item.mac.parse_body::<syn::ItemMod>() {
+                    visit::visit_item_mod(self, &module);
+                }
+            }
+            // Constants, types and other macros have no run-time code to mutate.
             _ => {}
         }
     }

@@ -34,3 +34,10 @@ fn first(number: usize) -> bool {
     }
     is_on
 }
+
+pub use is as is_mutant;
+
+/// Lets provable modules import the switch.
+pub mod symbolic {
+    pub use super::is_mutant;
+}

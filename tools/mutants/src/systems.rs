@@ -68,7 +68,8 @@ pub(crate) fn files(root: &Path, system: &System) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-fn collect(root: &Path, folder: &Path, files: &mut Vec<PathBuf>) -> Result<()> {
+/// Adds the source files below `folder`, except those beside a core.
+pub(crate) fn collect(root: &Path, folder: &Path, files: &mut Vec<PathBuf>) -> Result<()> {
     let entries = fs::read_dir(root.join(folder));
     let entries = entries.with_context(|| format!("cannot read {}", folder.display()))?;
     for entry in entries {
