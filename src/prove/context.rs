@@ -89,8 +89,11 @@ impl<'a> Context<'a> {
                 let value = shape.generate(*entries, &mut |_, min, max| {
                     model.next().unwrap_or(0).clamp(min, max)
                 });
-                self.shown
-                    .push((name.to_owned(), format!("{:?}", shape.show(&value))));
+                // Inputs after a failure have no part in it.
+                if self.is_active() {
+                    self.shown
+                        .push((name.to_owned(), format!("{:?}", shape.show(&value))));
+                }
                 return value;
             }
         };

@@ -54,7 +54,7 @@ fn missing_hint_is_not_inductive_and_shows_the_states() {
                 .iter()
                 .map(|(name, _)| name.as_str()),
         );
-        assert_eq!(names[..4], ["state", "me", "op", "other"]);
+        assert_eq!(names, ["state", "me", "op", "other"]);
         assert!(report.violation().is_none());
     }
 }
