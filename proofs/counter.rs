@@ -9,6 +9,7 @@ pub(crate) fn proofs() -> Vec<Proof> {
     let proof = Proof::new::<versions::Counter>("counter/versions")
         .with_summary("Versions converge, and an increment counts exactly once wherever a copy of it arrives.")
         .restriction("one direction of one counter; generations are unique; amounts fit (CTR-30)")
+        .restriction("a commit enters the map at once, and reads sum the map (nodes use a cache: see `counter/cache`)")
         .restriction("the packed `Entries` are compared with the proved map in lockstep");
     vec![proof]
 }

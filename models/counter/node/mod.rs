@@ -387,6 +387,7 @@ impl Checkable for Transfer {
         let restrictions = possible_kinds(&[
             ("one message in flight per connection", has_links),
             ("replies arrive at once", has_links),
+            ("commits are published at once", true),
             (
                 "no summaries before a pass",
                 has_links && !self.has_summaries,

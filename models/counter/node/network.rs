@@ -47,6 +47,7 @@ fn check(budget: Budget) -> Check<Cluster> {
     Check::declared(cluster.with_timer_messages(1))
         .documented(properties)
         .restriction("a connection delivers nothing after its successor opens")
+        .restriction("commits are published at once")
         .restriction("queued changes are sent at once")
         .restriction(depth)
 }
