@@ -124,6 +124,11 @@ pub(crate) trait Pair:
     /// Changes `strategies` to introduce the variant's seeded bug.
     fn seed_defect(strategies: &mut Self::Strategies);
 
+    /// Returns the model's variants besides [`Pair::VARIANT`].
+    fn other_variants() -> Vec<SeededBug<Self::Strategies>> {
+        Vec::new()
+    }
+
     fn new(setup: &str, strategies: Self::Strategies) -> Self;
 
     fn actions(&self) -> Vec<Self::Action>;
@@ -147,6 +152,13 @@ pub(crate) trait Pair:
     fn displayed(&self) -> Value;
 }
 
+/// A variant of a lockstep model.
+pub(crate) struct SeededBug<S> {
+    pub(crate) name: &'static str,
+    pub(crate) statement: &'static str,
+    pub(crate) strategies: S,
+}
+
 /// Returns the registry entry of the lockstep model for `P`.
 pub(crate) fn model<P: Pair>() -> Named {
     let check = |budget| {
@@ -157,9 +169,20 @@ pub(crate) fn model<P: Pair>() -> Named {
         Check::declared(model).documented(properties)
     };
     let (name, statement) = P::VARIANT;
-    let seed = |model: &mut Lockstep<P>| P::seed_defect(&mut model.strategies);
-    let variant = VariantOf::mutant(name, &["matches_reference"], statement, seed);
-    erased_model_with(P::NAME, check, vec![variant])
+    let mut strategies = P::Strategies::default();
+    P::seed_defect(&mut strategies);
+    let first = SeededBug {
+        name,
+        statement,
+        strategies,
+    };
+    let mut variants = Vec::new();
+    for bug in std::iter::once(first).chain(P::other_variants()) {
+        let seed = move |model: &mut Lockstep<P>| model.strategies = bug.strategies;
+        let violates = &["matches_reference"];
+        variants.push(VariantOf::mutant(bug.name, violates, bug.statement, seed));
+    }
+    erased_model_with(P::NAME, check, variants)
 }
 
 struct Lockstep<P: Pair> {

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 
 use super::host::{Ids, address, generation, summary};
-use crate::lockstep::{Comparison, Pair, compare};
+use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 
 /// The counters. The second is nested below the first.
 const KEYS: [&str; 2] = ["a", "a/b"];
@@ -30,6 +30,8 @@ pub(super) enum Action {
     Publish,
     /// Merges a newer sub-counter of another node into the first counter.
     Merge,
+    /// Merges the entries of the snapshot with this index, which a peer got from a copy of the store.
+    MergeSnapshot(usize),
 }
 
 /// The parts of a node that its requests pass through.
@@ -54,6 +56,9 @@ pub(super) struct Cached {
     history: (String, Vec<Action>),
     node: Node,
     reference: Reference,
+    /// The entries that a copy of the store had after each commit. A copy includes the log, so they need not have been
+    /// published.
+    snapshots: Vec<Entries>,
     has_evicted: bool,
 }
 
@@ -99,8 +104,18 @@ impl Node {
         self.table.insert(update.changes.entries);
     }
 
-    fn merge(&mut self, message: Message) {
+    /// Merges a peer's entries. Returns whether the node must stop, because another process uses its generation.
+    fn merge(&mut self, entries: Entries) -> bool {
+        let message = Message::Merge {
+            entries,
+            depth: None,
+        };
+        let Ok(must_publish) = self.replica.must_publish_before(&message, &self.table);
+        if must_publish {
+            self.publish();
+        }
         let Ok((update, _)) = self.replica.receive(PEER, message, &self.table, address);
+        let is_forked = self.replica.is_forked(&update.changes.entries);
         let mut record = Record::default();
         record.push_entries(&update.changes.entries);
         self.log.push(record.bytes().to_vec());
@@ -111,6 +126,7 @@ impl Node {
             self.cache.raise(*direction, key, Some(*increase));
         }
         self.table.insert(update.changes.entries);
+        is_forked
     }
 
     fn sums(&mut self, index: usize) -> Option<[u128; 2]> {
@@ -208,19 +224,36 @@ impl Pair for Cached {
 
     const NAME: &str = "counter/cache";
     const STATEMENT: &str = "Counting through a cache that evicts gives the sums, entries and summary of \
-        direct commits, and its log records restore every committed entry.";
+        direct commits, even if its own entries return from a snapshot, and its log records restore every committed \
+        entry.";
     const WITNESS: (&str, &str) = ("evicted", "A counter with committed counts is evicted.");
     const VARIANT: (&str, &str) = (
         "evicted_total_forgotten",
         "A counter that was evicted counts from zero again.",
     );
     const SETUPS: &[&str] = &["empty", "stored", "resumed"];
-    const KINDS: &[&str] = &["add", "read", "commit", "publish", "merge"];
+    const KINDS: &[&str] = &[
+        "add",
+        "read",
+        "commit",
+        "publish",
+        "merge",
+        "merge_snapshot",
+    ];
     const STEPS: u8 = 4;
     const RESTRICTIONS: &[&str] = &["the cache has room for one counter"];
 
     fn seed_defect(defect: &mut Option<Defect>) {
         *defect = Some(Defect::EvictedTotalForgotten);
+    }
+
+    fn other_variants() -> Vec<SeededBug<Option<Defect>>> {
+        vec![SeededBug {
+            name: "merge_before_publication",
+            statement: "A node merges its own unpublished counts, which return from a snapshot of its store, as \
+                those of another process.",
+            strategies: Some(Defect::MergeBeforePublication),
+        }]
     }
 
     fn new(setup: &str, defect: Option<Defect>) -> Self {
@@ -255,6 +288,7 @@ impl Pair for Cached {
                 log: Vec::new(),
             },
             reference,
+            snapshots: Vec::new(),
             has_evicted: false,
         }
     }
@@ -270,6 +304,7 @@ impl Pair for Cached {
         ];
         actions.extend((cache.staged_bytes() > 0).then_some(Action::Commit));
         actions.extend((cache.unpublished_bytes() > 0).then_some(Action::Publish));
+        actions.extend((0..self.snapshots.len()).map(Action::MergeSnapshot));
         actions
     }
 
@@ -280,6 +315,7 @@ impl Pair for Cached {
             Action::Commit => "commit",
             Action::Publish => "publish",
             Action::Merge => "merge",
+            Action::MergeSnapshot(_) => "merge_snapshot",
         }
     }
 
@@ -303,6 +339,7 @@ impl Pair for Cached {
             Action::Commit => {
                 node.commit();
                 reference.commit();
+                self.snapshots.push(reference.entries());
             }
             Action::Publish => node.publish(),
             Action::Merge => {
@@ -312,10 +349,12 @@ impl Pair for Cached {
                 };
                 let entries = Entries::from_iter([(store_key(0, PEER.0), version)]);
                 reference.store(&entries);
-                node.merge(Message::Merge {
-                    entries,
-                    depth: None,
-                });
+                compare!("the fork check", node.merge(entries), false);
+            }
+            Action::MergeSnapshot(index) => {
+                // The reference stores each commit at once, so no snapshot is newer than its table.
+                let entries = self.snapshots[index].clone();
+                compare!("the fork check", node.merge(entries), false);
             }
         }
         let has_committed = self
@@ -341,6 +380,9 @@ impl Pair for Cached {
             Action::Add(index) => format!("decrement {}", KEYS[index]),
             Action::Read(index) => format!("read {}", KEYS[index]),
             Action::Merge => format!("merge an increment of {}", KEYS[0]),
+            Action::MergeSnapshot(index) => {
+                format!("merge a snapshot of the store after commit {}", index + 1)
+            }
             Action::Commit | Action::Publish => Self::kind(action).to_owned(),
         }
     }

@@ -386,11 +386,23 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         self.ensure_running()?;
         if message.entry_count() > 0 {
             self.prepare_write()?;
+            self.publish_before(&message)?;
         }
         let received = self.replica.receive(origin, message, &self.storage, sha256);
         let (update, reply) = self.check(received)?;
         let merged = update.merged;
         Ok((self.apply_merge(update)?, (reply, merged)))
+    }
+
+    /// Publishes the committed counts if a message brings some of them back, from a copy of the store (CTR-38).
+    fn publish_before(&mut self, message: &Message) -> Result<(), CallError<B::Error>> {
+        let has_unpublished = self.staging.cache().unpublished_bytes() > 0;
+        if has_unpublished
+            && self.check(self.replica.must_publish_before(message, &self.storage))?
+        {
+            self.publish();
+        }
+        Ok(())
     }
 
     /// Turns the block log on, and keeps it at least as long as `retention` says.
@@ -483,6 +495,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
             Ok(outputs)
         });
         let (writes, progress) = self.check(walked)?;
+        // No commit is unpublished (CTR-38): the export that turned the log on has published, as has each commit since.
         let update = self.replica.merge_blocks(writes, &self.storage, sha256);
         let update = self.check(update)?;
         let changed = self.apply_merge(update)?;

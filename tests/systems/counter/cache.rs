@@ -13,7 +13,7 @@ use concord_adapters::Durability;
 use concord_adapters::counter::{self, Limits, Node, Options};
 use concord_adapters::peers::Peer;
 use concord_systems::counter::transfer::{
-    Cache, Capacity, Config, Memtable, Record, Replica, Version,
+    Cache, Capacity, Config, Entries, Memtable, Message, Record, Replica, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation};
 use concord_systems::merkle::Disk;
@@ -179,6 +179,40 @@ fn commits_of_a_key_are_published_as_one_entry() {
         .iter_from("")
         .map(|(_, version)| (version.priority, version.total));
     assert!(versions.eq([(9, 6), (9, 3)]));
+}
+
+/// A publication for each echo of a published version would defeat the batching of commits.
+#[test]
+fn only_an_unpublished_own_version_forces_a_publication() {
+    let mut fixture = Fixture::new(10, 1000);
+    fixture.add("k", 1);
+    fixture.cache.commit(0, &mut Record::default());
+    fixture.publish();
+    fixture.add("k", 1);
+    fixture.cache.commit(0, &mut Record::default());
+    let [own, earlier] = [1, 0].map(|byte| Generation([byte; 16]));
+    for (writer, total, expected) in [
+        (format!("a/{own}"), 2, true),
+        (format!("a/{own}"), 1, false),
+        (format!("a/{earlier}"), 2, false),
+        (format!("aa/{own}"), 2, false),
+    ] {
+        let version = Version {
+            priority: total,
+            total,
+        };
+        let message = Message::Merge {
+            entries: Entries::from_iter([(format!("/STATS/incr/k/{writer}"), version)]),
+            depth: None,
+        };
+        fixture.table.scans.take();
+        let Ok(must_publish) = fixture
+            .replica
+            .must_publish_before(&message, &fixture.table);
+        assert_eq!(must_publish, expected, "{writer}: {total}");
+        let is_own = writer == format!("a/{own}");
+        assert_eq!(fixture.table.scans.get(), usize::from(is_own), "{writer}");
+    }
 }
 
 fn start(folder: &Path, name: &str, cache: usize, peer: Option<&Node>) -> Node {

@@ -13,6 +13,7 @@ mod log;
 mod node;
 mod node_traces;
 mod overflow;
+mod own_entries;
 mod protocol;
 mod pruning;
 mod repair;

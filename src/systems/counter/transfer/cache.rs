@@ -4,6 +4,9 @@
 //! enter the [`Table`] and reach the peers only when they are *published*, so that many commits of a key cost one
 //! entry. A counter with staged or unpublished counts stays in memory. Others are evicted by CLOCK.
 //!
+//! A copy of the store can still bring unpublished versions to a peer. Before each merge, the driver must therefore
+//! check [`Replica::must_publish_before`](super::Replica::must_publish_before).
+//!
 //! The model `counter/cache` compares this with [`Replica::commit`](super::Replica::commit).
 
 use std::hash::BuildHasher as _;
@@ -318,6 +321,8 @@ impl Cache {
     }
 
     /// Records that a merge raised a sum of a counter. If the exact `increase` is unknown, the sums are loaded again.
+    ///
+    /// The increase is added to the other generations' sum, so it must not include a count that this cache committed.
     pub fn raise(&mut self, direction: Direction, key: &DataKey, increase: Option<u64>) {
         let Some(position) = self.find(&key.as_str()[1..]) else {
             return;

@@ -30,5 +30,6 @@ crate::choices::choices! {
         SummaryOmitsCommits,
         CompleteBeforeLastPart,
         EvictedTotalForgotten,
+        MergeBeforePublication,
     }
 }

@@ -257,6 +257,41 @@ impl<A: BlockAddress> Replica<A> {
         update
     }
 
+    /// Returns whether a [`Cache`](super::Cache) must publish its commits before [`Replica::receive`] handles this
+    /// message (CTR-38): the message has a version of this generation that the table lacks. A merge compares only with
+    /// the table, so it would take that version for the counts of another process.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    #[doc(hidden)]
+    pub fn must_publish_before<T: Table>(
+        &self,
+        message: &Message,
+        table: &T,
+    ) -> Result<bool, T::Error> {
+        let Message::Merge { entries, .. } = message else {
+            return Ok(false);
+        };
+        if self.config.has(Defect::MergeBeforePublication) {
+            return Ok(false);
+        }
+        let suffix = self.own_suffix();
+        let mut own = Entries::default();
+        for (key, version) in entries.iter().filter(|(key, _)| key.ends_with(&suffix)) {
+            own.push(key, version);
+        }
+        // In a cycle of peers, published versions return all the time. If they too forced a publication, each one would
+        // cause the next, and commits would no longer be batched.
+        let stored = table::lookup(table, &own)?;
+        let mut pairs = own.iter().zip(stored.iter());
+        Ok(pairs.any(|((_, received), (_, stored))| received > stored))
+    }
+
+    /// Returns the end of the store keys that this generation writes.
+    fn own_suffix(&self) -> String {
+        format!("/{}/{}", self.config.node, self.config.generation)
+    }
+
     /// Returns the greatest height of a head of the block log, above which a commit raises its priorities.
     #[doc(hidden)]
     pub fn log_height(&self) -> u64 {
@@ -308,8 +343,8 @@ impl<A: BlockAddress> Replica<A> {
     /// Returns whether merged entries show that another process wrote under this replica's generation.
     pub fn is_forked(&self, merged: &Entries) -> bool {
         self.config.is_resumed && {
-            let writer = format!("/{}/{}", self.config.node, self.config.generation);
-            merged.iter().any(|(key, _)| key.ends_with(&writer))
+            let suffix = self.own_suffix();
+            merged.iter().any(|(key, _)| key.ends_with(&suffix))
         }
     }
 
