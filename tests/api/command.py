@@ -1,6 +1,7 @@
 """Describes the command line and its JSON output as a set of facts, one per line."""
 
 import json
+import os
 import re
 import shlex
 import socket
@@ -11,6 +12,7 @@ from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
+import resp
 from rustdoc import Json
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -27,6 +29,8 @@ JSON_TYPES = {
 }
 # The keys below these fields are defined by the model, not by the document's format.
 MODEL_DATA = {"action", "after", "args", "before", "change", "start", "state"}
+# Other variables would affect colors, line wrapping and CI annotations. `prove` needs a solver.
+ENVIRONMENT = {"COLUMNS": "10000", "PATH": os.environ["PATH"]}
 
 
 def run(
@@ -35,14 +39,36 @@ def run(
     return subprocess.run(
         [programs[words[0]], *words[1:]],
         cwd=directory,
-        # The environment would affect colors, line wrapping and CI annotations.
-        env={"COLUMNS": "10000"},
+        env=ENVIRONMENT,
         input=stdin,
         capture_output=True,
         text=True,
         timeout=300,
         check=False,
     )
+
+
+def serve(
+    programs: Programs, words: list[str], directory: Path, commands: list[str]
+) -> tuple[subprocess.CompletedProcess[str], list[str]]:
+    """Runs a node with `--resp` until it has answered the commands. Also returns their facts."""
+    with subprocess.Popen(
+        [programs[words[0]], *words[1:]],
+        cwd=directory,
+        env=ENVIRONMENT,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.DEVNULL,
+        text=True,
+    ) as node:
+        assert node.stdout
+        try:
+            ready = node.stdout.readline()
+            address = ready and json.loads(ready).get("ready", {}).get("resp")
+            found = list(resp.session_facts(address, commands)) if address else []
+        finally:
+            node.terminate()
+    return subprocess.CompletedProcess(words, node.returncode, ready), found
 
 
 def help_facts(programs: Programs, command: str) -> Iterator[str]:
@@ -120,12 +146,20 @@ def scenario_facts(programs: Programs, directory: Path, peer: str) -> Iterator[s
     (directory / "saved").mkdir()
     (directory / "saved/requests.jsonl").touch()
     script = (ROOT / "tests/api/scenarios.txt").read_text()
-    for command, lines in re.findall(r"^\$ (.*)\n((?:\{.*\n)*)", script, re.MULTILINE):
+    for command, lines in re.findall(r"^\$ (.*)\n((?:[{>].*\n)*)", script, re.MULTILINE):
         command, _, label = command.partition(" # ")
         expanded = command.replace("$PEER", peer).replace("$NODE", "$PYTHON tests/api/node.py")
         words = [it.replace("$PYTHON", shlex.quote(sys.executable)) for it in shlex.split(expanded)]
-        # Without the final newline, a cut-off last line is a truncated trace.
-        result = run(programs, words, directory, lines if lines.endswith("}\n") else lines.rstrip())
+        if words[0] == "sh":
+            subprocess.run(words, cwd=directory, check=True)
+            continue
+        if lines.startswith(">"):
+            result, replies = serve(programs, words, directory, re.findall(r"> (.*)", lines))
+            yield from replies
+        else:
+            # Without the final newline, a cut-off last line is a truncated trace.
+            stdin = lines if lines.endswith("}\n") else lines.rstrip()
+            result = run(programs, words, directory, stdin)
         yield f"{command}{label and f' ({label})'}: exits with {result.returncode}"
         if not result.stdout.startswith("{"):
             continue
@@ -143,7 +177,8 @@ def scenario_facts(programs: Programs, directory: Path, peer: str) -> Iterator[s
     for file in [*directory.glob("saved/**/*.json"), ROOT / "reports/state-space.json"]:
         document = json.loads(file.read_text())
         yield from fields(document, f"file {document.get('schema', file.name)} ")
-    for request in documents((directory / "saved/requests.jsonl").read_text()):
+    requests = set((directory / "saved/requests.jsonl").read_text().splitlines())
+    for request in map(json.loads, requests):
         for event in request.get("inputs", []):
             yield from fields(event, f"node input {event['type']} ")
         yield from fields(request, "node request ")

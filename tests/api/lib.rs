@@ -34,6 +34,9 @@ macro_rules! same {
 /// Appears in public signatures, but has no public path.
 type Routing = <concord::systems::catalog::shell::Seen<'static> as Parameter>::Type;
 
+/// Appears in `concord::node::Model`, but has no public path.
+type Adapter = <concord::node::Model as Parameter>::Type;
+
 trait Parameter {
     type Type;
 }
@@ -42,9 +45,14 @@ impl<T> Parameter for concord::systems::catalog::shell::Found<&T> {
     type Type = T;
 }
 
+impl<P: concord::models::cluster::Protocol> Parameter for concord::models::cluster::Cluster<P> {
+    type Type = P;
+}
+
 #[rustfmt::skip]
 #[path = "baseline/library.rs"]
 mod library;
+mod provable;
 
 const _: () = {
     use concord::cli::exit::*;

@@ -19,6 +19,7 @@ from rustdoc import (
     tagged,
 )
 
+AUTO_TRAITS = "RefUnwindSafe + Send + Sync + Unpin + UnwindSafe"
 UNSTABLE_TRAITS = {"Freeze", "StructuralPartialEq", "TrivialClone", "UnsafeUnpin"}
 # `panic!()` does not satisfy these return types.
 OPAQUE_VALUES = {"impl AsRef": "[]", "impl Iterator": "std::iter::empty()"}
@@ -106,6 +107,9 @@ def data_type(printer: Printer, item: Json) -> Iterator[str]:
     body = f"match {'x' if arms else '*x'} {{ {' '.join(arms)} }}"
     yield generics.function(f"_{name}", f"(x: &{ty})", body)
     yield from impls(printer, inner["impls"], generics)
+    # Rustdoc omits the auto traits of a hidden type. Recording fails if the type lacks one.
+    if not any(block["inner"]["impl"]["is_synthetic"] for block in printer.items(inner["impls"])):
+        yield generics.function("_impls", f"(x: Box<{ty}>) -> Box<impl {AUTO_TRAITS}>", "x")
 
 
 def descendants(node: Json) -> Iterator[Json]:
@@ -208,6 +212,9 @@ def trait_definition(printer: Printer, item: Json) -> Iterator[str]:
     generics = printer.generics(inner["generics"])
     trait = item["name"] + angled(generics.names)
     members = [m for m in printer.items(inner["items"]) if is_required(m) or not is_hidden(m)]
+    # Only a macro can implement a trait whose hidden methods have private types.
+    sealing = [m for m in members if is_hidden(m) and mentions_private(printer, m["inner"])]
+    members = [member for member in members if member not in sealing]
     types = {m["name"]: t["bounds"] for m in members if (t := m["inner"].get("assoc_type"))}
 
     def declared_bounds(scope: Printer) -> tuple[str, ...]:
@@ -222,7 +229,7 @@ def trait_definition(printer: Printer, item: Json) -> Iterator[str]:
     # An empty trait with a blanket implementation only abbreviates its supertraits.
     implementers = [i["inner"]["impl"]["for"] for i in printer.items(inner["implementations"])]
     is_alias = not members and any("generic" in ty for ty in implementers)
-    for subset in [] if is_alias else [list(filter(is_required, members)), members]:
+    for subset in [] if is_alias or sealing else [list(filter(is_required, members)), members]:
         stubs = "".join(f"\n  {stub(scope, member)}" for member in subset)
         yield f"const _: () = {{ struct Stub<T>(T); {header} {{{stubs} }} }};"
     if inner["is_dyn_compatible"]:
@@ -258,7 +265,7 @@ def module(api: Api, path: ItemPath, names: dict[Key, str]) -> Iterator[str]:
                     yield from data_type(printer, item)
                 case "trait":
                     yield from trait_definition(printer, item)
-                case "macro":  # Only the path can be checked.
+                case "macro" | "proc_attribute":  # Only the path can be checked.
                     pass
                 case _:
                     raise Unsupported(key[0])

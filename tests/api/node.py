@@ -5,7 +5,9 @@ It appends each request to saved/requests.jsonl. Its argument selects a variant:
 - `correct`: has a snapshot, durable state, a named timer and an invariant.
 - `keyed`: has a key, an unnamed timer and a random choice.
 - `overcounts`: adds the counts that it receives, up to a maximum.
-- `error`, `assertion`: gives that answer to a call.
+- `timed`: has timers with durations, ordered keys, a history invariant and a choice at its start.
+- `live`: keeps instances, derives choices from seeds, and also sends its counts at each call.
+- `error`, `assertion`, `needs_time`: gives that answer to a call.
 """
 
 import json
@@ -15,46 +17,89 @@ from typing import Any
 Json = Any
 VARIANT = sys.argv[1]
 MAX_COUNT = 2
+instances: dict[int, list[int]] = {}
 
 
-def answer(request: Json) -> Json:
-    if "invariant" in request:
-        holds = all(view is None or view < MAX_COUNT for view in request["views"])
-        return {"holds": True} if holds else {"holds": False, "why": "a call counts twice"}
+def evaluate(request: Json) -> Json:
+    if "calls" in request:
+        return {"holds": all(call["node"] == 0 for call in request["calls"])}
+    holds = all(view is None or view < MAX_COUNT for view in request["views"])
+    return {"holds": True} if holds else {"holds": False, "why": "a call counts twice"}
+
+
+def is_start(request: Json) -> bool:
+    return request["state"] is None and not any("durable" in it for it in request["inputs"])
+
+
+def step(request: Json) -> Json:
+    if VARIANT == "timed" and is_start(request) and not request.get("choices"):
+        return {"choose": 1}
     me, nodes = request["node"], range(request["nodes"])
-    counts = request["state"] or [0 for _ in nodes]
+    peers = [peer for peer in nodes if peer != me]
+    if request.get("resume"):
+        counts = instances[request["instance"]]
+    else:
+        counts = request["state"] or [0 for _ in nodes]
     outputs: Json = {}
     for event in request["inputs"]:
         outputs = {}
         match event["type"]:
             case "call" if VARIANT in ("error", "assertion"):
                 return {VARIANT: "the call failed"}
+            case "call" if VARIANT == "needs_time":
+                return {"needs_time": True}
             case "call" if VARIANT == "keyed" and not event.get("choices"):
                 return {"choose": 2}
+            case "call" if event["body"]["type"] in ("begin", "commit", "collect"):
+                pass
             case "call":
                 counts[me] += event["body"]["delta"]
                 outputs["replies"] = [[event["id"], {"type": "add_ok"}]]
+                if VARIANT == "timed":
+                    outputs["reset"] = ["gossip"]
+                if VARIANT == "live":
+                    outputs["sends"] = [[peer, list(counts)] for peer in peers]
+                    if "seed" in event and "instance" in request:
+                        outputs["choices"] = [event["seed"] % 2]
             case "timer":
-                outputs["sends"] = [[peer, counts] for peer in nodes if peer != me]
+                outputs["sends"] = [[peer, counts] for peer in peers]
             case "receive" if VARIANT == "overcounts":
                 sender = event["from"]
                 counts[sender] = min(counts[sender] + event["body"][sender], MAX_COUNT)
+            case "receive" if isinstance(event["body"], dict):  # A batch.
+                counts = list(map(max, counts, *event["body"]["messages"]))
             case "receive":
                 counts = list(map(max, counts, event["body"]))
             case "restart":
                 counts = event.get("durable", counts)
-    outputs |= {"protocol": 1, "view": sum(counts), "ops": [{"type": "add", "delta": 1}]}
+    return outputs | describe(request, counts)
+
+
+def describe(request: Json, counts: list[int]) -> Json:
+    """Returns the fields of an answer that describe the node after a step."""
+    fields = {"protocol": 1, "view": sum(counts), "ops": [{"type": "add", "delta": 1}]}
     if VARIANT == "keyed":
-        return outputs | {"key": counts, "timer": True}
-    return outputs | {
-        "state": counts,
-        "durable": counts,
-        "timers": ["gossip"],
-        "invariants": ["counts_once"],
-    }
+        return fields | {"key": counts, "timer": True}
+    fields |= {"state": counts, "durable": counts, "timers": ["gossip"]}
+    if VARIANT == "timed":
+        return fields | {
+            "ordered": True,
+            "timers": {"gossip": 1.5, "untimed": None},
+            "history_invariants": ["only_first_node_is_called"],
+        }
+    if VARIANT != "live":
+        return fields | {"invariants": ["counts_once"]}
+    if "instance" in request:
+        instances[request["instance"]] = counts
+        fields["instance"] = request["instance"]
+    skipped = request.get("skip", [])
+    if "state" in skipped:
+        del fields["durable"]
+    return {name: value for name, value in fields.items() if name not in skipped}
 
 
 with open("saved/requests.jsonl", "a") as log:
     for line in sys.stdin:
         print(line, end="", file=log, flush=True)
-        print(json.dumps(answer(json.loads(line))), flush=True)
+        request = json.loads(line)
+        print(json.dumps((evaluate if "invariant" in request else step)(request)), flush=True)

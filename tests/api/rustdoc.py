@@ -33,7 +33,7 @@ EXPORTED_FROM = {
     "tokio::net": "tokio::net",
 }
 # Types that appear in public signatures but have no public path. lib.rs defines an alias for each.
-UNEXPORTED = {"concord_systems::catalog::shell::routing::Routing"}
+UNEXPORTED = {"concord_node::cluster::Adapter", "concord_systems::catalog::shell::routing::Routing"}
 
 
 class Unsupported(Exception):

@@ -8,8 +8,10 @@ use {concord::crdt::spec::{self as _}, concord_checker::crdt::spec::{self as _},
 use {concord::goals::{self as _}};
 use {concord::history::{self as _}, concord_checker::history::{self as _}, concord_models::history::{self as _}, concord::models::history::{self as _}};
 use {concord::models::{self as _}};
+use {concord::node::{self as _}};
 use {concord::petgraph::{self as _}, concord_checker::petgraph::{self as _}, concord_models::petgraph::{self as _}, concord::models::petgraph::{self as _}};
 use {concord::processes::{self as _}, concord_checker::processes::{self as _}, concord_models::processes::{self as _}, concord::models::processes::{self as _}};
+use {concord::prove::{self as _}};
 use {concord::stateright::{self as _}, concord_checker::stateright::{self as _}, concord_models::stateright::{self as _}, concord::models::stateright::{self as _}};
 use {concord::systems::{self as _}};
 use {concord_adapters::catalog::{self as _}, concord::adapters::catalog::{self as _}};
@@ -17,6 +19,7 @@ use {concord_adapters::causal::{self as _}, concord::adapters::causal::{self as 
 use {concord_adapters::codec::{self as _}, concord::adapters::codec::{self as _}};
 use {concord_adapters::counter::{self as _}, concord::adapters::counter::{self as _}};
 use {concord_adapters::gossip::{self as _}, concord::adapters::gossip::{self as _}};
+use {concord_adapters::integrity::{self as _}, concord::adapters::integrity::{self as _}};
 use {concord_adapters::peers::{self as _}, concord::adapters::peers::{self as _}};
 use {concord_adapters::pullsync::{self as _}, concord::adapters::pullsync::{self as _}};
 use {concord_adapters::pullsync::transport::{self as _}, concord::adapters::pullsync::transport::{self as _}};
@@ -42,6 +45,7 @@ use {concord_models::pullsync::{self as _}, concord::models::pullsync::{self as 
 use {concord_models::pullsync::chain::{self as _}, concord::models::pullsync::chain::{self as _}};
 use {concord_models::scale::{self as _}, concord::models::scale::{self as _}};
 use {concord_models::stats::{self as _}, concord::models::stats::{self as _}};
+use {concord_prove::prelude::{self as _}, concord::prove::prelude::{self as _}};
 use {concord_systems::broadcast::{self as _}, concord::systems::broadcast::{self as _}};
 use {concord_systems::broadcast::shell::{self as _}, concord::systems::broadcast::shell::{self as _}};
 use {concord_systems::broadcast::trace::{self as _}, concord::systems::broadcast::trace::{self as _}};
@@ -100,17 +104,18 @@ use {concord_systems::replay::{self as _}, concord::systems::replay::{self as _}
 use {concord_systems::stats::{self as _}, concord::systems::stats::{self as _}};
 use {concord_systems::stats::trace::{self as _}, concord::systems::stats::trace::{self as _}};
 use {concord_systems::sync::{self as _}, concord::systems::sync::{self as _}};
-same!(concord::adapters = concord_adapters; Address, Applied, CallError, CommitError, Counter, Database, Durability, Error, Flaw, Ids, MerkleTables, Network, Offline, OpenError, Schema, SharedCounter, SharedWriter, StatsTables, StorageBackend, Unreachable);
+same!(concord::adapters = concord_adapters; Address, Applied, CallError, ClusterError, ClusterName, CommitError, Counter, Database, Durability, Error, Flaw, Ids, MerkleTables, Network, Offline, OpenError, Schema, SharedCounter, SharedWriter, StatsTables, StorageBackend, Unreachable);
 same!(concord::adapters::catalog = concord_adapters::catalog; Checkpoint, MvccStore, Options, Watcher);
-same!(concord::adapters::causal = concord_adapters::causal; Authority, CertificateError, Certified, Config, ConnectionError, Directory, Durable, DurableReplica, Event, Files, Folder, Found, Identity, IdentityError, Incoming, Limits, MAX_BODY, Mark, Node, NodeError, Opened, Outgoing, Past, Peer, PeerStatus, Recorder, Relief, RequestError, Requests, Since, Status, StoreError, Timeouts, write_certificates);
+same!(concord::adapters::causal = concord_adapters::causal; Authority, CertificateError, Certified, Config, ConnectionError, Directory, Durable, DurableReplica, Event, Files, Folder, Found, Identity, IdentityError, Incoming, Limits, MAX_BODY, Mark, Node, NodeError, Opened, Options, Outgoing, Past, Peer, PeerStatus, Recorder, Relief, RequestError, Requests, Since, Status, StoreError, Timeouts, write_certificates);
 same!(concord::adapters::codec = concord_adapters::codec; Bytes, Codec, decode_block, decode_entry, encode_block, encode_entry, sha256);
 same!(concord::adapters::counter = concord_adapters; Address, Applied, CallError, CommitError, Counter, Durability, Ids, Network, Offline, OpenError, SharedCounter, SharedWriter, Unreachable);
 same!(concord::adapters::counter = concord_adapters::counter; Announcer, Config, Event, Limits, Node, NodeCounter, NodeError, Options, PostError, Posts, RequestError, Requests, Status, Traffic);
 same!(concord::adapters::gossip = concord_adapters::gossip; Gossip, GossipError, HEARTBEAT, STALL);
+same!(concord::adapters::integrity = concord_adapters::integrity; Damage, Event, OnDamage, Verification, VerifyError, verify);
 same!(concord::adapters::peers = concord_adapters::causal; ConnectionError, Identity, IdentityError, Peer, Timeouts);
 same!(concord::adapters::peers = concord_adapters::peers; Config, Event, Limits, Peers, PeersError, Served);
 same!(concord::adapters::pullsync = concord_adapters::causal; Identity);
-same!(concord::adapters::pullsync = concord_adapters::pullsync; ChunkStore, Config, Event, Intervals, Limits, Node, NodeError, Peer, Requests, Status, Synced, Tally);
+same!(concord::adapters::pullsync = concord_adapters::pullsync; ChunkStore, Config, Event, Intervals, Limits, Node, NodeError, Options, Peer, Requests, Status, Synced, Tally, Unrestored);
 same!(concord::adapters::pullsync::transport = concord_adapters::pullsync::transport; Bounds, Connection, Opener, Side, Stream, TransportError, connect, receive);
 same!(concord::cli = concord; command);
 same!(concord::cli = concord_cli; Console, command_with);
@@ -129,27 +134,35 @@ same!(concord::models::causal = concord_models::causal; Applies, Call, Causal, P
 same!(concord::models::causal::oracle = concord_models::causal::oracle; Element, Elements, Place, expected, observed);
 same!(concord::models::causal::workload = concord_models::causal::workload; Cluster, Shape, history, reordered);
 same!(concord::models::check = concord; Check, Checked, model, model_with);
-same!(concord::models::check = concord_checker::check; Named, Path, Searchable, SearchableActor, SearchableHistory);
+same!(concord::models::check = concord_checker::check; Assumption, Named, Path, Searchable, SearchableActor, SearchableHistory, erased_model_with);
 same!(concord::models::checker = concord; Disk, Process, Verdict);
 same!(concord::models::checker = concord::history; Limits, Stop);
-same!(concord::models::checker = concord_checker::checker; Assurance, Bound, Bounds, CORRECT, Checkable, Claim, Comparison, Counterexample, Coverage, DiskError, Drawing, Edge, Enabled, Estimate, Explained, Explanation, FairKinds, Fairness, Goal, Job, Judgement, Kind, Lane, Line, Mark, MarkKind, Node, Notice, Observer, Outcome, Peer, Picture, Pictured, Predicate, Progress, PropertyVerdict, Reference, Report, Reproduction, Rerun, RerunVerdict, Run, SCHEMA, Saved, SearchError, Sequence, Simulated, Stated, States, Step, Trial, Walk, Walks, abort_check, bounds, check, check_distributed, check_on_disk, claims, digest, draw, explain_found, explore, peer, peer_depth_first, peer_with, picture, reproduce, rerun, safety, set_bound, shape, simulate, tell, tell_path, trial, walk);
+same!(concord::models::checker = concord_checker::check; Assumption);
+same!(concord::models::checker = concord_checker::checker; Assurance, Bound, Bounds, CORRECT, Checkable, Claim, Comparison, Counterexample, Coverage, DiskError, Drawing, Edge, Enabled, Estimate, Explained, Explanation, FairKinds, Fairness, FindingGroup, Goal, Induction, Job, Judgement, Kind, Lane, Line, Mark, MarkKind, Node, Notice, Observer, Outcome, Peer, Picture, Pictured, Predicate, Progress, Proof, PropertyVerdict, Reference, Report, Reproduction, Rerun, RerunVerdict, Run, SCHEMA, Sampling, Saved, SearchError, Sequence, Simulated, Stated, States, Step, Trial, Walk, abort_check, bounds, check, check_distributed, check_on_disk, claims, digest, draw, explain_found, explore, peer, peer_depth_first, peer_with, picture, reproduce, rerun, safety, set_bound, shape, simulate, tell, tell_path, trial, walk);
+same!(concord::models::checker = concord_node; Method, Walks);
 same!(concord::models::cluster = concord_checker::cluster; Action, ActionOf, Cause, Client, ClientProgram, Cluster, ClusterBounds, Counts, Effect, Event, Faults, Host, Links, Network, Order, Outbox, Packet, Past, Protocol, Publications, Replica, Replicas, Running, Seen, State, Timers, call_of, changing, letter, replicas, token);
 same!(concord::models::conformance = concord; Log, LogLine, Mapping);
 same!(concord::models::conformance = concord::conformance; Allowed, Cases, Conformance, Cover, Coverage, LogError, Place, Refusal, Share, Specification, Validated);
 same!(concord::models::counter = concord_models::counter; Call, Counter, Generations, SYSTEM, cluster);
 same!(concord::models::counter::workload = concord_models::counter::workload; BumpFault, Operation, Shape, Trouble, trace, workload);
 same!(concord::models::crdt = concord::crdt; Convergence, ConvergenceModel, Delivery, Exhaustive, Network, NetworkTable, Replicated, Report, Sampled, Schedule, Violation);
-same!(concord::models::crdt::spec = concord::crdt::spec; Edit, Event, MapOp, SetOp, Specification, add_wins_set, counter, last_writer_wins, list, map, multi_value_map, multi_value_register, non_interleaving, remove_wins_set);
+same!(concord::models::crdt::spec = concord::crdt::spec; Edit, Event, MapOp, SetOp, Specification, UndoableEdit, add_wins_set, counter, last_writer_wins, list, list_with_undo, map, multi_value_map, multi_value_register, non_interleaving, remove_wins_set);
 same!(concord::models::history = concord::conformance; Conformance, LogError);
-same!(concord::models::history = concord::history; Convergence, Counts, Effect, Event, Eventual, History, Limits, Model, Operation, Outcome, Report, Sequential, Stop, Violation);
+same!(concord::models::history = concord::history; Causal, Convergence, Counts, Effect, Event, Eventual, History, Limits, Link, Model, Operation, Outcome, Relation, Report, Sequential, Stop, Violation);
 same!(concord::models::laws = concord_checker::laws; Broken, Replicas, associative, commutative, complete_schedule, delivered, delivery_keeps, every_order, idempotent, merge_keeps, merges, round_trips, some_orders);
 same!(concord::models::processes = concord::processes; Part, PartValue, Parts, Processes);
 same!(concord::models::pullsync = concord_models::pullsync; SYSTEM);
 same!(concord::models::pullsync::chain = concord_models::pullsync::chain; Body, Call, Chain, End, Forgery, History, Ids, Member, Packet, Part, Stream, Tick);
 same!(concord::models::readable = concord_checker::readable; apply, changes, compact, counted, cut, data, flagged, lines, lossless, of, parts, patch, short, unnamed, visible, visible_lines, without);
 same!(concord::models::registry = concord_checker::registry; Budget, CheckOptions, Claimed, Family, Fault, ListedModel, ListedProperty, ListedSystem, Listing, NotExpressible, Origin, Property, Reduction, Source, Status, Subject, System, Target, Variant, VariantOf, family, names, resolve, targets);
-same!(concord::models::scale = concord_models::scale; Core, DEADLINE_MS, Faults, OutOfRange, Outcome, Scenario, Traffic, Verdict, WORKLOAD_MS, simulate);
+same!(concord::models::scale = concord_models::scale; CAUSAL_RESTRICTION, Core, DEADLINE_MS, Faults, OutOfRange, Outcome, Scenario, Traffic, Verdict, WORKLOAD_MS, simulate, simulate_nodes);
 same!(concord::models::stats = concord_models::stats; Call, Identities, SYSTEM, Stats);
+same!(concord::node = concord_foreign; Error, Scenario);
+same!(concord::node = concord_node; Context, Key, Method, Model, Node, Nodes, Operation, Walks);
+same!(concord::prove = concord_cli; command = prove_command, command_with = prove_command_with);
+same!(concord::prove = concord_proofs; proofs);
+same!(concord::prove = concord_prove; Proof, Provable, Report, Verdict, op_replica, provable, state_replica);
+same!(concord::prove::prelude = concord_prove::prelude; Data, Key, List, Map, OpBased, Set, StateBased, StateMachine, ensure, joined);
 same!(concord::systems::broadcast = concord_systems::broadcast; Abort, Broadcast, Broadcaster, CAPACITY, Call, CallId, Channel, Choice, Choices, Close, Counts, Drained, Inbox, Input, Losses, Mutation, Next, NextMessage, NextStep, Output, Overflow, Progress, PubSub, Publication, Reason, Receipt, Receive, ReceiveStep, Shutdown, Signal, State, StateLayout, Stop, Strategies, TOPIC, Taken, Waiting);
 same!(concord::systems::broadcast::shell = concord_systems::broadcast; Broadcaster, Inbox, NextMessage, PubSub, Signal);
 same!(concord::systems::broadcast::trace = concord_systems::broadcast::trace; Step, Words, replay);
@@ -179,7 +192,7 @@ same!(concord::systems::causal = concord_systems::causal; AckError, AnyDot, Appl
 same!(concord::systems::causal::areas = concord_systems::causal::areas; format, parse);
 same!(concord::systems::causal::base64 = concord_systems::causal::base64; decode, encode, encoded_len);
 same!(concord::systems::causal::clock_file = concord_systems::causal::clock_file; format, parse);
-same!(concord::systems::causal::framed = concord_systems::causal::framed; Append, Create, Delete, Error, Expunge, Msg, Operation, Reason, Store, decode_bulk, decode_confirmation, decode_fragment, decode_greeting, decode_welcome, encode_bulk, encode_confirmation, encode_fragment, encode_greeting, encode_welcome, first_frame, frame, senders, unframe);
+same!(concord::systems::causal::framed = concord_systems::causal::framed; Append, Create, Delete, Error, Expunge, Msg, Operation, Reason, Store, decode_bulk, decode_cluster, decode_confirmation, decode_fragment, decode_greeting, decode_welcome, encode_bulk, encode_cluster, encode_confirmation, encode_fragment, encode_greeting, encode_welcome, first_frame, frame, senders, unframe);
 same!(concord::systems::causal::incarnation = concord_systems::causal::incarnation; Element, Greeting, Holdings, Incarnations, Member, Rejoin, Save, TakeOverError, Unreadable, Welcome);
 same!(concord::systems::causal::orset_file = concord_systems::causal::orset_file; format, parse);
 same!(concord::systems::causal::replica = concord_systems::causal::replica; Bridge, Commit, Incompatible, LegacyRequest, MessageId, Progress, Replica, Store, Update, UpdateError);
@@ -228,32 +241,38 @@ same!(concord_checker = concord; Check, Checked, Disk, Verdict, model, model_wit
 same!(concord_checker::check = concord; Check, Checked, model, model_with);
 same!(concord_checker::checker = concord; Disk, Process, Verdict);
 same!(concord_checker::checker = concord::history; Limits, Stop);
+same!(concord_checker::checker = concord_checker::check; Assumption);
+same!(concord_checker::checker = concord_node; Method, Walks);
 same!(concord_checker::conformance = concord; Log, LogLine, Mapping);
 same!(concord_checker::conformance = concord::conformance; Allowed, Cases, Conformance, Cover, Coverage, LogError, Place, Refusal, Share, Specification, Validated);
 same!(concord_checker::crdt = concord::crdt; Convergence, ConvergenceModel, Delivery, Exhaustive, Network, NetworkTable, Replicated, Report, Sampled, Schedule, Violation);
-same!(concord_checker::crdt::spec = concord::crdt::spec; Edit, Event, MapOp, SetOp, Specification, add_wins_set, counter, last_writer_wins, list, map, multi_value_map, multi_value_register, non_interleaving, remove_wins_set);
+same!(concord_checker::crdt::spec = concord::crdt::spec; Edit, Event, MapOp, SetOp, Specification, UndoableEdit, add_wins_set, counter, last_writer_wins, list, list_with_undo, map, multi_value_map, multi_value_register, non_interleaving, remove_wins_set);
 same!(concord_checker::history = concord::conformance; Conformance, LogError);
-same!(concord_checker::history = concord::history; Convergence, Counts, Effect, Event, Eventual, History, Limits, Model, Operation, Outcome, Report, Sequential, Stop, Violation);
+same!(concord_checker::history = concord::history; Causal, Convergence, Counts, Effect, Event, Eventual, History, Limits, Link, Model, Operation, Outcome, Relation, Report, Sequential, Stop, Violation);
 same!(concord_checker::processes = concord::processes; Part, PartValue, Parts, Processes);
 same!(concord_cli = concord; command);
 same!(concord_models = concord; Check, Checked, Disk, Verdict, model, model_with);
 same!(concord_models::broadcast::cases = concord_models::broadcast; Call, Returned);
 same!(concord_models::check = concord; Check, Checked, model, model_with);
-same!(concord_models::check = concord_checker::check; Named, Path, Searchable, SearchableActor, SearchableHistory);
+same!(concord_models::check = concord_checker::check; Assumption, Named, Path, Searchable, SearchableActor, SearchableHistory, erased_model_with);
 same!(concord_models::checker = concord; Disk, Process, Verdict);
 same!(concord_models::checker = concord::history; Limits, Stop);
-same!(concord_models::checker = concord_checker::checker; Assurance, Bound, Bounds, CORRECT, Checkable, Claim, Comparison, Counterexample, Coverage, DiskError, Drawing, Edge, Enabled, Estimate, Explained, Explanation, FairKinds, Fairness, Goal, Job, Judgement, Kind, Lane, Line, Mark, MarkKind, Node, Notice, Observer, Outcome, Peer, Picture, Pictured, Predicate, Progress, PropertyVerdict, Reference, Report, Reproduction, Rerun, RerunVerdict, Run, SCHEMA, Saved, SearchError, Sequence, Simulated, Stated, States, Step, Trial, Walk, Walks, abort_check, bounds, check, check_distributed, check_on_disk, claims, digest, draw, explain_found, explore, peer, peer_depth_first, peer_with, picture, reproduce, rerun, safety, set_bound, shape, simulate, tell, tell_path, trial, walk);
+same!(concord_models::checker = concord_checker::check; Assumption);
+same!(concord_models::checker = concord_checker::checker; Assurance, Bound, Bounds, CORRECT, Checkable, Claim, Comparison, Counterexample, Coverage, DiskError, Drawing, Edge, Enabled, Estimate, Explained, Explanation, FairKinds, Fairness, FindingGroup, Goal, Induction, Job, Judgement, Kind, Lane, Line, Mark, MarkKind, Node, Notice, Observer, Outcome, Peer, Picture, Pictured, Predicate, Progress, Proof, PropertyVerdict, Reference, Report, Reproduction, Rerun, RerunVerdict, Run, SCHEMA, Sampling, Saved, SearchError, Sequence, Simulated, Stated, States, Step, Trial, Walk, abort_check, bounds, check, check_distributed, check_on_disk, claims, digest, draw, explain_found, explore, peer, peer_depth_first, peer_with, picture, reproduce, rerun, safety, set_bound, shape, simulate, tell, tell_path, trial, walk);
+same!(concord_models::checker = concord_node; Method, Walks);
 same!(concord_models::cluster = concord_checker::cluster; Action, ActionOf, Cause, Client, ClientProgram, Cluster, ClusterBounds, Counts, Effect, Event, Faults, Host, Links, Network, Order, Outbox, Packet, Past, Protocol, Publications, Replica, Replicas, Running, Seen, State, Timers, call_of, changing, letter, replicas, token);
 same!(concord_models::conformance = concord; Log, LogLine, Mapping);
 same!(concord_models::conformance = concord::conformance; Allowed, Cases, Conformance, Cover, Coverage, LogError, Place, Refusal, Share, Specification, Validated);
 same!(concord_models::crdt = concord::crdt; Convergence, ConvergenceModel, Delivery, Exhaustive, Network, NetworkTable, Replicated, Report, Sampled, Schedule, Violation);
-same!(concord_models::crdt::spec = concord::crdt::spec; Edit, Event, MapOp, SetOp, Specification, add_wins_set, counter, last_writer_wins, list, map, multi_value_map, multi_value_register, non_interleaving, remove_wins_set);
+same!(concord_models::crdt::spec = concord::crdt::spec; Edit, Event, MapOp, SetOp, Specification, UndoableEdit, add_wins_set, counter, last_writer_wins, list, list_with_undo, map, multi_value_map, multi_value_register, non_interleaving, remove_wins_set);
 same!(concord_models::history = concord::conformance; Conformance, LogError);
-same!(concord_models::history = concord::history; Convergence, Counts, Effect, Event, Eventual, History, Limits, Model, Operation, Outcome, Report, Sequential, Stop, Violation);
+same!(concord_models::history = concord::history; Causal, Convergence, Counts, Effect, Event, Eventual, History, Limits, Link, Model, Operation, Outcome, Relation, Report, Sequential, Stop, Violation);
 same!(concord_models::laws = concord_checker::laws; Broken, Replicas, associative, commutative, complete_schedule, delivered, delivery_keeps, every_order, idempotent, merge_keeps, merges, round_trips, some_orders);
 same!(concord_models::processes = concord::processes; Part, PartValue, Parts, Processes);
 same!(concord_models::readable = concord_checker::readable; apply, changes, compact, counted, cut, data, flagged, lines, lossless, of, parts, patch, short, unnamed, visible, visible_lines, without);
 same!(concord_models::registry = concord_checker::registry; Budget, CheckOptions, Claimed, Family, Fault, ListedModel, ListedProperty, ListedSystem, Listing, NotExpressible, Origin, Property, Reduction, Source, Status, Subject, System, Target, Variant, VariantOf, family, names, resolve, targets);
+same!(concord_node = concord_foreign; Error, Scenario);
+same!(concord_prove_macros = concord_prove; provable);
 same!(concord_systems::broadcast::shell = concord_systems::broadcast; Broadcaster, Inbox, NextMessage, PubSub, Signal);
 same!(concord_systems::catalog::delta = concord_systems::catalog; Change, Delta);
 same!(concord_systems::catalog::durable = concord_systems::catalog; Bootstrapping, SavePlan, Saved, Snapshot, Split, SplitPlan);
@@ -282,9 +301,27 @@ fn _impls_9<M>(x: Box<M>) -> Box<impl ?Sized + concord_checker::check::Searchabl
 fn _impls_10<T>(x: Box<T>) -> Box<impl ?Sized + concord::processes::PartValue> where T: Clone, T: Eq, T: Hash, T: Debug, T: Send, T: Sync, T: 'static { x }
 fn _impls_11<T>(x: Box<T>) -> Box<impl ?Sized + concord_checker::registry::Source> where T: std::io::BufRead, T: std::io::Seek { x }
 fn _impls_12(x: Box<()>) -> Box<impl ?Sized + concord_checker::checker::Observer> { x }
-fn _impls_13(x: Box<std::sync::Arc<concord_systems::catalog::Memory>>) -> Box<impl ?Sized + concord_systems::catalog::Store<Checkpoint = std::sync::Arc<concord_systems::catalog::Memory>>> { x }
-fn _impls_14<A>(x: Box<A>) -> Box<impl ?Sized + concord_systems::counter::transfer::BlockAddress> where A: Copy, A: Ord, A: Hash, A: Debug, A: serde::Serialize, A: Send, A: Sync, A: 'static { x }
-fn _impls_15<T>(x: Box<T>) -> Box<impl ?Sized + concord_trace::Integer> where T: std::convert::TryFrom<i128>, T: PartialOrd, T: std::fmt::Display { x }
+fn _impls_13(x: Box<u8>) -> Box<impl ?Sized + concord_prove::prelude::Data + concord_prove::prelude::Key> { x }
+fn _impls_14(x: Box<u16>) -> Box<impl ?Sized + concord_prove::prelude::Data + concord_prove::prelude::Key> { x }
+fn _impls_15(x: Box<u32>) -> Box<impl ?Sized + concord_prove::prelude::Data + concord_prove::prelude::Key> { x }
+fn _impls_16(x: Box<u64>) -> Box<impl ?Sized + concord_prove::prelude::Data + concord_prove::prelude::Key> { x }
+fn _impls_17(x: Box<i8>) -> Box<impl ?Sized + concord_prove::prelude::Data + concord_prove::prelude::Key> { x }
+fn _impls_18(x: Box<i16>) -> Box<impl ?Sized + concord_prove::prelude::Data + concord_prove::prelude::Key> { x }
+fn _impls_19(x: Box<i32>) -> Box<impl ?Sized + concord_prove::prelude::Data + concord_prove::prelude::Key> { x }
+fn _impls_20(x: Box<i64>) -> Box<impl ?Sized + concord_prove::prelude::Data + concord_prove::prelude::Key> { x }
+fn _impls_21(x: Box<bool>) -> Box<impl ?Sized + concord_prove::prelude::Data + concord_prove::prelude::Key> { x }
+fn _impls_22<T>(x: Box<Option<T>>) -> Box<impl ?Sized + concord_prove::prelude::Data> where T: concord_prove::prelude::Data { x }
+fn _impls_23(x: Box<()>) -> Box<impl ?Sized + concord_prove::prelude::Data + concord_prove::prelude::Key> { x }
+fn _impls_24<A, B>(x: Box<(A, B)>) -> Box<impl ?Sized + concord_prove::prelude::Data> where A: concord_prove::prelude::Data, B: concord_prove::prelude::Data { x }
+fn _impls_25<A, B, C>(x: Box<(A, B, C)>) -> Box<impl ?Sized + concord_prove::prelude::Data> where A: concord_prove::prelude::Data, B: concord_prove::prelude::Data, C: concord_prove::prelude::Data { x }
+fn _impls_26<A, B, C, D>(x: Box<(A, B, C, D)>) -> Box<impl ?Sized + concord_prove::prelude::Data> where A: concord_prove::prelude::Data, B: concord_prove::prelude::Data, C: concord_prove::prelude::Data, D: concord_prove::prelude::Data { x }
+fn _impls_27<T>(x: Box<Option<T>>) -> Box<impl ?Sized + concord_prove::prelude::Key> where T: concord_prove::prelude::Key { x }
+fn _impls_28<A, B>(x: Box<(A, B)>) -> Box<impl ?Sized + concord_prove::prelude::Key> where A: concord_prove::prelude::Key, B: concord_prove::prelude::Key { x }
+fn _impls_29<A, B, C>(x: Box<(A, B, C)>) -> Box<impl ?Sized + concord_prove::prelude::Key> where A: concord_prove::prelude::Key, B: concord_prove::prelude::Key, C: concord_prove::prelude::Key { x }
+fn _impls_30<A, B, C, D>(x: Box<(A, B, C, D)>) -> Box<impl ?Sized + concord_prove::prelude::Key> where A: concord_prove::prelude::Key, B: concord_prove::prelude::Key, C: concord_prove::prelude::Key, D: concord_prove::prelude::Key { x }
+fn _impls_31(x: Box<std::sync::Arc<concord_systems::catalog::Memory>>) -> Box<impl ?Sized + concord_systems::catalog::Store<Checkpoint = std::sync::Arc<concord_systems::catalog::Memory>>> { x }
+fn _impls_32<A>(x: Box<A>) -> Box<impl ?Sized + concord_systems::counter::transfer::BlockAddress> where A: Copy, A: Ord, A: Hash, A: Debug, A: serde::Serialize, A: Send, A: Sync, A: 'static { x }
+fn _impls_33<T>(x: Box<T>) -> Box<impl ?Sized + concord_trace::Integer> where T: std::convert::TryFrom<i128>, T: PartialOrd, T: std::fmt::Display { x }
 mod concord_api { use crate::*;
 use concord::{Check, Checked, Disk, Log, LogLine, Mapping, Process, Verdict, command, model, model_with};
 fn _Check_1<M>(x: &Check<M>) where M: stateright::Model { match x { Check { .. } => {} } }
@@ -297,6 +334,7 @@ fn _unbounded_1<A, C, H>(a0: Check<stateright::actor::ActorModel<A, C, H>>) -> C
 fn _new_1<M>(a0: M) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::new(a0) }
 fn _declared_1<M>(a0: M) -> Check<M> where M: stateright::Model, M: 'static, M: concord_checker::checker::Checkable { <Check<M>>::declared(a0) }
 fn _named_1<M>(a0: Check<M>, a1: impl Into<String>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::named(a0, a1) }
+fn _method_1<M>(a0: Check<M>, a1: concord_node::Method) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::method(a0, a1) }
 fn _always_1<M>(a0: Check<M>, a1: &'static str, a2: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::always(a0, a1, a2) }
 fn _sometimes_1<M>(a0: Check<M>, a1: &'static str, a2: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::sometimes(a0, a1, a2) }
 fn _eventually_1<M>(a0: Check<M>, a1: &'static str, a2: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::eventually(a0, a1, a2) }
@@ -307,9 +345,15 @@ fn _always_step_1<M>(a0: Check<M>, a1: &'static str, a2: impl Fn(&M, &M::State, 
 fn _refines_1<M, S>(a0: Check<M>, a1: &'static str, a2: S, a3: impl Fn(&M, &M::State) -> S::State + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static, S: stateright::Model<State: PartialEq>, S: Send, S: Sync, S: 'static { <Check<M>>::refines::<S>(a0, a1, a2, a3) }
 fn _no_deadlock_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::no_deadlock(a0) }
 fn _terminates_when_1<M>(a0: Check<M>, a1: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::terminates_when(a0, a1) }
+fn _warn_unless_1<M>(a0: Check<M>, a1: impl Into<String>, a2: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::warn_unless(a0, a1, a2) }
+fn _premise_1<M>(a0: Check<M>, a1: impl Into<String>, a2: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::premise(a0, a1, a2) }
+fn _restriction_1<M>(a0: Check<M>, a1: impl Into<String>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::restriction(a0, a1) }
+fn _required_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::required(a0) }
 fn _stated_1<M>(a0: Check<M>, a1: &'static str) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::stated(a0, a1) }
 fn _explains_1<M>(a0: Check<M>, a1: impl Fn(&M, &M::State) -> String + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::explains(a0, a1) }
 fn _explains_path_1<M>(a0: Check<M>, a1: impl Fn(&M, &[M::State], &[M::Action]) -> String + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::explains_path(a0, a1) }
+fn _assumes_1<M>(a0: Check<M>, a1: concord_checker::check::Assumption<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::assumes(a0, a1) }
+fn _all_assume_1<M>(a0: Check<M>, a1: concord_checker::check::Assumption<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::all_assume(a0, a1) }
 fn _id_1<M>(a0: Check<M>, a1: &'static str) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::id(a0, a1) }
 fn _documented_1<M>(a0: Check<M>, a1: fn(&M) -> Vec<concord_checker::checker::Stated<M>>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::documented(a0, a1) }
 fn _parameter_1<M, N>(a0: Check<M>, a1: &'static str, a2: fn(&mut M) -> &mut N) -> Check<M> where M: stateright::Model, M: 'static, N: Copy, N: std::convert::TryFrom<u64, Error: std::fmt::Display>, N: std::convert::TryInto<u64>, N: 'static { <Check<M>>::parameter::<N>(a0, a1, a2) }
@@ -339,6 +383,7 @@ fn _timeout_1<M>(a0: Check<M>, a1: std::time::Duration) -> Check<M> where M: sta
 fn _progress_1<M>(a0: Check<M>, a1: impl Fn(&concord_checker::checker::Progress) + Send + Sync + 'static) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::progress(a0, a1) }
 fn _graph_1<M>(a0: Check<M>) -> concord::petgraph::graph::DiGraph<M::State, M::Action> where M: stateright::Model, M: 'static, M::State: Clone, M::State: Hash, M::Action: Clone { <Check<M>>::graph(a0) }
 fn _run_1<M>(a0: Check<M>) -> Checked<M> where M: concord_checker::check::Searchable { <Check<M>>::run(a0) }
+fn _simulate_1<M>(a0: Check<M>, a1: concord_node::Walks) -> Checked<M> where M: concord_checker::check::Searchable { <Check<M>>::simulate(a0, a1) }
 fn _run_on_disk_1<M>(a0: Check<M>, a1: &Disk) -> std::result::Result<Checked<M>, concord_checker::checker::SearchError> where M: concord_checker::check::Searchable { <Check<M>>::run_on_disk(a0, a1) }
 fn _run_distributed_1<M>(a0: Check<M>, a1: &Process) -> std::result::Result<Checked<M>, concord_checker::checker::SearchError> where M: concord_checker::check::Searchable { <Check<M>>::run_distributed(a0, a1) }
 fn _line_actions_1<M>(a0: Check<M>, a1: impl Fn(&M, &M::State, &LogLine<'_>) -> Option<Vec<M::Action>> + Send + Sync + 'static) -> Check<M> where M: concord_checker::check::Searchable { <Check<M>>::line_actions(a0, a1) }
@@ -359,6 +404,8 @@ fn _depth_1<M>(a0: &Checked<M>) -> usize where M: stateright::Model { <Checked<M
 fn _is_complete_1<M>(a0: &Checked<M>) -> bool where M: stateright::Model { <Checked<M>>::is_complete(a0) }
 fn _error_1<'this, M>(a0: &'this Checked<M>) -> Option<&'this str> where M: stateright::Model { <Checked<M>>::error(a0) }
 fn _assurance_1<'this, M>(a0: &'this Checked<M>) -> Option<&'this concord_checker::checker::Assurance> where M: stateright::Model { <Checked<M>>::assurance(a0) }
+fn _sampled_1<'this, M>(a0: &'this Checked<M>) -> Option<&'this concord_checker::checker::Sampling> where M: stateright::Model { <Checked<M>>::sampled(a0) }
+fn _findings_1<'this, M>(a0: &'this Checked<M>) -> &'this [concord_checker::checker::Saved] where M: stateright::Model { <Checked<M>>::findings(a0) }
 fn _verdict_1<M>(a0: &Checked<M>, a1: &str) -> Verdict where M: stateright::Model { <Checked<M>>::verdict(a0, a1) }
 fn _path_1<'this, M>(a0: &'this Checked<M>, a1: &str) -> Option<&'this concord_checker::check::Path<M>> where M: stateright::Model { <Checked<M>>::path(a0, a1) }
 fn _steps_1<M>(a0: &Checked<M>, a1: &str) -> Option<usize> where M: stateright::Model { <Checked<M>>::steps(a0, a1) }
@@ -466,13 +513,20 @@ fn _deltas_1<R>(a0: Convergence<R>, a1: usize, a2: impl Fn(&mut R, &R) -> R::Mes
 fn _requests_1<R, Q>(a0: Convergence<R>, a1: usize, a2: impl Fn(&mut R) -> Q + Send + Sync + 'static, a3: impl Fn(&mut R, &Q) -> R::Message + Send + Sync + 'static) -> Convergence<R> where R: Replicated, R: 'static, Q: 'static { <Convergence<R>>::requests::<Q>(a0, a1, a2, a3) }
 fn _sessions_1<R>(a0: Convergence<R>, a1: usize, a2: impl Fn(&mut R, &mut R) + Send + Sync + 'static) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::sessions(a0, a1, a2) }
 fn _reloads_1<R>(a0: Convergence<R>, a1: usize, a2: impl Fn(R) -> R + Send + Sync + 'static) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::reloads(a0, a1, a2) }
+fn _transactions_1<R>(a0: Convergence<R>, a1: impl Fn(&mut R) + Send + Sync + 'static, a2: impl Fn(&mut R) -> Option<R::Message> + Send + Sync + 'static) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::transactions(a0, a1, a2) }
+fn _batches_1<R>(a0: Convergence<R>, a1: impl Fn(&[&R::Message]) -> R::Message + Send + Sync + 'static) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::batches(a0, a1) }
+fn _garbage_collection_1<R>(a0: Convergence<R>, a1: impl Fn(&mut R) + Send + Sync + 'static) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::garbage_collection(a0, a1) }
+fn _unicode_1<R>(a0: Convergence<R>) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::unicode(a0) }
 fn _satisfies_1<R>(a0: Convergence<R>, a1: concord::crdt::spec::Specification<R::Op, R::Value>) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::satisfies(a0, a1) }
 fn _timeout_1<R>(a0: Convergence<R>, a1: std::time::Duration) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::timeout(a0, a1) }
 fn _max_states_1<R>(a0: Convergence<R>, a1: usize) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::max_states(a0, a1) }
 fn _memory_1<R>(a0: Convergence<R>, a1: usize) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::memory(a0, a1) }
 fn _threads_1<R>(a0: Convergence<R>, a1: usize) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::threads(a0, a1) }
 fn _walks_1<R>(a0: Convergence<R>, a1: u64) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::walks(a0, a1) }
+fn _walk_operations_1<R>(a0: Convergence<R>, a1: usize) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::walk_operations(a0, a1) }
+fn _keep_going_1<R>(a0: Convergence<R>) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::keep_going(a0) }
 fn _seed_1<R>(a0: Convergence<R>, a1: u64) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::seed(a0, a1) }
+fn _strict_1<R>(a0: Convergence<R>) -> Convergence<R> where R: Replicated, R: 'static { <Convergence<R>>::strict(a0) }
 fn _run_1<R>(a0: &Convergence<R>) -> Report where R: Replicated, R: 'static { <Convergence<R>>::run(a0) }
 fn _networks_1<R>(a0: &Convergence<R>) -> NetworkTable where R: Replicated, R: 'static { <Convergence<R>>::networks(a0) }
 fn _replay_1<R>(a0: &Convergence<R>, a1: &Schedule) -> std::result::Result<(), Violation> where R: Replicated, R: 'static { <Convergence<R>>::replay(a0, a1) }
@@ -512,9 +566,12 @@ fn _holds_1(a0: &Report) -> bool { <Report>::holds(a0) }
 fn _assert_holds_1(a0: &Report) { <Report>::assert_holds(a0) }
 fn _verdict_1(a0: &Report) -> concord::Verdict { <Report>::verdict(a0) }
 fn _violation_1<'this>(a0: &'this Report) -> Option<&'this Violation> { <Report>::violation(a0) }
+fn _violations_1<'this>(a0: &'this Report) -> &'this [Violation] { <Report>::violations(a0) }
 fn _error_1<'this>(a0: &'this Report) -> Option<&'this str> { <Report>::error(a0) }
 fn _exhaustive_1(a0: &Report) -> Option<Exhaustive> { <Report>::exhaustive(a0) }
 fn _sampled_1(a0: &Report) -> Option<Sampled> { <Report>::sampled(a0) }
+fn _restrictions_1<'this>(a0: &'this Report) -> &'this [String] { <Report>::restrictions(a0) }
+fn _warnings_1<'this>(a0: &'this Report) -> &'this [String] { <Report>::warnings(a0) }
 fn _impls_8(x: Box<Report>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
 fn _Sampled_1(x: &Sampled) { match x { Sampled { walks: f0, operations: f1, seed: f2, .. } => {is!(f0: u64); is!(f1: usize); is!(f2: u64);} } }
 fn _impls_9(x: Box<Sampled>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
@@ -533,53 +590,58 @@ fn _to_test_1(a0: &Violation, a1: &str) -> String { <Violation>::to_test(a0, a1)
 fn _impls_11(x: Box<Violation>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
 }
 mod concord__crdt__spec_api { use crate::*;
-use concord::crdt::spec::{Edit, Event, MapOp, SetOp, Specification, add_wins_set, counter, last_writer_wins, list, map, multi_value_map, multi_value_register, non_interleaving, remove_wins_set};
+use concord::crdt::spec::{Edit, Event, MapOp, SetOp, Specification, UndoableEdit, add_wins_set, counter, last_writer_wins, list, list_with_undo, map, multi_value_map, multi_value_register, non_interleaving, remove_wins_set};
 fn _Edit_1(x: &Edit) { match x { Edit::Insert(f0, f1) => {is!(f0: usize); is!(f1: char);} Edit::Delete(f0) => {is!(f0: usize);} } }
 fn _all_1(a0: usize, a1: char) -> Vec<Edit> { <Edit>::all(a0, a1) }
 fn _impls_1(x: Box<Edit>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory> { x }
+fn _impls_2(x: Box<UndoableEdit>) -> Box<impl ?Sized + From<Edit>> { x }
 fn _Event_1<'a, O, V>(x: &Event<'a, O, V>) { match x { Event { replica: f0, op: f1, before: f2, after: f3, .. } => {is!(f0: usize); is!(f1: &'a O); is!(f2: &'a V); is!(f3: &'a V);} } }
 fn _saw_1<'any, O, V>(a0: &Event<'any, O, V>, a1: &Event<'any, O, V>) -> bool { <Event<'any, O, V>>::saw(a0, a1) }
-fn _impls_2<'a, O, V>(x: Box<Event<'a, O, V>>) -> Box<impl ?Sized + Send + Sync> where O: Sync, V: Sync { x }
-fn _impls_3<'a, O, V>(x: Box<Event<'a, O, V>>) -> Box<impl ?Sized + Unpin> { x }
-fn _impls_4<'a, O, V>(x: Box<Event<'a, O, V>>) -> Box<impl ?Sized + RefUnwindSafe + UnwindSafe> where O: RefUnwindSafe, V: RefUnwindSafe { x }
-fn _impls_5<'a, O, V>(x: Box<Event<'a, O, V>>) -> Box<impl ?Sized + Debug> where O: Debug, V: Debug { x }
+fn _impls_3<'a, O, V>(x: Box<Event<'a, O, V>>) -> Box<impl ?Sized + Send + Sync> where O: Sync, V: Sync { x }
+fn _impls_4<'a, O, V>(x: Box<Event<'a, O, V>>) -> Box<impl ?Sized + Unpin> { x }
+fn _impls_5<'a, O, V>(x: Box<Event<'a, O, V>>) -> Box<impl ?Sized + RefUnwindSafe + UnwindSafe> where O: RefUnwindSafe, V: RefUnwindSafe { x }
+fn _impls_6<'a, O, V>(x: Box<Event<'a, O, V>>) -> Box<impl ?Sized + Debug> where O: Debug, V: Debug { x }
 fn _MapOp_1<K, T>(x: &MapOp<K, T>) { match x { MapOp::Put(f0, f1) => {is!(f0: K); is!(f1: T);} MapOp::Remove(f0) => {is!(f0: K);} } }
 fn _all_2<K, T, V>(a0: impl IntoIterator<Item = K>, a1: T, a2: &std::collections::btree_map::BTreeMap<K, V>) -> Vec<MapOp<K, T>> where K: Clone, T: Clone { <MapOp<K, T>>::all::<V>(a0, a1, a2) }
-fn _impls_6<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Send> where K: Send, T: Send { x }
-fn _impls_7<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Sync> where K: Sync, T: Sync { x }
-fn _impls_8<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Unpin> where K: Unpin, T: Unpin { x }
-fn _impls_9<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + UnwindSafe> where K: UnwindSafe, T: UnwindSafe { x }
-fn _impls_10<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + RefUnwindSafe> where K: RefUnwindSafe, T: RefUnwindSafe { x }
-fn _impls_11<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Clone> where K: Clone, T: Clone { x }
-fn _impls_12<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Copy> where K: Copy, T: Copy { x }
-fn _impls_13<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Debug> where K: Debug, T: Debug { x }
-fn _impls_14<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + PartialEq> where K: PartialEq, T: PartialEq { x }
-fn _impls_15<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Eq> where K: Eq, T: Eq { x }
-fn _impls_16<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Hash> where K: Hash, T: Hash { x }
+fn _impls_7<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Send> where K: Send, T: Send { x }
+fn _impls_8<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Sync> where K: Sync, T: Sync { x }
+fn _impls_9<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Unpin> where K: Unpin, T: Unpin { x }
+fn _impls_10<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + UnwindSafe> where K: UnwindSafe, T: UnwindSafe { x }
+fn _impls_11<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + RefUnwindSafe> where K: RefUnwindSafe, T: RefUnwindSafe { x }
+fn _impls_12<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Clone> where K: Clone, T: Clone { x }
+fn _impls_13<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Copy> where K: Copy, T: Copy { x }
+fn _impls_14<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Debug> where K: Debug, T: Debug { x }
+fn _impls_15<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + PartialEq> where K: PartialEq, T: PartialEq { x }
+fn _impls_16<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Eq> where K: Eq, T: Eq { x }
+fn _impls_17<K, T>(x: Box<MapOp<K, T>>) -> Box<impl ?Sized + Hash> where K: Hash, T: Hash { x }
 fn _SetOp_1<T>(x: &SetOp<T>) { match x { SetOp::Add(f0) => {is!(f0: T);} SetOp::Remove(f0) => {is!(f0: T);} } }
 fn _all_3<T>(a0: impl IntoIterator<Item = T>, a1: &std::collections::BTreeSet<T>) -> Vec<SetOp<T>> where T: Clone { <SetOp<T>>::all(a0, a1) }
-fn _impls_17<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
-fn _impls_18<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
-fn _impls_19<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
-fn _impls_20<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + UnwindSafe> where T: UnwindSafe { x }
-fn _impls_21<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + RefUnwindSafe> where T: RefUnwindSafe { x }
-fn _impls_22<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
-fn _impls_23<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Copy> where T: Copy { x }
-fn _impls_24<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Debug> where T: Debug { x }
-fn _impls_25<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + PartialEq> where T: PartialEq { x }
-fn _impls_26<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Eq> where T: Eq { x }
-fn _impls_27<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Hash> where T: Hash { x }
+fn _impls_18<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
+fn _impls_19<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
+fn _impls_20<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
+fn _impls_21<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + UnwindSafe> where T: UnwindSafe { x }
+fn _impls_22<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + RefUnwindSafe> where T: RefUnwindSafe { x }
+fn _impls_23<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
+fn _impls_24<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Copy> where T: Copy { x }
+fn _impls_25<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Debug> where T: Debug { x }
+fn _impls_26<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + PartialEq> where T: PartialEq { x }
+fn _impls_27<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Eq> where T: Eq { x }
+fn _impls_28<T>(x: Box<SetOp<T>>) -> Box<impl ?Sized + Hash> where T: Hash { x }
 fn _Specification_1<O, V>(x: &Specification<O, V>) { match x { Specification { .. } => {} } }
 fn _new_1<O, V>(a0: &'static str, a1: impl Fn(&[Event<'_, O, V>], &V) -> std::result::Result<(), String> + Send + Sync + 'static) -> Specification<O, V> where O: 'static, V: 'static { <Specification<O, V>>::new(a0, a1) }
 fn _expecting_1<O, V>(a0: &'static str, a1: impl Fn(&[Event<'_, O, V>]) -> V + Send + Sync + 'static) -> Specification<O, V> where O: 'static, V: 'static, V: PartialEq, V: Debug { <Specification<O, V>>::expecting(a0, a1) }
 fn _named_1<O, V>(a0: Specification<O, V>, a1: &'static str) -> Specification<O, V> where O: 'static, V: 'static { <Specification<O, V>>::named(a0, a1) }
 fn _stated_1<O, V>(a0: Specification<O, V>, a1: &'static str) -> Specification<O, V> where O: 'static, V: 'static { <Specification<O, V>>::stated(a0, a1) }
 fn _project_1<O, V, P, W>(a0: Specification<O, V>, a1: impl Fn(&P) -> Option<O> + Send + Sync + 'static, a2: impl Fn(&W) -> V + Send + Sync + 'static) -> Specification<P, W> where O: 'static, V: 'static { <Specification<O, V>>::project::<P, W>(a0, a1, a2) }
-fn _impls_28<O, V>(x: Box<Specification<O, V>>) -> Box<impl ?Sized + Clone + Send + Sync + Unpin> { x }
+fn _impls_29<O, V>(x: Box<Specification<O, V>>) -> Box<impl ?Sized + Clone + Send + Sync + Unpin> { x }
+fn _UndoableEdit_1(x: &UndoableEdit) { match x { UndoableEdit::Edit(f0) => {is!(f0: Edit);} UndoableEdit::Undo => {} UndoableEdit::Redo => {} } }
+fn _all_4(a0: usize, a1: char) -> Vec<UndoableEdit> { <UndoableEdit>::all(a0, a1) }
+fn _impls_30(x: Box<UndoableEdit>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + From<Edit> + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory> { x }
 fn _add_wins_set_1<T>() -> Specification<SetOp<T>, std::collections::BTreeSet<T>> where T: Clone, T: Ord, T: Debug, T: 'static { add_wins_set::<T>() }
 fn _counter_1() -> Specification<i64, i64> { counter() }
 fn _last_writer_wins_1<T>() -> Specification<T, Option<T>> where T: PartialEq, T: Debug, T: 'static { last_writer_wins::<T>() }
 fn _list_1() -> Specification<Edit, String> { list() }
+fn _list_with_undo_1() -> Specification<UndoableEdit, String> { list_with_undo() }
 fn _map_1<K, T>() -> Specification<MapOp<K, T>, std::collections::btree_map::BTreeMap<K, T>> where K: Ord, K: Debug, K: 'static, T: PartialEq, T: Debug, T: 'static { map::<K, T>() }
 fn _multi_value_map_1<K, T>() -> Specification<MapOp<K, T>, std::collections::btree_map::BTreeMap<K, std::collections::BTreeSet<T>>> where K: Clone, K: Ord, K: Debug, K: 'static, T: Clone, T: Ord, T: Debug, T: 'static { multi_value_map::<K, T>() }
 fn _multi_value_register_1<T>() -> Specification<T, std::collections::BTreeSet<T>> where T: Clone, T: Ord, T: Debug, T: 'static { multi_value_register::<T>() }
@@ -618,66 +680,77 @@ fn _save_1(a0: &std::path::Path, a1: &str, a2: &[Goal]) -> std::io::Result<()> {
 fn _save_comparisons_1(a0: &std::path::Path, a1: &[Comparison]) -> std::io::Result<()> { save_comparisons(a0, a1) }
 }
 mod concord__history_api { use crate::*;
-use concord::history::{Convergence, Counts, Effect, Event, Eventual, History, Limits, Model, Operation, Outcome, Report, Sequential, Stop, Violation};
+use concord::history::{Causal, Convergence, Counts, Effect, Event, Eventual, History, Limits, Link, Model, Operation, Outcome, Relation, Report, Sequential, Stop, Violation};
+fn _Causal_1(x: &Causal) { match x { Causal { .. } => {} } }
+fn _new_1() -> Causal { <Causal>::new() }
+fn _only_marked_final_1(a0: Causal, a1: bool) -> Causal { <Causal>::only_marked_final(a0, a1) }
+fn _impls_1(x: Box<Causal>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Convergence_1(x: &Convergence) { match x { Convergence { final_reads: f0, inferred: f1, unchecked_keys: f2, .. } => {is!(f0: usize); is!(f1: bool); is!(f2: usize);} } }
-fn _impls_1(x: Box<Convergence>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
-fn _Counts_1(x: &Counts) { match x { Counts { operations: f0, ok: f1, failed: f2, unknown: f3, ignored: f4, partitions: f5, states: f6, .. } => {is!(f0: usize); is!(f1: usize); is!(f2: usize); is!(f3: usize); is!(f4: usize); is!(f5: usize); is!(f6: usize);} } }
-fn _impls_2(x: Box<Counts>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _impls_2(x: Box<Convergence>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _Counts_1(x: &Counts) { match x { Counts { operations: f0, ok: f1, failed: f2, unknown: f3, ignored: f4, constraining: f5, partitions: f6, states: f7, .. } => {is!(f0: usize); is!(f1: usize); is!(f2: usize); is!(f3: usize); is!(f4: usize); is!(f5: usize); is!(f6: usize); is!(f7: usize);} } }
+fn _impls_3(x: Box<Counts>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
 fn _Effect_1<State>(x: &Effect<State>) { match x { Effect::Any => {} Effect::ReadOnly => {} Effect::Total => {} Effect::Read(f0) => {is!(f0: State);} Effect::Overwrite(f0) => {is!(f0: State);} Effect::Swap(f0, f1) => {is!(f0: State); is!(f1: State);} _ => {} } }
-fn _impls_3<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Send> where State: Send { x }
-fn _impls_4<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Sync> where State: Sync { x }
-fn _impls_5<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Unpin> where State: Unpin { x }
-fn _impls_6<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + UnwindSafe> where State: UnwindSafe { x }
-fn _impls_7<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + RefUnwindSafe> where State: RefUnwindSafe { x }
-fn _impls_8<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Clone> where State: Clone { x }
-fn _impls_9<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Copy> where State: Copy { x }
-fn _impls_10<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Debug> where State: Debug { x }
-fn _impls_11<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + PartialEq> where State: PartialEq { x }
-fn _impls_12<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Eq> where State: Eq { x }
-fn _impls_13<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Hash> where State: Hash { x }
+fn _impls_4<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Send> where State: Send { x }
+fn _impls_5<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Sync> where State: Sync { x }
+fn _impls_6<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Unpin> where State: Unpin { x }
+fn _impls_7<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + UnwindSafe> where State: UnwindSafe { x }
+fn _impls_8<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + RefUnwindSafe> where State: RefUnwindSafe { x }
+fn _impls_9<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Clone> where State: Clone { x }
+fn _impls_10<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Copy> where State: Copy { x }
+fn _impls_11<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Debug> where State: Debug { x }
+fn _impls_12<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + PartialEq> where State: PartialEq { x }
+fn _impls_13<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Eq> where State: Eq { x }
+fn _impls_14<State>(x: Box<Effect<State>>) -> Box<impl ?Sized + Hash> where State: Hash { x }
 fn _Event_1(x: &Event) { match x { Event { position: f0, time: f1, line: f2, .. } => {is!(f0: u64); is!(f1: Option<serde_json::Number>); is!(f2: Option<u64>);} } }
-fn _impls_14(x: Box<Event>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_15(x: Box<Event>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Eventual_1(x: &Eventual) { match x { Eventual { .. } => {} } }
-fn _new_1() -> Eventual { <Eventual>::new() }
+fn _new_2() -> Eventual { <Eventual>::new() }
 fn _read_your_writes_1(a0: Eventual, a1: bool) -> Eventual { <Eventual>::read_your_writes(a0, a1) }
 fn _monotonic_reads_1(a0: Eventual, a1: bool) -> Eventual { <Eventual>::monotonic_reads(a0, a1) }
-fn _only_marked_final_1(a0: Eventual, a1: bool) -> Eventual { <Eventual>::only_marked_final(a0, a1) }
-fn _impls_15(x: Box<Eventual>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _only_marked_final_2(a0: Eventual, a1: bool) -> Eventual { <Eventual>::only_marked_final(a0, a1) }
+fn _impls_16(x: Box<Eventual>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _History_1(x: &History) { match x { History { .. } => {} } }
 fn _check_eventual_1(a0: &History, a1: Model, a2: Eventual, a3: &Limits) -> std::result::Result<Report, concord::conformance::LogError> { <History>::check_eventual(a0, a1, a2, a3) }
+fn _infer_model_1(a0: &History) -> std::result::Result<Model, concord::conformance::LogError> { <History>::infer_model(a0) }
 fn _check_with_1<S>(a0: &History, a1: &S, a2: &Limits) -> std::result::Result<Report, concord::conformance::LogError> where S: Sequential { <History>::check_with::<S>(a0, a1, a2) }
 fn _check_1(a0: &History, a1: Model, a2: &Limits) -> std::result::Result<Report, concord::conformance::LogError> { <History>::check(a0, a1, a2) }
 fn _read_1(a0: impl IntoIterator<Item = impl AsRef<std::path::Path>>) -> std::result::Result<History, concord::conformance::LogError> { <History>::read(a0) }
 fn _parse_1(a0: &str, a1: impl std::io::BufRead) -> std::result::Result<History, concord::conformance::LogError> { <History>::parse(a0, a1) }
 fn _from_sources_1<'a>(a0: impl IntoIterator<Item = (String, Box<dyn std::io::BufRead + 'a>)>, a1: &Limits) -> std::result::Result<History, concord::conformance::LogError> { <History>::from_sources(a0, a1) }
-fn _new_2() -> History { <History>::new() }
+fn _check_causal_1(a0: &History, a1: Model, a2: Causal, a3: &Limits) -> std::result::Result<Report, concord::conformance::LogError> { <History>::check_causal(a0, a1, a2, a3) }
+fn _new_3() -> History { <History>::new() }
 fn _push_1(a0: &mut History, a1: Operation) { <History>::push(a0, a1) }
 fn _invoke_1(a0: &mut History, a1: Operation) -> usize { <History>::invoke(a0, a1) }
 fn _complete_1(a0: &mut History, a1: usize, a2: Outcome, a3: impl Into<serde_json::Value>) { <History>::complete(a0, a1, a2, a3) }
+fn _set_initial_1(a0: &mut History, a1: impl Into<serde_json::Value>) { <History>::set_initial(a0, a1) }
 fn _operations_1<'this>(a0: &'this History) -> &'this [Operation] { <History>::operations(a0) }
-fn _impls_16(x: Box<History>) -> Box<impl ?Sized + Clone + Debug + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::iter::FromIterator<Operation>> { x }
+fn _impls_17(x: Box<History>) -> Box<impl ?Sized + Clone + Debug + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::iter::FromIterator<Operation>> { x }
 fn _Limits_1(x: &Limits) { match x { Limits { threads: f0, max_states: f1, timeout: f2, memory: f3, interrupt: f4 } => {is!(f0: usize); is!(f1: Option<usize>); is!(f2: Option<std::time::Duration>); is!(f3: Option<usize>); is!(f4: Option<std::sync::Arc<std::sync::atomic::AtomicBool>>);} } }
 fn _default_memory_1(a0: usize) -> usize { <Limits>::default_memory(a0) }
-fn _impls_17(x: Box<Limits>) -> Box<impl ?Sized + Clone + Debug + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_18(x: Box<Limits>) -> Box<impl ?Sized + Clone + Debug + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Link_1(x: &Link) { match x { Link { from: f0, to: f1, relation: f2, .. } => {is!(f0: usize); is!(f1: usize); is!(f2: Relation);} } }
+fn _impls_19(x: Box<Link>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
 fn _Model_1(x: &Model) { match x { Model::Register => {} Model::Kv => {} Model::Set => {} Model::Counter => {} _ => {} } }
 const fn _ALL_1() -> &'static [Model] { <Model>::ALL }
 fn _name_1(a0: Model) -> &'static str { <Model>::name(a0) }
-fn _impls_18(x: Box<Model>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
+fn _impls_20(x: Box<Model>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
 fn _Operation_1(x: &Operation) { match x { Operation { process: f0, function: f1, key: f2, argument: f3, result: f4, outcome: f5, invoked: f6, completed: f7, file: f8, is_final: f9, .. } => {is!(f0: String); is!(f1: String); is!(f2: Option<serde_json::Value>); is!(f3: serde_json::Value); is!(f4: serde_json::Value); is!(f5: Outcome); is!(f6: Event); is!(f7: Option<Event>); is!(f8: Option<std::sync::Arc<str>>); is!(f9: bool);} } }
-fn _new_3(a0: impl std::fmt::Display, a1: &str, a2: impl Into<serde_json::Value>) -> Operation { <Operation>::new(a0, a1, a2) }
+fn _new_4(a0: impl std::fmt::Display, a1: &str, a2: impl Into<serde_json::Value>) -> Operation { <Operation>::new(a0, a1, a2) }
 fn _key_1(a0: Operation, a1: impl Into<serde_json::Value>) -> Operation { <Operation>::key(a0, a1) }
 fn _during_1(a0: Operation, a1: u64, a2: u64) -> Operation { <Operation>::during(a0, a1, a2) }
 fn _ok_1(a0: Operation, a1: impl Into<serde_json::Value>) -> Operation { <Operation>::ok(a0, a1) }
 fn _failed_1(a0: Operation) -> Operation { <Operation>::failed(a0) }
 fn _mark_final_1(a0: Operation) -> Operation { <Operation>::mark_final(a0) }
 fn _precedes_1(a0: &Operation, a1: &Operation) -> bool { <Operation>::precedes(a0, a1) }
-fn _impls_19(x: Box<Operation>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
-fn _impls_20(x: Box<History>) -> Box<impl ?Sized + std::iter::FromIterator<Operation>> { x }
+fn _impls_21(x: Box<Operation>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _impls_22(x: Box<History>) -> Box<impl ?Sized + std::iter::FromIterator<Operation>> { x }
 fn _Outcome_1(x: &Outcome) { match x { Outcome::Ok => {} Outcome::Fail => {} Outcome::Info => {} _ => {} } }
-fn _impls_21(x: Box<Outcome>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Report_1(x: &Report) { match x { Report { files: f0, model: f1, consistency: f2, verdict: f3, counts: f4, torn: f5, violation: f6, convergence: f7, limit: f8, .. } => {is!(f0: Vec<String>); is!(f1: String); is!(f2: String); is!(f3: concord::conformance::Conformance); is!(f4: Counts); is!(f5: Vec<String>); is!(f6: Option<Violation>); is!(f7: Option<Convergence>); is!(f8: Option<Stop>);} } }
+fn _impls_23(x: Box<Outcome>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Relation_1(x: &Relation) { match x { Relation::Session => {} Relation::ReadFrom => {} Relation::Final => {} Relation::Arbitration => {} _ => {} } }
+fn _impls_24(x: Box<Relation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
+fn _Report_1(x: &Report) { match x { Report { files: f0, model: f1, consistency: f2, verdict: f3, counts: f4, torn: f5, violation: f6, convergence: f7, limit: f8, unfinished_keys: f9, notes: f10, .. } => {is!(f0: Vec<String>); is!(f1: String); is!(f2: String); is!(f3: concord::conformance::Conformance); is!(f4: Counts); is!(f5: Vec<String>); is!(f6: Option<Violation>); is!(f7: Option<Convergence>); is!(f8: Option<Stop>); is!(f9: usize); is!(f10: Vec<String>);} } }
 fn _assert_conforms_1(a0: &Report) { <Report>::assert_conforms(a0) }
-fn _impls_22(x: Box<Report>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _impls_25(x: Box<Report>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
 const _: () = { struct Stub<T>(T); impl<This, _State, _Call> Sequential for Stub<(This, _State, _Call,)> where Self: , _State: Clone + Eq + Hash, _Call: Eq + Hash {
   type State = _State;
   type Call = _Call;
@@ -706,10 +779,10 @@ fn _is_reachable_1<This>(a0: &This, a1: &<This as Sequential>::State, a2: &<This
 fn _leads_to_1<This>(a0: &This, a1: &<This as Sequential>::State, a2: &<This as Sequential>::Call, a3: &<This as Sequential>::Call) -> bool where This: ?Sized + Sequential { <This as Sequential>::leads_to(a0, a1, a2, a3) }
 fn _contributes_1<This>(a0: &This, a1: &<This as Sequential>::Call, a2: &<This as Sequential>::Call) -> bool where This: ?Sized + Sequential { <This as Sequential>::contributes(a0, a1, a2) }
 fn _Stop_1(x: &Stop) { match x { Stop::States => {} Stop::Time => {} Stop::Memory => {} Stop::Interrupt => {} } }
-fn _impls_23(x: Box<Stop>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_24<'de>(x: Box<Stop>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Violation_1(x: &Violation) { match x { Violation { message: f0, key: f1, operations: f2, culprit: f3, minimal: f4, .. } => {is!(f0: String); is!(f1: Option<serde_json::Value>); is!(f2: Vec<Operation>); is!(f3: usize); is!(f4: bool);} } }
-fn _impls_25(x: Box<Violation>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _impls_26(x: Box<Stop>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_27<'de>(x: Box<Stop>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Violation_1(x: &Violation) { match x { Violation { message: f0, key: f1, operations: f2, culprit: f3, minimal: f4, pattern: f5, chain: f6, .. } => {is!(f0: String); is!(f1: Option<serde_json::Value>); is!(f2: Vec<Operation>); is!(f3: usize); is!(f4: bool); is!(f5: Option<&'static str>); is!(f6: Vec<Link>);} } }
+fn _impls_28(x: Box<Violation>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
 }
 mod concord__processes_api { use crate::*;
 use concord::processes::{Part, PartValue, Parts, Processes};
@@ -750,12 +823,12 @@ fn _parts_1<This>(a0: &mut <This as stateright::Model>::State, a1: &mut Parts<'_
 fn _all_actions_1<This>(a0: &This, a1: &<This as stateright::Model>::State, a2: &mut Vec<<This as stateright::Model>::Action>) where This: ?Sized + Processes { <This as Processes>::all_actions(a0, a1, a2) }
 }
 mod concord_adapters_api { use crate::*;
-use concord_adapters::{Address, Applied, CallError, CommitError, Counter, Database, Durability, Error, Flaw, Ids, MerkleTables, Network, Offline, OpenError, Schema, SharedCounter, SharedWriter, StatsTables, StorageBackend, Unreachable};
+use concord_adapters::{Address, Applied, CallError, ClusterError, ClusterName, CommitError, Counter, Database, Durability, Error, Flaw, Ids, MerkleTables, Network, Offline, OpenError, Schema, SharedCounter, SharedWriter, StatsTables, StorageBackend, Unreachable};
 fn _Address_1(x: &Address) { is!(x: [u8; 32]) }
 fn _Applied_1(x: &Applied) { match x { Applied::No => {} Applied::Unknown => {} Applied::Partly => {} } }
 fn _impls_1(x: Box<Applied>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
 fn _CallError_1(x: CallError) -> CallError<Error> { x }
-fn _CallError_2<E>(x: &CallError<E>) where E: std::error::Error { match x { CallError::Failed(f0) => {is!(f0: concord_systems::counter::Failure);} CallError::Database { applied: f0, source: f1 } => {is!(f0: Applied); is!(f1: E);} CallError::Stopped => {} CallError::Outdated => {} _ => {} } }
+fn _CallError_2<E>(x: &CallError<E>) where E: std::error::Error { match x { CallError::Failed(f0) => {is!(f0: concord_systems::counter::Failure);} CallError::Database { applied: f0, source: f1 } => {is!(f0: Applied); is!(f1: E);} CallError::Stopped => {} CallError::Outdated => {} CallError::Overflow => {} CallError::Repairing => {} _ => {} } }
 fn _impls_2<E>(x: Box<CallError<E>>) -> Box<impl ?Sized + Send> where E: Send, E: std::error::Error { x }
 fn _impls_3<E>(x: Box<CallError<E>>) -> Box<impl ?Sized + Sync> where E: Sync, E: std::error::Error { x }
 fn _impls_4<E>(x: Box<CallError<E>>) -> Box<impl ?Sized + Unpin> where E: Unpin, E: std::error::Error { x }
@@ -765,16 +838,25 @@ fn _impls_7<E>(x: Box<CallError<E>>) -> Box<impl ?Sized + Debug> where E: Debug,
 fn _impls_8<E>(x: Box<CallError<E>>) -> Box<impl ?Sized + std::error::Error> where E: std::error::Error, E: 'static, E: std::error::Error, CallError<E>: Debug, CallError<E>: std::fmt::Display { x }
 fn _impls_9<E>(x: Box<CallError<E>>) -> Box<impl ?Sized + std::fmt::Display> where E: std::fmt::Display, E: std::error::Error { x }
 fn _impls_10(x: Box<concord_adapters::counter::RequestError>) -> Box<impl ?Sized + From<CallError>> { x }
+fn _ClusterError_1(x: &ClusterError) { match x { ClusterError::Invalid(f0) => {is!(f0: String);} ClusterError::Store { stored: f0, given: f1 } => {is!(f0: String); is!(f1: String);} ClusterError::Peer { ours: f0, theirs: f1 } => {is!(f0: Option<String>); is!(f1: Option<String>);} _ => {} } }
+fn _impls_11(x: Box<ClusterError>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+fn _impls_12(x: Box<concord_adapters::pullsync::NodeError>) -> Box<impl ?Sized + From<ClusterError>> { x }
+fn _impls_13(x: Box<concord_adapters::pullsync::transport::TransportError>) -> Box<impl ?Sized + From<ClusterError>> { x }
+fn _ClusterName_1(x: &ClusterName) { match x { ClusterName { .. } => {} } }
+fn _as_str_1<'this>(a0: &'this ClusterName) -> &'this str { <ClusterName>::as_str(a0) }
+fn _impls_14(x: Box<ClusterName>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::str::FromStr<Err = ClusterError>> { x }
 fn _CommitError_1(x: CommitError) -> CommitError<Error> { x }
 fn _CommitError_2<E>(x: &CommitError<E>) where E: std::error::Error, E: 'static { match x { CommitError { .. } => {} } }
-fn _impls_11<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + Send + Sync> where E: Sync, E: Send, E: std::error::Error, E: 'static { x }
-fn _impls_12<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + Unpin> where E: std::error::Error, E: 'static { x }
-fn _impls_13<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + RefUnwindSafe + UnwindSafe> where E: RefUnwindSafe, E: std::error::Error, E: 'static { x }
-fn _impls_14<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + Debug> where E: Debug, E: std::error::Error, E: 'static { x }
-fn _impls_15<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + std::error::Error> where E: std::error::Error, E: 'static, CommitError<E>: Debug, CommitError<E>: std::fmt::Display { x }
-fn _impls_16<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + std::fmt::Display> where E: std::error::Error, E: 'static, std::sync::Arc<CallError<E>>: std::fmt::Display { x }
-fn _impls_17<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + Clone> where E: std::error::Error { x }
-fn _impls_18(x: Box<concord_adapters::counter::RequestError>) -> Box<impl ?Sized + From<CommitError>> { x }
+fn _is_counted_1<E>(a0: &CommitError<E>) -> bool where E: std::error::Error { <CommitError<E>>::is_counted(a0) }
+fn _reason_1<'this, E>(a0: &'this CommitError<E>) -> &'this CallError<E> where E: std::error::Error { <CommitError<E>>::reason(a0) }
+fn _impls_15<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + Send + Sync> where E: Sync, E: Send, E: std::error::Error, E: 'static { x }
+fn _impls_16<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + Unpin> where E: std::error::Error, E: 'static { x }
+fn _impls_17<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + RefUnwindSafe + UnwindSafe> where E: RefUnwindSafe, E: std::error::Error, E: 'static { x }
+fn _impls_18<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + Debug> where E: Debug, E: std::error::Error, E: 'static { x }
+fn _impls_19<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + std::error::Error> where E: std::error::Error, E: 'static, CommitError<E>: Debug, CommitError<E>: std::fmt::Display { x }
+fn _impls_20<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + std::fmt::Display> where E: std::error::Error, E: 'static, std::sync::Arc<CallError<E>>: std::fmt::Display { x }
+fn _impls_21<E>(x: Box<CommitError<E>>) -> Box<impl ?Sized + Clone> where E: std::error::Error { x }
+fn _impls_22(x: Box<concord_adapters::counter::RequestError>) -> Box<impl ?Sized + From<CommitError>> { x }
 fn _Counter_1(x: Counter) -> Counter<Database<MerkleTables<Ids>>> { x }
 fn _Counter_2<B>(x: &Counter<B>) where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { match x { Counter { .. } => {} } }
 fn _open_1(a0: impl AsRef<std::path::Path>, a1: &str) -> std::result::Result<Counter, OpenError> { <Counter>::open(a0, a1) }
@@ -792,38 +874,39 @@ fn _blocks_below_1<B>(a0: &Counter<B>, a1: &Address, a2: usize) -> Vec<Vec<u8>> 
 fn _receive_1<B>(a0: &mut Counter<B>, a1: &[Address], a2: &mut (impl Network)) -> std::result::Result<concord_systems::merkle::Exchanged<Ids>, CallError<B::Error>> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { <Counter<B>>::receive(a0, a1, a2) }
 fn _needs_repair_1<B>(a0: &Counter<B>) -> bool where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { <Counter<B>>::needs_repair(a0) }
 fn _repair_1<B>(a0: &mut Counter<B>, a1: &mut (impl Network)) -> std::result::Result<concord_systems::merkle::Exchanged<Ids>, CallError<B::Error>> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { <Counter<B>>::repair(a0, a1) }
-fn _impls_19<B>(x: Box<Counter<B>>) -> Box<impl ?Sized + Send> where B: Send, B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
-fn _impls_20<B>(x: Box<Counter<B>>) -> Box<impl ?Sized + Sync> where B: Sync, B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
-fn _impls_21<B>(x: Box<Counter<B>>) -> Box<impl ?Sized + Unpin> where B: Unpin, B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
-fn _impls_22<B>(x: Box<Counter<B>>) -> Box<impl ?Sized + UnwindSafe> where B: UnwindSafe, B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
-fn _impls_23<B>(x: Box<Counter<B>>) -> Box<impl ?Sized + RefUnwindSafe> where B: RefUnwindSafe, B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
-fn _impls_24<B>(x: Box<Counter<B>>) -> Box<impl ?Sized + Debug> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>>, B: Debug, B::Error: Debug { x }
+fn _impls_23<B>(x: Box<Counter<B>>) -> Box<impl ?Sized + Send> where B: Send, B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
+fn _impls_24<B>(x: Box<Counter<B>>) -> Box<impl ?Sized + Sync> where B: Sync, B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
+fn _impls_25<B>(x: Box<Counter<B>>) -> Box<impl ?Sized + Unpin> where B: Unpin, B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
+fn _impls_26<B>(x: Box<Counter<B>>) -> Box<impl ?Sized + UnwindSafe> where B: UnwindSafe, B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
+fn _impls_27<B>(x: Box<Counter<B>>) -> Box<impl ?Sized + RefUnwindSafe> where B: RefUnwindSafe, B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
+fn _impls_28<B>(x: Box<Counter<B>>) -> Box<impl ?Sized + Debug> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>>, B: Debug, B::Error: Debug { x }
 fn _Database_1<S>(x: &Database<S>) where S: Schema { match x { Database { .. } => {} } }
 fn _open_2<S>(a0: impl AsRef<std::path::Path>) -> std::result::Result<Database<S>, Error> where S: Schema { <Database<S>>::open(a0) }
 fn _with_backend_1<S>(a0: &str, a1: impl StorageBackend) -> std::result::Result<Database<S>, Error> where S: Schema { <Database<S>>::with_backend(a0, a1) }
 fn _close_2<S>(a0: Database<S>) -> std::result::Result<(), Error> where S: Schema { <Database<S>>::close(a0) }
-fn _impls_25<S>(x: Box<Database<S>>) -> Box<impl ?Sized + Send> where <S as Schema>::Disk: Send, S: Schema { x }
-fn _impls_26<S>(x: Box<Database<S>>) -> Box<impl ?Sized + Sync> where <S as Schema>::Disk: Sync, S: Schema { x }
-fn _impls_27<S>(x: Box<Database<S>>) -> Box<impl ?Sized + Unpin> where <S as Schema>::Disk: Unpin, S: Schema { x }
-fn _impls_28<S>(x: Box<Database<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Schema, S::Disk: Debug { x }
-fn _impls_29<S>(x: Box<Database<S>>) -> Box<impl ?Sized + concord_systems::merkle::driver::Backend<<S as Schema>::Disk, <S as Schema>::Write, Error = Error>> where S: Schema { x }
+fn _impls_29<S>(x: Box<Database<S>>) -> Box<impl ?Sized + Send> where <S as Schema>::Disk: Send, S: Schema { x }
+fn _impls_30<S>(x: Box<Database<S>>) -> Box<impl ?Sized + Sync> where <S as Schema>::Disk: Sync, S: Schema { x }
+fn _impls_31<S>(x: Box<Database<S>>) -> Box<impl ?Sized + Unpin> where <S as Schema>::Disk: Unpin, S: Schema { x }
+fn _impls_32<S>(x: Box<Database<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Schema, S::Disk: Debug { x }
+fn _impls_33<S>(x: Box<Database<S>>) -> Box<impl ?Sized + concord_systems::merkle::driver::Backend<<S as Schema>::Disk, <S as Schema>::Write, Error = Error>> where S: Schema { x }
 fn _Durability_1(x: &Durability) { match x { Durability::EachIncrement => {} Durability::Every(f0) => {is!(f0: std::time::Duration);} Durability::OnDemand => {} } }
-fn _impls_30(x: Box<Durability>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_34(x: Box<Durability>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Error_1(x: &Error) { match x { Error::NotADatabase { file: f0, found: f1, expected: f2 } => {is!(f0: String); is!(f1: String); is!(f2: String);} Error::OtherFormat { file: f0, found: f1, expected: f2 } => {is!(f0: String); is!(f1: String); is!(f2: String);} Error::Damaged { file: f0, found: f1, expected: f2 } => {is!(f0: String); is!(f1: String); is!(f2: String);} Error::InUse { file: f0 } => {is!(f0: String);} Error::Io { file: f0, task: f1, source: f2 } => {is!(f0: String); is!(f1: &'static str); is!(f2: std::io::Error);} Error::Write { file: f0, source: f1 } => {is!(f0: String); is!(f1: Box<redb::Error>);} Error::InDoubt { file: f0, cause: f1 } => {is!(f0: String); is!(f1: String);} Error::Stopped { file: f0 } => {is!(f0: String);} _ => {} } }
-fn _impls_31(x: Box<Error>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
-fn _impls_32(x: Box<concord_adapters::pullsync::NodeError>) -> Box<impl ?Sized + From<Error>> { x }
+fn _impls_35(x: Box<Error>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
+fn _impls_36(x: Box<concord_adapters::integrity::VerifyError>) -> Box<impl ?Sized + From<Error>> { x }
+fn _impls_37(x: Box<concord_adapters::pullsync::NodeError>) -> Box<impl ?Sized + From<Error>> { x }
 fn _Flaw_1(x: &Flaw) { match x { Flaw::Database(f0) => {is!(f0: redb::Error);} Flaw::Record(f0) => {is!(f0: String);} _ => {} } }
-fn _impls_33(x: Box<Flaw>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
-fn _impls_34<E>(x: Box<Flaw>) -> Box<impl ?Sized + From<E>> where E: Into<redb::Error> { x }
+fn _impls_38(x: Box<Flaw>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
+fn _impls_39<E>(x: Box<Flaw>) -> Box<impl ?Sized + From<E>> where E: Into<redb::Error> { x }
 fn _Ids_1(x: &Ids) { is!(x: concord_systems::counter::Text<Address>) }
 fn _MerkleTables_1<I>(x: &MerkleTables<I>) { match x { MerkleTables { .. } => {} } }
-fn _impls_35<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + Send> where I: Send { x }
-fn _impls_36<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + Sync> where I: Sync { x }
-fn _impls_37<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + Unpin> where I: Unpin { x }
-fn _impls_38<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + UnwindSafe> where I: UnwindSafe { x }
-fn _impls_39<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + RefUnwindSafe> where I: RefUnwindSafe { x }
-fn _impls_40<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + Debug> where I: Debug { x }
-fn _impls_41<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + Schema<Disk = concord_systems::merkle::Disk<I>, Write = concord_systems::merkle::Write<I>>> where I: concord_adapters::codec::Codec { x }
+fn _impls_40<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + Send> where I: Send { x }
+fn _impls_41<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + Sync> where I: Sync { x }
+fn _impls_42<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + Unpin> where I: Unpin { x }
+fn _impls_43<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + UnwindSafe> where I: UnwindSafe { x }
+fn _impls_44<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + RefUnwindSafe> where I: RefUnwindSafe { x }
+fn _impls_45<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + Debug> where I: Debug { x }
+fn _impls_46<I>(x: Box<MerkleTables<I>>) -> Box<impl ?Sized + Schema<Disk = concord_systems::merkle::Disk<I>, Write = concord_systems::merkle::Write<I>>> where I: concord_adapters::codec::Codec { x }
 const _: () = { struct Stub<T>(T); impl<This> Network for Stub<(This,)> where Self:  {
   fn announce(self: &mut Self, _: &[Address]) -> std::result::Result<(), Unreachable> { panic!() }
   fn fetch(self: &mut Self, _: &Address) -> Option<Vec<u8>> { panic!() } } };
@@ -837,18 +920,18 @@ fn _announce_1<This>(a0: &mut This, a1: &[Address]) -> std::result::Result<(), U
 fn _fetch_1<This>(a0: &mut This, a1: &Address) -> Option<Vec<u8>> where This: ?Sized + Network { <This as Network>::fetch(a0, a1) }
 fn _needs_blocks_1<This>(a0: &This) -> bool where This: ?Sized + Network { <This as Network>::needs_blocks(a0) }
 fn _Offline_1(x: &Offline) { match x { Offline => {} } }
-fn _impls_42(x: Box<Offline>) -> Box<impl ?Sized + Clone + Copy + Debug + Network + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_47(x: Box<Offline>) -> Box<impl ?Sized + Clone + Copy + Debug + Network + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _OpenError_1(x: OpenError) -> OpenError<Error> { x }
-fn _OpenError_2<E>(x: &OpenError<E>) where E: std::error::Error { match x { OpenError::Node(f0) => {is!(f0: String);} OpenError::Random(f0) => {is!(f0: getrandom::Error);} OpenError::Database(f0) => {is!(f0: E);} _ => {} } }
-fn _impls_43<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + Send> where E: Send, E: std::error::Error { x }
-fn _impls_44<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + Sync> where E: Sync, E: std::error::Error { x }
-fn _impls_45<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + Unpin> where E: Unpin, E: std::error::Error { x }
-fn _impls_46<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + UnwindSafe> where E: UnwindSafe, E: std::error::Error { x }
-fn _impls_47<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + RefUnwindSafe> where E: RefUnwindSafe, E: std::error::Error { x }
-fn _impls_48<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + Debug> where E: Debug, E: std::error::Error { x }
-fn _impls_49<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + std::error::Error> where E: std::error::Error, E: std::error::Error, OpenError<E>: Debug, OpenError<E>: std::fmt::Display { x }
-fn _impls_50<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + std::fmt::Display> where E: std::fmt::Display, E: std::error::Error { x }
-fn _impls_51(x: Box<concord_adapters::counter::NodeError>) -> Box<impl ?Sized + From<OpenError>> { x }
+fn _OpenError_2<E>(x: &OpenError<E>) where E: std::error::Error { match x { OpenError::Node(f0) => {is!(f0: String);} OpenError::Random(f0) => {is!(f0: getrandom::Error);} OpenError::Database(f0) => {is!(f0: E);} OpenError::Cluster(f0) => {is!(f0: ClusterError);} _ => {} } }
+fn _impls_48<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + Send> where E: Send, E: std::error::Error { x }
+fn _impls_49<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + Sync> where E: Sync, E: std::error::Error { x }
+fn _impls_50<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + Unpin> where E: Unpin, E: std::error::Error { x }
+fn _impls_51<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + UnwindSafe> where E: UnwindSafe, E: std::error::Error { x }
+fn _impls_52<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + RefUnwindSafe> where E: RefUnwindSafe, E: std::error::Error { x }
+fn _impls_53<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + Debug> where E: Debug, E: std::error::Error { x }
+fn _impls_54<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + std::error::Error> where E: std::error::Error, E: std::error::Error, OpenError<E>: Debug, OpenError<E>: std::fmt::Display { x }
+fn _impls_55<E>(x: Box<OpenError<E>>) -> Box<impl ?Sized + std::fmt::Display> where E: std::fmt::Display, E: std::error::Error { x }
+fn _impls_56(x: Box<concord_adapters::counter::NodeError>) -> Box<impl ?Sized + From<OpenError>> { x }
 const _: () = { struct Stub<T>(T); impl<This, _Disk, _Write> Schema for Stub<(This, _Disk, _Write,)> where Self: 'static, _Disk: , _Write:  {
   type Disk = _Disk;
   type Write = _Write;
@@ -897,22 +980,22 @@ fn _repair_by_1<B, N>(a0: &SharedCounter<B, N>, a1: impl FnMut(&Address) -> Opti
 fn _heads_2<B, N>(a0: &SharedCounter<B, N>) -> Vec<Address> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>>, B: Send, B: 'static, N: Network, N: Send, N: 'static { <SharedCounter<B, N>>::heads(a0) }
 fn _blocks_below_2<B, N>(a0: &SharedCounter<B, N>, a1: &Address, a2: usize) -> Vec<Vec<u8>> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>>, B: Send, B: 'static, N: Network, N: Send, N: 'static { <SharedCounter<B, N>>::blocks_below(a0, a1, a2) }
 fn _close_3<N>(a0: SharedCounter<Database<MerkleTables<Ids>>, N>) -> std::result::Result<(), CommitError> { <SharedCounter<Database<MerkleTables<Ids>>, N>>::close(a0) }
-fn _impls_52<B, N>(x: Box<SharedCounter<B, N>>) -> Box<impl ?Sized + Send + Sync> where N: Send, B: Send, B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
-fn _impls_53<B, N>(x: Box<SharedCounter<B, N>>) -> Box<impl ?Sized + Debug + Unpin + std::ops::Drop> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
+fn _impls_57<B, N>(x: Box<SharedCounter<B, N>>) -> Box<impl ?Sized + Send + Sync> where N: Send, B: Send, B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
+fn _impls_58<B, N>(x: Box<SharedCounter<B, N>>) -> Box<impl ?Sized + Debug + Unpin + std::ops::Drop> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
 fn _SharedWriter_1<B>(x: &SharedWriter<B>) where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { match x { SharedWriter { .. } => {} } }
 fn _increment_2<B>(a0: &mut SharedWriter<B>, a1: &str) -> std::result::Result<(), CommitError<B::Error>> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { <SharedWriter<B>>::increment(a0, a1) }
 fn _decrement_2<B>(a0: &mut SharedWriter<B>, a1: &str) -> std::result::Result<(), CommitError<B::Error>> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { <SharedWriter<B>>::decrement(a0, a1) }
-fn _impls_54<B>(x: Box<SharedWriter<B>>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
+fn _impls_59<B>(x: Box<SharedWriter<B>>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> where B: concord_systems::merkle::driver::Backend<concord_systems::merkle::Disk<Ids>, concord_systems::merkle::Write<Ids>> { x }
 fn _StatsTables_1<S>(x: &StatsTables<S>) { match x { StatsTables { .. } => {} } }
-fn _impls_55<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + Send> where S: Send { x }
-fn _impls_56<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + Sync> where S: Sync { x }
-fn _impls_57<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + Unpin> where S: Unpin { x }
-fn _impls_58<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + UnwindSafe> where S: UnwindSafe { x }
-fn _impls_59<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + RefUnwindSafe> where S: RefUnwindSafe { x }
-fn _impls_60<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + Debug> where S: Debug { x }
-fn _impls_61<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + Schema<Disk = concord_systems::stats::Disk<S>, Write = concord_systems::stats::Write<S>>> where S: concord_systems::stats::Space<Id: concord_adapters::codec::Bytes>, S: concord_adapters::codec::Codec { x }
+fn _impls_60<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + Send> where S: Send { x }
+fn _impls_61<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + Sync> where S: Sync { x }
+fn _impls_62<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + Unpin> where S: Unpin { x }
+fn _impls_63<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + UnwindSafe> where S: UnwindSafe { x }
+fn _impls_64<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + RefUnwindSafe> where S: RefUnwindSafe { x }
+fn _impls_65<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + Debug> where S: Debug { x }
+fn _impls_66<S>(x: Box<StatsTables<S>>) -> Box<impl ?Sized + Schema<Disk = concord_systems::stats::Disk<S>, Write = concord_systems::stats::Write<S>>> where S: concord_systems::stats::Space<Id: concord_adapters::codec::Bytes>, S: concord_adapters::codec::Codec { x }
 fn _Unreachable_1(x: &Unreachable) { match x { Unreachable => {} } }
-fn _impls_62(x: Box<Unreachable>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+fn _impls_67(x: Box<Unreachable>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
 }
 mod concord_adapters__catalog_api { use crate::*;
 use concord_adapters::catalog::{Checkpoint, MvccStore, Options, Watcher};
@@ -922,6 +1005,7 @@ fn _MvccStore_1(x: &MvccStore) { match x { MvccStore { .. } => {} } }
 fn _open_1(a0: impl AsRef<std::path::Path>, a1: usize) -> std::result::Result<MvccStore, concord_adapters::Error> { <MvccStore>::open(a0, a1) }
 fn _with_backend_1(a0: &str, a1: impl redb::StorageBackend, a2: usize) -> std::result::Result<MvccStore, concord_adapters::Error> { <MvccStore>::with_backend(a0, a1, a2) }
 fn _failure_1<'this>(a0: &'this MvccStore) -> Option<&'this concord_systems::catalog::Error> { <MvccStore>::failure(a0) }
+fn _torn_tail_1(a0: &MvccStore) -> Option<concord_adapters::integrity::Damage> { <MvccStore>::torn_tail(a0) }
 fn _close_1(a0: MvccStore) -> std::result::Result<(), concord_adapters::Error> { <MvccStore>::close(a0) }
 fn _impls_2(x: Box<MvccStore>) -> Box<impl ?Sized + Clone + Debug + Send + Sync + Unpin + concord_systems::catalog::Store<Checkpoint = Checkpoint>> { x }
 fn _Options_1(x: &Options) { match x { Options { interval: f0, batch: f1 } => {is!(f0: std::time::Duration); is!(f1: i64);} } }
@@ -931,7 +1015,7 @@ fn _start_1<S>(a0: S, a1: concord_systems::catalog::shell::SharedEngine, a2: con
 fn _impls_4(x: Box<Watcher>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::ops::Drop> { x }
 }
 mod concord_adapters__causal_api { use crate::*;
-use concord_adapters::causal::{Authority, CertificateError, Certified, Config, ConnectionError, Directory, Durable, DurableReplica, Event, Files, Folder, Found, Identity, IdentityError, Incoming, Limits, MAX_BODY, Mark, Node, NodeError, Opened, Outgoing, Past, Peer, PeerStatus, Recorder, Relief, RequestError, Requests, Since, Status, StoreError, Timeouts, write_certificates};
+use concord_adapters::causal::{Authority, CertificateError, Certified, Config, ConnectionError, Directory, Durable, DurableReplica, Event, Files, Folder, Found, Identity, IdentityError, Incoming, Limits, MAX_BODY, Mark, Node, NodeError, Opened, Options, Outgoing, Past, Peer, PeerStatus, Recorder, Relief, RequestError, Requests, Since, Status, StoreError, Timeouts, write_certificates};
 fn _Authority_1(x: &Authority) { match x { Authority { .. } => {} } }
 fn _new_1() -> std::result::Result<Authority, CertificateError> { <Authority>::new() }
 fn _certificate_1(a0: &Authority) -> String { <Authority>::certificate(a0) }
@@ -943,7 +1027,7 @@ fn _Certified_1(x: &Certified) { match x { Certified { certificate: f0, key: f1 
 fn _impls_3(x: Box<Certified>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Config_1(x: &Config) { match x { Config { settings: f0, directory: f1, listener: f2, peers: f3, identity: f4, trace: f5, limits: f6 } => {is!(f0: std::sync::Arc<concord_systems::causal::Settings>); is!(f1: std::path::PathBuf); is!(f2: std::net::TcpListener); is!(f3: std::collections::btree_map::BTreeMap<concord_systems::causal::Name, Peer>); is!(f4: Identity); is!(f5: Option<std::path::PathBuf>); is!(f6: Limits);} } }
 fn _impls_4(x: Box<Config>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
-fn _ConnectionError_1(x: &ConnectionError) { match x { ConnectionError::Connect { address: f0, source: f1 } => {is!(f0: String); is!(f1: std::io::Error);} ConnectionError::ServerName { name: f0, source: f1 } => {is!(f0: String); is!(f1: rustls::pki_types::InvalidDnsNameError);} ConnectionError::Io { task: f0, source: f1 } => {is!(f0: &'static str); is!(f1: std::io::Error);} ConnectionError::Malformed { found: f0, expected: f1 } => {is!(f0: String); is!(f1: &'static str);} ConnectionError::OtherNode { found: f0, expected: f1 } => {is!(f0: String); is!(f1: String);} ConnectionError::Refused(f0) => {is!(f0: u32);} _ => {} } }
+fn _ConnectionError_1(x: &ConnectionError) { match x { ConnectionError::Connect { address: f0, source: f1 } => {is!(f0: String); is!(f1: std::io::Error);} ConnectionError::ServerName { name: f0, source: f1 } => {is!(f0: String); is!(f1: rustls::pki_types::InvalidDnsNameError);} ConnectionError::Io { task: f0, source: f1 } => {is!(f0: &'static str); is!(f1: std::io::Error);} ConnectionError::Malformed { found: f0, expected: f1 } => {is!(f0: String); is!(f1: &'static str);} ConnectionError::OtherNode { found: f0, expected: f1 } => {is!(f0: String); is!(f1: String);} ConnectionError::Refused(f0) => {is!(f0: u32);} ConnectionError::Cluster(f0) => {is!(f0: concord_adapters::ClusterError);} _ => {} } }
 fn _impls_5(x: Box<ConnectionError>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
 const _: () = { struct Stub<T>(T); impl<This> Directory for Stub<(This,)> where Self:  {
   fn name(self: &Self) -> String { panic!() }
@@ -956,6 +1040,19 @@ const _: () = { struct Stub<T>(T); impl<This> Directory for Stub<(This,)> where 
   fn rename(self: &mut Self, _: &str, _: &str) -> std::io::Result<()> { panic!() }
   fn remove(self: &mut Self, _: &str) -> std::io::Result<()> { panic!() }
   fn sync_names(self: &mut Self) -> std::io::Result<()> { panic!() } } };
+const _: () = { struct Stub<T>(T); impl<This> Directory for Stub<(This,)> where Self:  {
+  fn name(self: &Self) -> String { panic!() }
+  fn files(self: &mut Self) -> std::io::Result<Vec<String>> { panic!() }
+  fn read(self: &mut Self, _: &str) -> std::io::Result<Option<Vec<u8>>> { panic!() }
+  fn create(self: &mut Self, _: &str, _: &[u8]) -> std::io::Result<()> { panic!() }
+  fn append(self: &mut Self, _: &str, _: &[u8]) -> std::io::Result<()> { panic!() }
+  fn cut(self: &mut Self, _: &str, _: u64) -> std::io::Result<()> { panic!() }
+  fn replace_end(self: &mut Self, _: &str, _: u64, _: &[u8]) -> std::io::Result<()> { panic!() }
+  fn sync(self: &mut Self, _: &str) -> std::io::Result<()> { panic!() }
+  fn rename(self: &mut Self, _: &str, _: &str) -> std::io::Result<()> { panic!() }
+  fn remove(self: &mut Self, _: &str) -> std::io::Result<()> { panic!() }
+  fn sync_names(self: &mut Self) -> std::io::Result<()> { panic!() }
+  fn keep_evidence(self: &mut Self) -> std::io::Result<std::path::PathBuf> { panic!() } } };
 fn _dyn_1<This>(_: &dyn Directory) {  }
 fn _bounds_1<This>() where This: ?Sized + Directory { fn implied<This>() where This: ?Sized + Directory, This:  {  } implied::<This>() }
 fn _name_1<This>(a0: &This) -> String where This: ?Sized + Directory { <This as Directory>::name(a0) }
@@ -964,10 +1061,12 @@ fn _read_1<This>(a0: &mut This, a1: &str) -> std::io::Result<Option<Vec<u8>>> wh
 fn _create_1<This>(a0: &mut This, a1: &str, a2: &[u8]) -> std::io::Result<()> where This: ?Sized + Directory { <This as Directory>::create(a0, a1, a2) }
 fn _append_1<This>(a0: &mut This, a1: &str, a2: &[u8]) -> std::io::Result<()> where This: ?Sized + Directory { <This as Directory>::append(a0, a1, a2) }
 fn _cut_1<This>(a0: &mut This, a1: &str, a2: u64) -> std::io::Result<()> where This: ?Sized + Directory { <This as Directory>::cut(a0, a1, a2) }
+fn _replace_end_1<This>(a0: &mut This, a1: &str, a2: u64, a3: &[u8]) -> std::io::Result<()> where This: ?Sized + Directory { <This as Directory>::replace_end(a0, a1, a2, a3) }
 fn _sync_1<This>(a0: &mut This, a1: &str) -> std::io::Result<()> where This: ?Sized + Directory { <This as Directory>::sync(a0, a1) }
 fn _rename_1<This>(a0: &mut This, a1: &str, a2: &str) -> std::io::Result<()> where This: ?Sized + Directory { <This as Directory>::rename(a0, a1, a2) }
 fn _remove_1<This>(a0: &mut This, a1: &str) -> std::io::Result<()> where This: ?Sized + Directory { <This as Directory>::remove(a0, a1) }
 fn _sync_names_1<This>(a0: &mut This) -> std::io::Result<()> where This: ?Sized + Directory { <This as Directory>::sync_names(a0) }
+fn _keep_evidence_1<This>(a0: &mut This) -> std::io::Result<std::path::PathBuf> where This: ?Sized + Directory { <This as Directory>::keep_evidence(a0) }
 fn _Durable_1<D>(x: &Durable<D>) { match x { Durable { .. } => {} } }
 fn _open_1<D>(a0: D, a1: std::sync::Arc<concord_systems::causal::Settings>, a2: Option<&std::path::Path>) -> std::result::Result<Durable<D>, StoreError> where D: Directory { <Durable<D>>::open(a0, a1, a2) }
 fn _state_1<'this, D>(a0: &'this Durable<D>) -> &'this concord_systems::causal::State where D: Directory { <Durable<D>>::state(a0) }
@@ -990,7 +1089,11 @@ fn _impls_10<D>(x: Box<Durable<D>>) -> Box<impl ?Sized + RefUnwindSafe> where D:
 fn _impls_11<D>(x: Box<Durable<D>>) -> Box<impl ?Sized + Debug> where D: Debug { x }
 fn _DurableReplica_1<D>(x: &DurableReplica<D>) { match x { DurableReplica { .. } => {} } }
 fn _open_2<D>(a0: D, a1: std::sync::Arc<concord_systems::causal::Settings>, a2: Option<&std::path::Path>) -> std::result::Result<DurableReplica<D>, StoreError> where D: Directory { <DurableReplica<D>>::open(a0, a1, a2) }
+fn _open_with_1<D>(a0: D, a1: std::sync::Arc<concord_systems::causal::Settings>, a2: Option<&std::path::Path>, a3: &Options, a4: impl FnMut(concord_adapters::integrity::Event<'_>)) -> std::result::Result<DurableReplica<D>, StoreError> where D: Directory { <DurableReplica<D>>::open_with(a0, a1, a2, a3, a4) }
 const fn _replica_1<'this, D>(a0: &'this DurableReplica<D>) -> &'this concord_systems::causal::replica::Replica where D: Directory { <DurableReplica<D>>::replica(a0) }
+const fn _cluster_1<'this, D>(a0: &'this DurableReplica<D>) -> Option<&'this concord_adapters::ClusterName> where D: Directory { <DurableReplica<D>>::cluster(a0) }
+const fn _is_repairing_1<D>(a0: &DurableReplica<D>) -> bool where D: Directory { <DurableReplica<D>>::is_repairing(a0) }
+fn _finish_repair_1<D>(a0: &mut DurableReplica<D>) -> std::result::Result<u64, StoreError> where D: Directory { <DurableReplica<D>>::finish_repair(a0) }
 fn _submit_1<D>(a0: &mut DurableReplica<D>, a1: &concord_systems::causal::FramedRequest) -> std::result::Result<std::result::Result<concord_systems::causal::Submitted, concord_systems::causal::SubmitError>, StoreError> where D: Directory { <DurableReplica<D>>::submit(a0, a1) }
 fn _step_2<D, T, E>(a0: &mut DurableReplica<D>, a1: impl FnOnce(&mut concord_systems::causal::replica::Replica) -> std::result::Result<(Option<concord_systems::causal::replica::Commit>, T), E>) -> std::result::Result<std::result::Result<T, E>, StoreError> where D: Directory { <DurableReplica<D>>::step::<T, E>(a0, a1) }
 fn _look_2<D>(a0: &mut DurableReplica<D>, a1: &concord_systems::causal::trace::live::Look) -> std::result::Result<concord_trace::Answer, StoreError> where D: Directory { <DurableReplica<D>>::look(a0, a1) }
@@ -1002,7 +1105,7 @@ fn _impls_14<D>(x: Box<DurableReplica<D>>) -> Box<impl ?Sized + Unpin> where D: 
 fn _impls_15<D>(x: Box<DurableReplica<D>>) -> Box<impl ?Sized + UnwindSafe> where D: UnwindSafe { x }
 fn _impls_16<D>(x: Box<DurableReplica<D>>) -> Box<impl ?Sized + RefUnwindSafe> where D: RefUnwindSafe { x }
 fn _impls_17<D>(x: Box<DurableReplica<D>>) -> Box<impl ?Sized + Debug> where D: Debug { x }
-fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Incoming { from: f0, error: f1 } => {is!(f0: std::net::SocketAddr); is!(f1: &'a (dyn std::error::Error));} Event::Accept(f0) => {is!(f0: &'a std::io::Error);} Event::Lost { peer: f0, error: f1 } => {is!(f0: &'a concord_systems::causal::Name); is!(f1: &'a ConnectionError);} Event::Reached { peer: f0 } => {is!(f0: &'a concord_systems::causal::Name);} Event::Late { peer: f0 } => {is!(f0: &'a concord_systems::causal::Name);} Event::Unnamed => {} Event::Behind => {} Event::CaughtUp { submitted: f0 } => {is!(f0: usize);} Event::Incompatible { peer: f0, reason: f1 } => {is!(f0: &'a concord_systems::causal::Name); is!(f1: &'a concord_systems::causal::replica::Incompatible);} Event::Failed(f0) => {is!(f0: &'a StoreError);} _ => {} } }
+fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Incoming { from: f0, error: f1 } => {is!(f0: std::net::SocketAddr); is!(f1: &'a (dyn std::error::Error));} Event::Accept(f0) => {is!(f0: &'a std::io::Error);} Event::Lost { peer: f0, error: f1 } => {is!(f0: &'a concord_systems::causal::Name); is!(f1: &'a ConnectionError);} Event::Reached { peer: f0 } => {is!(f0: &'a concord_systems::causal::Name);} Event::Late { peer: f0 } => {is!(f0: &'a concord_systems::causal::Name);} Event::Unnamed => {} Event::Behind => {} Event::CaughtUp { submitted: f0 } => {is!(f0: usize);} Event::Incompatible { peer: f0, reason: f1 } => {is!(f0: &'a concord_systems::causal::Name); is!(f1: &'a concord_systems::causal::replica::Incompatible);} Event::Failed(f0) => {is!(f0: &'a StoreError);} Event::Store(f0) => {is!(f0: concord_adapters::integrity::Event<'a>);} Event::Unrepairable { messages: f0 } => {is!(f0: u64);} Event::Refused { peer: f0, error: f1 } => {is!(f0: &'a str); is!(f1: &'a concord_adapters::ClusterError);} Event::Duplicate { peer: f0 } => {is!(f0: &'a concord_systems::causal::Name);} _ => {} } }
 fn _impls_18<'a>(x: Box<Event<'a>>) -> Box<impl ?Sized + Debug + Unpin> { x }
 fn _Files_1<D>(x: &Files<D>) { match x { Files { .. } => {} } }
 fn _open_3<D>(a0: D, a1: std::sync::Arc<concord_systems::causal::Settings>, a2: Option<Mark>) -> std::result::Result<(Files<D>, Opened), StoreError> where D: Directory { <Files<D>>::open(a0, a1, a2) }
@@ -1044,6 +1147,7 @@ fn _impls_31(x: Box<Mark>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Part
 fn _impls_32<'de>(x: Box<Mark>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Node_1(x: &Node) { match x { Node { .. } => {} } }
 fn _start_1(a0: Config, a1: impl Fn(Event<'_>) + Send + Sync + 'static) -> std::result::Result<Node, NodeError> { <Node>::start(a0, a1) }
+fn _start_with_1(a0: Config, a1: &Options, a2: impl Fn(Event<'_>) + Send + Sync + 'static) -> std::result::Result<Node, NodeError> { <Node>::start_with(a0, a1, a2) }
 fn _address_1(a0: &Node) -> std::net::SocketAddr { <Node>::address(a0) }
 fn _requests_1(a0: &Node) -> Requests { <Node>::requests(a0) }
 fn _shutdown_1(a0: Node) -> std::result::Result<(), NodeError> { <Node>::shutdown(a0) }
@@ -1052,45 +1156,48 @@ fn _NodeError_1(x: &NodeError) { match x { NodeError::Store(f0) => {is!(f0: Stor
 fn _impls_34(x: Box<NodeError>) -> Box<impl ?Sized + Debug + From<StoreError> + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
 fn _Opened_1(x: &Opened) { match x { Opened { disk: f0, is_new: f1, since: f2 } => {is!(f0: concord_systems::causal::Disk); is!(f1: bool); is!(f2: Option<Since>);} } }
 fn _impls_35(x: Box<Opened>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Options_1(x: &Options) { match x { Options { cluster: f0, on_damage: f1, .. } => {is!(f0: Option<concord_adapters::ClusterName>); is!(f1: concord_adapters::integrity::OnDamage);} } }
+fn _impls_36(x: Box<Options>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Outgoing_1(x: &Outgoing) { match x { Outgoing { .. } => {} } }
 fn _transfer_1(a0: &mut Outgoing, a1: &[u8]) -> std::result::Result<(), ConnectionError> { <Outgoing>::transfer(a0, a1) }
 fn _greet_1(a0: &mut Outgoing, a1: &concord_systems::causal::incarnation::Greeting) -> std::result::Result<Option<concord_systems::causal::incarnation::Welcome>, ConnectionError> { <Outgoing>::greet(a0, a1) }
 fn _close_4(a0: Outgoing) { <Outgoing>::close(a0) }
-fn _impls_36(x: Box<Outgoing>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
+fn _impls_37(x: Box<Outgoing>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
 fn _Past_1(x: &Past) { match x { Past { .. } => {} } }
 fn _mark_2(a0: &Past) -> Option<Mark> { <Past>::mark(a0) }
-fn _impls_37(x: Box<Past>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_38(x: Box<Past>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Peer_1(x: &Peer) { match x { Peer { address: f0, server_name: f1 } => {is!(f0: String); is!(f1: String);} } }
 fn _parse_1(a0: &str) -> Option<Peer> { <Peer>::parse(a0) }
-fn _impls_38(x: Box<Peer>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_39(x: Box<Peer>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _PeerStatus_1(x: &PeerStatus) { match x { PeerStatus::Unknown => {} PeerStatus::Ahead => {} PeerStatus::Current => {} PeerStatus::Incompatible => {} _ => {} } }
-fn _impls_39(x: Box<PeerStatus>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_40(x: Box<PeerStatus>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Recorder_1(x: &Recorder) { match x { Recorder { .. } => {} } }
 fn _open_5(a0: &std::path::Path, a1: &concord_systems::causal::Settings) -> std::result::Result<(Recorder, Past), StoreError> { <Recorder>::open(a0, a1) }
 fn _begin_1(a0: &mut Recorder, a1: &str, a2: serde_json::Value, a3: Mark) -> std::result::Result<(), StoreError> { <Recorder>::begin(a0, a1, a2, a3) }
 fn _end_1(a0: &mut Recorder, a1: &concord_trace::Answer) -> std::result::Result<(), StoreError> { <Recorder>::end(a0, a1) }
 fn _note_1(a0: &mut Recorder, a1: &str, a2: serde_json::Value, a3: &concord_trace::Answer) -> std::result::Result<(), StoreError> { <Recorder>::note(a0, a1, a2, a3) }
 fn _begin_recovery_1(a0: &mut Recorder, a1: &Past, a2: Found, a3: Mark) -> std::result::Result<Option<u64>, StoreError> { <Recorder>::begin_recovery(a0, a1, a2, a3) }
-fn _impls_40(x: Box<Recorder>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_41(x: Box<Recorder>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Relief_1(x: &Relief) { match x { Relief::NotDue => {} Relief::Given(f0) => {is!(f0: Vec<concord_systems::causal::Name>);} Relief::Impossible { peer: f0, bytes: f1 } => {is!(f0: concord_systems::causal::Name); is!(f1: u64);} } }
-fn _impls_41(x: Box<Relief>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _RequestError_1(x: &RequestError) { match x { RequestError::TooLarge { bytes: f0, limit: f1 } => {is!(f0: usize); is!(f1: usize);} RequestError::Unanswered(f0) => {is!(f0: concord_systems::causal::shell::Unanswered);} _ => {} } }
-fn _impls_42(x: Box<RequestError>) -> Box<impl ?Sized + Debug + From<concord_systems::causal::shell::Unanswered> + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+fn _impls_42(x: Box<Relief>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _RequestError_1(x: &RequestError) { match x { RequestError::TooLarge { bytes: f0, limit: f1 } => {is!(f0: usize); is!(f1: usize);} RequestError::Unanswered(f0) => {is!(f0: concord_systems::causal::shell::Unanswered);} RequestError::Repairing => {} _ => {} } }
+fn _impls_43(x: Box<RequestError>) -> Box<impl ?Sized + Debug + From<concord_systems::causal::shell::Unanswered> + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
 fn _Requests_1(x: &Requests) { match x { Requests { .. } => {} } }
 fn _submit_2(a0: &Requests, a1: concord_systems::causal::FramedRequest) -> std::result::Result<std::result::Result<concord_systems::causal::Submitted, concord_systems::causal::SubmitError>, RequestError> { <Requests>::submit(a0, a1) }
 fn _status_1(a0: &Requests) -> std::result::Result<Status, RequestError> { <Requests>::status(a0) }
 fn _look_3(a0: &Requests, a1: concord_systems::causal::trace::live::Look) -> std::result::Result<concord_trace::Answer, RequestError> { <Requests>::look(a0, a1) }
 fn _settings_1<'this>(a0: &'this Requests) -> &'this concord_systems::causal::Settings { <Requests>::settings(a0) }
-fn _impls_43(x: Box<Requests>) -> Box<impl ?Sized + Clone + Debug + Send + Sync + Unpin> { x }
+fn _impls_44(x: Box<Requests>) -> Box<impl ?Sized + Clone + Debug + Send + Sync + Unpin> { x }
 fn _Since_1(x: &Since) { match x { Since { sent: f0, sent_whole: f1, received: f2, delivered: f3, cursors: f4, removed: f5 } => {is!(f0: u64); is!(f1: bool); is!(f2: u64); is!(f3: u64); is!(f4: u64); is!(f5: bool);} } }
-fn _impls_44(x: Box<Since>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Status_1(x: &Status) { match x { Status { incarnation: f0, heads: f1, peers: f2, .. } => {is!(f0: u64); is!(f1: Vec<concord_systems::causal::replica::MessageId>); is!(f2: std::collections::btree_map::BTreeMap<concord_systems::causal::Name, PeerStatus>);} } }
-fn _impls_45(x: Box<Status>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _StoreError_1(x: &StoreError) { match x { StoreError::InUse { directory: f0 } => {is!(f0: String);} StoreError::Unchanged { file: f0, task: f1, source: f2 } => {is!(f0: String); is!(f1: &'static str); is!(f2: std::io::Error);} StoreError::Damaged { file: f0, offset: f1, found: f2, expected: f3 } => {is!(f0: String); is!(f1: u64); is!(f2: String); is!(f3: String);} StoreError::OtherNode { file: f0, found: f1, expected: f2 } => {is!(f0: String); is!(f1: String); is!(f2: String);} StoreError::RolledBack { file: f0, node: f1, reached: f2, found: f3 } => {is!(f0: String); is!(f1: String); is!(f2: u64); is!(f3: u64);} StoreError::Unrecoverable { directory: f0, source: f1 } => {is!(f0: String); is!(f1: concord_systems::causal::RecoverError);} StoreError::SetBack { directory: f0, source: f1 } => {is!(f0: String); is!(f1: concord_systems::causal::incarnation::TakeOverError);} StoreError::Write { file: f0, task: f1, offset: f2, source: f3 } => {is!(f0: String); is!(f1: &'static str); is!(f2: u64); is!(f3: std::io::Error);} StoreError::Stopped { directory: f0 } => {is!(f0: String);} StoreError::Unsupported { directory: f0, found: f1 } => {is!(f0: String); is!(f1: &'static str);} _ => {} } }
-fn _impls_46(x: Box<StoreError>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
-fn _impls_47(x: Box<NodeError>) -> Box<impl ?Sized + From<StoreError>> { x }
+fn _impls_45(x: Box<Since>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Status_1(x: &Status) { match x { Status { incarnation: f0, heads: f1, peers: f2, repairing: f3, .. } => {is!(f0: u64); is!(f1: Vec<concord_systems::causal::replica::MessageId>); is!(f2: std::collections::btree_map::BTreeMap<concord_systems::causal::Name, PeerStatus>); is!(f3: bool);} } }
+fn _impls_46(x: Box<Status>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _StoreError_1(x: &StoreError) { match x { StoreError::InUse { directory: f0 } => {is!(f0: String);} StoreError::Unchanged { file: f0, task: f1, source: f2 } => {is!(f0: String); is!(f1: &'static str); is!(f2: std::io::Error);} StoreError::Damaged { file: f0, offset: f1, found: f2, expected: f3 } => {is!(f0: String); is!(f1: u64); is!(f2: String); is!(f3: String);} StoreError::OtherNode { file: f0, found: f1, expected: f2 } => {is!(f0: String); is!(f1: String); is!(f2: String);} StoreError::RolledBack { file: f0, node: f1, reached: f2, found: f3 } => {is!(f0: String); is!(f1: String); is!(f2: u64); is!(f3: u64);} StoreError::Unrecoverable { directory: f0, source: f1 } => {is!(f0: String); is!(f1: concord_systems::causal::RecoverError);} StoreError::SetBack { directory: f0, source: f1 } => {is!(f0: String); is!(f1: concord_systems::causal::incarnation::TakeOverError);} StoreError::Write { file: f0, task: f1, offset: f2, source: f3 } => {is!(f0: String); is!(f1: &'static str); is!(f2: u64); is!(f3: std::io::Error);} StoreError::Stopped { directory: f0 } => {is!(f0: String);} StoreError::Unsupported { directory: f0, found: f1 } => {is!(f0: String); is!(f1: &'static str);} StoreError::Unrepaired { damages: f0, reason: f1 } => {is!(f0: Vec<concord_adapters::integrity::Damage>); is!(f1: String);} StoreError::Cluster { directory: f0, source: f1 } => {is!(f0: String); is!(f1: concord_adapters::ClusterError);} StoreError::LaterRelease { file: f0 } => {is!(f0: String);} StoreError::NotANode { directory: f0 } => {is!(f0: String);} _ => {} } }
+fn _impls_47(x: Box<StoreError>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
+fn _impls_48(x: Box<NodeError>) -> Box<impl ?Sized + From<StoreError>> { x }
+fn _impls_49(x: Box<concord_adapters::integrity::VerifyError>) -> Box<impl ?Sized + From<StoreError>> { x }
 fn _Timeouts_1(x: &Timeouts) { match x { Timeouts { connect: f0, handshake: f1, progress: f2, idle: f3 } => {is!(f0: std::time::Duration); is!(f1: std::time::Duration); is!(f2: std::time::Duration); is!(f3: std::time::Duration);} } }
-fn _impls_48(x: Box<Timeouts>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_50(x: Box<Timeouts>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _write_certificates_1(a0: &std::path::Path, a1: &[String]) -> std::result::Result<(), CertificateError> { write_certificates(a0, a1) }
 }
 mod concord_adapters__codec_api { use crate::*;
@@ -1124,7 +1231,7 @@ fn _Announcer_1(x: &Announcer) { match x { Announcer { .. } => {} } }
 fn _impls_1(x: Box<Announcer>) -> Box<impl ?Sized + Clone + Debug + Send + Sync + Unpin + concord_adapters::Network + concord_systems::broadcast::PubSub<Vec<u8>, Error = std::io::Error>> { x }
 fn _Config_1(x: &Config) { match x { Config { name: f0, store: f1, listener: f2, peers: f3, identity: f4, durability: f5, limits: f6 } => {is!(f0: String); is!(f1: std::path::PathBuf); is!(f2: std::net::TcpListener); is!(f3: std::collections::btree_map::BTreeMap<String, concord_adapters::causal::Peer>); is!(f4: Option<concord_adapters::causal::Identity>); is!(f5: concord_adapters::Durability); is!(f6: Limits);} } }
 fn _impls_2(x: Box<Config>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
-fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Peers(f0) => {is!(f0: concord_adapters::peers::Event<'a>);} Event::Failed(f0) => {is!(f0: &'a concord_adapters::CallError);} Event::NewGeneration => {} _ => {} } }
+fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Peers(f0) => {is!(f0: concord_adapters::peers::Event<'a>);} Event::Failed(f0) => {is!(f0: &'a concord_adapters::CallError);} Event::NewGeneration => {} Event::DuplicateName(f0) => {is!(f0: &'a str);} Event::Store(f0) => {is!(f0: concord_adapters::integrity::Event<'a>);} _ => {} } }
 fn _impls_3<'a>(x: Box<Event<'a>>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
 fn _Limits_1(x: &Limits) { match x { Limits { connections: f0, announcements: f1, reannounce: f2, repair: f3 } => {is!(f0: concord_adapters::peers::Limits); is!(f1: std::num::NonZeroU64); is!(f2: std::time::Duration); is!(f3: std::time::Duration);} } }
 fn _impls_4(x: Box<Limits>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
@@ -1142,7 +1249,7 @@ fn _impls_5(x: Box<Node>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x 
 fn _NodeCounter_1(x: &NodeCounter) { is!(x: concord_adapters::SharedCounter<concord_adapters::Database<concord_adapters::MerkleTables<concord_adapters::Ids>>, Announcer>) }
 fn _NodeError_1(x: &NodeError) { match x { NodeError::Open(f0) => {is!(f0: concord_adapters::OpenError);} NodeError::Peers(f0) => {is!(f0: concord_adapters::peers::PeersError);} NodeError::Trace { file: f0, source: f1 } => {is!(f0: std::path::PathBuf); is!(f1: std::io::Error);} NodeError::Thread(f0) => {is!(f0: std::io::Error);} _ => {} } }
 fn _impls_6(x: Box<NodeError>) -> Box<impl ?Sized + Debug + From<concord_adapters::OpenError> + From<concord_adapters::peers::PeersError> + From<std::io::Error> + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
-fn _Options_1(x: &Options) { match x { Options { resume: f0, keep_blocks: f1, trace: f2, .. } => {is!(f0: bool); is!(f1: bool); is!(f2: Option<std::path::PathBuf>);} } }
+fn _Options_1(x: &Options) { match x { Options { resume: f0, keep_blocks: f1, trace: f2, cluster: f3, on_damage: f4, cache: f5, .. } => {is!(f0: bool); is!(f1: bool); is!(f2: Option<std::path::PathBuf>); is!(f3: Option<concord_adapters::ClusterName>); is!(f4: concord_adapters::integrity::OnDamage); is!(f5: Option<usize>);} } }
 fn _impls_7(x: Box<Options>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _PostError_1(x: &PostError) { match x { PostError::Refused(f0) => {is!(f0: concord_systems::stats::Failure);} PostError::Request(f0) => {is!(f0: RequestError);} _ => {} } }
 fn _impls_8(x: Box<PostError>) -> Box<impl ?Sized + Debug + From<RequestError> + From<concord_systems::stats::Failure> + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
@@ -1163,7 +1270,7 @@ fn _stage_action_1(a0: &mut Requests, a1: &Posts, a2: concord_systems::stats::Op
 fn _flush_1(a0: &mut Requests) -> std::result::Result<(), RequestError> { <Requests>::flush(a0) }
 fn _read_1(a0: &Requests, a1: &str) -> std::result::Result<u64, RequestError> { <Requests>::read(a0, a1) }
 fn _impls_12(x: Box<Requests>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
-fn _Status_1(x: &Status) { match x { Status { generation: f0, heads: f1, is_complete: f2, peers: f3, .. } => {is!(f0: concord_systems::counter::Generation); is!(f1: usize); is!(f2: bool); is!(f3: Vec<String>);} } }
+fn _Status_1(x: &Status) { match x { Status { generation: f0, heads: f1, is_complete: f2, is_repairing: f3, peers: f4, .. } => {is!(f0: concord_systems::counter::Generation); is!(f1: usize); is!(f2: bool); is!(f3: bool); is!(f4: Vec<String>);} } }
 fn _impls_13(x: Box<Status>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Traffic_1(x: &Traffic) { match x { Traffic { .. } => {} } }
 fn _entries_sent_1(a0: &Traffic) -> u64 { <Traffic>::entries_sent(a0) }
@@ -1190,11 +1297,26 @@ fn _impls_2(x: Box<GossipError>) -> Box<impl ?Sized + Debug + Send + Sync + Unpi
 const fn _HEARTBEAT_1() -> std::time::Duration { HEARTBEAT }
 const fn _STALL_1() -> std::time::Duration { STALL }
 }
+mod concord_adapters__integrity_api { use crate::*;
+use concord_adapters::integrity::{Damage, Event, OnDamage, Verification, VerifyError, verify};
+fn _Damage_1(x: &Damage) { match x { Damage { file: f0, bytes: f1, cause: f2, records: f3, .. } => {is!(f0: String); is!(f1: std::ops::Range<u64>); is!(f2: String); is!(f3: String);} } }
+fn _impls_1(x: Box<Damage>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
+fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Stopped(f0) => {is!(f0: &'a Damage);} Event::Found(f0) => {is!(f0: &'a Damage);} Event::TornTail(f0) => {is!(f0: &'a Damage);} Event::Rebuilt { evidence: f0 } => {is!(f0: &'a std::path::Path);} Event::Repaired => {} _ => {} } }
+fn _impls_2<'a>(x: Box<Event<'a>>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_3<'any>(x: Box<Event<'any>>) -> Box<impl ?Sized + std::fmt::Display> { x }
+fn _OnDamage_1(x: &OnDamage) { match x { OnDamage::Refuse => {} OnDamage::Repair => {} OnDamage::AcceptLoss => {} _ => {} } }
+fn _impls_4(x: Box<OnDamage>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Verification_1(x: &Verification) { match x { Verification { kind: f0, records: f1, damages: f2, torn_tail: f3, .. } => {is!(f0: String); is!(f1: u64); is!(f2: Vec<Damage>); is!(f3: Option<Damage>);} } }
+fn _impls_5(x: Box<Verification>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _VerifyError_1(x: &VerifyError) { match x { VerifyError::Database(f0) => {is!(f0: concord_adapters::Error);} VerifyError::Directory(f0) => {is!(f0: concord_adapters::causal::StoreError);} _ => {} } }
+fn _impls_6(x: Box<VerifyError>) -> Box<impl ?Sized + Debug + From<concord_adapters::Error> + From<concord_adapters::causal::StoreError> + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
+fn _verify_1(a0: impl AsRef<std::path::Path>) -> std::result::Result<Verification, VerifyError> { verify(a0) }
+}
 mod concord_adapters__peers_api { use crate::*;
 use concord_adapters::peers::{Config, Event, Limits, Peers, PeersError, Served};
 fn _Config_1(x: &Config) { match x { Config { name: f0, listener: f1, peers: f2, identity: f3, limits: f4 } => {is!(f0: String); is!(f1: std::net::TcpListener); is!(f2: std::collections::btree_map::BTreeMap<String, concord_adapters::causal::Peer>); is!(f3: Option<concord_adapters::causal::Identity>); is!(f4: Limits);} } }
 fn _impls_1(x: Box<Config>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
-fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Incoming { from: f0, error: f1 } => {is!(f0: std::net::SocketAddr); is!(f1: &'a concord_adapters::causal::ConnectionError);} Event::Accept(f0) => {is!(f0: &'a std::io::Error);} Event::Lost { peer: f0, error: f1 } => {is!(f0: &'a str); is!(f1: &'a concord_adapters::causal::ConnectionError);} Event::Reached { peer: f0 } => {is!(f0: &'a str);} _ => {} } }
+fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Incoming { from: f0, error: f1 } => {is!(f0: std::net::SocketAddr); is!(f1: &'a concord_adapters::causal::ConnectionError);} Event::Accept(f0) => {is!(f0: &'a std::io::Error);} Event::Lost { peer: f0, error: f1 } => {is!(f0: &'a str); is!(f1: &'a concord_adapters::causal::ConnectionError);} Event::Reached { peer: f0 } => {is!(f0: &'a str);} Event::Refused { peer: f0, error: f1 } => {is!(f0: &'a str); is!(f1: &'a concord_adapters::ClusterError);} _ => {} } }
 fn _impls_2<'a>(x: Box<Event<'a>>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
 fn _Limits_1(x: &Limits) { match x { Limits { timeouts: f0, heartbeat: f1, connections: f2, pause: f3, longest_pause: f4, queue: f5 } => {is!(f0: concord_adapters::causal::Timeouts); is!(f1: std::time::Duration); is!(f2: usize); is!(f3: std::time::Duration); is!(f4: std::time::Duration); is!(f5: usize);} } }
 fn _impls_3(x: Box<Limits>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
@@ -1220,8 +1342,10 @@ fn _answer_1<This>(a0: &This, a1: &[u8]) -> Option<Vec<u8>> where This: ?Sized +
 fn _greeting_1<This>(a0: &This) -> Option<Vec<u8>> where This: ?Sized + Served { <This as Served>::greeting(a0) }
 }
 mod concord_adapters__pullsync_api { use crate::*;
-use concord_adapters::pullsync::{ChunkStore, Config, Event, Intervals, Limits, Node, NodeError, Peer, Requests, Status, Synced, Tally};
+use concord_adapters::pullsync::{ChunkStore, Config, Event, Intervals, Limits, Node, NodeError, Options, Peer, Requests, Status, Synced, Tally, Unrestored};
 fn _ChunkStore_1(x: &ChunkStore) { match x { ChunkStore { .. } => {} } }
+fn _is_repairing_1(a0: &ChunkStore) -> bool { <ChunkStore>::is_repairing(a0) }
+fn _is_lost_1(a0: &ChunkStore, a1: &concord_systems::pullsync::Address) -> std::result::Result<bool, concord_systems::pullsync::StoreError> { <ChunkStore>::is_lost(a0, a1) }
 fn _open_1(a0: impl AsRef<std::path::Path>, a1: concord_systems::pullsync::Address, a2: usize) -> std::result::Result<ChunkStore, concord_adapters::Error> { <ChunkStore>::open(a0, a1, a2) }
 fn _with_backend_1(a0: &str, a1: impl redb::StorageBackend, a2: concord_systems::pullsync::Address, a3: usize) -> std::result::Result<ChunkStore, concord_adapters::Error> { <ChunkStore>::with_backend(a0, a1, a2, a3) }
 const fn _overlay_1<'this>(a0: &'this ChunkStore) -> &'this concord_systems::pullsync::Address { <ChunkStore>::overlay(a0) }
@@ -1237,7 +1361,7 @@ fn _sync_1(a0: &ChunkStore) -> std::result::Result<(), concord_systems::pullsync
 fn _impls_1(x: Box<ChunkStore>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + concord_systems::pullsync::Storage<concord_systems::pullsync::Real>> { x }
 fn _Config_1(x: &Config) { match x { Config { overlay: f0, batches: f1, depth: f2, store: f3, listener: f4, peers: f5, limits: f6 } => {is!(f0: concord_systems::pullsync::Address); is!(f1: concord_systems::pullsync::Batches); is!(f2: u8); is!(f3: std::path::PathBuf); is!(f4: std::net::TcpListener); is!(f5: Vec<String>); is!(f6: Limits);} } }
 fn _impls_2(x: Box<Config>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Accept(f0) => {is!(f0: &'a std::io::Error);} Event::Incoming { from: f0, error: f1 } => {is!(f0: std::net::SocketAddr); is!(f1: &'a concord_adapters::pullsync::transport::TransportError);} Event::Lost { peer: f0, error: f1 } => {is!(f0: &'a str); is!(f1: &'a concord_adapters::pullsync::transport::TransportError);} Event::Connected { peer: f0 } => {is!(f0: concord_systems::pullsync::Address);} Event::Exposed { address: f0 } => {is!(f0: &'a str);} Event::Rejected { peer: f0 } => {is!(f0: concord_systems::pullsync::Address);} Event::Failed(f0) => {is!(f0: &'a concord_systems::pullsync::StoreError);} Event::Cloned { peer: f0, alias: f1 } => {is!(f0: concord_systems::pullsync::Address); is!(f1: concord_systems::pullsync::Address);} _ => {} } }
+fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Accept(f0) => {is!(f0: &'a std::io::Error);} Event::Incoming { from: f0, error: f1 } => {is!(f0: std::net::SocketAddr); is!(f1: &'a concord_adapters::pullsync::transport::TransportError);} Event::Lost { peer: f0, error: f1 } => {is!(f0: &'a str); is!(f1: &'a concord_adapters::pullsync::transport::TransportError);} Event::Connected { peer: f0 } => {is!(f0: concord_systems::pullsync::Address);} Event::Exposed { address: f0 } => {is!(f0: &'a str);} Event::Rejected { peer: f0 } => {is!(f0: concord_systems::pullsync::Address);} Event::Failed(f0) => {is!(f0: &'a concord_systems::pullsync::StoreError);} Event::Cloned { peer: f0, alias: f1 } => {is!(f0: concord_systems::pullsync::Address); is!(f1: concord_systems::pullsync::Address);} Event::Store(f0) => {is!(f0: concord_adapters::integrity::Event<'a>);} Event::Unrestored(f0) => {is!(f0: Unrestored);} Event::Refused(f0) => {is!(f0: &'a concord_adapters::ClusterError);} _ => {} } }
 fn _impls_3<'a>(x: Box<Event<'a>>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
 fn _Intervals_1(x: &Intervals) { match x { Intervals { peer: f0, bin: f1, set: f2 } => {is!(f0: concord_systems::pullsync::Address); is!(f1: u8); is!(f2: String);} } }
 fn _impls_4(x: Box<Intervals>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -1246,14 +1370,17 @@ fn _impls_5(x: Box<Limits>) -> Box<impl ?Sized + Clone + Copy + Debug + Default 
 fn _Node_1(x: &Node) { match x { Node { .. } => {} } }
 fn _start_1(a0: Config, a1: impl Fn(Event<'_>) + Send + Sync + 'static) -> std::result::Result<Node, NodeError> { <Node>::start(a0, a1) }
 fn _start_as_1(a0: Option<concord_adapters::causal::Identity>, a1: Config, a2: impl Fn(Event<'_>) + Send + Sync + 'static) -> std::result::Result<Node, NodeError> { <Node>::start_as(a0, a1, a2) }
+fn _start_with_1(a0: Config, a1: Options, a2: impl Fn(Event<'_>) + Send + Sync + 'static) -> std::result::Result<Node, NodeError> { <Node>::start_with(a0, a1, a2) }
 const fn _address_1(a0: &Node) -> std::net::SocketAddr { <Node>::address(a0) }
 fn _requests_1(a0: &Node) -> Requests { <Node>::requests(a0) }
 fn _shutdown_1(a0: Node) -> std::result::Result<(), NodeError> { <Node>::shutdown(a0) }
 fn _impls_6(x: Box<Node>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin> { x }
-fn _NodeError_1(x: &NodeError) { match x { NodeError::Store(f0) => {is!(f0: concord_adapters::Error);} NodeError::Unsynced(f0) => {is!(f0: concord_systems::pullsync::StoreError);} NodeError::Start(f0) => {is!(f0: std::io::Error);} _ => {} } }
-fn _impls_7(x: Box<NodeError>) -> Box<impl ?Sized + Debug + From<concord_adapters::Error> + From<concord_systems::pullsync::StoreError> + From<std::io::Error> + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
+fn _NodeError_1(x: &NodeError) { match x { NodeError::Store(f0) => {is!(f0: concord_adapters::Error);} NodeError::Unsynced(f0) => {is!(f0: concord_systems::pullsync::StoreError);} NodeError::Start(f0) => {is!(f0: std::io::Error);} NodeError::Cluster(f0) => {is!(f0: concord_adapters::ClusterError);} _ => {} } }
+fn _impls_7(x: Box<NodeError>) -> Box<impl ?Sized + Debug + From<concord_adapters::ClusterError> + From<concord_adapters::Error> + From<concord_systems::pullsync::StoreError> + From<std::io::Error> + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
+fn _Options_1(x: &Options) { match x { Options { identity: f0, cluster: f1, on_damage: f2, .. } => {is!(f0: Option<concord_adapters::causal::Identity>); is!(f1: Option<concord_adapters::ClusterName>); is!(f2: concord_adapters::integrity::OnDamage);} } }
+fn _impls_8(x: Box<Options>) -> Box<impl ?Sized + Debug + Default + Send + Sync + Unpin> { x }
 fn _Peer_1(x: &Peer) { match x { Peer { overlay: f0, cursors: f1, running: f2, finished: f3, failed: f4 } => {is!(f0: concord_systems::pullsync::Address); is!(f1: Option<Vec<u64>>); is!(f2: usize); is!(f3: usize); is!(f4: usize);} } }
-fn _impls_8(x: Box<Peer>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_9(x: Box<Peer>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Requests_1(x: &Requests) { match x { Requests { .. } => {} } }
 fn _put_1(a0: &Requests, a1: concord_systems::pullsync::Mode, a2: Vec<concord_systems::pullsync::Chunk<concord_systems::pullsync::Real>>) -> std::result::Result<Vec<concord_systems::pullsync::Placed>, concord_systems::pullsync::shell::Undone> { <Requests>::put(a0, a1, a2) }
 fn _delete_1(a0: &Requests, a1: concord_systems::pullsync::Address) -> std::result::Result<bool, concord_systems::pullsync::shell::Undone> { <Requests>::delete(a0, a1) }
@@ -1262,13 +1389,15 @@ fn _set_depth_1(a0: &Requests, a1: u8) { <Requests>::set_depth(a0, a1) }
 fn _inspect_1<T>(a0: &Requests, a1: impl FnOnce(&ChunkStore) -> T) -> T { <Requests>::inspect::<T>(a0, a1) }
 fn _messages_1(a0: &Requests) -> [[u64; 3]; 2] { <Requests>::messages(a0) }
 fn _status_1(a0: &Requests) -> std::result::Result<Status, concord_systems::pullsync::StoreError> { <Requests>::status(a0) }
-fn _impls_9(x: Box<Requests>) -> Box<impl ?Sized + Clone + Debug + Send + Sync + Unpin> { x }
+fn _impls_10(x: Box<Requests>) -> Box<impl ?Sized + Clone + Debug + Send + Sync + Unpin> { x }
 fn _Status_1(x: &Status) { match x { Status { depth: f0, chunks: f1, indexed: f2, cursors: f3, synced: f4, exchanges: f5, handlers: f6, peers: f7, intervals: f8 } => {is!(f0: u8); is!(f1: u64); is!(f2: u64); is!(f3: Vec<u64>); is!(f4: Synced); is!(f5: Tally); is!(f6: usize); is!(f7: Vec<Peer>); is!(f8: Vec<Intervals>);} } }
-fn _impls_10(x: Box<Status>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_11(x: Box<Status>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Synced_1(x: &Synced) { match x { Synced { new: f0, again: f1 } => {is!(f0: u64); is!(f1: u64);} } }
-fn _impls_11(x: Box<Synced>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_12(x: Box<Synced>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Tally_1(x: &Tally) { match x { Tally { sealed: f0, failed: f1, stopped: f2, stored: f3, rejected: f4 } => {is!(f0: u64); is!(f1: u64); is!(f2: u64); is!(f3: u64); is!(f4: u64);} } }
-fn _impls_12(x: Box<Tally>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_13(x: Box<Tally>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _Unrestored_1(x: &Unrestored) { match x { Unrestored { chunks: f0, is_exact: f1, .. } => {is!(f0: u64); is!(f1: bool);} } }
+fn _impls_14(x: Box<Unrestored>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
 mod concord_adapters__pullsync__transport_api { use crate::*;
 use concord_adapters::pullsync::transport::{Bounds, Connection, Opener, Side, Stream, TransportError, connect, receive};
@@ -1289,33 +1418,42 @@ fn _impls_4(x: Box<Side>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Parti
 fn _Stream_1(x: &Stream) { match x { Stream { .. } => {} } }
 async fn _protocol_1(a0: &mut Stream, a1: std::time::Duration) -> std::result::Result<concord_systems::pullsync::Protocol, TransportError> { <Stream>::protocol(a0, a1).await }
 fn _impls_5(x: Box<Stream>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::ops::Drop + tokio::io::AsyncRead + tokio::io::AsyncWrite> { x }
-fn _TransportError_1(x: &TransportError) { match x { TransportError::Io(f0) => {is!(f0: std::io::Error);} TransportError::Multiplexer(f0) => {is!(f0: yamux::ConnectionError);} TransportError::Greeting { found: f0 } => {is!(f0: Vec<u8>);} TransportError::Itself => {} TransportError::Protocol { found: f0 } => {is!(f0: String);} TransportError::Late(f0) => {is!(f0: std::time::Duration);} TransportError::Ended => {} _ => {} } }
-fn _impls_6(x: Box<TransportError>) -> Box<impl ?Sized + Debug + From<std::io::Error> + From<yamux::ConnectionError> + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
+fn _TransportError_1(x: &TransportError) { match x { TransportError::Io(f0) => {is!(f0: std::io::Error);} TransportError::Multiplexer(f0) => {is!(f0: yamux::ConnectionError);} TransportError::Greeting { found: f0 } => {is!(f0: Vec<u8>);} TransportError::Itself => {} TransportError::Protocol { found: f0 } => {is!(f0: String);} TransportError::Late(f0) => {is!(f0: std::time::Duration);} TransportError::Ended => {} TransportError::Cluster(f0) => {is!(f0: concord_adapters::ClusterError);} _ => {} } }
+fn _impls_6(x: Box<TransportError>) -> Box<impl ?Sized + Debug + From<concord_adapters::ClusterError> + From<std::io::Error> + From<yamux::ConnectionError> + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
 async fn _connect_1(a0: &[std::net::SocketAddr], a1: std::time::Duration) -> std::result::Result<tokio::net::TcpStream, TransportError> { connect(a0, a1).await }
 async fn _receive_1(a0: &mut (impl tokio::io::AsyncRead + Unpin), a1: &mut concord_systems::pullsync::wire::Reader, a2: concord_systems::pullsync::wire::Kind) -> std::result::Result<concord_systems::pullsync::wire::Message, concord_systems::pullsync::Reason> { receive(a0, a1, a2).await }
 }
 mod concord_checker__check_api { use crate::*;
-use concord_checker::check::{Named, Path, Searchable, SearchableActor, SearchableHistory};
+use concord_checker::check::{Assumption, Named, Path, Searchable, SearchableActor, SearchableHistory, erased_model_with};
+fn _Assumption_1<M>(x: &Assumption<M>) where M: stateright::Model { match x { Assumption { .. } => {} } }
+const fn _always_1<M>(a0: &'static str, a1: concord_checker::checker::Predicate<M>) -> Assumption<M> where M: stateright::Model { <Assumption<M>>::always(a0, a1) }
+const fn _always_step_1<M>(a0: &'static str, a1: fn(&M, &<M as stateright::Model>::State, &<M as stateright::Model>::Action, &<M as stateright::Model>::State) -> bool) -> Assumption<M> where M: stateright::Model { <Assumption<M>>::always_step(a0, a1) }
+const fn _broken_by_1<M>(a0: Assumption<M>, a1: &'static [&'static str]) -> Assumption<M> where M: stateright::Model { <Assumption<M>>::broken_by(a0, a1) }
+fn _impls_1<M>(x: Box<Assumption<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> where M: stateright::Model { x }
 fn _Named_1(x: &Named) { match x { Named { .. } => {} } }
+fn _with_summary_1(a0: Named, a1: &'static str) -> Named { <Named>::with_summary(a0, a1) }
 fn _full_1<M>(a0: Named, a1: impl Into<concord::Check<M>>) -> Named where M: Searchable { <Named>::full::<M>(a0, a1) }
 fn _variant_1<M>(a0: Named, a1: &'static str, a2: &'static [&'static str], a3: impl Into<concord::Check<M>>) -> Named where M: Searchable { <Named>::variant::<M>(a0, a1, a2, a3) }
 fn _may_stop_1(a0: Named) -> Named { <Named>::may_stop(a0) }
-fn _impls_1(x: Box<Named>) -> Box<impl ?Sized + Clone + Send + Sync + Unpin + concord_checker::registry::Subject> { x }
-fn _impls_2(x: Box<Box<dyn concord_checker::registry::Subject>>) -> Box<impl ?Sized + From<Named>> { x }
+fn _impls_2(x: Box<Named>) -> Box<impl ?Sized + Clone + Send + Sync + Unpin + concord_checker::registry::Subject> { x }
+fn _impls_3(x: Box<Box<dyn concord_checker::registry::Subject>>) -> Box<impl ?Sized + From<Named>> { x }
 fn _Path_1<M>(x: &Path<M>) where M: stateright::Model { match x { Path { start: f0, steps: f1, cycle_start: f2 } => {is!(f0: M::State); is!(f1: Vec<(M::Action, M::State)>); is!(f2: Option<usize>);} } }
-fn _impls_3<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Send> where <M as stateright::Model>::State: Send, <M as stateright::Model>::Action: Send, M: stateright::Model { x }
-fn _impls_4<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Sync> where <M as stateright::Model>::State: Sync, <M as stateright::Model>::Action: Sync, M: stateright::Model { x }
-fn _impls_5<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Unpin> where <M as stateright::Model>::State: Unpin, <M as stateright::Model>::Action: Unpin, M: stateright::Model { x }
-fn _impls_6<M>(x: Box<Path<M>>) -> Box<impl ?Sized + UnwindSafe> where <M as stateright::Model>::State: UnwindSafe, <M as stateright::Model>::Action: UnwindSafe, M: stateright::Model { x }
-fn _impls_7<M>(x: Box<Path<M>>) -> Box<impl ?Sized + RefUnwindSafe> where <M as stateright::Model>::State: RefUnwindSafe, <M as stateright::Model>::Action: RefUnwindSafe, M: stateright::Model { x }
-fn _impls_8<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Debug> where M: stateright::Model<State: Debug, Action: Debug> { x }
+fn _impls_4<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Send> where <M as stateright::Model>::State: Send, <M as stateright::Model>::Action: Send, M: stateright::Model { x }
+fn _impls_5<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Sync> where <M as stateright::Model>::State: Sync, <M as stateright::Model>::Action: Sync, M: stateright::Model { x }
+fn _impls_6<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Unpin> where <M as stateright::Model>::State: Unpin, <M as stateright::Model>::Action: Unpin, M: stateright::Model { x }
+fn _impls_7<M>(x: Box<Path<M>>) -> Box<impl ?Sized + UnwindSafe> where <M as stateright::Model>::State: UnwindSafe, <M as stateright::Model>::Action: UnwindSafe, M: stateright::Model { x }
+fn _impls_8<M>(x: Box<Path<M>>) -> Box<impl ?Sized + RefUnwindSafe> where <M as stateright::Model>::State: RefUnwindSafe, <M as stateright::Model>::Action: RefUnwindSafe, M: stateright::Model { x }
+fn _impls_9<M>(x: Box<Path<M>>) -> Box<impl ?Sized + Debug> where M: stateright::Model<State: Debug, Action: Debug> { x }
 fn _bounds_1<This>() where This: ?Sized + Searchable { fn implied<This>() where This: ?Sized + Searchable, This: stateright::Model<State: Clone + PartialEq + Hash + Debug + Send + Sync, Action: Clone + PartialEq + Debug> + Send + Sync + 'static {  } implied::<This>() }
 fn _bounds_2<This>() where This: ?Sized + SearchableActor { fn implied<This>() where This: ?Sized + SearchableActor, This: stateright::actor::Actor<Msg: Ord + Send + Sync, Timer: Ord + Send + Sync, State: Send + Sync, Storage: Send + Sync, Random: Send + Sync> + 'static {  } implied::<This>() }
 fn _bounds_3<This>() where This: ?Sized + SearchableHistory { fn implied<This>() where This: ?Sized + SearchableHistory, This: Clone + Debug + Hash + PartialEq + Send + Sync + 'static {  } implied::<This>() }
+fn _erased_model_with_1<M>(a0: &'static str, a1: impl Fn(concord_checker::registry::Budget) -> concord::Check<M> + Send + Sync + 'static, a2: Vec<concord_checker::registry::VariantOf<M>>) -> Named where M: Searchable { erased_model_with::<M>(a0, a1, a2) }
 }
 mod concord_checker__checker_api { use crate::*;
-use concord_checker::checker::{Assurance, Bound, Bounds, CORRECT, Checkable, Claim, Comparison, Counterexample, Coverage, DiskError, Drawing, Edge, Enabled, Estimate, Explained, Explanation, FairKinds, Fairness, Goal, Job, Judgement, Kind, Lane, Line, Mark, MarkKind, Node, Notice, Observer, Outcome, Peer, Picture, Pictured, Predicate, Progress, PropertyVerdict, Reference, Report, Reproduction, Rerun, RerunVerdict, Run, SCHEMA, Saved, SearchError, Sequence, Simulated, Stated, States, Step, Trial, Walk, Walks, abort_check, bounds, check, check_distributed, check_on_disk, claims, digest, draw, explain_found, explore, peer, peer_depth_first, peer_with, picture, reproduce, rerun, safety, set_bound, shape, simulate, tell, tell_path, trial, walk};
-fn _Assurance_1(x: &Assurance) { match x { Assurance { comparison: f0, fingerprint_bits: f1, fingerprint_seed: f2, symmetry: f3, cut_transitions: f4, warnings: f5, .. } => {is!(f0: Comparison); is!(f1: u32); is!(f2: u64); is!(f3: bool); is!(f4: Option<u64>); is!(f5: Vec<String>);} } }
+use concord_checker::checker::{Assurance, Bound, Bounds, CORRECT, Checkable, Claim, Comparison, Counterexample, Coverage, DiskError, Drawing, Edge, Enabled, Estimate, Explained, Explanation, FairKinds, Fairness, FindingGroup, Goal, Induction, Job, Judgement, Kind, Lane, Line, Mark, MarkKind, Node, Notice, Observer, Outcome, Peer, Picture, Pictured, Predicate, Progress, Proof, PropertyVerdict, Reference, Report, Reproduction, Rerun, RerunVerdict, Run, SCHEMA, Sampling, Saved, SearchError, Sequence, Simulated, Stated, States, Step, Trial, Walk, abort_check, bounds, check, check_distributed, check_on_disk, claims, digest, draw, explain_found, explore, peer, peer_depth_first, peer_with, picture, reproduce, rerun, safety, set_bound, shape, simulate, tell, tell_path, trial, walk};
+fn _Assurance_1(x: &Assurance) { match x { Assurance { comparison: f0, fingerprint_bits: f1, fingerprint_seed: f2, symmetry: f3, cut_transitions: f4, warnings: f5, restrictions: f6, partial_states: f7, sampled: f8, proof: f9, unproved: f10, induction: f11, .. } => {is!(f0: Comparison); is!(f1: u32); is!(f2: u64); is!(f3: bool); is!(f4: Option<u64>); is!(f5: Vec<String>); is!(f6: Vec<String>); is!(f7: Option<usize>); is!(f8: Option<Sampling>); is!(f9: Option<Proof>); is!(f10: Option<String>); is!(f11: Option<Induction>);} } }
+fn _proof_lines_1(a0: &Assurance) -> Option<String> { <Assurance>::proof_lines(a0) }
+fn _restrictions_line_1(a0: &Assurance) -> Option<String> { <Assurance>::restrictions_line(a0) }
 fn _impls_1(x: Box<Assurance>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
 fn _Bound_1<'a>(x: &Bound<'a>) { match x { Bound { .. } => {} } }
 fn _by_1<'a>(a0: impl FnOnce(u64) -> std::result::Result<(), String> + 'a) -> Bound<'a> { <Bound<'a>>::by(a0) }
@@ -1390,6 +1528,8 @@ fn _impls_3<M>(x: Box<Claim<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Syn
 fn _Comparison_1(x: &Comparison) { match x { Comparison::Exact => {} Comparison::Sampled => {} _ => {} } }
 fn _impls_4(x: Box<Comparison>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Counterexample_1(x: &Counterexample) { match x { Counterexample { schema: f0, system: f1, model: f2, variant: f3, bounds: f4, property: f5, kind: f6, fairness: f7, init: f8, steps: f9, cycle_start: f10 } => {is!(f0: String); is!(f1: String); is!(f2: String); is!(f3: String); is!(f4: Bounds); is!(f5: String); is!(f6: Kind); is!(f7: Option<FairKinds>); is!(f8: String); is!(f9: Vec<Step>); is!(f10: Option<usize>);} } }
+fn _is_simulated_1(a0: &Counterexample) -> bool { <Counterexample>::is_simulated(a0) }
+fn _is_suspected_livelock_1(a0: &Counterexample) -> bool { <Counterexample>::is_suspected_livelock(a0) }
 fn _file_name_1(a0: &Counterexample) -> String { <Counterexample>::file_name(a0) }
 fn _actions_1(a0: &Counterexample) -> Vec<serde_json::Value> { <Counterexample>::actions(a0) }
 fn _to_itf_1(a0: &Counterexample, a1: &Explanation) -> String { <Counterexample>::to_itf(a0, a1) }
@@ -1423,39 +1563,43 @@ fn _impls_17(x: Box<FairKinds>) -> Box<impl ?Sized + Clone + Debug + Default + E
 fn _impls_18<'de>(x: Box<FairKinds>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Fairness_1(x: &Fairness) { match x { Fairness { weak: f0, strong: f1 } => {is!(f0: &'static [&'static str]); is!(f1: &'static [&'static str]);} } }
 fn _impls_19(x: Box<Fairness>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _FindingGroup_1(x: &FindingGroup) { match x { FindingGroup { property: f0, cause: f1, walks: f2, first_walk: f3, steps_to_find: f4, .. } => {is!(f0: String); is!(f1: String); is!(f2: u64); is!(f3: u64); is!(f4: u64);} } }
+fn _impls_20(x: Box<FindingGroup>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
 fn _Goal_1<M>(x: &Goal<M>) where M: stateright::Model { match x { Goal::Always(f0) => {is!(f0: Predicate<M>);} Goal::Sometimes(f0) => {is!(f0: Predicate<M>);} Goal::Eventually(f0) => {is!(f0: Predicate<M>);} Goal::LeadsTo(f0, f1) => {is!(f0: Predicate<M>); is!(f1: Predicate<M>);} } }
 fn _kind_1<M>(a0: &Goal<M>) -> Kind where M: stateright::Model { <Goal<M>>::kind(a0) }
 fn _is_liveness_1<M>(a0: &Goal<M>) -> bool where M: stateright::Model { <Goal<M>>::is_liveness(a0) }
-fn _impls_20<M>(x: Box<Goal<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> where M: stateright::Model { x }
+fn _impls_21<M>(x: Box<Goal<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> where M: stateright::Model { x }
+fn _Induction_1(x: &Induction) { match x { Induction { verdict: f0, reason: f1, states: f2, solver: f3, queries: f4, compared: f5, searched: f6, walked: f7, seed: f8, .. } => {is!(f0: &'static str); is!(f1: String); is!(f2: Vec<(String, String)>); is!(f3: String); is!(f4: usize); is!(f5: usize); is!(f6: usize); is!(f7: usize); is!(f8: u64);} } }
+fn _impls_22(x: Box<Induction>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
 fn _Job_1<'a>(x: &Job<'a>) { match x { Job { model: f0, variant: f1 } => {is!(f0: &'a str); is!(f1: Option<(&'a str, &'a [&'a str])>);} } }
-fn _impls_21<'a>(x: Box<Job<'a>>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_23<'a>(x: Box<Job<'a>>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Judgement_1(x: &Judgement) { match x { Judgement::Pass => {} Judgement::Fail => {} Judgement::Inconclusive => {} } }
-fn _impls_22(x: Box<Judgement>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_23<'de>(x: Box<Judgement>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_24(x: Box<Judgement>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_25<'de>(x: Box<Judgement>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Kind_1(x: &Kind) { match x { Kind::Always => {} Kind::Sometimes => {} Kind::Eventually => {} Kind::LeadsTo => {} } }
 fn _name_1(a0: Kind) -> &'static str { <Kind>::name(a0) }
 fn _is_liveness_2(a0: Kind) -> bool { <Kind>::is_liveness(a0) }
-fn _impls_24(x: Box<Kind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_25<'de>(x: Box<Kind>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_26(x: Box<Kind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_27<'de>(x: Box<Kind>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Lane_1(x: &Lane) { match x { Lane { name: f0, runs: f1 } => {is!(f0: String); is!(f1: bool);} } }
-fn _impls_26(x: Box<Lane>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_27<'de>(x: Box<Lane>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_28(x: Box<Lane>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_29<'de>(x: Box<Lane>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Line_1(x: &Line) { match x { Line::Step { number: f0, text: f1, violates: f2 } => {is!(f0: usize); is!(f1: String); is!(f2: Option<String>);} Line::State(f0) => {is!(f0: String);} Line::Then(f0) => {is!(f0: String);} Line::Conclusion(f0) => {is!(f0: String);} _ => {} } }
-fn _impls_28(x: Box<Line>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
+fn _impls_30(x: Box<Line>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
 fn _Mark_1(x: &Mark) { match x { Mark { kind: f0, lane: f1, from: f2, text: f3, sent: f4, .. } => {is!(f0: MarkKind); is!(f1: String); is!(f2: Option<String>); is!(f3: Option<String>); is!(f4: Option<usize>);} } }
 fn _new_1(a0: MarkKind, a1: impl Into<String>) -> Mark { <Mark>::new(a0, a1) }
 fn _from_1(a0: Mark, a1: impl Into<String>) -> Mark { <Mark>::from(a0, a1) }
 fn _saying_1(a0: Mark, a1: impl Into<String>) -> Mark { <Mark>::saying(a0, a1) }
 fn _sent_1(a0: Mark, a1: usize) -> Mark { <Mark>::sent(a0, a1) }
-fn _impls_29(x: Box<Mark>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_30<'de>(x: Box<Mark>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_31(x: Box<Mark>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_32<'de>(x: Box<Mark>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _MarkKind_1(x: &MarkKind) { match x { MarkKind::Message => {} MarkKind::Repeated => {} MarkKind::Lost => {} MarkKind::Damaged => {} MarkKind::Answer => {} MarkKind::Write => {} MarkKind::Start => {} MarkKind::Stop => {} MarkKind::Crash => {} MarkKind::Fault => {} MarkKind::Local => {} _ => {} } }
-fn _impls_31(x: Box<MarkKind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_32<'de>(x: Box<MarkKind>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_33(x: Box<MarkKind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_34<'de>(x: Box<MarkKind>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Node_1(x: &Node) { match x { Node { digest: f0, text: f1, is_initial: f2 } => {is!(f0: String); is!(f1: String); is!(f2: bool);} } }
-fn _impls_33(x: Box<Node>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Notice_1(x: &Notice) { match x { Notice::Resumed { states: f0, depth: f1 } => {is!(f0: usize); is!(f1: usize);} Notice::LivenessGivenUp => {} Notice::DiskFailed(f0) => {is!(f0: String);} Notice::Collision(f0) => {is!(f0: String);} Notice::Invalid(f0) => {is!(f0: String);} Notice::Reason { property: f0, why: f1 } => {is!(f0: String); is!(f1: String);} Notice::Hint(f0) => {is!(f0: String);} Notice::MemoizationGivenUp => {} _ => {} } }
-fn _impls_34(x: Box<Notice>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
+fn _impls_35(x: Box<Node>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Notice_1(x: &Notice) { match x { Notice::Resumed { states: f0, depth: f1 } => {is!(f0: usize); is!(f1: usize);} Notice::LivenessGivenUp => {} Notice::DiskFailed(f0) => {is!(f0: String);} Notice::Collision(f0) => {is!(f0: String);} Notice::Invalid(f0) => {is!(f0: String);} Notice::Reason { property: f0, why: f1 } => {is!(f0: String); is!(f1: String);} Notice::Hint(f0) => {is!(f0: String);} Notice::MemoizationGivenUp => {} Notice::Audit { .. } => {} Notice::Growth(f0) => {is!(f0: String);} Notice::Found(f0) => {is!(f0: FindingGroup);} _ => {} } }
+fn _impls_36(x: Box<Notice>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
 const _: () = { struct Stub<T>(T); impl<This> Observer for Stub<(This,)> where Self:  {
   fn progress(self: &Self, _: &Progress) { panic!() } } };
 const _: () = { struct Stub<T>(T); impl<This> Observer for Stub<(This,)> where Self:  {
@@ -1472,60 +1616,65 @@ fn _notice_1<This>(a0: &This, a1: &Notice) where This: ?Sized + Observer { <This
 fn _violated_1<This>(a0: &This, a1: &str, a2: &[String]) where This: ?Sized + Observer { <This as Observer>::violated(a0, a1, a2) }
 fn _finished_1<This>(a0: &This, a1: &Assurance) where This: ?Sized + Observer { <This as Observer>::finished(a0, a1) }
 fn _Outcome_1(x: &Outcome) { match x { Outcome { run: f0, counterexamples: f1, stop: f2 } => {is!(f0: Run); is!(f1: Vec<Counterexample>); is!(f2: Option<concord::history::Stop>);} } }
-fn _impls_35(x: Box<Outcome>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_37(x: Box<Outcome>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Peer_1(x: &Peer) { match x { Peer { states: f0, generated: f1, depth: f2, verdicts: f3 } => {is!(f0: usize); is!(f1: usize); is!(f2: usize); is!(f3: std::collections::btree_map::BTreeMap<&'static str, concord::Verdict>);} } }
-fn _impls_36(x: Box<Peer>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_38(x: Box<Peer>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Picture_1(x: &Picture) { match x { Picture { drawing: f0, states: f1, condensed: f2, .. } => {is!(f0: Drawing); is!(f1: Vec<Pictured>); is!(f2: Option<usize>);} } }
 fn _to_mermaid_1(a0: &Picture) -> String { <Picture>::to_mermaid(a0) }
 fn _mermaid_states_1(a0: &Picture) -> usize { <Picture>::mermaid_states(a0) }
 fn _to_dot_2(a0: &Picture, a1: &str) -> String { <Picture>::to_dot(a0, a1) }
-fn _impls_37(x: Box<Picture>) -> Box<impl ?Sized + Clone + Debug + Eq + From<Drawing> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_39(x: Box<Picture>) -> Box<impl ?Sized + Clone + Debug + Eq + From<Drawing> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Pictured_1(x: &Pictured) { match x { Pictured { label: f0, violated: f1, .. } => {is!(f0: String); is!(f1: Vec<&'static str>);} } }
-fn _impls_38(x: Box<Pictured>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_40(x: Box<Pictured>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Predicate_1<M>(x: &Predicate<M>) where M: stateright::Model { is!(x: fn(&M, &<M as stateright::Model>::State) -> bool) }
 fn _Progress_1(x: &Progress) { match x { Progress { states: f0, transitions: f1, depth: f2, queue: f3, elapsed: f4 } => {is!(f0: usize); is!(f1: u64); is!(f2: usize); is!(f3: usize); is!(f4: std::time::Duration);} } }
-fn _impls_39(x: Box<Progress>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_41(x: Box<Progress>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Proof_1(x: &Proof) { match x { Proof { unbounded: f0, local_states: f1, steps: f2, audited_steps: f3, .. } => {is!(f0: Vec<&'static str>); is!(f1: usize); is!(f2: usize); is!(f3: usize);} } }
+fn _impls_42(x: Box<Proof>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
 fn _PropertyVerdict_1(x: &PropertyVerdict) { match x { PropertyVerdict { name: f0, kind: f1, fairness: f2, verdict: f3, expected: f4, counterexample: f5 } => {is!(f0: String); is!(f1: Kind); is!(f2: Option<FairKinds>); is!(f3: concord::Verdict); is!(f4: Option<concord::Verdict>); is!(f5: Option<Reference>);} } }
-fn _impls_40(x: Box<PropertyVerdict>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_41<'de>(x: Box<PropertyVerdict>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_43(x: Box<PropertyVerdict>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_44<'de>(x: Box<PropertyVerdict>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Reference_1(x: &Reference) { match x { Reference { length: f0, file: f1 } => {is!(f0: usize); is!(f1: Option<String>);} } }
-fn _impls_42(x: Box<Reference>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_43<'de>(x: Box<Reference>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_45(x: Box<Reference>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_46<'de>(x: Box<Reference>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Report_1(x: &Report) { match x { Report { schema: f0, verdict: f1, seconds: f2, runs: f3 } => {is!(f0: String); is!(f1: Judgement); is!(f2: f64); is!(f3: Vec<Run>);} } }
 fn _new_2(a0: Vec<Run>, a1: f64) -> Report { <Report>::new(a0, a1) }
 fn _exit_code_1(a0: &Report) -> u8 { <Report>::exit_code(a0) }
-fn _impls_44(x: Box<Report>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_45<'de>(x: Box<Report>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Reproduction_1(x: &Reproduction) { match x { Reproduction::Confirmed => {} Reproduction::StatesDiffer { step: f0, changes: f1 } => {is!(f0: Option<usize>); is!(f1: Vec<String>);} Reproduction::OtherPath => {} Reproduction::NotViolated { step: f0, why: f1 } => {is!(f0: Option<usize>); is!(f1: String);} Reproduction::NotPossible { step: f0, text: f1 } => {is!(f0: usize); is!(f1: String);} Reproduction::Unusable { step: f0, why: f1 } => {is!(f0: Option<usize>); is!(f1: String);} _ => {} } }
+fn _impls_47(x: Box<Report>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_48<'de>(x: Box<Report>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Reproduction_1(x: &Reproduction) { match x { Reproduction::Confirmed => {} Reproduction::StatesDiffer { step: f0, changes: f1 } => {is!(f0: Option<usize>); is!(f1: Vec<String>);} Reproduction::OtherPath => {} Reproduction::NotViolated { step: f0, why: f1 } => {is!(f0: Option<usize>); is!(f1: String);} Reproduction::NotPossible { step: f0, text: f1 } => {is!(f0: usize); is!(f1: String);} Reproduction::OtherViolation { step: f0, property: f1, cause: f2 } => {is!(f0: Option<usize>); is!(f1: String); is!(f2: Option<String>);} Reproduction::Unusable { step: f0, why: f1 } => {is!(f0: Option<usize>); is!(f1: String);} _ => {} } }
 fn _unusable_1(a0: impl Into<String>) -> Reproduction { <Reproduction>::unusable(a0) }
 fn _verdict_1(a0: &Reproduction) -> RerunVerdict { <Reproduction>::verdict(a0) }
 fn _step_1(a0: &Reproduction) -> Option<usize> { <Reproduction>::step(a0) }
 fn _message_1(a0: &Reproduction) -> Option<String> { <Reproduction>::message(a0) }
 fn _document_1<'a>(a0: &Reproduction, a1: &'a str) -> impl serde::Serialize + use<'a> { <Reproduction>::document(a0, a1) }
-fn _impls_46(x: Box<Reproduction>) -> Box<impl ?Sized + Clone + Debug + Eq + From<Rerun> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _impls_47(x: Box<Rerun>) -> Box<impl ?Sized + From<Reproduction>> { x }
+fn _impls_49(x: Box<Reproduction>) -> Box<impl ?Sized + Clone + Debug + Eq + From<Rerun> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_50(x: Box<Rerun>) -> Box<impl ?Sized + From<Reproduction>> { x }
 fn _Rerun_1(x: &Rerun) { match x { Rerun { verdict: f0, step: f1, message: f2 } => {is!(f0: RerunVerdict); is!(f1: Option<usize>); is!(f2: Option<String>);} } }
 fn _unusable_2(a0: impl Into<String>) -> Rerun { <Rerun>::unusable(a0) }
 fn _document_2<'a>(a0: &Rerun, a1: &'a str) -> impl serde::Serialize + use<'a> { <Rerun>::document(a0, a1) }
 fn _exit_code_2(a0: &Rerun) -> u8 { <Rerun>::exit_code(a0) }
-fn _impls_48(x: Box<Rerun>) -> Box<impl ?Sized + Clone + Debug + Eq + From<Reproduction> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _impls_49(x: Box<Reproduction>) -> Box<impl ?Sized + From<Rerun>> { x }
+fn _impls_51(x: Box<Rerun>) -> Box<impl ?Sized + Clone + Debug + Eq + From<Reproduction> + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_52(x: Box<Reproduction>) -> Box<impl ?Sized + From<Rerun>> { x }
 fn _RerunVerdict_1(x: &RerunVerdict) { match x { RerunVerdict::Confirmed => {} RerunVerdict::NotReproduced => {} RerunVerdict::Unusable => {} } }
-fn _impls_50(x: Box<RerunVerdict>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_53(x: Box<RerunVerdict>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Run_1(x: &Run) { match x { Run { system: f0, model: f1, variant: f2, bounds: f3, strategy: f4, threads: f5, states: f6, transitions: f7, depth: f8, complete: f9, seconds: f10, states_per_second: f11, peak_bytes: f12, actions: f13, properties: f14 } => {is!(f0: String); is!(f1: String); is!(f2: String); is!(f3: Bounds); is!(f4: String); is!(f5: usize); is!(f6: usize); is!(f7: u64); is!(f8: usize); is!(f9: bool); is!(f10: f64); is!(f11: u64); is!(f12: usize); is!(f13: std::collections::btree_map::BTreeMap<String, u64>); is!(f14: Vec<PropertyVerdict>);} } }
 fn _is_correct_1(a0: &Run) -> bool { <Run>::is_correct(a0) }
 fn _name_2(a0: &Run) -> String { <Run>::name(a0) }
 fn _judgement_1(a0: &Run) -> Judgement { <Run>::judgement(a0) }
 fn _failures_1(a0: &Run) -> Vec<String> { <Run>::failures(a0) }
-fn _impls_51(x: Box<Run>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_52<'de>(x: Box<Run>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_54(x: Box<Run>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_55<'de>(x: Box<Run>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 const fn _SCHEMA_1() -> &'static str { SCHEMA }
+fn _Sampling_1(x: &Sampling) { match x { Sampling { seed: f0, walks: f1, steps: f2, operations: f3, max_operations: f4, max_nodes: f5, settle_steps: f6, undecided: f7, restrictions: f8, findings: f9, .. } => {is!(f0: u64); is!(f1: u64); is!(f2: u64); is!(f3: u64); is!(f4: usize); is!(f5: usize); is!(f6: usize); is!(f7: u64); is!(f8: Vec<String>); is!(f9: Vec<FindingGroup>);} } }
+fn _restrictions_line_2(a0: &Sampling) -> Option<String> { <Sampling>::restrictions_line(a0) }
+fn _impls_56(x: Box<Sampling>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
 fn _Saved_1(x: &Saved) { match x { Saved { counterexample: f0, explanation: f1 } => {is!(f0: Counterexample); is!(f1: Option<Explanation>);} } }
 fn _read_1(a0: &[u8]) -> std::result::Result<Saved, String> { <Saved>::read(a0) }
-fn _impls_53(x: Box<Saved>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_54<'de>(x: Box<Saved>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_57(x: Box<Saved>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_58<'de>(x: Box<Saved>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _SearchError_1(x: &SearchError) { match x { SearchError::Invalid { why: f0 } => {is!(f0: String);} SearchError::Io { path: f0, source: f1 } => {is!(f0: std::path::PathBuf); is!(f1: std::io::Error);} SearchError::InUse { path: f0 } => {is!(f0: std::path::PathBuf);} SearchError::Foreign { path: f0, what: f1, found: f2, expected: f3 } => {is!(f0: std::path::PathBuf); is!(f1: String); is!(f2: String); is!(f3: String);} SearchError::Damaged { path: f0, why: f1 } => {is!(f0: std::path::PathBuf); is!(f1: String);} SearchError::Unstable => {} SearchError::Unsupported { model: f0 } => {is!(f0: String);} SearchError::Absent { process: f0, why: f1 } => {is!(f0: usize); is!(f1: String);} SearchError::Unlike { process: f0, what: f1, found: f2, expected: f3 } => {is!(f0: usize); is!(f1: String); is!(f2: String); is!(f3: String);} SearchError::Lost { process: f0, why: f1 } => {is!(f0: usize); is!(f1: String);} _ => {} } }
-fn _impls_55(x: Box<SearchError>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
+fn _impls_59(x: Box<SearchError>) -> Box<impl ?Sized + Debug + Send + Sync + Unpin + std::error::Error + std::fmt::Display> { x }
 fn _Sequence_1<'a>(x: &Sequence<'a>) { match x { Sequence { .. } => {} } }
 fn _to_mermaid_2<'any>(a0: &Sequence<'any>) -> String { <Sequence<'any>>::to_mermaid(a0) }
 fn _new_3<'a>(a0: &'a [Step], a1: &'a Explanation) -> Sequence<'a> { <Sequence<'a>>::new(a0, a1) }
@@ -1533,9 +1682,9 @@ fn _of_1<'a>(a0: &'a Counterexample, a1: &'a Explanation) -> Sequence<'a> { <Seq
 fn _embedded_1<'a>(a0: Sequence<'a>) -> Sequence<'a> { <Sequence<'a>>::embedded(a0) }
 fn _page_style_1<'a>() -> String { <Sequence<'a>>::page_style() }
 fn _to_svg_1<'a>(a0: &Sequence<'a>) -> String { <Sequence<'a>>::to_svg(a0) }
-fn _impls_56<'a>(x: Box<Sequence<'a>>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Simulated_1(x: &Simulated) { match x { Simulated { outcome: f0, coverage: f1, .. } => {is!(f0: Outcome); is!(f1: Coverage);} } }
-fn _impls_57(x: Box<Simulated>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_60<'a>(x: Box<Sequence<'a>>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Simulated_1(x: &Simulated) { match x { Simulated { outcome: f0, coverage: f1, sampled: f2, findings: f3, .. } => {is!(f0: Outcome); is!(f1: Coverage); is!(f2: Option<Sampling>); is!(f3: Vec<Saved>);} } }
+fn _impls_61(x: Box<Simulated>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Stated_1<M>(x: &Stated<M>) where M: stateright::Model { match x { Stated { claim: f0, statement: f1, id: f2, witness: f3, .. } => {is!(f0: Claim<M>); is!(f1: &'static str); is!(f2: Option<&'static str>); is!(f3: Option<&'static str>);} } }
 fn _id_1<M>(a0: Stated<M>, a1: &'static str) -> Stated<M> where M: stateright::Model { <Stated<M>>::id(a0, a1) }
 fn _named_in_spec_1<M>(a0: Stated<M>) -> Stated<M> where M: stateright::Model { <Stated<M>>::named_in_spec(a0) }
@@ -1543,20 +1692,18 @@ fn _witness_1<M>(a0: Stated<M>, a1: &'static str) -> Stated<M> where M: staterig
 fn _when_1<M>(a0: Stated<M>, a1: bool) -> Stated<M> where M: stateright::Model { <Stated<M>>::when(a0, a1) }
 fn _explains_1<M>(a0: Stated<M>, a1: fn(&M, &M::State) -> String) -> Stated<M> where M: stateright::Model { <Stated<M>>::explains(a0, a1) }
 fn _explains_path_1<M>(a0: Stated<M>, a1: fn(&M, &[<M as stateright::Model>::State], &[<M as stateright::Model>::Action]) -> String) -> Stated<M> where M: stateright::Model { <Stated<M>>::explains_path(a0, a1) }
-fn _impls_58<M>(x: Box<Stated<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> where M: stateright::Model { x }
+fn _assumes_1<M>(a0: Stated<M>, a1: concord_checker::check::Assumption<M>) -> Stated<M> where M: stateright::Model { <Stated<M>>::assumes(a0, a1) }
+fn _impls_62<M>(x: Box<Stated<M>>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> where M: stateright::Model { x }
 fn _States_1(x: &States) { match x { States::Changes => {} States::Full => {} States::None => {} } }
-fn _impls_59(x: Box<States>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_63(x: Box<States>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Step_1(x: &Step) { match x { Step { action: f0, text: f1, state: f2 } => {is!(f0: serde_json::Value); is!(f1: String); is!(f2: String);} } }
-fn _impls_60(x: Box<Step>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_61<'de>(x: Box<Step>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_64(x: Box<Step>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_65<'de>(x: Box<Step>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Trial_1(x: &Trial) { match x { Trial::NotEnabled { step: f0 } => {is!(f0: usize);} Trial::Unknown { step: f0, message: f1 } => {is!(f0: usize); is!(f1: String);} Trial::Executed { violated: f0 } => {is!(f0: Vec<&'static str>);} } }
 fn _is_harmless_1(a0: &Trial) -> bool { <Trial>::is_harmless(a0) }
-fn _impls_62(x: Box<Trial>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_66(x: Box<Trial>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Walk_1(x: &Walk) { match x { Walk { beginnings: f0, steps: f1, explanation: f2, enabled: f3, violated: f4, .. } => {is!(f0: usize); is!(f1: Vec<Step>); is!(f2: Explanation); is!(f3: Vec<Enabled>); is!(f4: Vec<String>);} } }
-fn _impls_63(x: Box<Walk>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Walks_1(x: &Walks) { match x { Walks { seed: f0, count: f1, depth: f2, .. } => {is!(f0: u64); is!(f1: u64); is!(f2: usize);} } }
-fn _new_4(a0: u64, a1: u64, a2: usize) -> Walks { <Walks>::new(a0, a1, a2) }
-fn _impls_64(x: Box<Walks>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_67(x: Box<Walk>) -> Box<impl ?Sized + Clone + Debug + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _abort_check_1(a0: impl std::fmt::Display) -> ! { abort_check(a0) }
 fn _bounds_4<N>(a0: impl IntoIterator<Item = (&'static str, N)>) -> Bounds where N: Into<serde_json::Value> { bounds::<N>(a0) }
 fn _check_1<M>(a0: &M, a1: Job<'_>, a2: &concord::history::Limits, a3: &(dyn Observer)) -> Outcome where M: Checkable { check::<M>(a0, a1, a2, a3) }
@@ -1576,7 +1723,7 @@ fn _rerun_1<M>(a0: &M, a1: &Counterexample) -> Rerun where M: Checkable { rerun:
 fn _safety_1<M>(a0: &[Claim<M>]) -> Vec<stateright::Property<M>> where M: stateright::Model { safety::<M>(a0) }
 fn _set_bound_1<M>(a0: &mut M, a1: &str, a2: u64) -> std::result::Result<(), String> where M: Checkable { set_bound::<M>(a0, a1, a2) }
 fn _shape_1<M>(a0: &M) -> String where M: Checkable { shape::<M>(a0) }
-fn _simulate_1<M>(a0: &M, a1: Job<'_>, a2: Walks, a3: &concord::history::Limits, a4: &(dyn Observer)) -> Simulated where M: Checkable { simulate::<M>(a0, a1, a2, a3, a4) }
+fn _simulate_1<M>(a0: &M, a1: Job<'_>, a2: concord_node::Walks, a3: &concord::history::Limits, a4: &(dyn Observer)) -> Simulated where M: Checkable { simulate::<M>(a0, a1, a2, a3, a4) }
 fn _tell_1(a0: &Counterexample, a1: Option<&Explanation>, a2: States) -> Vec<Line> { tell(a0, a1, a2) }
 fn _tell_path_1(a0: &Counterexample, a1: Option<&Explanation>, a2: States, a3: Option<&str>) -> Vec<Line> { tell_path(a0, a1, a2, a3) }
 fn _trial_1<M>(a0: &M, a1: &[serde_json::Value]) -> Trial where M: Checkable { trial::<M>(a0, a1) }
@@ -1615,6 +1762,8 @@ fn _impls_22<P>(x: Box<ClientProgram<P>>) -> Box<impl ?Sized + UnwindSafe> where
 fn _impls_23<P>(x: Box<ClientProgram<P>>) -> Box<impl ?Sized + RefUnwindSafe> where <P as Protocol>::Call: RefUnwindSafe, P: Protocol { x }
 fn _Cluster_1<P>(x: &Cluster<P>) where P: Protocol { match x { Cluster { protocol: f0, bounds: f1, claims: f2, .. } => {is!(f0: P); is!(f1: ClusterBounds<P>); is!(f2: fn(&Cluster<P>) -> Vec<concord_checker::checker::Claim<Cluster<P>>>);} } }
 fn _declared_crash_points_1<P>(a0: &Cluster<P>) -> Vec<&'static str> where P: Protocol { <Cluster<P>>::declared_crash_points(a0) }
+const fn _with_real_network_1<P>(a0: Cluster<P>) -> Cluster<P> where P: Protocol { <Cluster<P>>::with_real_network(a0) }
+const fn _with_timer_messages_1<P>(a0: Cluster<P>, a1: u8) -> Cluster<P> where P: Protocol { <Cluster<P>>::with_timer_messages(a0, a1) }
 const fn _with_backups_1<P>(a0: Cluster<P>, a1: u8) -> Cluster<P> where P: Protocol { <Cluster<P>>::with_backups(a0, a1) }
 const fn _with_deaths_1<P>(a0: Cluster<P>, a1: u8) -> Cluster<P> where P: Protocol { <Cluster<P>>::with_deaths(a0, a1) }
 const fn _with_one_way_links_1<P>(a0: Cluster<P>, a1: u8) -> Cluster<P> where P: Protocol { <Cluster<P>>::with_one_way_links(a0, a1) }
@@ -1670,7 +1819,7 @@ fn _impls_46<P>(x: Box<Host<P>>) -> Box<impl ?Sized + Unpin> where <P as Protoco
 fn _impls_47<P>(x: Box<Host<P>>) -> Box<impl ?Sized + UnwindSafe> where <P as Protocol>::Machine: UnwindSafe, <P as Protocol>::Disk: RefUnwindSafe, <P as Protocol>::Disk: UnwindSafe, <P as Protocol>::Write: UnwindSafe, P: Protocol { x }
 fn _impls_48<P>(x: Box<Host<P>>) -> Box<impl ?Sized + RefUnwindSafe> where <P as Protocol>::Machine: RefUnwindSafe, <P as Protocol>::Disk: RefUnwindSafe, <P as Protocol>::Write: RefUnwindSafe, P: Protocol { x }
 fn _Links_1(x: &Links) { match x { Links::Concurrent => {} Links::InTurn => {} } }
-fn _impls_49(x: Box<Links>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory> { x }
+fn _impls_49(x: Box<Links>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
 fn _Network_1<M>(x: &Network<M>) { match x { Network { .. } => {} } }
 fn _packets_1<'this, M>(a0: &'this Network<M>) -> &'this [Packet<M>] { <Network<M>>::packets(a0) }
 fn _is_empty_1<M>(a0: &Network<M>) -> bool { <Network<M>>::is_empty(a0) }
@@ -1687,7 +1836,7 @@ fn _impls_59<M>(x: Box<Network<M>>) -> Box<impl ?Sized + PartialEq> where M: Par
 fn _impls_60<M>(x: Box<Network<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
 fn _impls_61<M>(x: Box<Network<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
 fn _Order_1(x: &Order) { match x { Order::Unordered => {} Order::Fifo => {} } }
-fn _impls_62(x: Box<Order>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory> { x }
+fn _impls_62(x: Box<Order>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
 fn _Outbox_1<M>(x: &Outbox<M>) { match x { Outbox { .. } => {} } }
 fn _send_1<M>(a0: &mut Outbox<M>, a1: usize, a2: M) { <Outbox<M>>::send(a0, a1, a2) }
 fn _broadcast_1<M>(a0: &mut Outbox<M>, a1: M) { <Outbox<M>>::broadcast(a0, a1) }
@@ -1864,7 +2013,7 @@ fn _ticket_text_1<This>(a0: &This, a1: u32) -> String where This: ?Sized + Proto
 fn _call_text_1<This>(a0: &This, a1: &<This as Protocol>::Call) -> String where This: ?Sized + Protocol { <This as Protocol>::call_text(a0, a1) }
 fn _tick_text_1<This>(a0: &This, a1: &<This as Protocol>::Tick) -> String where This: ?Sized + Protocol { <This as Protocol>::tick_text(a0, a1) }
 fn _Publications_1(x: &Publications) { match x { Publications::Awaited => {} Publications::AtOnce => {} } }
-fn _impls_82(x: Box<Publications>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory> { x }
+fn _impls_82(x: Box<Publications>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
 const _: () = { struct Stub<T>(T); impl<This, _Call, _Message> Replica for Stub<(This, _Call, _Message,)> where Self: Clone + Eq + Hash + Debug + serde::Serialize + Send + Sync + 'static, _Call: Clone + Eq + Hash + Debug + serde::Serialize + serde::de::DeserializeOwned + Send + Sync, _Message: Clone + Ord + Hash + Debug + serde::Serialize + serde::de::DeserializeOwned + Send + Sync {
   type Call = _Call;
   type Message = _Message;
@@ -1918,7 +2067,7 @@ fn _connected_1<P>(a0: &State<P>, a1: usize, a2: usize) -> bool where P: Protoco
 fn _impls_95<P>(x: Box<State<P>>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + Send + Sync + Unpin + serde::Serialize> where P: Protocol { x }
 fn _impls_96<P>(x: Box<State<P>>) -> Box<impl ?Sized + RefUnwindSafe + UnwindSafe> where <P as Protocol>::Ghost: RefUnwindSafe, <P as Protocol>::Message: RefUnwindSafe, <P as Protocol>::Machine: RefUnwindSafe, <P as Protocol>::Disk: RefUnwindSafe, <P as Protocol>::Write: RefUnwindSafe, P: Protocol { x }
 fn _Timers_1(x: &Timers) { match x { Timers::Anytime => {} Timers::AfterOwnDelivery => {} Timers::AfterDelivery => {} } }
-fn _impls_97(x: Box<Timers>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory> { x }
+fn _impls_97(x: Box<Timers>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord::processes::PartValue + concord_checker::check::SearchableHistory + serde::Serialize> { x }
 const fn _call_of_1(a0: u32) -> (usize, usize) { call_of(a0) }
 fn _changing_1(a0: &(impl Debug)) -> serde_json::Value { changing(a0) }
 fn _letter_1(a0: u8) -> char { letter(a0) }
@@ -1974,7 +2123,7 @@ mod concord_checker__registry_api { use crate::*;
 use concord_checker::registry::{Budget, CheckOptions, Claimed, Family, Fault, ListedModel, ListedProperty, ListedSystem, Listing, NotExpressible, Origin, Property, Reduction, Source, Status, Subject, System, Target, Variant, VariantOf, family, names, resolve, targets};
 fn _Budget_1(x: &Budget) { match x { Budget::Quick => {} Budget::Full => {} } }
 fn _impls_1(x: Box<Budget>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _CheckOptions_1(x: &CheckOptions) { match x { CheckOptions { only: f0, no_deadlock: f1, fail_fast: f2, strict: f3, exact: f4, fingerprint_seed: f5, wide_fingerprints: f6, .. } => {is!(f0: Vec<String>); is!(f1: bool); is!(f2: bool); is!(f3: bool); is!(f4: bool); is!(f5: Option<u64>); is!(f6: bool);} } }
+fn _CheckOptions_1(x: &CheckOptions) { match x { CheckOptions { only: f0, no_deadlock: f1, fail_fast: f2, strict: f3, exact: f4, fingerprint_seed: f5, wide_fingerprints: f6, method: f7, .. } => {is!(f0: Vec<String>); is!(f1: bool); is!(f2: bool); is!(f3: bool); is!(f4: bool); is!(f5: Option<u64>); is!(f6: bool); is!(f7: Option<concord_node::Method>);} } }
 fn _impls_2(x: Box<CheckOptions>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Claimed_1(x: &Claimed) { match x { Claimed { name: f0, kind: f1, fairness: f2 } => {is!(f0: &'static str); is!(f1: concord_checker::checker::Kind); is!(f2: Option<concord_checker::checker::FairKinds>);} } }
 fn _impls_3(x: Box<Claimed>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
@@ -2017,6 +2166,7 @@ const _: () = { struct Stub<T>(T); impl<This> Subject for Stub<(This,)> where Se
   fn peer_depth_first(self: &Self, _: Option<&str>, _: Budget) -> concord_checker::checker::Peer { panic!() } } };
 const _: () = { struct Stub<T>(T); impl<This> Subject for Stub<(This,)> where Self: Send + Sync {
   fn name(self: &Self) -> &'static str { panic!() }
+  fn summary(self: &Self) -> &'static str { panic!() }
   fn bounds(self: &Self, _: Budget) -> concord_checker::checker::Bounds { panic!() }
   fn properties(self: &Self) -> &[Property] { panic!() }
   fn faults(self: &Self) -> &[Variant] { panic!() }
@@ -2024,7 +2174,7 @@ const _: () = { struct Stub<T>(T); impl<This> Subject for Stub<(This,)> where Se
   fn check(self: &Self, _: Option<&str>, _: Budget, _: &concord::history::Limits, _: &(dyn concord_checker::checker::Observer)) -> concord_checker::checker::Outcome { panic!() }
   fn check_on_disk(self: &Self, _: Option<&str>, _: Budget, _: &concord::history::Limits, _: &concord::Disk, _: &(dyn concord_checker::checker::Observer)) -> std::result::Result<concord_checker::checker::Outcome, concord_checker::checker::SearchError> { panic!() }
   fn check_distributed(self: &Self, _: Option<&str>, _: Budget, _: &concord::history::Limits, _: &concord::Process, _: &(dyn concord_checker::checker::Observer)) -> std::result::Result<concord_checker::checker::Outcome, concord_checker::checker::SearchError> { panic!() }
-  fn simulate(self: &Self, _: Option<&str>, _: Budget, _: concord_checker::checker::Walks, _: &concord::history::Limits, _: &(dyn concord_checker::checker::Observer)) -> Option<concord_checker::checker::Simulated> { panic!() }
+  fn simulate(self: &Self, _: Option<&str>, _: Budget, _: concord_node::Walks, _: &concord::history::Limits, _: &(dyn concord_checker::checker::Observer)) -> Option<concord_checker::checker::Simulated> { panic!() }
   fn specification(self: &Self, _: Option<&str>, _: Budget) -> Option<concord::conformance::Specification> { panic!() }
   fn rerun(self: &Self, _: &concord_checker::checker::Counterexample) -> concord_checker::checker::Rerun { panic!() }
   fn reproduce(self: &Self, _: &concord_checker::checker::Counterexample, _: Option<&concord_checker::checker::Explanation>) -> concord_checker::checker::Reproduction { panic!() }
@@ -2046,6 +2196,7 @@ const _: () = { struct Stub<T>(T); impl<This> Subject for Stub<(This,)> where Se
 fn _dyn_2<This>(_: &dyn Subject) {  }
 fn _bounds_2<This>() where This: ?Sized + Subject { fn implied<This>() where This: ?Sized + Subject, This: Send + Sync {  } implied::<This>() }
 fn _name_1<This>(a0: &This) -> &'static str where This: ?Sized + Subject { <This as Subject>::name(a0) }
+fn _summary_1<This>(a0: &This) -> &'static str where This: ?Sized + Subject { <This as Subject>::summary(a0) }
 fn _bounds_3<This>(a0: &This, a1: Budget) -> concord_checker::checker::Bounds where This: ?Sized + Subject { <This as Subject>::bounds(a0, a1) }
 fn _properties_1<'this, This>(a0: &'this This) -> &'this [Property] where This: ?Sized + Subject { <This as Subject>::properties(a0) }
 fn _faults_1<'this, This>(a0: &'this This) -> &'this [Variant] where This: ?Sized + Subject { <This as Subject>::faults(a0) }
@@ -2053,7 +2204,7 @@ fn _claims_1<This>(a0: &This, a1: Option<&str>, a2: Budget) -> Vec<Claimed> wher
 fn _check_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: &concord::history::Limits, a4: &(dyn concord_checker::checker::Observer)) -> concord_checker::checker::Outcome where This: ?Sized + Subject { <This as Subject>::check(a0, a1, a2, a3, a4) }
 fn _check_on_disk_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: &concord::history::Limits, a4: &concord::Disk, a5: &(dyn concord_checker::checker::Observer)) -> std::result::Result<concord_checker::checker::Outcome, concord_checker::checker::SearchError> where This: ?Sized + Subject { <This as Subject>::check_on_disk(a0, a1, a2, a3, a4, a5) }
 fn _check_distributed_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: &concord::history::Limits, a4: &concord::Process, a5: &(dyn concord_checker::checker::Observer)) -> std::result::Result<concord_checker::checker::Outcome, concord_checker::checker::SearchError> where This: ?Sized + Subject { <This as Subject>::check_distributed(a0, a1, a2, a3, a4, a5) }
-fn _simulate_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: concord_checker::checker::Walks, a4: &concord::history::Limits, a5: &(dyn concord_checker::checker::Observer)) -> Option<concord_checker::checker::Simulated> where This: ?Sized + Subject { <This as Subject>::simulate(a0, a1, a2, a3, a4, a5) }
+fn _simulate_1<This>(a0: &This, a1: Option<&str>, a2: Budget, a3: concord_node::Walks, a4: &concord::history::Limits, a5: &(dyn concord_checker::checker::Observer)) -> Option<concord_checker::checker::Simulated> where This: ?Sized + Subject { <This as Subject>::simulate(a0, a1, a2, a3, a4, a5) }
 fn _specification_1<This>(a0: &This, a1: Option<&str>, a2: Budget) -> Option<concord::conformance::Specification> where This: ?Sized + Subject { <This as Subject>::specification(a0, a1, a2) }
 fn _rerun_1<This>(a0: &This, a1: &concord_checker::checker::Counterexample) -> concord_checker::checker::Rerun where This: ?Sized + Subject { <This as Subject>::rerun(a0, a1) }
 fn _reproduce_1<This>(a0: &This, a1: &concord_checker::checker::Counterexample, a2: Option<&concord_checker::checker::Explanation>) -> concord_checker::checker::Reproduction where This: ?Sized + Subject { <This as Subject>::reproduce(a0, a1, a2) }
@@ -2094,10 +2245,12 @@ fn _resolve_1(a0: &'static [System], a1: &str) -> Option<Vec<Target>> { resolve(
 fn _targets_1(a0: &'static [System], a1: impl Fn(&str, &str) -> bool, a2: impl Fn(&str) -> bool) -> Vec<Target> { targets(a0, a1, a2) }
 }
 mod concord_cli_api { use crate::*;
-use concord_cli::{Console, command_with};
+use concord_cli::{Console, command_with, prove_command, prove_command_with};
 fn _Console_1<'a>(x: &Console<'a>) { match x { Console { input: f0, output: f1, errors: f2, width: f3, interrupt: f4, owns_process: f5 } => {is!(f0: &'a mut (dyn std::io::Read)); is!(f1: &'a mut (dyn std::io::Write)); is!(f2: &'a mut (dyn std::io::Write)); is!(f3: Option<usize>); is!(f4: std::sync::Arc<std::sync::atomic::AtomicBool>); is!(f5: bool);} } }
 fn _impls_1<'a>(x: Box<Console<'a>>) -> Box<impl ?Sized + Unpin> { x }
 fn _command_with_1(a0: impl IntoIterator<Item = concord_checker::check::Named>, a1: impl IntoIterator<Item = std::ffi::OsString>, a2: &mut Console<'_>) -> u8 { command_with(a0, a1, a2) }
+fn _prove_command_1(a0: impl IntoIterator<Item = concord_prove::Proof>) -> std::process::ExitCode { prove_command(a0) }
+fn _prove_command_with_1(a0: impl IntoIterator<Item = concord_prove::Proof>, a1: impl IntoIterator<Item = std::ffi::OsString>, a2: &mut Console<'_>) -> u8 { prove_command_with(a0, a1, a2) }
 }
 mod concord_cli__exit_api { use crate::*;
 use concord_cli::exit::{HOLDS, INCONCLUSIVE, INTERNAL, INTERRUPTED, USAGE, VIOLATED};
@@ -2111,7 +2264,7 @@ const fn _VIOLATED_1() -> u8 { VIOLATED }
 mod concord_foreign_api { use crate::*;
 use concord_foreign::{Audit, Error, ForeignNode, Scenario};
 fn _Audit_1(x: &Audit) { match x { Audit { .. } => {} } }
-fn _impls_1(x: Box<Audit>) -> Box<impl ?Sized + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
+fn _impls_1(x: Box<Audit>) -> Box<impl ?Sized + Clone + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::fmt::Display> { x }
 fn _Error_1(x: &Error) { match x { Error::Invalid(f0) => {is!(f0: String);} Error::Interrupted => {} } }
 fn _impls_2(x: Box<Error>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
 fn _ForeignNode_1(x: &ForeignNode) { match x { ForeignNode { .. } => {} } }
@@ -2121,10 +2274,38 @@ fn _audit_1(a0: &ForeignNode, a1: &concord::history::Limits) -> std::result::Res
 fn _error_1(a0: &ForeignNode) -> Option<Error> { <ForeignNode>::error(a0) }
 fn _stop_1(a0: &ForeignNode) -> String { <ForeignNode>::stop(a0) }
 fn _impls_3(x: Box<ForeignNode>) -> Box<impl ?Sized + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::ops::Drop> { x }
-fn _Scenario_1(x: &Scenario) { match x { Scenario { .. } => {} } }
+fn _Scenario_1(x: &Scenario) { match x { Scenario { converges: f0, crdt: f1, audit: f2, .. } => {is!(f0: bool); is!(f2: bool);} } }
+fn _without_faults_1() -> Scenario { <Scenario>::without_faults() }
+fn _nodes_1(a0: Scenario, a1: usize) -> Scenario { <Scenario>::nodes(a0, a1) }
+fn _calls_1(a0: Scenario, a1: usize) -> Scenario { <Scenario>::calls(a0, a1) }
+fn _clients_1(a0: Scenario, a1: impl IntoIterator<Item = impl IntoIterator<Item = impl serde::Serialize>>) -> Scenario { <Scenario>::clients(a0, a1) }
+fn _crashes_1(a0: Scenario, a1: u8) -> Scenario { <Scenario>::crashes(a0, a1) }
+fn _losses_1(a0: Scenario, a1: u8) -> Scenario { <Scenario>::losses(a0, a1) }
+fn _duplicates_1(a0: Scenario, a1: u8) -> Scenario { <Scenario>::duplicates(a0, a1) }
+fn _partitions_1(a0: Scenario, a1: u8) -> Scenario { <Scenario>::partitions(a0, a1) }
+fn _data_losses_1(a0: Scenario, a1: u8) -> Scenario { <Scenario>::data_losses(a0, a1) }
+fn _faulty_nodes_1(a0: Scenario, a1: impl IntoIterator<Item = usize>) -> Scenario { <Scenario>::faulty_nodes(a0, a1) }
+fn _fifo_1(a0: Scenario, a1: bool) -> Scenario { <Scenario>::fifo(a0, a1) }
+fn _timer_messages_1(a0: Scenario, a1: u8) -> Scenario { <Scenario>::timer_messages(a0, a1) }
+fn _slow_timers_1(a0: Scenario, a1: bool) -> Scenario { <Scenario>::slow_timers(a0, a1) }
+fn _fast_timers_1(a0: Scenario, a1: bool) -> Scenario { <Scenario>::fast_timers(a0, a1) }
+fn _timer_firings_1(a0: Scenario, a1: u8) -> Scenario { <Scenario>::timer_firings(a0, a1) }
+fn _timer_firings_of_1(a0: Scenario, a1: &str, a2: &[u8]) -> Scenario { <Scenario>::timer_firings_of(a0, a1, a2) }
+fn _clock_drift_1(a0: Scenario, a1: f64) -> Scenario { <Scenario>::clock_drift(a0, a1) }
+fn _max_delay_1(a0: Scenario, a1: std::time::Duration) -> Scenario { <Scenario>::max_delay(a0, a1) }
+fn _converges_1(a0: Scenario, a1: bool) -> Scenario { <Scenario>::converges(a0, a1) }
+fn _expect_1(a0: Scenario, a1: impl serde::Serialize) -> Scenario { <Scenario>::expect(a0, a1) }
+fn _quiesces_1(a0: Scenario, a1: bool) -> Scenario { <Scenario>::quiesces(a0, a1) }
+fn _linearizable_1(a0: Scenario, a1: concord::history::Model) -> Scenario { <Scenario>::linearizable(a0, a1) }
+fn _causal_1(a0: Scenario, a1: concord::history::Model) -> Scenario { <Scenario>::causal(a0, a1) }
+fn _eventual_1(a0: Scenario, a1: concord::history::Model) -> Scenario { <Scenario>::eventual(a0, a1) }
+fn _read_your_writes_1(a0: Scenario, a1: bool) -> Scenario { <Scenario>::read_your_writes(a0, a1) }
+fn _monotonic_reads_1(a0: Scenario, a1: bool) -> Scenario { <Scenario>::monotonic_reads(a0, a1) }
+fn _audit_2(a0: Scenario, a1: bool) -> Scenario { <Scenario>::audit(a0, a1) }
+fn _settle_steps_1(a0: Scenario, a1: usize) -> Scenario { <Scenario>::settle_steps(a0, a1) }
 fn _standard_1() -> Scenario { <Scenario>::standard() }
 fn _read_1(a0: impl std::io::BufRead) -> std::result::Result<Scenario, Error> { <Scenario>::read(a0) }
-fn _impls_4(x: Box<Scenario>) -> Box<impl ?Sized + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_4(x: Box<Scenario>) -> Box<impl ?Sized + Clone + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _impls_5<'de>(x: Box<Scenario>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where Scenario: Default { x }
 }
 mod concord_models_api { use crate::*;
@@ -2320,7 +2501,8 @@ fn _impls_15(x: Box<Tick>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash
 fn _impls_16<'de>(x: Box<Tick>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 }
 mod concord_models__scale_api { use crate::*;
-use concord_models::scale::{Core, DEADLINE_MS, Faults, OutOfRange, Outcome, Scenario, Traffic, Verdict, WORKLOAD_MS, simulate};
+use concord_models::scale::{CAUSAL_RESTRICTION, Core, DEADLINE_MS, Faults, OutOfRange, Outcome, Scenario, Traffic, Verdict, WORKLOAD_MS, simulate, simulate_nodes};
+const fn _CAUSAL_RESTRICTION_1() -> &'static str { CAUSAL_RESTRICTION }
 fn _Core_1(x: &Core) { match x { Core::Counter(f0) => {is!(f0: concord_systems::counter::Strategies);} Core::Causal(f0) => {is!(f0: concord_systems::causal::Strategies);} Core::Pullsync(f0) => {is!(f0: concord_systems::pullsync::Strategies);} } }
 const fn _CORRECT_1() -> [Core; 3] { <Core>::CORRECT }
 const fn _name_1(a0: Core) -> &'static str { <Core>::name(a0) }
@@ -2342,6 +2524,7 @@ fn _Verdict_1(x: &Verdict) { match x { Verdict::Converged { convergence_ms: f0 }
 fn _impls_7(x: Box<Verdict>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 const fn _WORKLOAD_MS_1() -> u64 { WORKLOAD_MS }
 fn _simulate_1(a0: Core, a1: &Scenario, a2: impl FnMut(u64) -> bool) -> std::result::Result<Outcome, OutOfRange> { simulate(a0, a1, a2) }
+fn _simulate_nodes_1(a0: Core, a1: &Scenario, a2: &mut (dyn FnMut(u64) -> bool)) -> std::result::Result<Outcome, OutOfRange> { simulate_nodes(a0, a1, a2) }
 }
 mod concord_models__stats_api { use crate::*;
 use concord_models::stats::{Call, Identities, SYSTEM, Stats};
@@ -2354,6 +2537,255 @@ fn _impls_3(x: Box<Identities>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq +
 const fn _SYSTEM_1() -> concord_checker::registry::System { SYSTEM }
 fn _Stats_1(x: &Stats) { match x { Stats { layout: f0, strategies: f1, identities: f2, subscribed: f3, fair: f4 } => {is!(f0: concord_systems::stats::Layout); is!(f1: concord_systems::stats::Strategies); is!(f2: Identities); is!(f3: bool); is!(f4: bool);} } }
 fn _impls_4(x: Box<Stats>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_checker::cluster::Protocol<Machine = concord_systems::stats::State<concord_systems::stats::Small>, Disk = concord_systems::stats::Disk<concord_systems::stats::Small>, Write = concord_systems::stats::Write<concord_systems::stats::Small>, Call = Call, Reply = std::result::Result<concord_systems::stats::Returns<u8>, concord_systems::stats::Failure>, Query = u64, Answer = std::sync::Arc<concord_systems::merkle::Block<concord_systems::stats::Small>>>> { x }
+}
+mod concord_node_api { use crate::*;
+use concord_node::{Context, Key, Method, Model, Node, Nodes, Operation, Walks};
+fn _Context_1<N>(x: &Context<N>) where N: Node { match x { Context { .. } => {} } }
+fn _node_1<N>(a0: &Context<N>) -> usize where N: Node { <Context<N>>::node(a0) }
+fn _nodes_1<N>(a0: &Context<N>) -> usize where N: Node { <Context<N>>::nodes(a0) }
+fn _peers_1<N>(a0: &Context<N>) -> impl Iterator<Item = usize> + use<N> where N: Node { <Context<N>>::peers(a0) }
+fn _config_1<'this, N, T>(a0: &'this Context<N>) -> &'this T where N: Node, T: 'static { <Context<N>>::config::<T>(a0) }
+fn _now_1<N>(a0: &mut Context<N>) -> std::time::Duration where N: Node { <Context<N>>::now(a0) }
+fn _send_1<N>(a0: &mut Context<N>, a1: usize, a2: N::Message) where N: Node { <Context<N>>::send(a0, a1, a2) }
+fn _broadcast_1<N>(a0: &mut Context<N>, a1: N::Message) where N: Node { <Context<N>>::broadcast(a0, a1) }
+fn _reply_1<N>(a0: &mut Context<N>, a1: u32, a2: N::Reply) where N: Node { <Context<N>>::reply(a0, a1, a2) }
+fn _set_timer_1<N>(a0: &mut Context<N>, a1: N::Timer, a2: impl Into<Option<std::time::Duration>>) where N: Node { <Context<N>>::set_timer(a0, a1, a2) }
+fn _add_timer_1<N>(a0: &mut Context<N>, a1: N::Timer, a2: impl Into<Option<std::time::Duration>>) where N: Node { <Context<N>>::add_timer(a0, a1, a2) }
+fn _cancel_timer_1<N>(a0: &mut Context<N>, a1: N::Timer) where N: Node { <Context<N>>::cancel_timer(a0, a1) }
+fn _save_1<N>(a0: &mut Context<N>, a1: &(impl serde::Serialize)) where N: Node { <Context<N>>::save(a0, a1) }
+fn _durable_1<N, T>(a0: &mut Context<N>) -> Option<T> where N: Node, T: serde::de::DeserializeOwned, T: 'static { <Context<N>>::durable::<T>(a0) }
+fn _choose_1<N>(a0: &mut Context<N>, a1: usize) -> usize where N: Node { <Context<N>>::choose(a0, a1) }
+fn _assert_1<N>(a0: &mut Context<N>, a1: bool, a2: impl std::fmt::Display) where N: Node { <Context<N>>::assert(a0, a1, a2) }
+fn _impls_1<N>(x: Box<Context<N>>) -> Box<impl ?Sized + Send + Sync + Unpin> where N: Node { x }
+fn _Key_1(x: &Key) { match x { Key(f0) => {} } }
+fn _new_1(a0: impl Debug) -> Key { <Key>::new(a0) }
+fn _inputs_1() -> Key { <Key>::inputs() }
+fn _impls_2(x: Box<Key>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Method_1(x: &Method) { match x { Method::Auto => {} Method::Search => {} Method::Pairs => {} _ => {} } }
+fn _impls_3(x: Box<Method>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_4<'de>(x: Box<Method>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _Model_1(x: &Model) { is!(x: concord_checker::cluster::Cluster<crate::Adapter>) }
+const _: () = { struct Stub<T>(T); impl<This, _Call, _Reply, _Message, _Timer, _View> Node for Stub<(This, _Call, _Reply, _Message, _Timer, _View,)> where Self: Sized + 'static, _Call: serde::Serialize + serde::de::DeserializeOwned + 'static, _Reply: serde::Serialize + serde::de::DeserializeOwned + 'static, _Message: serde::Serialize + serde::de::DeserializeOwned + 'static, _Timer: Clone + PartialEq + Debug + Send + 'static, _View: serde::Serialize + serde::de::DeserializeOwned + 'static {
+  type Call = _Call;
+  type Reply = _Reply;
+  type Message = _Message;
+  type Timer = _Timer;
+  type View = _View;
+  fn start(_: &mut Context<Self>) -> Self { panic!() }
+  fn receive(self: &mut Self, _: usize, _: _Message, _: &mut Context<Self>) { panic!() }
+  fn view(self: &Self) -> _View { panic!() } } };
+const _: () = { struct Stub<T>(T); impl<This, _Call, _Reply, _Message, _Timer, _View> Node for Stub<(This, _Call, _Reply, _Message, _Timer, _View,)> where Self: Sized + 'static, _Call: serde::Serialize + serde::de::DeserializeOwned + 'static, _Reply: serde::Serialize + serde::de::DeserializeOwned + 'static, _Message: serde::Serialize + serde::de::DeserializeOwned + 'static, _Timer: Clone + PartialEq + Debug + Send + 'static, _View: serde::Serialize + serde::de::DeserializeOwned + 'static {
+  type Call = _Call;
+  type Reply = _Reply;
+  type Message = _Message;
+  type Timer = _Timer;
+  type View = _View;
+  fn start(_: &mut Context<Self>) -> Self { panic!() }
+  fn call(self: &mut Self, _: u32, _: _Call, _: &mut Context<Self>) { panic!() }
+  fn receive(self: &mut Self, _: usize, _: _Message, _: &mut Context<Self>) { panic!() }
+  fn timer(self: &mut Self, _: _Timer, _: &mut Context<Self>) { panic!() }
+  fn view(self: &Self) -> _View { panic!() }
+  fn ops(self: &Self) -> Vec<_Call> { panic!() }
+  fn restart(self: Self, _: &mut Context<Self>) -> Self { panic!() }
+  fn key(self: &Self) -> Option<Key> { panic!() }
+  fn describe(_: &_Message) -> Option<String> { panic!() } } };
+fn _bounds_1<This>() where This: ?Sized + Node { fn implied<This>() where This: ?Sized + Node, This: Sized + 'static, <This as Node>::Call: serde::Serialize + serde::de::DeserializeOwned + 'static, <This as Node>::Reply: serde::Serialize + serde::de::DeserializeOwned + 'static, <This as Node>::Message: serde::Serialize + serde::de::DeserializeOwned + 'static, <This as Node>::Timer: Clone + PartialEq + Debug + Send + 'static, <This as Node>::View: serde::Serialize + serde::de::DeserializeOwned + 'static {  } implied::<This>() }
+fn _start_1<This>(a0: &mut Context<This>) -> This where This: ?Sized + Node { <This as Node>::start(a0) }
+fn _call_1<This>(a0: &mut This, a1: u32, a2: <This as Node>::Call, a3: &mut Context<This>) where This: ?Sized + Node { <This as Node>::call(a0, a1, a2, a3) }
+fn _receive_1<This>(a0: &mut This, a1: usize, a2: <This as Node>::Message, a3: &mut Context<This>) where This: ?Sized + Node { <This as Node>::receive(a0, a1, a2, a3) }
+fn _timer_1<This>(a0: &mut This, a1: <This as Node>::Timer, a2: &mut Context<This>) where This: ?Sized + Node { <This as Node>::timer(a0, a1, a2) }
+fn _view_1<This>(a0: &This) -> <This as Node>::View where This: ?Sized + Node { <This as Node>::view(a0) }
+fn _ops_1<This>(a0: &This) -> Vec<<This as Node>::Call> where This: ?Sized + Node { <This as Node>::ops(a0) }
+fn _restart_1<This>(a0: This, a1: &mut Context<This>) -> This where This: ?Sized + Node { <This as Node>::restart(a0, a1) }
+fn _key_1<This>(a0: &This) -> Option<Key> where This: ?Sized + Node { <This as Node>::key(a0) }
+fn _describe_1<This>(a0: &<This as Node>::Message) -> Option<String> where This: ?Sized + Node { <This as Node>::describe(a0) }
+fn _Nodes_1<N>(x: &Nodes<N>) where N: Node { match x { Nodes { .. } => {} } }
+fn _cloned_1<N>(a0: concord_foreign::Scenario) -> Nodes<N> where N: Node, N: Clone, N: Eq, N: Hash, N: Debug, N: Send { <Nodes<N>>::cloned(a0) }
+fn _replayed_1<N>(a0: concord_foreign::Scenario) -> Nodes<N> where N: Node { <Nodes<N>>::replayed(a0) }
+fn _config_2<N>(a0: Nodes<N>, a1: impl std::any::Any + Send + Sync) -> Nodes<N> where N: Node { <Nodes<N>>::config(a0, a1) }
+fn _invariant_1<N>(a0: Nodes<N>, a1: &'static str, a2: impl Fn(&[Option<N::View>]) -> bool + Send + Sync + 'static) -> Nodes<N> where N: Node { <Nodes<N>>::invariant(a0, a1, a2) }
+fn _history_invariant_1<N>(a0: Nodes<N>, a1: &'static str, a2: impl Fn(&[Operation<N>], &[Option<N::View>]) -> bool + Send + Sync + 'static) -> Nodes<N> where N: Node { <Nodes<N>>::history_invariant(a0, a1, a2) }
+fn _sometimes_1<N>(a0: Nodes<N>, a1: &'static str, a2: impl Fn(&[Option<N::View>]) -> bool + Send + Sync + 'static) -> Nodes<N> where N: Node { <Nodes<N>>::sometimes(a0, a1, a2) }
+fn _eventually_always_1<N>(a0: Nodes<N>, a1: &'static str, a2: impl Fn(&[Option<N::View>]) -> bool + Send + Sync + 'static) -> Nodes<N> where N: Node { <Nodes<N>>::eventually_always(a0, a1, a2) }
+fn _check_1<N>(a0: Nodes<N>) -> concord::Check<Model> where N: Node { <Nodes<N>>::check(a0) }
+fn _run_1<N>(a0: Nodes<N>) -> concord::Checked<Model> where N: Node { <Nodes<N>>::run(a0) }
+fn _simulate_1<N>(a0: Nodes<N>, a1: Walks) -> concord::Checked<Model> where N: Node { <Nodes<N>>::simulate(a0, a1) }
+fn _impls_5<N>(x: Box<Nodes<N>>) -> Box<impl ?Sized + Send + Sync + Unpin> where N: Node { x }
+fn _Operation_1<N>(x: &Operation<N>) where N: Node { match x { Operation { node: f0, call: f1, reply: f2, .. } => {is!(f0: usize); is!(f1: N::Call); is!(f2: Option<N::Reply>);} } }
+fn _precedes_1<N>(a0: &Operation<N>, a1: &Operation<N>) -> bool where N: Node { <Operation<N>>::precedes(a0, a1) }
+fn _impls_6<N>(x: Box<Operation<N>>) -> Box<impl ?Sized + Send> where <N as Node>::Call: Send, <N as Node>::Reply: Send, N: Node { x }
+fn _impls_7<N>(x: Box<Operation<N>>) -> Box<impl ?Sized + Sync> where <N as Node>::Call: Sync, <N as Node>::Reply: Sync, N: Node { x }
+fn _impls_8<N>(x: Box<Operation<N>>) -> Box<impl ?Sized + Unpin> where <N as Node>::Call: Unpin, <N as Node>::Reply: Unpin, N: Node { x }
+fn _impls_9<N>(x: Box<Operation<N>>) -> Box<impl ?Sized + UnwindSafe> where <N as Node>::Call: UnwindSafe, <N as Node>::Reply: UnwindSafe, N: Node { x }
+fn _impls_10<N>(x: Box<Operation<N>>) -> Box<impl ?Sized + RefUnwindSafe> where <N as Node>::Call: RefUnwindSafe, <N as Node>::Reply: RefUnwindSafe, N: Node { x }
+fn _impls_11<N>(x: Box<Operation<N>>) -> Box<impl ?Sized + Debug> where N: Node<Call: Debug, Reply: Debug> { x }
+fn _Walks_1(x: &Walks) { match x { Walks { seed: f0, count: f1, depth: f2, .. } => {is!(f0: u64); is!(f1: u64); is!(f2: usize);} } }
+fn _new_2(a0: u64, a1: u64, a2: usize) -> Walks { <Walks>::new(a0, a1, a2) }
+fn _mixed_1(a0: u64, a1: u64) -> Walks { <Walks>::mixed(a0, a1) }
+fn _keep_going_1(a0: Walks, a1: bool) -> Walks { <Walks>::keep_going(a0, a1) }
+fn _impls_12(x: Box<Walks>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+}
+mod concord_proofs_api { use crate::*;
+use concord_proofs::{proofs};
+fn _proofs_1() -> Vec<concord_prove::Proof> { proofs() }
+}
+mod concord_prove_api { use crate::*;
+use concord_prove::{Proof, Provable, Report, Verdict, op_replica, provable, state_replica};
+fn _Proof_1(x: &Proof) { match x { Proof { .. } => {} } }
+fn _new_1<T>(a0: &'static str) -> Proof where T: Provable { <Proof>::new::<T>(a0) }
+fn _with_summary_1(a0: Proof, a1: &'static str) -> Proof { <Proof>::with_summary(a0, a1) }
+fn _restriction_1(a0: Proof, a1: impl Into<String>) -> Proof { <Proof>::restriction(a0, a1) }
+fn _solver_1(a0: Proof, a1: impl Into<std::path::PathBuf>) -> Proof { <Proof>::solver(a0, a1) }
+fn _query_timeout_1(a0: Proof, a1: std::time::Duration) -> Proof { <Proof>::query_timeout(a0, a1) }
+fn _save_queries_1(a0: Proof, a1: impl Into<std::path::PathBuf>) -> Proof { <Proof>::save_queries(a0, a1) }
+fn _seed_1(a0: Proof, a1: u64) -> Proof { <Proof>::seed(a0, a1) }
+fn _effort_1(a0: Proof, a1: usize) -> Proof { <Proof>::effort(a0, a1) }
+fn _name_1(a0: &Proof) -> String { <Proof>::name(a0) }
+fn _variants_1(a0: &Proof) -> Vec<Proof> { <Proof>::variants(a0) }
+fn _run_1(a0: &Proof) -> Report { <Proof>::run(a0) }
+fn _impls_1(x: Box<Proof>) -> Box<impl ?Sized + Clone + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_2(x: Box<Box<dyn concord_checker::registry::Subject>>) -> Box<impl ?Sized + From<Proof>> { x }
+fn _bounds_1<This>() where This: ?Sized + Provable { fn implied<This>() where This: ?Sized + Provable, This:  {  } implied::<This>() }
+fn _Report_1(x: &Report) { match x { Report { .. } => {} } }
+fn _verdict_1(a0: &Report) -> Verdict { <Report>::verdict(a0) }
+fn _assert_proved_1(a0: &Report) { <Report>::assert_proved(a0) }
+fn _violation_1<'this>(a0: &'this Report) -> Option<&'this concord_checker::checker::Saved> { <Report>::violation(a0) }
+fn _details_1<'this>(a0: &'this Report) -> &'this concord_checker::checker::Induction { <Report>::details(a0) }
+fn _error_1<'this>(a0: &'this Report) -> Option<&'this str> { <Report>::error(a0) }
+fn _warnings_1<'this>(a0: &'this Report) -> &'this [String] { <Report>::warnings(a0) }
+fn _impls_3(x: Box<Report>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
+fn _Verdict_1(x: &Verdict) { match x { Verdict::Proved => {} Verdict::Violated => {} Verdict::NotInductive => {} Verdict::Unknown => {} _ => {} } }
+fn _impls_4(x: Box<Verdict>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _op_replica_1<T>(a0: usize) -> impl concord::crdt::Replicated<Op = T::Op, Message = T::Message, Value = T> where T: concord_prove::prelude::OpBased<Op: Eq + Hash + Debug>, T: Eq, T: Hash, T: Debug { op_replica::<T>(a0) }
+fn _state_replica_1<T>(a0: usize) -> impl concord::crdt::Replicated<Op = T::Op, Message = T, Value = T> where T: concord_prove::prelude::StateBased<Op: Eq + Hash + Debug>, T: Eq, T: Hash, T: Debug { state_replica::<T>(a0) }
+}
+mod concord_prove__prelude_api { use crate::*;
+use concord_prove::prelude::{Data, Key, List, Map, OpBased, Set, StateBased, StateMachine, ensure, joined};
+fn _bounds_1<This>() where This: ?Sized + Data { fn implied<This>() where This: ?Sized + Data, This: Clone + PartialEq + 'static {  } implied::<This>() }
+const _: () = { struct Stub<T>(T); impl<This> Key for Stub<(This,)> where Self: Data + Copy + Ord { } };
+fn _bounds_2<This>() where This: ?Sized + Key { fn implied<This>() where This: ?Sized + Key, This: Data + Copy + Ord {  } implied::<This>() }
+fn _List_1<T, const N: usize>(x: &List<T, N>) { match x { List { .. } => {} } }
+fn _new_1<T, const N: usize>(a0: Vec<T>) -> List<T, N> { <List<T, N>>::new(a0) }
+fn _impls_1<T, const N: usize>(x: Box<List<T, N>>) -> Box<impl ?Sized + Send> where T: Send { x }
+fn _impls_2<T, const N: usize>(x: Box<List<T, N>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
+fn _impls_3<T, const N: usize>(x: Box<List<T, N>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
+fn _impls_4<T, const N: usize>(x: Box<List<T, N>>) -> Box<impl ?Sized + UnwindSafe> where T: UnwindSafe { x }
+fn _impls_5<T, const N: usize>(x: Box<List<T, N>>) -> Box<impl ?Sized + RefUnwindSafe> where T: RefUnwindSafe { x }
+fn _impls_6<T, const N: usize>(x: Box<List<T, N>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
+fn _impls_7<T, const N: usize>(x: Box<List<T, N>>) -> Box<impl ?Sized + Debug> where T: Debug { x }
+fn _impls_8<T, const N: usize>(x: Box<List<T, N>>) -> Box<impl ?Sized + PartialEq> where T: PartialEq { x }
+fn _impls_9<T, const N: usize>(x: Box<List<T, N>>) -> Box<impl ?Sized + Eq> where T: Eq { x }
+fn _impls_10<T, const N: usize>(x: Box<List<T, N>>) -> Box<impl ?Sized + Hash> where T: Hash { x }
+fn _impls_11<T, const N: usize>(x: Box<List<T, N>>) -> Box<impl ?Sized + Default + std::ops::Deref<Target = [T]>> { x }
+fn _impls_12<T, const N: usize>(x: Box<List<T, N>>) -> Box<impl ?Sized + Data> where T: Data { x }
+fn _Map_1<K, V>(x: &Map<K, V>) { match x { Map { .. } => {} } }
+fn _get_1<K, V>(a0: &Map<K, V>, a1: K) -> V where K: Key, V: Data, V: Default { <Map<K, V>>::get(a0, a1) }
+fn _set_1<K, V>(a0: &mut Map<K, V>, a1: K, a2: V) where K: Key, V: Data, V: Default { <Map<K, V>>::set(a0, a1, a2) }
+fn _update_1<K, V>(a0: &mut Map<K, V>, a1: K, a2: impl FnOnce(&mut V)) where K: Key, V: Data, V: Default { <Map<K, V>>::update(a0, a1, a2) }
+fn _merge_1<K, V>(a0: &mut Map<K, V>, a1: &Map<K, V>, a2: impl Fn(K, &mut V, &V)) where K: Key, V: Data, V: Default { <Map<K, V>>::merge(a0, a1, a2) }
+fn _retain_1<K, V>(a0: &mut Map<K, V>, a1: impl Fn(K, &mut V) -> bool) where K: Key, V: Data, V: Default { <Map<K, V>>::retain(a0, a1) }
+fn _all_1<K, V>(a0: &Map<K, V>, a1: impl Fn(K, &V) -> bool) -> bool where K: Key, V: Data, V: Default { <Map<K, V>>::all(a0, a1) }
+fn _sum_1<K, V>(a0: &Map<K, V>, a1: impl Fn(K, &V) -> u64) -> i128 where K: Key, V: Data, V: Default { <Map<K, V>>::sum(a0, a1) }
+fn _count_1<K, V>(a0: &Map<K, V>) -> u64 where K: Key, V: Data, V: Default { <Map<K, V>>::count(a0) }
+fn _iter_1<'this, K, V>(a0: &'this Map<K, V>) -> impl Iterator<Item = (K, &'this V)> where K: Key, V: Data, V: Default { <Map<K, V>>::iter(a0) }
+fn _any_1<K, V>(a0: &Map<K, V>, a1: impl Fn(K, &V) -> bool) -> bool where K: Key, V: Data, V: Default { <Map<K, V>>::any(a0, a1) }
+fn _is_empty_1<K, V>(a0: &Map<K, V>) -> bool where K: Key, V: Data, V: Default { <Map<K, V>>::is_empty(a0) }
+fn _impls_13<K, V>(x: Box<Map<K, V>>) -> Box<impl ?Sized + Send> where K: Send, V: Send { x }
+fn _impls_14<K, V>(x: Box<Map<K, V>>) -> Box<impl ?Sized + Sync> where K: Sync, V: Sync { x }
+fn _impls_15<K, V>(x: Box<Map<K, V>>) -> Box<impl ?Sized + Default + Unpin> { x }
+fn _impls_16<K, V>(x: Box<Map<K, V>>) -> Box<impl ?Sized + RefUnwindSafe + UnwindSafe> where K: RefUnwindSafe, V: RefUnwindSafe { x }
+fn _impls_17<K, V>(x: Box<Map<K, V>>) -> Box<impl ?Sized + Clone> where K: Clone, V: Clone { x }
+fn _impls_18<K, V>(x: Box<Map<K, V>>) -> Box<impl ?Sized + PartialEq> where K: PartialEq, V: PartialEq { x }
+fn _impls_19<K, V>(x: Box<Map<K, V>>) -> Box<impl ?Sized + Hash> where K: Hash, V: Hash { x }
+fn _impls_20<K, V>(x: Box<Map<K, V>>) -> Box<impl ?Sized + Debug> where K: Debug, V: Debug { x }
+fn _impls_21<K, V>(x: Box<Map<K, V>>) -> Box<impl ?Sized + Data + std::iter::FromIterator<(K, V)>> where K: Key, V: Data, V: Default { x }
+fn _impls_22<K, V>(x: Box<Map<K, V>>) -> Box<impl ?Sized + serde::Serialize> where K: serde::Serialize, V: serde::Serialize { x }
+fn _impls_23<'de, K, V>(x: Box<Map<K, V>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where K: Key, K: serde::de::Deserialize<'de>, V: Data, V: Default, V: serde::de::Deserialize<'de> { x }
+fn _impls_24<K, V>(x: Box<Map<K, V>>) -> Box<impl ?Sized + Eq> where K: Key, V: Data, V: Default, V: Eq { x }
+const _: () = { struct Stub<T>(T); impl<This, _Id, _Op, _Message> OpBased for Stub<(This, _Id, _Op, _Message,)> where Self: Data + Default, _Id: Key, _Op: Data, _Message: Data {
+  type Id = _Id;
+  type Op = _Op;
+  type Message = _Message;
+  fn prepare(self: &Self, _: _Id, _: &_Op) -> _Message { panic!() }
+  fn apply(self: &mut Self, _: &_Message) { panic!() } } };
+const _: () = { struct Stub<T>(T); impl<This, _Id, _Op, _Message> OpBased for Stub<(This, _Id, _Op, _Message,)> where Self: Data + Default, _Id: Key, _Op: Data, _Message: Data {
+  type Id = _Id;
+  type Op = _Op;
+  type Message = _Message;
+  fn prepare(self: &Self, _: _Id, _: &_Op) -> _Message { panic!() }
+  fn apply(self: &mut Self, _: &_Message) { panic!() }
+  fn precondition(self: &Self, _: _Id, _: &_Op) -> bool { panic!() }
+  fn invariant(self: &Self) -> bool { panic!() }
+  fn leads(self: &Self, _: _Id, _: &Self) -> bool { panic!() }
+  fn effect(self: &Self, _: _Id, _: &_Op, _: &Self) -> bool { panic!() } } };
+fn _bounds_3<This>() where This: ?Sized + OpBased { fn implied<This>() where This: ?Sized + OpBased, This: Data + Default, <This as OpBased>::Id: Key, <This as OpBased>::Op: Data, <This as OpBased>::Message: Data {  } implied::<This>() }
+fn _prepare_1<This>(a0: &This, a1: <This as OpBased>::Id, a2: &<This as OpBased>::Op) -> <This as OpBased>::Message where This: ?Sized + OpBased { <This as OpBased>::prepare(a0, a1, a2) }
+fn _apply_1<This>(a0: &mut This, a1: &<This as OpBased>::Message) where This: ?Sized + OpBased { <This as OpBased>::apply(a0, a1) }
+fn _precondition_1<This>(a0: &This, a1: <This as OpBased>::Id, a2: &<This as OpBased>::Op) -> bool where This: ?Sized + OpBased { <This as OpBased>::precondition(a0, a1, a2) }
+fn _invariant_1<This>(a0: &This) -> bool where This: ?Sized + OpBased { <This as OpBased>::invariant(a0) }
+fn _leads_1<This>(a0: &This, a1: <This as OpBased>::Id, a2: &This) -> bool where This: ?Sized + OpBased { <This as OpBased>::leads(a0, a1, a2) }
+fn _effect_1<This>(a0: &This, a1: <This as OpBased>::Id, a2: &<This as OpBased>::Op, a3: &This) -> bool where This: ?Sized + OpBased { <This as OpBased>::effect(a0, a1, a2, a3) }
+fn _Set_1<K>(x: &Set<K>) where K: Key { match x { Set { .. } => {} } }
+fn _contains_1<K>(a0: &Set<K>, a1: K) -> bool where K: Key { <Set<K>>::contains(a0, a1) }
+fn _insert_1<K>(a0: &mut Set<K>, a1: K) where K: Key { <Set<K>>::insert(a0, a1) }
+fn _remove_1<K>(a0: &mut Set<K>, a1: K) where K: Key { <Set<K>>::remove(a0, a1) }
+fn _merge_2<K>(a0: &mut Set<K>, a1: &Set<K>) where K: Key { <Set<K>>::merge(a0, a1) }
+fn _retain_2<K>(a0: &mut Set<K>, a1: impl Fn(K) -> bool) where K: Key { <Set<K>>::retain(a0, a1) }
+fn _all_2<K>(a0: &Set<K>, a1: impl Fn(K) -> bool) -> bool where K: Key { <Set<K>>::all(a0, a1) }
+fn _any_2<K>(a0: &Set<K>, a1: impl Fn(K) -> bool) -> bool where K: Key { <Set<K>>::any(a0, a1) }
+fn _count_2<K>(a0: &Set<K>) -> u64 where K: Key { <Set<K>>::count(a0) }
+fn _is_empty_2<K>(a0: &Set<K>) -> bool where K: Key { <Set<K>>::is_empty(a0) }
+fn _iter_2<K>(a0: &Set<K>) -> impl Iterator<Item = K> where K: Key { <Set<K>>::iter(a0) }
+fn _impls_25<K>(x: Box<Set<K>>) -> Box<impl ?Sized + Send> where K: Send, K: Key { x }
+fn _impls_26<K>(x: Box<Set<K>>) -> Box<impl ?Sized + Sync> where K: Sync, K: Key { x }
+fn _impls_27<K>(x: Box<Set<K>>) -> Box<impl ?Sized + Data + Default + Unpin> where K: Key { x }
+fn _impls_28<K>(x: Box<Set<K>>) -> Box<impl ?Sized + RefUnwindSafe + UnwindSafe> where K: RefUnwindSafe, K: Key { x }
+fn _impls_29<K>(x: Box<Set<K>>) -> Box<impl ?Sized + Clone> where K: Clone, K: Key { x }
+fn _impls_30<K>(x: Box<Set<K>>) -> Box<impl ?Sized + Debug> where K: Debug, K: Key { x }
+fn _impls_31<K>(x: Box<Set<K>>) -> Box<impl ?Sized + PartialEq> where K: PartialEq, K: Key { x }
+fn _impls_32<K>(x: Box<Set<K>>) -> Box<impl ?Sized + Eq> where K: Eq, K: Key { x }
+fn _impls_33<K>(x: Box<Set<K>>) -> Box<impl ?Sized + Hash> where K: Hash, K: Key { x }
+fn _impls_34<K>(x: Box<Set<K>>) -> Box<impl ?Sized + serde::Serialize> where K: serde::Serialize, K: Key { x }
+fn _impls_35<'de, K>(x: Box<Set<K>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where K: serde::de::Deserialize<'de>, K: Key { x }
+const _: () = { struct Stub<T>(T); impl<This, _Id, _Op> StateBased for Stub<(This, _Id, _Op,)> where Self: Data + Default, _Id: Key, _Op: Data {
+  type Id = _Id;
+  type Op = _Op;
+  fn update(self: &mut Self, _: _Id, _: &_Op) { panic!() }
+  fn merge(self: &mut Self, _: &Self) { panic!() } } };
+const _: () = { struct Stub<T>(T); impl<This, _Id, _Op> StateBased for Stub<(This, _Id, _Op,)> where Self: Data + Default, _Id: Key, _Op: Data {
+  type Id = _Id;
+  type Op = _Op;
+  fn update(self: &mut Self, _: _Id, _: &_Op) { panic!() }
+  fn merge(self: &mut Self, _: &Self) { panic!() }
+  fn precondition(self: &Self, _: _Id, _: &_Op) -> bool { panic!() }
+  fn invariant(self: &Self) -> bool { panic!() }
+  fn agrees(self: &Self, _: &Self) -> bool { panic!() }
+  fn leads(self: &Self, _: _Id, _: &Self) -> bool { panic!() }
+  fn effect(self: &Self, _: _Id, _: &_Op, _: &Self, _: &Self) -> bool { panic!() } } };
+fn _bounds_4<This>() where This: ?Sized + StateBased { fn implied<This>() where This: ?Sized + StateBased, This: Data + Default, <This as StateBased>::Id: Key, <This as StateBased>::Op: Data {  } implied::<This>() }
+fn _update_2<This>(a0: &mut This, a1: <This as StateBased>::Id, a2: &<This as StateBased>::Op) where This: ?Sized + StateBased { <This as StateBased>::update(a0, a1, a2) }
+fn _merge_3<This>(a0: &mut This, a1: &This) where This: ?Sized + StateBased { <This as StateBased>::merge(a0, a1) }
+fn _precondition_2<This>(a0: &This, a1: <This as StateBased>::Id, a2: &<This as StateBased>::Op) -> bool where This: ?Sized + StateBased { <This as StateBased>::precondition(a0, a1, a2) }
+fn _invariant_2<This>(a0: &This) -> bool where This: ?Sized + StateBased { <This as StateBased>::invariant(a0) }
+fn _agrees_1<This>(a0: &This, a1: &This) -> bool where This: ?Sized + StateBased { <This as StateBased>::agrees(a0, a1) }
+fn _leads_2<This>(a0: &This, a1: <This as StateBased>::Id, a2: &This) -> bool where This: ?Sized + StateBased { <This as StateBased>::leads(a0, a1, a2) }
+fn _effect_2<This>(a0: &This, a1: <This as StateBased>::Id, a2: &<This as StateBased>::Op, a3: &This, a4: &This) -> bool where This: ?Sized + StateBased { <This as StateBased>::effect(a0, a1, a2, a3, a4) }
+const _: () = { struct Stub<T>(T); impl<This, _Op> StateMachine for Stub<(This, _Op,)> where Self: Data + Default, _Op: Data {
+  type Op = _Op;
+  fn update(self: &mut Self, _: &_Op) { panic!() } } };
+const _: () = { struct Stub<T>(T); impl<This, _Op> StateMachine for Stub<(This, _Op,)> where Self: Data + Default, _Op: Data {
+  type Op = _Op;
+  fn update(self: &mut Self, _: &_Op) { panic!() }
+  fn precondition(self: &Self, _: &_Op) -> bool { panic!() }
+  fn invariant(self: &Self) -> bool { panic!() }
+  fn effect(self: &Self, _: &_Op, _: &Self) -> bool { panic!() } } };
+fn _bounds_5<This>() where This: ?Sized + StateMachine { fn implied<This>() where This: ?Sized + StateMachine, This: Data + Default, <This as StateMachine>::Op: Data {  } implied::<This>() }
+fn _update_3<This>(a0: &mut This, a1: &<This as StateMachine>::Op) where This: ?Sized + StateMachine { <This as StateMachine>::update(a0, a1) }
+fn _precondition_3<This>(a0: &This, a1: &<This as StateMachine>::Op) -> bool where This: ?Sized + StateMachine { <This as StateMachine>::precondition(a0, a1) }
+fn _invariant_3<This>(a0: &This) -> bool where This: ?Sized + StateMachine { <This as StateMachine>::invariant(a0) }
+fn _effect_3<This>(a0: &This, a1: &<This as StateMachine>::Op, a2: &This) -> bool where This: ?Sized + StateMachine { <This as StateMachine>::effect(a0, a1, a2) }
+fn _ensure_1(a0: &'static str, a1: bool) { ensure(a0, a1) }
+fn _joined_1<T>(a0: impl Fn() -> T) -> T where T: Data { joined::<T>(a0) }
 }
 mod concord_systems__broadcast_api { use crate::*;
 use concord_systems::broadcast::{Abort, Broadcast, Broadcaster, CAPACITY, Call, CallId, Channel, Choice, Choices, Close, Counts, Drained, Inbox, Input, Losses, Mutation, Next, NextMessage, NextStep, Output, Overflow, Progress, PubSub, Publication, Reason, Receipt, Receive, ReceiveStep, Shutdown, Signal, State, StateLayout, Stop, Strategies, TOPIC, Taken, Waiting};
@@ -2434,11 +2866,13 @@ fn _iter_1(a0: Choices) -> impl Iterator<Item = Choice> { <Choices>::iter(a0) }
 fn _only_1(a0: Choices) -> Option<Choice> { <Choices>::only(a0) }
 fn _impls_43(x: Box<Choices>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Close_1(x: &Close) { match x { Close::Locked => {} Close::Once => {} Close::Bare => {} Close::Unlocked => {} Close::Repeated => {} } }
-fn _impls_44(x: Box<Close>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_44(x: Box<Close>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_45(x: Box<Close>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Counts_1(x: &Counts) { match x { Counts { received: f0, returned: f1, dropped: f2, rejected: f3 } => {is!(f0: u64); is!(f1: u64); is!(f2: u64); is!(f3: u64);} } }
-fn _impls_45(x: Box<Counts>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_46(x: Box<Counts>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Drained_1(x: &Drained) { match x { Drained::NoMessage => {} Drained::Cancellation => {} } }
-fn _impls_46(x: Box<Drained>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_47(x: Box<Drained>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_48(x: Box<Drained>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Inbox_1<M>(x: &Inbox<M>) { match x { Inbox { .. } => {} } }
 fn _with_capacity_2<M>(a0: std::num::NonZeroU64) -> Inbox<M> { <Inbox<M>>::with_capacity(a0) }
 fn _new_3<M>(a0: std::num::NonZeroU64, a1: Strategies) -> Inbox<M> { <Inbox<M>>::new(a0, a1) }
@@ -2452,24 +2886,26 @@ fn _cancel_2<M>(a0: &Inbox<M>) { <Inbox<M>>::cancel(a0) }
 fn _signal_1<M>(a0: &Inbox<M>) -> Signal<M> { <Inbox<M>>::signal(a0) }
 fn _counts_2<M>(a0: &Inbox<M>) -> Counts { <Inbox<M>>::counts(a0) }
 fn _inspect_1<M, T>(a0: &Inbox<M>, a1: impl FnOnce(&Channel<M>) -> T) -> T { <Inbox<M>>::inspect::<T>(a0, a1) }
-fn _impls_47<M>(x: Box<Inbox<M>>) -> Box<impl ?Sized + Send + Sync> where M: Send { x }
-fn _impls_48<M>(x: Box<Inbox<M>>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Unpin + UnwindSafe> { x }
+fn _impls_49<M>(x: Box<Inbox<M>>) -> Box<impl ?Sized + Send + Sync> where M: Send { x }
+fn _impls_50<M>(x: Box<Inbox<M>>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Unpin + UnwindSafe> { x }
 fn _Input_1<M>(x: &Input<M>) { match x { Input::Receive { call: f0, message: f1 } => {is!(f0: CallId); is!(f1: M);} Input::Next { call: f0 } => {is!(f0: CallId);} Input::Broadcast { call: f0, message: f1 } => {is!(f0: CallId); is!(f1: M);} Input::Cancel => {} Input::Signal { call: f0, reason: f1 } => {is!(f0: CallId); is!(f1: Reason);} Input::Published { call: f0, ok: f1 } => {is!(f0: CallId); is!(f1: bool);} Input::Withdraw { call: f0 } => {is!(f0: CallId);} Input::Advance { call: f0, choice: f1 } => {is!(f0: CallId); is!(f1: Option<Choice>);} } }
-fn _impls_49<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Send> where M: Send { x }
-fn _impls_50<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x }
-fn _impls_51<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin { x }
-fn _impls_52<M>(x: Box<Input<M>>) -> Box<impl ?Sized + UnwindSafe> where M: UnwindSafe { x }
-fn _impls_53<M>(x: Box<Input<M>>) -> Box<impl ?Sized + RefUnwindSafe> where M: RefUnwindSafe { x }
-fn _impls_54<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
-fn _impls_55<M>(x: Box<Input<M>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq { x }
-fn _impls_56<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
-fn _impls_57<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
-fn _impls_58<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
-fn _impls_59<M>(x: Box<Input<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
+fn _impls_51<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Send> where M: Send { x }
+fn _impls_52<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x }
+fn _impls_53<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin { x }
+fn _impls_54<M>(x: Box<Input<M>>) -> Box<impl ?Sized + UnwindSafe> where M: UnwindSafe { x }
+fn _impls_55<M>(x: Box<Input<M>>) -> Box<impl ?Sized + RefUnwindSafe> where M: RefUnwindSafe { x }
+fn _impls_56<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
+fn _impls_57<M>(x: Box<Input<M>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq { x }
+fn _impls_58<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
+fn _impls_59<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
+fn _impls_60<M>(x: Box<Input<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
+fn _impls_61<M>(x: Box<Input<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
 fn _Losses_1(x: &Losses) { match x { Losses::Silent => {} Losses::Told => {} } }
-fn _impls_60(x: Box<Losses>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_62(x: Box<Losses>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_63(x: Box<Losses>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Mutation_1(x: &Mutation) { match x { Mutation::None => {} Mutation::TakenStays => {} Mutation::RejectionUncounted => {} Mutation::Reopened => {} Mutation::ParkedCloses => {} } }
-fn _impls_61(x: Box<Mutation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_64(x: Box<Mutation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_65(x: Box<Mutation>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Next_1(x: &Next) { match x { Next { .. } => {} } }
 const fn _new_4() -> Next { <Next>::new() }
 const fn _at_1(a0: &Next) -> NextStep { <Next>::at(a0) }
@@ -2480,39 +2916,40 @@ fn _choices_1<M>(a0: &Next, a1: &Channel<M>, a2: Option<Reason>) -> Choices { <N
 fn _is_blocked_1<M>(a0: &Next, a1: &Channel<M>) -> bool { <Next>::is_blocked::<M>(a0, a1) }
 fn _advance_1<M>(a0: &mut Next, a1: &mut Channel<M>, a2: Option<Reason>, a3: impl FnOnce(Choices) -> Option<Choice>) -> Progress<M, std::result::Result<Taken<M>, Stop>> { <Next>::advance::<M>(a0, a1, a2, a3) }
 fn _begin_1<M>(a0: &mut Next, a1: &mut Channel<M>, a2: Option<Reason>, a3: impl FnOnce(Choices) -> Option<Choice>) -> Progress<M, std::result::Result<Taken<M>, Stop>> { <Next>::begin::<M>(a0, a1, a2, a3) }
-fn _impls_62(x: Box<Next>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_66(x: Box<Next>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _NextMessage_1<'a, M>(x: &NextMessage<'a, M>) { match x { NextMessage { .. } => {} } }
-fn _impls_63<'a, M>(x: Box<NextMessage<'a, M>>) -> Box<impl ?Sized + Send + Sync> where M: Send { x }
-fn _impls_64<'a, M>(x: Box<NextMessage<'a, M>>) -> Box<impl ?Sized + RefUnwindSafe + Unpin + UnwindSafe> { x }
-fn _impls_65<'a, M>(x: Box<NextMessage<'a, M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
-fn _impls_66<'any, M>(x: Box<NextMessage<'any, M>>) -> Box<impl ?Sized + std::future::Future<Output = std::result::Result<Taken<M>, Stop>> + std::ops::Drop> { x }
+fn _impls_67<'a, M>(x: Box<NextMessage<'a, M>>) -> Box<impl ?Sized + Send + Sync> where M: Send { x }
+fn _impls_68<'a, M>(x: Box<NextMessage<'a, M>>) -> Box<impl ?Sized + RefUnwindSafe + Unpin + UnwindSafe> { x }
+fn _impls_69<'a, M>(x: Box<NextMessage<'a, M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
+fn _impls_70<'any, M>(x: Box<NextMessage<'any, M>>) -> Box<impl ?Sized + std::future::Future<Output = std::result::Result<Taken<M>, Stop>> + std::ops::Drop> { x }
 fn _NextStep_1(x: &NextStep) { match x { NextStep::Choose => {} NextStep::Park => {} NextStep::Parked => {} NextStep::Lock => {} NextStep::Close => {} NextStep::Unlock => {} } }
-fn _impls_67(x: Box<NextStep>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_68<'de>(x: Box<NextStep>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_71(x: Box<NextStep>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_72<'de>(x: Box<NextStep>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Output_1<M>(x: &Output<M>) { match x { Output::Publish { call: f0, message: f1 } => {is!(f0: CallId); is!(f1: M);} Output::Full(f0) => {is!(f0: CallId);} Output::Removed(f0, f1) => {is!(f0: CallId); is!(f1: Option<M>);} Output::Received(f0, f1) => {is!(f0: CallId); is!(f1: Receipt);} Output::Taken(f0, f1) => {is!(f0: CallId); is!(f1: std::result::Result<Taken<M>, Stop>);} Output::Broadcast(f0, f1) => {is!(f0: CallId); is!(f1: bool);} Output::Parked(f0) => {is!(f0: CallId);} Output::Blocked(f0) => {is!(f0: CallId);} Output::Undecided(f0) => {is!(f0: CallId);} Output::Aborted(f0) => {is!(f0: Abort);} } }
-fn _impls_69<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Send> where M: Send { x }
-fn _impls_70<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x }
-fn _impls_71<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin { x }
-fn _impls_72<M>(x: Box<Output<M>>) -> Box<impl ?Sized + UnwindSafe> where M: UnwindSafe { x }
-fn _impls_73<M>(x: Box<Output<M>>) -> Box<impl ?Sized + RefUnwindSafe> where M: RefUnwindSafe { x }
-fn _impls_74<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
-fn _impls_75<M>(x: Box<Output<M>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq { x }
-fn _impls_76<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
-fn _impls_77<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
-fn _impls_78<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
-fn _impls_79<M>(x: Box<Output<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
+fn _impls_73<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Send> where M: Send { x }
+fn _impls_74<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x }
+fn _impls_75<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin { x }
+fn _impls_76<M>(x: Box<Output<M>>) -> Box<impl ?Sized + UnwindSafe> where M: UnwindSafe { x }
+fn _impls_77<M>(x: Box<Output<M>>) -> Box<impl ?Sized + RefUnwindSafe> where M: RefUnwindSafe { x }
+fn _impls_78<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
+fn _impls_79<M>(x: Box<Output<M>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq { x }
+fn _impls_80<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
+fn _impls_81<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
+fn _impls_82<M>(x: Box<Output<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
+fn _impls_83<M>(x: Box<Output<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
 fn _Overflow_1(x: &Overflow) { match x { Overflow::Oldest => {} Overflow::OldestIfStillFull => {} Overflow::Newest => {} Overflow::OldestBlocking => {} Overflow::OldestUnlocked => {} } }
-fn _impls_80(x: Box<Overflow>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_84(x: Box<Overflow>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_85(x: Box<Overflow>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Progress_1<M, T>(x: &Progress<M, T>) { match x { Progress::More => {} Progress::Full => {} Progress::Removed(f0) => {is!(f0: Option<M>);} Progress::Appended => {} Progress::Closed => {} Progress::Parked => {} Progress::Blocked => {} Progress::Undecided => {} Progress::Aborted(f0) => {is!(f0: Abort);} Progress::Done(f0) => {is!(f0: T);} } }
-fn _impls_81<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + Send> where T: Send, M: Send { x }
-fn _impls_82<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + Sync> where T: Sync, M: Sync { x }
-fn _impls_83<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + Unpin> where T: Unpin, M: Unpin { x }
-fn _impls_84<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + UnwindSafe> where T: UnwindSafe, M: UnwindSafe { x }
-fn _impls_85<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + RefUnwindSafe> where T: RefUnwindSafe, M: RefUnwindSafe { x }
-fn _impls_86<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + Clone> where M: Clone, T: Clone { x }
-fn _impls_87<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq, T: PartialEq { x }
-fn _impls_88<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + Eq> where M: Eq, T: Eq { x }
-fn _impls_89<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + Debug> where M: Debug, T: Debug { x }
+fn _impls_86<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + Send> where T: Send, M: Send { x }
+fn _impls_87<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + Sync> where T: Sync, M: Sync { x }
+fn _impls_88<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + Unpin> where T: Unpin, M: Unpin { x }
+fn _impls_89<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + UnwindSafe> where T: UnwindSafe, M: UnwindSafe { x }
+fn _impls_90<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + RefUnwindSafe> where T: RefUnwindSafe, M: RefUnwindSafe { x }
+fn _impls_91<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + Clone> where M: Clone, T: Clone { x }
+fn _impls_92<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq, T: PartialEq { x }
+fn _impls_93<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + Eq> where M: Eq, T: Eq { x }
+fn _impls_94<M, T>(x: Box<Progress<M, T>>) -> Box<impl ?Sized + Debug> where M: Debug, T: Debug { x }
 const _: () = { struct Stub<T>(T); impl<M, This, _Error> PubSub<M> for Stub<(This, _Error,)> where Self: , _Error:  {
   type Error = _Error;
   fn subscribe(self: &Self, _: &str, _: Box<dyn Fn(M) + Send + Sync>) -> std::result::Result<(), _Error> { panic!() }
@@ -2522,13 +2959,14 @@ fn _bounds_1<M, This>() where This: ?Sized + PubSub<M> { fn implied<M, This>() w
 fn _subscribe_2<M, This>(a0: &This, a1: &str, a2: Box<dyn Fn(M) + Send + Sync>) -> std::result::Result<(), <This as PubSub<M>>::Error> where This: ?Sized + PubSub<M> { <This as PubSub<M>>::subscribe(a0, a1, a2) }
 fn _publish_1<M, This>(a0: &This, a1: &str, a2: M) -> std::result::Result<(), <This as PubSub<M>>::Error> where This: ?Sized + PubSub<M> { <This as PubSub<M>>::publish(a0, a1, a2) }
 fn _Publication_1(x: &Publication) { match x { Publication::Unlocked => {} Publication::Locked => {} } }
-fn _impls_90(x: Box<Publication>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_95(x: Box<Publication>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_96(x: Box<Publication>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Reason_1(x: &Reason) { match x { Reason::Cancelled => {} Reason::Expired => {} } }
-fn _impls_91(x: Box<Reason>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::error::Error + std::fmt::Display> { x }
-fn _impls_92<'de>(x: Box<Reason>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_97(x: Box<Reason>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_98<'de>(x: Box<Reason>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Receipt_1(x: &Receipt) { match x { Receipt::Queued => {} Receipt::DroppedOldest => {} Receipt::Rejected => {} Receipt::DroppedNewest => {} } }
 const fn _is_pending_1(a0: Receipt) -> bool { <Receipt>::is_pending(a0) }
-fn _impls_93(x: Box<Receipt>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _impls_99(x: Box<Receipt>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _Receive_1<M>(x: &Receive<M>) { match x { Receive { .. } => {} } }
 const fn _new_5<M>(a0: M) -> Receive<M> { <Receive<M>>::new(a0) }
 const fn _at_2<M>(a0: &Receive<M>) -> ReceiveStep { <Receive<M>>::at(a0) }
@@ -2540,27 +2978,28 @@ fn _run_1<M>(a0: &mut Receive<M>, a1: &mut Channel<M>, a2: impl FnOnce(Choices) 
 fn _run_from_removal_1<M>(a0: &mut Receive<M>, a1: &mut Channel<M>, a2: &mut Option<M>) -> Progress<M, Receipt> { <Receive<M>>::run_from_removal(a0, a1, a2) }
 fn _run_from_append_1<M>(a0: &mut Receive<M>, a1: &mut Channel<M>) -> Progress<M, Receipt> { <Receive<M>>::run_from_append(a0, a1) }
 fn _run_through_1<M>(a0: &mut Receive<M>, a1: &mut Channel<M>, a2: impl FnOnce(Choices) -> Option<Choice>, a3: &mut Option<M>) -> Progress<M, Receipt> { <Receive<M>>::run_through(a0, a1, a2, a3) }
-fn _impls_94<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Send> where M: Send { x }
-fn _impls_95<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x }
-fn _impls_96<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin { x }
-fn _impls_97<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + UnwindSafe> where M: UnwindSafe { x }
-fn _impls_98<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + RefUnwindSafe> where M: RefUnwindSafe { x }
-fn _impls_99<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
-fn _impls_100<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq { x }
-fn _impls_101<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
-fn _impls_102<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
-fn _impls_103<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
-fn _impls_104<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
+fn _impls_100<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Send> where M: Send { x }
+fn _impls_101<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x }
+fn _impls_102<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin { x }
+fn _impls_103<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + UnwindSafe> where M: UnwindSafe { x }
+fn _impls_104<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + RefUnwindSafe> where M: RefUnwindSafe { x }
+fn _impls_105<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
+fn _impls_106<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq { x }
+fn _impls_107<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
+fn _impls_108<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
+fn _impls_109<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
+fn _impls_110<M>(x: Box<Receive<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
 fn _ReceiveStep_1(x: &ReceiveStep) { match x { ReceiveStep::Lock => {} ReceiveStep::TestClosed => {} ReceiveStep::Decide => {} ReceiveStep::Remove => {} ReceiveStep::Append => {} ReceiveStep::Unlock => {} } }
-fn _impls_105(x: Box<ReceiveStep>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_106<'de>(x: Box<ReceiveStep>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_111(x: Box<ReceiveStep>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_112<'de>(x: Box<ReceiveStep>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Shutdown_1(x: &Shutdown) { match x { Shutdown::Cancelled => {} Shutdown::End => {} } }
-fn _impls_107(x: Box<Shutdown>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_113(x: Box<Shutdown>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_114(x: Box<Shutdown>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Signal_1<M>(x: &Signal<M>) { match x { Signal { .. } => {} } }
 fn _set_1<M>(a0: &Signal<M>, a1: Reason) { <Signal<M>>::set(a0, a1) }
 fn _reason_1<M>(a0: &Signal<M>) -> Option<Reason> { <Signal<M>>::reason(a0) }
-fn _impls_108<M>(x: Box<Signal<M>>) -> Box<impl ?Sized + Send + Sync> where M: Send { x }
-fn _impls_109<M>(x: Box<Signal<M>>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Unpin + UnwindSafe> { x }
+fn _impls_115<M>(x: Box<Signal<M>>) -> Box<impl ?Sized + Send + Sync> where M: Send { x }
+fn _impls_116<M>(x: Box<Signal<M>>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Unpin + UnwindSafe> { x }
 fn _State_1<M>(x: &State<M>) { match x { State { .. } => {} } }
 const fn _with_capacity_3<M>(a0: std::num::NonZeroU64) -> State<M> { <State<M>>::with_capacity(a0) }
 const fn _new_6<M>(a0: std::num::NonZeroU64, a1: Strategies) -> State<M> { <State<M>>::new(a0, a1) }
@@ -2570,19 +3009,19 @@ fn _calls_1<'this, M>(a0: &'this State<M>) -> impl Iterator<Item = (CallId, &'th
 fn _call_1<'this, M>(a0: &'this State<M>, a1: CallId) -> Option<&'this Call<M>> { <State<M>>::call(a0, a1) }
 fn _choices_3<M>(a0: &State<M>, a1: CallId) -> Choices { <State<M>>::choices(a0, a1) }
 fn _can_advance_1<M>(a0: &State<M>, a1: CallId) -> bool { <State<M>>::can_advance(a0, a1) }
-fn _impls_110<M>(x: Box<State<M>>) -> Box<impl ?Sized + Send> where M: Send { x }
-fn _impls_111<M>(x: Box<State<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x }
-fn _impls_112<M>(x: Box<State<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin { x }
-fn _impls_113<M>(x: Box<State<M>>) -> Box<impl ?Sized + UnwindSafe> where M: UnwindSafe, M: RefUnwindSafe { x }
-fn _impls_114<M>(x: Box<State<M>>) -> Box<impl ?Sized + RefUnwindSafe> where M: RefUnwindSafe { x }
-fn _impls_115<M>(x: Box<State<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
-fn _impls_116<M>(x: Box<State<M>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq { x }
-fn _impls_117<M>(x: Box<State<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
-fn _impls_118<M>(x: Box<State<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
-fn _impls_119<M>(x: Box<State<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
-fn _impls_120<M>(x: Box<State<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
-fn _impls_121<M>(x: Box<State<M>>) -> Box<impl ?Sized + StateLayout<M>> { x }
-fn _impls_122<M>(x: Box<State<M>>) -> Box<impl ?Sized + concord_systems::machine::Machine<Input = Input<M>, Output = Output<M>>> where M: Clone, M: Eq, M: Hash, M: Debug { x }
+fn _impls_117<M>(x: Box<State<M>>) -> Box<impl ?Sized + Send> where M: Send { x }
+fn _impls_118<M>(x: Box<State<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x }
+fn _impls_119<M>(x: Box<State<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin { x }
+fn _impls_120<M>(x: Box<State<M>>) -> Box<impl ?Sized + UnwindSafe> where M: UnwindSafe, M: RefUnwindSafe { x }
+fn _impls_121<M>(x: Box<State<M>>) -> Box<impl ?Sized + RefUnwindSafe> where M: RefUnwindSafe { x }
+fn _impls_122<M>(x: Box<State<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
+fn _impls_123<M>(x: Box<State<M>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq { x }
+fn _impls_124<M>(x: Box<State<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
+fn _impls_125<M>(x: Box<State<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
+fn _impls_126<M>(x: Box<State<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
+fn _impls_127<M>(x: Box<State<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
+fn _impls_128<M>(x: Box<State<M>>) -> Box<impl ?Sized + StateLayout<M>> { x }
+fn _impls_129<M>(x: Box<State<M>>) -> Box<impl ?Sized + concord_systems::machine::Machine<Input = Input<M>, Output = Output<M>>> where M: Clone, M: Eq, M: Hash, M: Debug { x }
 const _: () = { struct Stub<T>(T); impl<M, This> StateLayout<M> for Stub<(This,)> where Self: Sized {
   fn channel(self: &Self) -> &Channel<M> { panic!() }
   fn channel_mut(self: &mut Self) -> &mut Channel<M> { panic!() }
@@ -2617,31 +3056,32 @@ fn _choices_4<M, This>(a0: &This, a1: CallId) -> Choices where This: ?Sized + St
 fn _can_advance_2<M, This>(a0: &This, a1: CallId) -> bool where This: ?Sized + StateLayout<M> { <This as StateLayout<M>>::can_advance(a0, a1) }
 fn _apply_1<M, This>(a0: &mut This, a1: Input<M>, a2: &mut Vec<Output<M>>) where This: ?Sized + StateLayout<M>, M: Clone { <This as StateLayout<M>>::apply(a0, a1, a2) }
 fn _Stop_1(x: &Stop) { match x { Stop::Caller(f0) => {is!(f0: Reason);} Stop::Cancelled => {} Stop::Ended => {} } }
-fn _impls_123(x: Box<Stop>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_130(x: Box<Stop>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::error::Error + std::fmt::Display> { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { overflow: f0, drained: f1, shutdown: f2, losses: f3, close: f4, publication: f5, waiting: f6, mutation: f7 } => {is!(f0: Overflow); is!(f1: Drained); is!(f2: Shutdown); is!(f3: Losses); is!(f4: Close); is!(f5: Publication); is!(f6: Waiting); is!(f7: Mutation);} } }
 const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
 const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
 const fn _REMEDIED_1() -> Strategies { <Strategies>::REMEDIED }
-fn _impls_124(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_131(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 const fn _TOPIC_1() -> &'static str { TOPIC }
 fn _Taken_1<M>(x: &Taken<M>) { match x { Taken { message: f0, missed: f1 } => {is!(f0: Option<M>); is!(f1: u64);} } }
-fn _impls_125<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Send> where M: Send { x }
-fn _impls_126<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x }
-fn _impls_127<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin { x }
-fn _impls_128<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + UnwindSafe> where M: UnwindSafe { x }
-fn _impls_129<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + RefUnwindSafe> where M: RefUnwindSafe { x }
-fn _impls_130<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
-fn _impls_131<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Copy> where M: Copy { x }
-fn _impls_132<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq { x }
-fn _impls_133<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
-fn _impls_134<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + PartialOrd> where M: PartialOrd { x }
-fn _impls_135<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Ord> where M: Ord { x }
-fn _impls_136<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
-fn _impls_137<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
-fn _impls_138<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
+fn _impls_132<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Send> where M: Send { x }
+fn _impls_133<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Sync> where M: Sync { x }
+fn _impls_134<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Unpin> where M: Unpin { x }
+fn _impls_135<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + UnwindSafe> where M: UnwindSafe { x }
+fn _impls_136<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + RefUnwindSafe> where M: RefUnwindSafe { x }
+fn _impls_137<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Clone> where M: Clone { x }
+fn _impls_138<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Copy> where M: Copy { x }
+fn _impls_139<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + PartialEq> where M: PartialEq { x }
+fn _impls_140<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Eq> where M: Eq { x }
+fn _impls_141<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + PartialOrd> where M: PartialOrd { x }
+fn _impls_142<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Ord> where M: Ord { x }
+fn _impls_143<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Hash> where M: Hash { x }
+fn _impls_144<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + Debug> where M: Debug { x }
+fn _impls_145<M>(x: Box<Taken<M>>) -> Box<impl ?Sized + serde::Serialize> where M: serde::Serialize { x }
 fn _Waiting_1(x: &Waiting) { match x { Waiting::Atomic => {} Waiting::Unchecked => {} Waiting::SpunUnchecked => {} Waiting::SpinnersOnly => {} } }
-fn _impls_139(x: Box<Waiting>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_146(x: Box<Waiting>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_147(x: Box<Waiting>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
 mod concord_systems__broadcast__trace_api { use crate::*;
 use concord_systems::broadcast::trace::{Step, Words, replay};
@@ -3105,75 +3545,110 @@ fn _impls_3(x: Box<TableInfo>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSaf
 mod concord_systems__catalog__strategy_api { use crate::*;
 use concord_systems::catalog::strategy::{Batch, Children, CleanUp, Compaction, ConflictCheck, Conflicts, Counter, DeltaBase, EqualStarts, Expiry, Guard, HalfLoads, Halves, LastCommit, LateBootstrap, LogRead, Neighbours, OpenEnd, Overlapping, ReadGuard, Recheck, Retired, Ring, Rollback, ScanEnd, SecondLook, SplitDelta, Stale, StaleAfterSplit, Surplus, SyncRead, Timestamp, Truncation, Validation, Watermark};
 fn _Batch_1(x: &Batch) { match x { Batch::Whole => {} Batch::Half => {} } }
-fn _impls_1(x: Box<Batch>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_1(x: Box<Batch>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_2(x: Box<Batch>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Children_1(x: &Children) { match x { Children::Inherit => {} Children::Active => {} } }
-fn _impls_2(x: Box<Children>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_3(x: Box<Children>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_4(x: Box<Children>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _CleanUp_1(x: &CleanUp) { match x { CleanUp::Bounded => {} CleanUp::Unbounded => {} } }
-fn _impls_3(x: Box<CleanUp>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_5(x: Box<CleanUp>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_6(x: Box<CleanUp>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Compaction_1(x: &Compaction) { match x { Compaction::Shadowed => {} Compaction::Older => {} } }
-fn _impls_4(x: Box<Compaction>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_7(x: Box<Compaction>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_8(x: Box<Compaction>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _ConflictCheck_1(x: &ConflictCheck) { match x { ConflictCheck::WithWrite => {} ConflictCheck::BeforeWrite => {} } }
-fn _impls_5(x: Box<ConflictCheck>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_9(x: Box<ConflictCheck>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_10(x: Box<ConflictCheck>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Conflicts_1(x: &Conflicts) { match x { Conflicts::Any => {} Conflicts::Values => {} } }
-fn _impls_6(x: Box<Conflicts>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_11(x: Box<Conflicts>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_12(x: Box<Conflicts>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Counter_1(x: &Counter) { match x { Counter::Raised => {} Counter::Recomputed => {} } }
-fn _impls_7(x: Box<Counter>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_13(x: Box<Counter>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_14(x: Box<Counter>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _DeltaBase_1(x: &DeltaBase) { match x { DeltaBase::Checked => {} DeltaBase::Unchecked => {} } }
-fn _impls_8(x: Box<DeltaBase>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_15(x: Box<DeltaBase>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_16(x: Box<DeltaBase>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _EqualStarts_1(x: &EqualStarts) { match x { EqualStarts::Stable => {} EqualStarts::Reversed => {} } }
-fn _impls_9(x: Box<EqualStarts>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_17(x: Box<EqualStarts>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_18(x: Box<EqualStarts>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Expiry_1(x: &Expiry) { match x { Expiry::Hides => {} Expiry::Uncovers => {} } }
-fn _impls_10(x: Box<Expiry>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_19(x: Box<Expiry>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_20(x: Box<Expiry>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Guard_1(x: &Guard) { match x { Guard::Both => {} Guard::Observed => {} Guard::Current => {} } }
-fn _impls_11(x: Box<Guard>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_21(x: Box<Guard>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_22(x: Box<Guard>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _HalfLoads_1(x: &HalfLoads) { match x { HalfLoads::Zero => {} HalfLoads::Kept => {} } }
-fn _impls_12(x: Box<HalfLoads>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_23(x: Box<HalfLoads>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_24(x: Box<HalfLoads>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Halves_1(x: &Halves) { match x { Halves::Inherit => {} Halves::Active => {} } }
-fn _impls_13(x: Box<Halves>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_25(x: Box<Halves>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_26(x: Box<Halves>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _LastCommit_1(x: &LastCommit) { match x { LastCommit::Raised => {} LastCommit::Replaced => {} } }
-fn _impls_14(x: Box<LastCommit>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_27(x: Box<LastCommit>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_28(x: Box<LastCommit>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _LateBootstrap_1(x: &LateBootstrap) { match x { LateBootstrap::Adopts => {} LateBootstrap::Fails => {} } }
-fn _impls_15(x: Box<LateBootstrap>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_29(x: Box<LateBootstrap>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_30(x: Box<LateBootstrap>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _LogRead_1(x: &LogRead) { match x { LogRead::All => {} LogRead::Newest => {} } }
-fn _impls_16(x: Box<LogRead>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_31(x: Box<LogRead>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_32(x: Box<LogRead>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Neighbours_1(x: &Neighbours) { match x { Neighbours::Checked => {} Neighbours::Unchecked => {} } }
-fn _impls_17(x: Box<Neighbours>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_33(x: Box<Neighbours>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_34(x: Box<Neighbours>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _OpenEnd_1(x: &OpenEnd) { match x { OpenEnd::Unbounded => {} OpenEnd::Empty => {} } }
-fn _impls_18(x: Box<OpenEnd>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_35(x: Box<OpenEnd>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_36(x: Box<OpenEnd>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Overlapping_1(x: &Overlapping) { match x { Overlapping::Refused => {} Overlapping::Installed => {} } }
-fn _impls_19(x: Box<Overlapping>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_37(x: Box<Overlapping>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_38(x: Box<Overlapping>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _ReadGuard_1(x: &ReadGuard) { match x { ReadGuard::Refuses => {} ReadGuard::Answers => {} } }
-fn _impls_20(x: Box<ReadGuard>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_39(x: Box<ReadGuard>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_40(x: Box<ReadGuard>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Recheck_1(x: &Recheck) { match x { Recheck::Taken => {} Recheck::Skipped => {} } }
-fn _impls_21(x: Box<Recheck>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_41(x: Box<Recheck>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_42(x: Box<Recheck>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Retired_1(x: &Retired) { match x { Retired::Refused => {} Retired::Accepted => {} } }
-fn _impls_22(x: Box<Retired>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_43(x: Box<Retired>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_44(x: Box<Retired>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Ring_1(x: &Ring) { match x { Ring::Installed => {} Ring::Replaced => {} } }
-fn _impls_23(x: Box<Ring>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_45(x: Box<Ring>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_46(x: Box<Ring>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Rollback_1(x: &Rollback) { match x { Rollback::Whole => {} Rollback::Versions => {} } }
-fn _impls_24(x: Box<Rollback>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_47(x: Box<Rollback>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_48(x: Box<Rollback>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _ScanEnd_1(x: &ScanEnd) { match x { ScanEnd::Excluded => {} ScanEnd::Included => {} } }
-fn _impls_25(x: Box<ScanEnd>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_49(x: Box<ScanEnd>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_50(x: Box<ScanEnd>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _SecondLook_1(x: &SecondLook) { match x { SecondLook::Taken => {} SecondLook::Skipped => {} } }
-fn _impls_26(x: Box<SecondLook>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_51(x: Box<SecondLook>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_52(x: Box<SecondLook>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _SplitDelta_1(x: &SplitDelta) { match x { SplitDelta::Written => {} SplitDelta::Omitted => {} SplitDelta::WithoutParent => {} } }
-fn _impls_27(x: Box<SplitDelta>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_53(x: Box<SplitDelta>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_54(x: Box<SplitDelta>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Stale_1(x: &Stale) { match x { Stale::Refused => {} Stale::Installed => {} } }
-fn _impls_28(x: Box<Stale>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_55(x: Box<Stale>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_56(x: Box<Stale>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _StaleAfterSplit_1(x: &StaleAfterSplit) { match x { StaleAfterSplit::Ignored => {} StaleAfterSplit::Reported => {} } }
-fn _impls_29(x: Box<StaleAfterSplit>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_57(x: Box<StaleAfterSplit>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_58(x: Box<StaleAfterSplit>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Surplus_1(x: &Surplus) { match x { Surplus::Refused => {} Surplus::Ignored => {} } }
-fn _impls_30(x: Box<Surplus>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_59(x: Box<Surplus>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_60(x: Box<Surplus>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _SyncRead_1(x: &SyncRead) { match x { SyncRead::OneTimestamp => {} SyncRead::Newest => {} } }
-fn _impls_31(x: Box<SyncRead>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_61(x: Box<SyncRead>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_62(x: Box<SyncRead>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Timestamp_1(x: &Timestamp) { match x { Timestamp::WithWrite => {} Timestamp::BeforeWrite => {} } }
-fn _impls_32(x: Box<Timestamp>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_63(x: Box<Timestamp>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_64(x: Box<Timestamp>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Truncation_1(x: &Truncation) { match x { Truncation::InvalidRecord => {} Truncation::EndOfInput => {} } }
-fn _impls_33(x: Box<Truncation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_65(x: Box<Truncation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_66(x: Box<Truncation>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Validation_1(x: &Validation) { match x { Validation::Both => {} Validation::OnReading => {} } }
-fn _impls_34(x: Box<Validation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_67(x: Box<Validation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_68(x: Box<Validation>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Watermark_1(x: &Watermark) { match x { Watermark::WithWrite => {} Watermark::BeforeWrite => {} } }
-fn _impls_35(x: Box<Watermark>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_69(x: Box<Watermark>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_70(x: Box<Watermark>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
 mod concord_systems__catalog__trace_api { use crate::*;
 use concord_systems::catalog::trace::{replay};
@@ -3212,39 +3687,41 @@ fn _impls_6(x: Box<Deliverability>) -> Box<impl ?Sized + Clone + Copy + Debug + 
 fn _Delivery_1(x: &Delivery) { match x { Delivery { sender: f0, seq: f1, opaque: f2 } => {is!(f0: Node); is!(f1: u64); is!(f2: bool);} } }
 fn _impls_7(x: Box<Delivery>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Dependencies_1(x: &Dependencies) { match x { Dependencies::All => {} Dependencies::OwnOnly => {} } }
-fn _impls_8(x: Box<Dependencies>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_8(x: Box<Dependencies>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_9(x: Box<Dependencies>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Disk_1(x: &Disk) { match x { Disk { record: f0, send_log: f1, receive_log: f2, clock_file: f3, areas: f4 } => {is!(f0: Record); is!(f1: Log); is!(f2: Log);} } }
 fn _new_1(a0: &Settings) -> Disk { <Disk>::new(a0) }
 fn _read_1(a0: &Settings, a1: Option<Record>, a2: bytes::Bytes, a3: bytes::Bytes) -> Disk { <Disk>::read(a0, a1, a2, a3) }
 fn _apply_1(a0: &mut Disk, a1: &Write, a2: &Settings) { <Disk>::apply(a0, a1, a2) }
 const fn _log_1<'this>(a0: &'this Disk, a1: LogName) -> &'this Log { <Disk>::log(a0, a1) }
-fn _impls_9(x: Box<Disk>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_10(x: Box<Disk>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Dot_1(x: &Dot) { match x { Dot { node: f0, seq: f1 } => {is!(f0: Node); is!(f1: u64);} } }
-fn _impls_10(x: Box<Dot>) -> Box<impl ?Sized + AnyDot + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _impls_11(x: Box<Dot>) -> Box<impl ?Sized + AnyDot + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _Duplicates_1(x: &Duplicates) { match x { Duplicates::AtOrBelow => {} Duplicates::EqualOnly => {} } }
-fn _impls_11(x: Box<Duplicates>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_12(x: Box<Duplicates>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_13(x: Box<Duplicates>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Entry_1(x: &Entry) { match x { Entry { record: f0, message: f1 } => {is!(f0: bytes::Bytes); is!(f1: std::sync::Arc<Message>);} } }
-fn _impls_12(x: Box<Entry>) -> Box<impl ?Sized + AsRef<Message> + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_14(x: Box<Entry>) -> Box<impl ?Sized + AsRef<Message> + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _FlushError_1(x: &FlushError) { match x { FlushError::NodeDown => {} FlushError::UnknownPeer => {} } }
 const fn _code_2(a0: &FlushError) -> &'static str { <FlushError>::code(a0) }
-fn _impls_13(x: Box<FlushError>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_15(x: Box<FlushError>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
 fn _Flushed_1(x: &Flushed) { match x { Flushed { upto: f0, wire: f1 } => {is!(f0: u64); is!(f1: Vec<bytes::Bytes>);} } }
-fn _impls_14(x: Box<Flushed>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_16(x: Box<Flushed>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Found_1<T>(x: &Found<T>) { match x { Found::Apply { id: f0, item: f1 } => {is!(f0: u64); is!(f1: T);} Found::Duplicate { id: f0, item: f1 } => {is!(f0: u64); is!(f1: T);} } }
-fn _impls_15<T>(x: Box<Found<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
-fn _impls_16<T>(x: Box<Found<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
-fn _impls_17<T>(x: Box<Found<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
-fn _impls_18<T>(x: Box<Found<T>>) -> Box<impl ?Sized + UnwindSafe> where T: UnwindSafe { x }
-fn _impls_19<T>(x: Box<Found<T>>) -> Box<impl ?Sized + RefUnwindSafe> where T: RefUnwindSafe { x }
-fn _impls_20<T>(x: Box<Found<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
-fn _impls_21<T>(x: Box<Found<T>>) -> Box<impl ?Sized + PartialEq> where T: PartialEq { x }
-fn _impls_22<T>(x: Box<Found<T>>) -> Box<impl ?Sized + Eq> where T: Eq { x }
-fn _impls_23<T>(x: Box<Found<T>>) -> Box<impl ?Sized + Debug> where T: Debug { x }
+fn _impls_17<T>(x: Box<Found<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
+fn _impls_18<T>(x: Box<Found<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
+fn _impls_19<T>(x: Box<Found<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
+fn _impls_20<T>(x: Box<Found<T>>) -> Box<impl ?Sized + UnwindSafe> where T: UnwindSafe { x }
+fn _impls_21<T>(x: Box<Found<T>>) -> Box<impl ?Sized + RefUnwindSafe> where T: RefUnwindSafe { x }
+fn _impls_22<T>(x: Box<Found<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
+fn _impls_23<T>(x: Box<Found<T>>) -> Box<impl ?Sized + PartialEq> where T: PartialEq { x }
+fn _impls_24<T>(x: Box<Found<T>>) -> Box<impl ?Sized + Eq> where T: Eq { x }
+fn _impls_25<T>(x: Box<Found<T>>) -> Box<impl ?Sized + Debug> where T: Debug { x }
 fn _FramedRequest_1(x: &FramedRequest) { match x { FramedRequest::Send(f0) => {is!(f0: Box<concord_systems::causal::framed::Msg>);} FramedRequest::Create { user: f0, mailbox: f1, tag: f2 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name);} FramedRequest::Delete { user: f0, mailbox: f1 } => {is!(f0: Name); is!(f1: Name);} FramedRequest::Append { user: f0, mailbox: f1, tag: f2, content: f3 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name); is!(f3: bytes::Bytes);} FramedRequest::Expunge { user: f0, mailbox: f1, rmv_tag: f2, add_tag: f3 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name); is!(f3: Name);} FramedRequest::Store { user: f0, mailbox: f1, rmv_tag: f2, add_tag: f3, content: f4 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name); is!(f3: Name); is!(f4: bytes::Bytes);} } }
 const fn _user_1<'this>(a0: &'this FramedRequest) -> Option<&'this Name> { <FramedRequest>::user(a0) }
 fn _msg_1(a0: &FramedRequest, a1: Option<&UserSets>) -> std::result::Result<concord_systems::causal::framed::Msg, SubmitError> { <FramedRequest>::msg(a0, a1) }
-fn _impls_24(x: Box<FramedRequest>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_25<'de>(x: Box<FramedRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_26(x: Box<FramedRequest>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_27<'de>(x: Box<FramedRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Group_1(x: &Group) { match x { Group { .. } => {} } }
 fn _new_2(a0: impl IntoIterator<Item = Name>) -> std::result::Result<Group, GroupError> { <Group>::new(a0) }
 fn _size_1(a0: &Group) -> usize { <Group>::size(a0) }
@@ -3253,13 +3730,13 @@ fn _name_2<'this>(a0: &'this Group, a1: Node) -> &'this Name { <Group>::name(a0,
 fn _names_1<'this>(a0: &'this Group) -> &'this [Name] { <Group>::names(a0) }
 fn _nodes_1(a0: &Group) -> impl Iterator<Item = Node> + use<> { <Group>::nodes(a0) }
 fn _peers_1(a0: &Group, a1: Node) -> impl Iterator<Item = Node> + use<> { <Group>::peers(a0, a1) }
-fn _impls_26(x: Box<Group>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_28(x: Box<Group>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _GroupError_1(x: &GroupError) { match x { GroupError::Size(f0) => {is!(f0: usize);} GroupError::Illegal(f0) => {is!(f0: Name);} GroupError::Twice(f0) => {is!(f0: Name);} } }
-fn _impls_27(x: Box<GroupError>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+fn _impls_29(x: Box<GroupError>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
 fn _Halt_1(x: &Halt) { match x { Halt::Stopped => {} Halt::Died { .. } => {} Halt::Spins { .. } => {} } }
-fn _impls_28(x: Box<Halt>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_30(x: Box<Halt>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Input_1(x: &Input) { match x { Input::Submit(f0) => {is!(f0: Request);} Input::Flush { peer: f0 } => {is!(f0: Node);} Input::Ack { peer: f0, seq: f1 } => {is!(f0: Node); is!(f1: u64);} Input::Receive { wire: f0 } => {is!(f0: bytes::Bytes);} Input::Apply { limit: f0 } => {is!(f0: Option<std::num::NonZeroU64>);} Input::Shutdown => {} } }
-fn _impls_29(x: Box<Input>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_31(x: Box<Input>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Log_1(x: &Log) { match x { Log { .. } => {} } }
 const fn _new_3(a0: Profile) -> Log { <Log>::new(a0) }
 fn _read_2(a0: Profile, a1: bytes::Bytes) -> Log { <Log>::read(a0, a1) }
@@ -3273,27 +3750,27 @@ fn _truncate_front_1(a0: &mut Log, a1: usize) { <Log>::truncate_front(a0, a1) }
 const fn _tail_1<'this>(a0: &'this Log) -> &'this bytes::Bytes { <Log>::tail(a0) }
 fn _cut_1(a0: &mut Log) -> usize { <Log>::cut(a0) }
 fn _bytes_1(a0: &Log) -> bytes::Bytes { <Log>::bytes(a0) }
-fn _impls_30(x: Box<Log>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_32(x: Box<Log>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _LogName_1(x: &LogName) { match x { LogName::Send => {} LogName::Receive => {} } }
-fn _impls_31(x: Box<LogName>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::fmt::Display> { x }
-fn _impls_32<'de>(x: Box<LogName>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_33(x: Box<LogName>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::fmt::Display> { x }
+fn _impls_34<'de>(x: Box<LogName>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Message_1(x: &Message) { match x { Message { sender: f0, stamp: f1, operation: f2 } => {is!(f0: Node); is!(f1: Clock); is!(f2: Option<Operation>);} } }
 fn _seq_1(a0: &Message) -> u64 { <Message>::seq(a0) }
-fn _impls_33(x: Box<Message>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_34(x: Box<Entry>) -> Box<impl ?Sized + AsRef<Message>> { x }
+fn _impls_35(x: Box<Message>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_36(x: Box<Entry>) -> Box<impl ?Sized + AsRef<Message>> { x }
 fn _Name_1(x: &Name) { is!(x: smol_str::SmolStr) }
 fn _Node_1(x: &Node) { match x { Node(f0) => {is!(f0: u16);} } }
 const fn _index_1(a0: Node) -> usize { <Node>::index(a0) }
-fn _impls_35(x: Box<Node>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
-fn _impls_36<'de>(x: Box<Node>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_37(x: Box<Node>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _impls_38<'de>(x: Box<Node>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Operation_1(x: &Operation) { match x { Operation::Text(f0) => {is!(f0: concord_systems::causal::text::Operation);} Operation::Framed(f0) => {is!(f0: concord_systems::causal::framed::Operation);} } }
-fn _impls_37(x: Box<Operation>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_39(x: Box<Operation>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Output_1(x: &Output) { match x { Output::Write(f0) => {is!(f0: Write);} Output::Sync => {} Output::Submitted(f0) => {is!(f0: std::result::Result<Submitted, SubmitError>);} Output::Flushed(f0) => {is!(f0: std::result::Result<Flushed, FlushError>);} Output::Acked(f0) => {is!(f0: std::result::Result<usize, AckError>);} Output::Received(f0) => {is!(f0: std::result::Result<Received, ReceiveError>);} Output::Applied(f0) => {is!(f0: std::result::Result<Applied, Refusal>);} Output::Stopped(f0) => {is!(f0: std::result::Result<Stopped, Refusal>);} } }
 const fn _as_write_1<'this>(a0: &'this Output) -> Option<&'this Write> { <Output>::as_write(a0) }
-fn _impls_38(x: Box<Output>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_40(x: Box<Output>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Pair_1(x: &Pair) { match x { Pair { value: f0, tag: f1 } => {is!(f0: Name); is!(f1: Name);} } }
 fn _new_4(a0: &Name, a1: &Name) -> Pair { <Pair>::new(a0, a1) }
-fn _impls_39(x: Box<Pair>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_41(x: Box<Pair>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Pending_1<T>(x: &Pending<T>) { match x { Pending { .. } => {} } }
 fn _next_1<T>(a0: &mut Pending<T>, a1: &Clock) -> Option<Found<T>> where T: AsRef<Message> { <Pending<T>>::next(a0, a1) }
 fn _delivered_1<T>(a0: &mut Pending<T>, a1: Node, a2: u64, a3: &Clock) where T: AsRef<Message> { <Pending<T>>::delivered(a0, a1, a2, a3) }
@@ -3304,42 +3781,42 @@ fn _len_2<T>(a0: &Pending<T>) -> usize { <Pending<T>>::len(a0) }
 fn _is_empty_2<T>(a0: &Pending<T>) -> bool { <Pending<T>>::is_empty(a0) }
 fn _rewind_1<T>(a0: &mut Pending<T>) { <Pending<T>>::rewind(a0) }
 fn _iter_2<'this, T>(a0: &'this Pending<T>) -> impl Iterator<Item = (u64, &'this T)> { <Pending<T>>::iter(a0) }
-fn _impls_40<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
-fn _impls_41<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
-fn _impls_42<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
-fn _impls_43<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + UnwindSafe> where T: UnwindSafe { x }
-fn _impls_44<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + RefUnwindSafe> where T: RefUnwindSafe { x }
-fn _impls_45<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
-fn _impls_46<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Debug> where T: Debug { x }
-fn _impls_47<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + PartialEq> where T: PartialEq { x }
-fn _impls_48<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Eq> where T: Eq { x }
-fn _impls_49<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Hash> where T: Hash { x }
+fn _impls_42<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
+fn _impls_43<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
+fn _impls_44<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
+fn _impls_45<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + UnwindSafe> where T: UnwindSafe { x }
+fn _impls_46<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + RefUnwindSafe> where T: RefUnwindSafe { x }
+fn _impls_47<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
+fn _impls_48<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Debug> where T: Debug { x }
+fn _impls_49<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + PartialEq> where T: PartialEq { x }
+fn _impls_50<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Eq> where T: Eq { x }
+fn _impls_51<T>(x: Box<Pending<T>>) -> Box<impl ?Sized + Hash> where T: Hash { x }
 fn _Profile_1(x: &Profile) { match x { Profile::Text => {} Profile::Framed => {} } }
 const fn _largest_1(a0: Profile) -> u64 { <Profile>::largest(a0) }
-fn _impls_50(x: Box<Profile>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_52(x: Box<Profile>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _ReceiveError_1(x: &ReceiveError) { match x { ReceiveError::NodeDown => {} ReceiveError::Text(f0) => {is!(f0: concord_systems::causal::text::Error);} ReceiveError::Framed(f0) => {is!(f0: concord_systems::causal::framed::Error);} ReceiveError::UnknownSender { index: f0, name: f1 } => {is!(f0: usize); is!(f1: Name);} ReceiveError::FromSelf { index: f0 } => {is!(f0: usize);} ReceiveError::NegativeClockValue { index: f0, name: f1 } => {is!(f0: usize); is!(f1: Name);} ReceiveError::UnknownClockNode { index: f0, name: f1 } => {is!(f0: usize); is!(f1: Name);} ReceiveError::MissingOwnEntry { index: f0 } => {is!(f0: usize);} } }
 const fn _code_3(a0: &ReceiveError) -> &'static str { <ReceiveError>::code(a0) }
-fn _impls_51(x: Box<ReceiveError>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
-fn _impls_52(x: Box<concord_systems::causal::replica::UpdateError>) -> Box<impl ?Sized + From<ReceiveError>> { x }
+fn _impls_53(x: Box<ReceiveError>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_54(x: Box<concord_systems::causal::replica::UpdateError>) -> Box<impl ?Sized + From<ReceiveError>> { x }
 fn _Received_1(x: &Received) { match x { Received { stored: f0, log: f1 } => {is!(f0: usize); is!(f1: usize);} } }
-fn _impls_53(x: Box<Received>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_55(x: Box<Received>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Record_1(x: &Record) { match x { Record { clock: f0, payload: f1, cursors: f2 } => {is!(f0: Clock); is!(f1: std::sync::Arc<Sets>); is!(f2: Clock);} } }
 fn _new_6(a0: Clock, a1: Node) -> Record { <Record>::new(a0, a1) }
 fn _change_1(a0: &mut Record, a1: &Change, a2: &Strategies) -> bool { <Record>::change(a0, a1, a2) }
-fn _impls_54(x: Box<Record>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_56(x: Box<Record>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _RecoverError_1(x: &RecoverError) { match x { RecoverError::Members { found: f0, expected: f1 } => {is!(f0: usize); is!(f1: usize);} RecoverError::Range { found: f0, largest: f1 } => {is!(f0: u64); is!(f1: u64);} RecoverError::Foreign { log: f0, record: f1, code: f2, expected: f3 } => {is!(f0: LogName); is!(f1: usize); is!(f2: &'static str); is!(f3: &'static str);} RecoverError::Order { record: f0, seq: f1, above: f2 } => {is!(f0: usize); is!(f1: u64); is!(f2: u64);} } }
-fn _impls_55(x: Box<RecoverError>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
-fn _impls_56(x: Box<concord_systems::causal::incarnation::TakeOverError>) -> Box<impl ?Sized + From<RecoverError>> { x }
+fn _impls_57(x: Box<RecoverError>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_58(x: Box<concord_systems::causal::incarnation::TakeOverError>) -> Box<impl ?Sized + From<RecoverError>> { x }
 fn _Recovered_1(x: &Recovered) { match x { Recovered { clock: f0, log: f1, send_log: f2, discarded: f3 } => {is!(f0: Clock); is!(f1: usize); is!(f2: usize); is!(f3: usize);} } }
-fn _impls_57(x: Box<Recovered>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_59(x: Box<Recovered>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Refusal_1(x: &Refusal) { match x { Refusal => {} } }
-fn _impls_58(x: Box<Refusal>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_60(x: Box<Refusal>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
 fn _Request_1(x: &Request) { match x { Request::Text(f0) => {is!(f0: TextRequest);} Request::Framed(f0) => {is!(f0: FramedRequest);} } }
 const fn _user_2<'this>(a0: &'this Request) -> Option<&'this Name> { <Request>::user(a0) }
-fn _impls_59(x: Box<Request>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_60<'de>(x: Box<Request>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_61(x: Box<Request>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_62<'de>(x: Box<Request>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Scan_1(x: &Scan) { match x { Scan::Restart => {} Scan::Sweep => {} } }
-fn _impls_61(x: Box<Scan>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_63(x: Box<Scan>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Set_1(x: Set) -> Set<Dot> { x }
 fn _Set_2<D>(x: &Set<D>) where D: AnyDot { match x { Set { .. } => {} } }
 const fn _EMPTY_1() -> &'static Set { <Set>::EMPTY }
@@ -3356,28 +3833,28 @@ fn _tags_with_contents_1<'a, D>(a0: &'a Set<D>, a1: &str) -> impl Iterator<Item 
 fn _iter_3<'this, D>(a0: &'this Set<D>) -> impl Iterator<Item = (&'this Pair, &'this concord_systems::map::SortedMap<D, Contents>)> where D: AnyDot { <Set<D>>::iter(a0) }
 fn _with_contents_1<'this, D>(a0: &'this Set<D>) -> impl Iterator<Item = (&'this Pair, &'this Contents)> where D: AnyDot { <Set<D>>::with_contents(a0) }
 fn _contents_1<'this, D>(a0: &'this Set<D>, a1: &Pair) -> Option<&'this Contents> where D: AnyDot { <Set<D>>::contents(a0, a1) }
-fn _impls_62<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Send> where D: Send, D: AnyDot { x }
-fn _impls_63<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Sync> where D: Sync, D: AnyDot { x }
-fn _impls_64<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Unpin> where D: Unpin, D: AnyDot { x }
-fn _impls_65<D>(x: Box<Set<D>>) -> Box<impl ?Sized + UnwindSafe> where D: RefUnwindSafe, D: UnwindSafe, D: AnyDot { x }
-fn _impls_66<D>(x: Box<Set<D>>) -> Box<impl ?Sized + RefUnwindSafe> where D: RefUnwindSafe, D: AnyDot { x }
-fn _impls_67<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Clone> where D: Clone, D: AnyDot { x }
-fn _impls_68<D>(x: Box<Set<D>>) -> Box<impl ?Sized + PartialEq> where D: PartialEq, D: AnyDot { x }
-fn _impls_69<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Eq> where D: Eq, D: AnyDot { x }
-fn _impls_70<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Hash> where D: Hash, D: AnyDot { x }
-fn _impls_71<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Debug> where D: Debug, D: AnyDot { x }
-fn _impls_72<D>(x: Box<Set<D>>) -> Box<impl ?Sized + serde::Serialize> where D: serde::Serialize, D: AnyDot { x }
-fn _impls_73(x: Box<Set>) -> Box<impl ?Sized + Default> { x }
+fn _impls_64<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Send> where D: Send, D: AnyDot { x }
+fn _impls_65<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Sync> where D: Sync, D: AnyDot { x }
+fn _impls_66<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Unpin> where D: Unpin, D: AnyDot { x }
+fn _impls_67<D>(x: Box<Set<D>>) -> Box<impl ?Sized + UnwindSafe> where D: RefUnwindSafe, D: UnwindSafe, D: AnyDot { x }
+fn _impls_68<D>(x: Box<Set<D>>) -> Box<impl ?Sized + RefUnwindSafe> where D: RefUnwindSafe, D: AnyDot { x }
+fn _impls_69<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Clone> where D: Clone, D: AnyDot { x }
+fn _impls_70<D>(x: Box<Set<D>>) -> Box<impl ?Sized + PartialEq> where D: PartialEq, D: AnyDot { x }
+fn _impls_71<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Eq> where D: Eq, D: AnyDot { x }
+fn _impls_72<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Hash> where D: Hash, D: AnyDot { x }
+fn _impls_73<D>(x: Box<Set<D>>) -> Box<impl ?Sized + Debug> where D: Debug, D: AnyDot { x }
+fn _impls_74<D>(x: Box<Set<D>>) -> Box<impl ?Sized + serde::Serialize> where D: serde::Serialize, D: AnyDot { x }
+fn _impls_75(x: Box<Set>) -> Box<impl ?Sized + Default> { x }
 fn _Sets_1(x: &Sets) { match x { Sets { .. } => {} } }
 fn _user_3<'this>(a0: &'this Sets, a1: &Name) -> Option<&'this UserSets> { <Sets>::user(a0, a1) }
 fn _users_1<'this>(a0: &'this Sets) -> impl Iterator<Item = (&'this Name, &'this UserSets)> { <Sets>::users(a0) }
 fn _joined_1(a0: &Sets, a1: &Clock, a2: &Sets, a3: &Clock) -> Sets { <Sets>::joined(a0, a1, a2, a3) }
 fn _apply_2(a0: &mut std::sync::Arc<Sets>, a1: &Message, a2: &Strategies) -> bool { <Sets>::apply(a0, a1, a2) }
-fn _impls_74(x: Box<Sets>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::iter::FromIterator<(smol_str::SmolStr, UserSets)>> { x }
+fn _impls_76(x: Box<Sets>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::iter::FromIterator<(smol_str::SmolStr, UserSets)>> { x }
 fn _Settings_1(x: &Settings) { match x { Settings { profile: f0, group: f1, me: f2, initial: f3, strategies: f4 } => {is!(f0: Profile); is!(f1: Group); is!(f2: Node); is!(f3: Clock); is!(f4: Strategies);} } }
 fn _check_clocks_1(a0: &Settings, a1: &Disk) -> std::result::Result<(), RecoverError> { <Settings>::check_clocks(a0, a1) }
 fn _message_of_1(a0: &Settings, a1: &bytes::Bytes) -> std::result::Result<Message, ReceiveError> { <Settings>::message_of(a0, a1) }
-fn _impls_75(x: Box<Settings>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_77(x: Box<Settings>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _State_1(x: &State) { match x { State { .. } => {} } }
 fn _rejoined_1(a0: &State, a1: &concord_systems::causal::incarnation::Rejoin) -> std::result::Result<State, concord_systems::causal::incarnation::TakeOverError> { <State>::rejoined(a0, a1) }
 fn _holdings_1(a0: &State) -> concord_systems::causal::incarnation::Holdings { <State>::holdings(a0) }
@@ -3388,33 +3865,33 @@ const fn _halted_1(a0: &State) -> Option<Halt> { <State>::halted(a0) }
 fn _received_1<'this>(a0: &'this State) -> impl Iterator<Item = &'this Entry> { <State>::received(a0) }
 fn _unconfirmed_1<'this>(a0: &'this State) -> impl Iterator<Item = &'this Entry> { <State>::unconfirmed(a0) }
 fn _recover_1(a0: std::sync::Arc<Settings>, a1: Disk, a2: &mut Vec<Output>) -> std::result::Result<(State, Recovered), RecoverError> { <State>::recover(a0, a1, a2) }
-fn _impls_76(x: Box<State>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::machine::Machine<Input = Input, Output = Output> + serde::Serialize> { x }
+fn _impls_78(x: Box<State>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::machine::Machine<Input = Input, Output = Output> + serde::Serialize> { x }
 fn _Stopped_1(x: &Stopped) { match x { Stopped { log: f0, send_log: f1 } => {is!(f0: usize); is!(f1: usize);} } }
-fn _impls_77(x: Box<Stopped>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_79(x: Box<Stopped>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { duplicates: f0, dependencies: f1, submit_order: f2, stamping: f3, confirmation: f4, delivery_order: f5, malformed: f6, torn_tail: f7, removal: f8, clock_save: f9, receivers: f10, sending: f11, waiting_entry: f12, delivered_entries: f13, overflow: f14, rename: f15, representable: f16, create: f17, delete: f18, identity: f19, absent: f20, membership: f21 } => {is!(f0: Duplicates); is!(f1: Dependencies); is!(f2: concord_systems::causal::strategy::SubmitOrder); is!(f3: concord_systems::causal::strategy::Stamping); is!(f4: concord_systems::causal::strategy::Confirmation); is!(f5: concord_systems::causal::strategy::DeliveryOrder); is!(f6: concord_systems::causal::strategy::Malformed); is!(f7: concord_systems::causal::strategy::TornTail); is!(f8: concord_systems::causal::strategy::Removal); is!(f9: concord_systems::causal::strategy::ClockSave); is!(f10: concord_systems::causal::strategy::Receivers); is!(f11: concord_systems::causal::strategy::Sending); is!(f12: concord_systems::causal::strategy::WaitingEntry); is!(f13: concord_systems::causal::strategy::DeliveredEntries); is!(f14: concord_systems::causal::strategy::Overflow); is!(f15: concord_systems::causal::strategy::RenameContents); is!(f16: concord_systems::causal::strategy::Representable); is!(f17: concord_systems::causal::strategy::CreateEffect); is!(f18: concord_systems::causal::strategy::DeleteEffect); is!(f19: concord_systems::causal::strategy::Identity); is!(f20: concord_systems::causal::strategy::Absent); is!(f21: concord_systems::causal::strategy::Membership);} } }
 const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
 const fn _UPSTREAM_TEXT_1() -> Strategies { <Strategies>::UPSTREAM_TEXT }
 const fn _UPSTREAM_FRAMED_1() -> Strategies { <Strategies>::UPSTREAM_FRAMED }
 const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
-fn _impls_78(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_80(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _SubmitError_1(x: &SubmitError) { match x { SubmitError::NodeDown => {} SubmitError::UnrepresentableField { what: f0, why: f1 } => {is!(f0: &'static str); is!(f1: &'static str);} SubmitError::MailboxExists(f0) => {is!(f0: Name);} SubmitError::MailboxNotFound(f0) => {is!(f0: Name);} SubmitError::ElementNotFound(f0) => {is!(f0: Name);} SubmitError::EmptyElements => {} SubmitError::TagCountMismatch { tags: f0, elements: f1 } => {is!(f0: usize); is!(f1: usize);} SubmitError::ClockOverflow(f0) => {is!(f0: u64);} SubmitError::Backlog { peer: f0, bytes: f1 } => {is!(f0: Name); is!(f1: u64);} SubmitError::WrongProfile => {} _ => {} } }
 const fn _code_4(a0: &SubmitError) -> &'static str { <SubmitError>::code(a0) }
-fn _impls_79(x: Box<SubmitError>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_81(x: Box<SubmitError>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
 fn _Submitted_1(x: &Submitted) { match x { Submitted { seq: f0, clock: f1, wire: f2 } => {is!(f0: u64); is!(f1: Clock); is!(f2: bytes::Bytes);} } }
-fn _impls_80(x: Box<Submitted>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_82(x: Box<Submitted>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _TextRequest_1(x: &TextRequest) { match x { TextRequest::Send { payload: f0 } => {is!(f0: bytes::Bytes);} TextRequest::Create { user: f0, mailbox: f1, tag: f2 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name);} TextRequest::Delete { user: f0, mailbox: f1 } => {is!(f0: Name); is!(f1: Name);} TextRequest::Append { user: f0, mailbox: f1, value: f2, tag: f3, contents: f4 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name); is!(f3: Name); is!(f4: bytes::Bytes);} TextRequest::Expunge { user: f0, mailbox: f1, value: f2 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name);} TextRequest::Store { user: f0, mailbox: f1, value: f2, new_value: f3, tag: f4, contents: f5 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name); is!(f3: Name); is!(f4: Name); is!(f5: bytes::Bytes);} TextRequest::Rename { user: f0, mailbox: f1, new_mailbox: f2, tag: f3, mail_tags: f4 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name); is!(f3: Name); is!(f4: Vec<Name>);} TextRequest::Copy { user: f0, from: f1, to: f2, values: f3, tags: f4 } => {is!(f0: Name); is!(f1: Name); is!(f2: Name); is!(f3: Vec<Name>); is!(f4: Vec<Name>);} } }
 const fn _user_4<'this>(a0: &'this TextRequest) -> Option<&'this Name> { <TextRequest>::user(a0) }
 fn _payload_1(a0: &TextRequest, a1: Option<&UserSets>, a2: concord_systems::causal::strategy::Representable) -> std::result::Result<(bytes::Bytes, Option<concord_systems::causal::text::Operation>), SubmitError> { <TextRequest>::payload(a0, a1, a2) }
-fn _impls_81(x: Box<TextRequest>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_82<'de>(x: Box<TextRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_83(x: Box<TextRequest>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_84<'de>(x: Box<TextRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _UserSets_1(x: &UserSets) { match x { UserSets { structure: f0, mails: f1 } => {is!(f0: Set); is!(f1: concord_systems::map::SortedMap<Name, Set>);} } }
 fn _mails_of_1<'this>(a0: &'this UserSets, a1: &Name) -> Option<&'this Set> { <UserSets>::mails_of(a0, a1) }
 fn _is_visible_1(a0: &UserSets, a1: &str) -> bool { <UserSets>::is_visible(a0, a1) }
 fn _is_empty_4(a0: &UserSets) -> bool { <UserSets>::is_empty(a0) }
-fn _impls_83(x: Box<UserSets>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_85(x: Box<UserSets>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Write_1(x: &Write) { match x { Write::Append { log: f0, bytes: f1 } => {is!(f0: LogName); is!(f1: bytes::Bytes);} Write::Purge { id: f0 } => {is!(f0: u64);} Write::Truncate { count: f0 } => {is!(f0: usize);} Write::Change(f0) => {is!(f0: Change);} Write::Cut { log: f0 } => {is!(f0: LogName);} Write::Overwrite { .. } => {} Write::ClockFile { .. } => {} Write::Areas { .. } => {} } }
-fn _impls_84(x: Box<Write>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_86(x: Box<Write>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 }
 mod concord_systems__causal__areas_api { use crate::*;
 use concord_systems::causal::areas::{format, parse};
@@ -3433,7 +3910,7 @@ fn _format_1(a0: &std::collections::btree_map::BTreeMap<concord_systems::causal:
 fn _parse_1(a0: &[u8], a1: concord_systems::causal::Profile) -> std::result::Result<std::collections::btree_map::BTreeMap<concord_systems::causal::Name, i64>, concord_systems::causal::text::Error> { parse(a0, a1) }
 }
 mod concord_systems__causal__framed_api { use crate::*;
-use concord_systems::causal::framed::{Append, Create, Delete, Error, Expunge, Msg, Operation, Reason, Store, decode_bulk, decode_confirmation, decode_fragment, decode_greeting, decode_welcome, encode_bulk, encode_confirmation, encode_fragment, encode_greeting, encode_welcome, first_frame, frame, senders, unframe};
+use concord_systems::causal::framed::{Append, Create, Delete, Error, Expunge, Msg, Operation, Reason, Store, decode_bulk, decode_cluster, decode_confirmation, decode_fragment, decode_greeting, decode_welcome, encode_bulk, encode_cluster, encode_confirmation, encode_fragment, encode_greeting, encode_welcome, first_frame, frame, senders, unframe};
 fn _Append_1(x: &Append) { match x { Append { user: f0, mailbox: f1, add_tag: f2, add_content: f3 } => {is!(f0: concord_systems::causal::Name); is!(f1: concord_systems::causal::Name); is!(f2: concord_systems::causal::Name); is!(f3: bytes::Bytes);} } }
 fn _impls_1(x: Box<Append>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _impls_2<'de>(x: Box<Append>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
@@ -3464,11 +3941,13 @@ fn _Store_1(x: &Store) { match x { Store { user: f0, mailbox: f1, rmv_tag: f2, a
 fn _impls_14(x: Box<Store>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _impls_15<'de>(x: Box<Store>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _decode_bulk_1(a0: &bytes::Bytes) -> std::result::Result<bytes::Bytes, Error> { decode_bulk(a0) }
+fn _decode_cluster_1(a0: &bytes::Bytes) -> std::result::Result<Option<bytes::Bytes>, Error> { decode_cluster(a0) }
 fn _decode_confirmation_1(a0: &bytes::Bytes) -> std::result::Result<u32, Error> { decode_confirmation(a0) }
 fn _decode_fragment_1(a0: &bytes::Bytes) -> std::result::Result<Option<(bytes::Bytes, bool)>, Error> { decode_fragment(a0) }
 fn _decode_greeting_1(a0: &bytes::Bytes) -> std::result::Result<Option<bytes::Bytes>, Error> { decode_greeting(a0) }
 fn _decode_welcome_1(a0: &bytes::Bytes) -> std::result::Result<Option<bytes::Bytes>, Error> { decode_welcome(a0) }
 fn _encode_bulk_1(a0: &[u8]) -> bytes::Bytes { encode_bulk(a0) }
+fn _encode_cluster_1(a0: &[u8]) -> bytes::Bytes { encode_cluster(a0) }
 fn _encode_confirmation_1(a0: u32) -> bytes::Bytes { encode_confirmation(a0) }
 fn _encode_fragment_1(a0: &[u8], a1: bool) -> bytes::Bytes { encode_fragment(a0, a1) }
 fn _encode_greeting_1(a0: &[u8]) -> bytes::Bytes { encode_greeting(a0) }
@@ -3587,6 +4066,7 @@ fn _Update_1(x: &Update) { match x { Update { .. } => {} } }
 fn _to_bytes_2(a0: &Update) -> bytes::Bytes { <Update>::to_bytes(a0) }
 fn _from_bytes_2(a0: &bytes::Bytes) -> std::result::Result<Update, UpdateError> { <Update>::from_bytes(a0) }
 fn _peer_1(a0: &Update, a1: &concord_systems::causal::Settings) -> std::result::Result<concord_systems::causal::Node, UpdateError> { <Update>::peer(a0, a1) }
+fn _incarnation_2(a0: &Update) -> u64 { <Update>::incarnation(a0) }
 fn _is_request_1(a0: &Update) -> bool { <Update>::is_request(a0) }
 fn _messages_1<'this>(a0: &'this Update) -> &'this [bytes::Bytes] { <Update>::messages(a0) }
 const fn _has_snapshot_1(a0: &Update) -> bool { <Update>::has_snapshot(a0) }
@@ -3664,45 +4144,65 @@ fn _answer_1<T>() -> (Answer<T>, Ticket<T>) { answer::<T>() }
 mod concord_systems__causal__strategy_api { use crate::*;
 use concord_systems::causal::strategy::{Absent, ClockSave, Confirmation, CreateEffect, DeleteEffect, DeliveredEntries, DeliveryOrder, Identity, Malformed, Membership, Overflow, Receivers, Removal, RenameContents, Representable, Sending, Stamping, SubmitOrder, TornTail, WaitingEntry};
 fn _Absent_1(x: &Absent) { match x { Absent::Ignored => {} Absent::Fatal => {} } }
-fn _impls_1(x: Box<Absent>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_1(x: Box<Absent>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_2(x: Box<Absent>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _ClockSave_1(x: &ClockSave) { match x { ClockSave::Atomic => {} ClockSave::InPlace => {} } }
-fn _impls_2(x: Box<ClockSave>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_3(x: Box<ClockSave>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_4(x: Box<ClockSave>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Confirmation_1(x: &Confirmation) { match x { Confirmation::AfterSync => {} Confirmation::BeforeSync => {} Confirmation::OnWrite => {} } }
-fn _impls_3(x: Box<Confirmation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_5(x: Box<Confirmation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_6(x: Box<Confirmation>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _CreateEffect_1(x: &CreateEffect) { match x { CreateEffect::LeavesMails => {} CreateEffect::ResetsMails => {} } }
-fn _impls_4(x: Box<CreateEffect>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_7(x: Box<CreateEffect>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_8(x: Box<CreateEffect>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _DeleteEffect_1(x: &DeleteEffect) { match x { DeleteEffect::DropsSeen => {} DeleteEffect::DropsAll => {} } }
-fn _impls_5(x: Box<DeleteEffect>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_9(x: Box<DeleteEffect>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_10(x: Box<DeleteEffect>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _DeliveredEntries_1(x: &DeliveredEntries) { match x { DeliveredEntries::Removed => {} DeliveredEntries::Kept => {} } }
-fn _impls_6(x: Box<DeliveredEntries>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_11(x: Box<DeliveredEntries>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_12(x: Box<DeliveredEntries>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _DeliveryOrder_1(x: &DeliveryOrder) { match x { DeliveryOrder::Together => {} DeliveryOrder::EffectFirst => {} } }
-fn _impls_7(x: Box<DeliveryOrder>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_13(x: Box<DeliveryOrder>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_14(x: Box<DeliveryOrder>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Identity_1(x: &Identity) { match x { Identity::Dot => {} Identity::Tag => {} } }
-fn _impls_8(x: Box<Identity>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_15(x: Box<Identity>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_16(x: Box<Identity>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Malformed_1(x: &Malformed) { match x { Malformed::Refused => {} Malformed::Fatal => {} } }
-fn _impls_9(x: Box<Malformed>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_17(x: Box<Malformed>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_18(x: Box<Malformed>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Membership_1(x: &Membership) { match x { Membership::Checked => {} Membership::Unchecked => {} } }
-fn _impls_10(x: Box<Membership>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_19(x: Box<Membership>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_20(x: Box<Membership>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Overflow_1(x: &Overflow) { match x { Overflow::Refused => {} Overflow::Wraps => {} } }
-fn _impls_11(x: Box<Overflow>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_21(x: Box<Overflow>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_22(x: Box<Overflow>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Receivers_1(x: &Receivers) { match x { Receivers::One => {} Receivers::PerPeer => {} } }
-fn _impls_12(x: Box<Receivers>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_23(x: Box<Receivers>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_24(x: Box<Receivers>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Removal_1(x: &Removal) { match x { Removal::Atomic => {} Removal::InPlace => {} } }
-fn _impls_13(x: Box<Removal>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_25(x: Box<Removal>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_26(x: Box<Removal>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _RenameContents_1(x: &RenameContents) { match x { RenameContents::SameTriple => {} RenameContents::WrongList => {} } }
-fn _impls_14(x: Box<RenameContents>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_27(x: Box<RenameContents>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_28(x: Box<RenameContents>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Representable_1(x: &Representable) { match x { Representable::Checked => {} Representable::Unchecked => {} } }
-fn _impls_15(x: Box<Representable>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_29(x: Box<Representable>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_30(x: Box<Representable>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Sending_1(x: &Sending) { match x { Sending::Independent => {} Sending::InTurn => {} } }
-fn _impls_16(x: Box<Sending>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_31(x: Box<Sending>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_32(x: Box<Sending>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Stamping_1(x: &Stamping) { match x { Stamping::AtSubmit => {} Stamping::AtSend => {} } }
-fn _impls_17(x: Box<Stamping>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_33(x: Box<Stamping>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_34(x: Box<Stamping>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _SubmitOrder_1(x: &SubmitOrder) { match x { SubmitOrder::LogFirst => {} SubmitOrder::ClockFirst => {} SubmitOrder::StateFirst => {} } }
-fn _impls_18(x: Box<SubmitOrder>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_35(x: Box<SubmitOrder>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_36(x: Box<SubmitOrder>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _TornTail_1(x: &TornTail) { match x { TornTail::Cut => {} TornTail::Kept => {} } }
-fn _impls_19(x: Box<TornTail>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_37(x: Box<TornTail>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_38(x: Box<TornTail>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _WaitingEntry_1(x: &WaitingEntry) { match x { WaitingEntry::Passed => {} WaitingEntry::LookedAtForever => {} } }
-fn _impls_20(x: Box<WaitingEntry>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_39(x: Box<WaitingEntry>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_40(x: Box<WaitingEntry>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
 mod concord_systems__causal__text_api { use crate::*;
 use concord_systems::causal::text::{Action, Error, Kind, Line, Operation, PING, Place, Triple, check_payload, connection_of, format_message, format_message_unchecked, line_of, parse_message, parse_op};
@@ -3784,77 +4284,88 @@ fn _replay_1(a0: &str, a1: impl std::io::BufRead + std::io::Seek) -> std::io::Re
 mod concord_systems__counter_api { use crate::*;
 use concord_systems::counter::{Acknowledged, CallId, ClosedReads, Commit, DataKey, Difference, Direction, EmptyRead, Failure, FlushedTotal, Fold, Generation, Input, Isolation, Lock, MAX_AMOUNT, Output, Place, PublishFailure, QueryEnd, Small, SmallAddress, SmallKey, Snapshot, Space, State, Strategies, Text, TotalSource, Totals};
 fn _Acknowledged_1(x: &Acknowledged) { match x { Acknowledged::Flushed => {} Acknowledged::Counted => {} Acknowledged::AnyFlush => {} } }
-fn _impls_1(x: Box<Acknowledged>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_1(x: Box<Acknowledged>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_2(x: Box<Acknowledged>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _CallId_1(x: &CallId) { is!(x: u32) }
 fn _ClosedReads_1(x: &ClosedReads) { match x { ClosedReads::Truncated => {} ClosedReads::Refused => {} } }
-fn _impls_2(x: Box<ClosedReads>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_3(x: Box<ClosedReads>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_4(x: Box<ClosedReads>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Commit_1(x: &Commit) { match x { Commit::EachBump => {} Commit::Grouped(f0) => {is!(f0: Acknowledged);} } }
-fn _impls_3(x: Box<Commit>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_5(x: Box<Commit>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_6(x: Box<Commit>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _DataKey_1(x: &DataKey) { match x { DataKey { .. } => {} } }
 fn _new_1(a0: &str) -> DataKey { <DataKey>::new(a0) }
 fn _as_str_1<'this>(a0: &'this DataKey) -> &'this str { <DataKey>::as_str(a0) }
-fn _impls_4(x: Box<DataKey>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::borrow::Borrow<str>> { x }
+fn _impls_7(x: Box<DataKey>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::borrow::Borrow<str>> { x }
 fn _Difference_1(x: &Difference) { match x { Difference::Clamped => {} Difference::Wrapping => {} } }
-fn _impls_5(x: Box<Difference>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_8(x: Box<Difference>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_9(x: Box<Difference>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Direction_1(x: &Direction) { match x { Direction::Incr => {} Direction::Decr => {} } }
 const fn _segment_1(a0: Direction) -> &'static str { <Direction>::segment(a0) }
-fn _impls_6(x: Box<Direction>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
-fn _impls_7<'de>(x: Box<Direction>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_10(x: Box<Direction>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _impls_11<'de>(x: Box<Direction>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _EmptyRead_1(x: &EmptyRead) { match x { EmptyRead::Zero => {} EmptyRead::Error => {} } }
-fn _impls_8(x: Box<EmptyRead>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_12(x: Box<EmptyRead>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_13(x: Box<EmptyRead>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Failure_1(x: &Failure) { match x { Failure::WriteFailed => {} Failure::PublishFailed => {} Failure::FlushFailed => {} Failure::QueryFailed => {} Failure::Closed => {} Failure::NotFound => {} } }
-fn _impls_9(x: Box<Failure>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
-fn _impls_10<'de>(x: Box<Failure>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_14(x: Box<Failure>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_15<'de>(x: Box<Failure>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _FlushedTotal_1(x: &FlushedTotal) { match x { FlushedTotal::Counted => {} FlushedTotal::Stale => {} FlushedTotal::Difference => {} } }
-fn _impls_11(x: Box<FlushedTotal>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_16(x: Box<FlushedTotal>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_17(x: Box<FlushedTotal>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Fold_1(x: &Fold) { match x { Fold::RaisedFirst => {} Fold::RaisedLast => {} } }
-fn _impls_12(x: Box<Fold>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_18(x: Box<Fold>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_19(x: Box<Fold>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Generation_1(x: &Generation) { match x { Generation(f0) => {is!(f0: [u8; 16]);} } }
 fn _parse_1(a0: &str) -> Option<Generation> { <Generation>::parse(a0) }
-fn _impls_13(x: Box<Generation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::fmt::Display> { x }
+fn _impls_20(x: Box<Generation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize + std::fmt::Display> { x }
 fn _Input_1<S>(x: &Input<S>) where S: Space { match x { Input::Bump { call: f0, direction: f1, key: f2, unreadable: f3 } => {is!(f0: CallId); is!(f1: Direction); is!(f2: S::DataKey); is!(f3: bool);} Input::Count { direction: f0, key: f1, total: f2 } => {is!(f0: Direction); is!(f1: S::DataKey); is!(f2: u64);} Input::Flush { call: f0 } => {is!(f0: CallId);} Input::RawPut { call: f0, key: f1, value: f2 } => {is!(f0: CallId); is!(f1: S::Key); is!(f2: S::Value);} Input::Read { call: f0, key: f1 } => {is!(f0: CallId); is!(f1: S::DataKey);} Input::Queried { call: f0, end: f1 } => {is!(f0: CallId); is!(f1: QueryEnd);} Input::Published { call: f0, ok: f1 } => {is!(f0: CallId); is!(f1: bool);} Input::Store(f0) => {is!(f0: concord_systems::merkle::Input<S>);} Input::Close => {} } }
-fn _impls_14<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where S: Space { x }
-fn _impls_15<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Unpin> where <S as Space>::DataKey: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, <S as concord_systems::merkle::Ids>::Address: Unpin, S: Space { x }
-fn _impls_16<S>(x: Box<Input<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as Space>::DataKey: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, S: Space { x }
-fn _impls_17<S>(x: Box<Input<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as Space>::DataKey: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, S: Space { x }
-fn _impls_18<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::DataKey: Clone, S::Key: Clone, S::Value: Clone { x }
-fn _impls_19<S>(x: Box<Input<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::DataKey: PartialEq, S::Key: PartialEq, S::Value: PartialEq { x }
-fn _impls_20<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::DataKey: Eq, S::Key: Eq, S::Value: Eq { x }
-fn _impls_21<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::DataKey: Hash, S::Key: Hash, S::Value: Hash { x }
-fn _impls_22<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::DataKey: Debug, S::Key: Debug, S::Value: Debug { x }
+fn _impls_21<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where S: Space { x }
+fn _impls_22<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Unpin> where <S as Space>::DataKey: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, <S as concord_systems::merkle::Ids>::Address: Unpin, S: Space { x }
+fn _impls_23<S>(x: Box<Input<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as Space>::DataKey: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, S: Space { x }
+fn _impls_24<S>(x: Box<Input<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as Space>::DataKey: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, S: Space { x }
+fn _impls_25<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::DataKey: Clone, S::Key: Clone, S::Value: Clone { x }
+fn _impls_26<S>(x: Box<Input<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::DataKey: PartialEq, S::Key: PartialEq, S::Value: PartialEq { x }
+fn _impls_27<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::DataKey: Eq, S::Key: Eq, S::Value: Eq { x }
+fn _impls_28<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::DataKey: Hash, S::Key: Hash, S::Value: Hash { x }
+fn _impls_29<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::DataKey: Debug, S::Key: Debug, S::Value: Debug { x }
 fn _Isolation_1(x: &Isolation) { match x { Isolation::AnyDepth => {} Isolation::OwnSubCounters => {} } }
-fn _impls_23(x: Box<Isolation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_30(x: Box<Isolation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_31(x: Box<Isolation>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Lock_1(x: &Lock) { match x { Lock::AcrossPublication => {} Lock::LocalWrite => {} } }
-fn _impls_24(x: Box<Lock>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_32(x: Box<Lock>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_33(x: Box<Lock>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 const fn _MAX_AMOUNT_1() -> u64 { MAX_AMOUNT }
 fn _Output_1<S>(x: &Output<S>) where S: Space { match x { Output::Store(f0) => {is!(f0: concord_systems::merkle::Output<S>);} Output::Publish { call: f0, block: f1 } => {is!(f0: CallId); is!(f1: S::Address);} Output::Query { call: f0 } => {is!(f0: CallId);} Output::Returned { call: f0, result: f1 } => {is!(f0: CallId); is!(f1: std::result::Result<Option<u64>, Failure>);} } }
 fn _answer_1<S>(a0: Output<S>, a1: bool) -> Option<Input<S>> where S: Space { <Output<S>>::answer(a0, a1) }
-fn _impls_25<S>(x: Box<Output<S>>) -> Box<impl ?Sized + From<concord_systems::merkle::Output<S>> + Send + Sync + serde::Serialize> where S: Space { x }
-fn _impls_26<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Unpin> where <S as concord_systems::merkle::Ids>::Address: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, S: Space { x }
-fn _impls_27<S>(x: Box<Output<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, S: Space { x }
-fn _impls_28<S>(x: Box<Output<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, S: Space { x }
-fn _impls_29<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Address: Clone { x }
-fn _impls_30<S>(x: Box<Output<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Address: PartialEq { x }
-fn _impls_31<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Address: Eq { x }
-fn _impls_32<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Address: Hash { x }
-fn _impls_33<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Address: Debug { x }
+fn _impls_34<S>(x: Box<Output<S>>) -> Box<impl ?Sized + From<concord_systems::merkle::Output<S>> + Send + Sync + serde::Serialize> where S: Space { x }
+fn _impls_35<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Unpin> where <S as concord_systems::merkle::Ids>::Address: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, S: Space { x }
+fn _impls_36<S>(x: Box<Output<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, S: Space { x }
+fn _impls_37<S>(x: Box<Output<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, S: Space { x }
+fn _impls_38<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Address: Clone { x }
+fn _impls_39<S>(x: Box<Output<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Address: PartialEq { x }
+fn _impls_40<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Address: Eq { x }
+fn _impls_41<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Address: Hash { x }
+fn _impls_42<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Address: Debug { x }
 fn _Place_1(x: &Place) { match x { Place::Outside => {} Place::Own => {} Place::Nested => {} } }
-fn _impls_34(x: Box<Place>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_43(x: Box<Place>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _PublishFailure_1(x: &PublishFailure) { match x { PublishFailure::ForgetsTotal => {} PublishFailure::KeepsTotal => {} } }
-fn _impls_35(x: Box<PublishFailure>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_44(x: Box<PublishFailure>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_45(x: Box<PublishFailure>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _QueryEnd_1(x: &QueryEnd) { match x { QueryEnd::Complete => {} QueryEnd::Cut(f0) => {is!(f0: usize);} QueryEnd::Failed => {} } }
-fn _impls_36(x: Box<QueryEnd>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _impls_37<'de>(x: Box<QueryEnd>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_46(x: Box<QueryEnd>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_47<'de>(x: Box<QueryEnd>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Small_1(x: &Small) { match x { Small => {} } }
-fn _impls_38(x: Box<Small>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Space<DataKey = u8, Node = u8, View = (Direction, u8), Generation = u8> + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + concord_systems::merkle::Ids<Key = SmallKey, Value = u64, Address = SmallAddress> + serde::Serialize> { x }
+fn _impls_48(x: Box<Small>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Space<DataKey = u8, Node = u8, View = (Direction, u8), Generation = u8> + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + concord_systems::merkle::Ids<Key = SmallKey, Value = u64, Address = SmallAddress> + serde::Serialize> { x }
 fn _SmallAddress_1(x: &SmallAddress) { match x { SmallAddress { .. } => {} } }
 fn _of_1(a0: &concord_systems::merkle::Block<Small>) -> SmallAddress { <SmallAddress>::of(a0) }
-fn _impls_39(x: Box<SmallAddress>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
-fn _impls_40<'de>(x: Box<SmallAddress>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_49(x: Box<SmallAddress>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _impls_50<'de>(x: Box<SmallAddress>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _SmallKey_1(x: &SmallKey) { match x { SmallKey { direction: f0, key: f1, node: f2, generation: f3 } => {is!(f0: Direction); is!(f1: u8); is!(f2: u8); is!(f3: u8);} } }
-fn _impls_41(x: Box<SmallKey>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _impls_51(x: Box<SmallKey>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 fn _Snapshot_1(x: &Snapshot) { match x { Snapshot::PerQuery => {} Snapshot::Shared => {} } }
-fn _impls_42(x: Box<Snapshot>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_52(x: Box<Snapshot>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_53(x: Box<Snapshot>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 const _: () = { struct Stub<T>(T); impl<This, _DataKey, _Node, _View, _Generation> Space for Stub<(This, _DataKey, _Node, _View, _Generation,)> where Self: concord_systems::merkle::Ids, _DataKey: Clone + Ord + Hash + Debug + serde::Serialize + Send + Sync, _Node: Clone + Ord + Hash + Debug + serde::Serialize + Send + Sync, _View: , _Generation: Copy + Ord + Hash + Debug + serde::Serialize + Send + Sync {
   type DataKey = _DataKey;
   type Node = _Node;
@@ -3898,6 +4409,8 @@ fn _has_unflushed_1<S>(a0: &State<S>) -> bool where S: Space { <State<S>>::has_u
 fn _is_flushing_1<S>(a0: &State<S>) -> bool where S: Space { <State<S>>::is_flushing(a0) }
 fn _flush_callers_1<'this, S>(a0: &'this State<S>) -> [&'this [CallId]; 2] where S: Space { <State<S>>::flush_callers(a0) }
 fn _live_value_1<S>(a0: &State<S>, a1: &S::DataKey) -> std::result::Result<u64, Failure> where S: Space { <State<S>>::live_value(a0, a1) }
+fn _exact_sum_1<S>(a0: &State<S>, a1: Direction, a2: &S::DataKey) -> u128 where S: Space { <State<S>>::exact_sum(a0, a1, a2) }
+fn _exact_value_1<S>(a0: &State<S>, a1: &S::DataKey) -> u64 where S: Space { <State<S>>::exact_value(a0, a1) }
 fn _new_2<S>(a0: S::Node, a1: S::Generation, a2: concord_systems::merkle::Disk<S>) -> State<S> where S: Space { <State<S>>::new(a0, a1, a2) }
 fn _open_1<S>(a0: S::Node, a1: S::Generation, a2: concord_systems::merkle::Disk<S>, a3: Strategies) -> State<S> where S: Space { <State<S>>::open(a0, a1, a2, a3) }
 fn _store_1<'this, S>(a0: &'this State<S>) -> &'this concord_systems::merkle::Store<S> where S: Space { <State<S>>::store(a0) }
@@ -3916,15 +4429,15 @@ fn _reads_1<S>(a0: &State<S>) -> impl Iterator<Item = (CallId, bool)> where S: S
 fn _is_closed_1<S>(a0: &State<S>) -> bool where S: Space { <State<S>>::is_closed(a0) }
 fn _sum_1<S>(a0: &State<S>, a1: Direction, a2: &S::DataKey) -> u64 where S: Space { <State<S>>::sum(a0, a1, a2) }
 fn _value_1<S>(a0: &State<S>, a1: &S::DataKey) -> std::result::Result<u64, Failure> where S: Space { <State<S>>::value(a0, a1) }
-fn _impls_43<S>(x: Box<State<S>>) -> Box<impl ?Sized + Send + Sync + concord_systems::machine::Machine<Input = Input<S>, Output = Output<S>> + concord_systems::merkle::driver::Host<Ids = S> + serde::Serialize> where S: Space { x }
-fn _impls_44<S>(x: Box<State<S>>) -> Box<impl ?Sized + Unpin> where <S as Space>::Node: Unpin, <S as Space>::Generation: Unpin, <S as Space>::DataKey: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, <S as concord_systems::merkle::Ids>::Address: Unpin, S: Space { x }
-fn _impls_45<S>(x: Box<State<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as Space>::Node: UnwindSafe, <S as Space>::Generation: UnwindSafe, <S as Space>::DataKey: UnwindSafe, <S as Space>::DataKey: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, S: Space { x }
-fn _impls_46<S>(x: Box<State<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as Space>::Node: RefUnwindSafe, <S as Space>::Generation: RefUnwindSafe, <S as Space>::DataKey: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, S: Space { x }
-fn _impls_47<S>(x: Box<State<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Node: Clone, S::Generation: Clone, S::DataKey: Clone { x }
-fn _impls_48<S>(x: Box<State<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Node: PartialEq, S::Generation: PartialEq, S::DataKey: PartialEq { x }
-fn _impls_49<S>(x: Box<State<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Node: Eq, S::Generation: Eq, S::DataKey: Eq { x }
-fn _impls_50<S>(x: Box<State<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Node: Hash, S::Generation: Hash, S::DataKey: Hash { x }
-fn _impls_51<S>(x: Box<State<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Node: Debug, S::Generation: Debug, S::DataKey: Debug { x }
+fn _impls_54<S>(x: Box<State<S>>) -> Box<impl ?Sized + Send + Sync + concord_systems::machine::Machine<Input = Input<S>, Output = Output<S>> + concord_systems::merkle::driver::Host<Ids = S> + serde::Serialize> where S: Space { x }
+fn _impls_55<S>(x: Box<State<S>>) -> Box<impl ?Sized + Unpin> where <S as Space>::Node: Unpin, <S as Space>::Generation: Unpin, <S as Space>::DataKey: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, <S as concord_systems::merkle::Ids>::Address: Unpin, S: Space { x }
+fn _impls_56<S>(x: Box<State<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as Space>::Node: UnwindSafe, <S as Space>::Generation: UnwindSafe, <S as Space>::DataKey: UnwindSafe, <S as Space>::DataKey: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, S: Space { x }
+fn _impls_57<S>(x: Box<State<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as Space>::Node: RefUnwindSafe, <S as Space>::Generation: RefUnwindSafe, <S as Space>::DataKey: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, S: Space { x }
+fn _impls_58<S>(x: Box<State<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Node: Clone, S::Generation: Clone, S::DataKey: Clone { x }
+fn _impls_59<S>(x: Box<State<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Node: PartialEq, S::Generation: PartialEq, S::DataKey: PartialEq { x }
+fn _impls_60<S>(x: Box<State<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Node: Eq, S::Generation: Eq, S::DataKey: Eq { x }
+fn _impls_61<S>(x: Box<State<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Node: Hash, S::Generation: Hash, S::DataKey: Hash { x }
+fn _impls_62<S>(x: Box<State<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Node: Debug, S::Generation: Debug, S::DataKey: Debug { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { publish_failure: f0, snapshot: f1, isolation: f2, closed_reads: f3, lock: f4, empty_read: f5, total: f6, commit: f7, flushed: f8, difference: f9, store: f10 } => {is!(f0: PublishFailure); is!(f1: Snapshot); is!(f2: Isolation); is!(f3: ClosedReads); is!(f4: Lock); is!(f5: EmptyRead); is!(f6: TotalSource); is!(f7: Commit); is!(f8: FlushedTotal); is!(f9: Difference); is!(f10: concord_systems::merkle::Strategies);} } }
 const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
 const fn _REMEDIED_1() -> Strategies { <Strategies>::REMEDIED }
@@ -3932,26 +4445,27 @@ const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
 const fn _resuming_1(a0: Strategies) -> Strategies { <Strategies>::resuming(a0) }
 const fn _grouped_1(a0: Acknowledged) -> Strategies { <Strategies>::grouped(a0) }
-fn _impls_52(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_63(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Text_1<A>(x: &Text<A>) { match x { Text { .. } => {} } }
 fn _counter_of_1<A>(a0: &str) -> Option<(Direction, DataKey)> { <Text<A>>::counter_of(a0) }
-fn _impls_53<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Send> where A: Send { x }
-fn _impls_54<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Sync> where A: Sync { x }
-fn _impls_55<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Unpin> where A: Unpin { x }
-fn _impls_56<A>(x: Box<Text<A>>) -> Box<impl ?Sized + UnwindSafe> where A: UnwindSafe { x }
-fn _impls_57<A>(x: Box<Text<A>>) -> Box<impl ?Sized + RefUnwindSafe> where A: RefUnwindSafe { x }
-fn _impls_58<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Clone> where A: Clone { x }
-fn _impls_59<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Copy> where A: Copy { x }
-fn _impls_60<A>(x: Box<Text<A>>) -> Box<impl ?Sized + PartialEq> where A: PartialEq { x }
-fn _impls_61<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Eq> where A: Eq { x }
-fn _impls_62<A>(x: Box<Text<A>>) -> Box<impl ?Sized + PartialOrd> where A: PartialOrd { x }
-fn _impls_63<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Ord> where A: Ord { x }
-fn _impls_64<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Hash> where A: Hash { x }
-fn _impls_65<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Debug> where A: Debug { x }
-fn _impls_66<A>(x: Box<Text<A>>) -> Box<impl ?Sized + serde::Serialize> { x }
-fn _impls_67<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Space<DataKey = DataKey, Node = std::sync::Arc<str>, View = std::sync::Arc<str>, Generation = Generation> + concord_systems::merkle::Ids<Key = std::sync::Arc<str>, Value = smallvec::SmallVec<[u8; 16]>, Address = A> + concord_systems::stats::Space<Id = std::sync::Arc<str>, Node = std::sync::Arc<str>, View = String>> where A: Copy, A: Ord, A: Hash, A: Debug, A: serde::Serialize, A: Send, A: Sync, A: 'static { x }
+fn _impls_64<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Send> where A: Send { x }
+fn _impls_65<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Sync> where A: Sync { x }
+fn _impls_66<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Unpin> where A: Unpin { x }
+fn _impls_67<A>(x: Box<Text<A>>) -> Box<impl ?Sized + UnwindSafe> where A: UnwindSafe { x }
+fn _impls_68<A>(x: Box<Text<A>>) -> Box<impl ?Sized + RefUnwindSafe> where A: RefUnwindSafe { x }
+fn _impls_69<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Clone> where A: Clone { x }
+fn _impls_70<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Copy> where A: Copy { x }
+fn _impls_71<A>(x: Box<Text<A>>) -> Box<impl ?Sized + PartialEq> where A: PartialEq { x }
+fn _impls_72<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Eq> where A: Eq { x }
+fn _impls_73<A>(x: Box<Text<A>>) -> Box<impl ?Sized + PartialOrd> where A: PartialOrd { x }
+fn _impls_74<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Ord> where A: Ord { x }
+fn _impls_75<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Hash> where A: Hash { x }
+fn _impls_76<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Debug> where A: Debug { x }
+fn _impls_77<A>(x: Box<Text<A>>) -> Box<impl ?Sized + serde::Serialize> { x }
+fn _impls_78<A>(x: Box<Text<A>>) -> Box<impl ?Sized + Space<DataKey = DataKey, Node = std::sync::Arc<str>, View = std::sync::Arc<str>, Generation = Generation> + concord_systems::merkle::Ids<Key = std::sync::Arc<str>, Value = smallvec::SmallVec<[u8; 16]>, Address = A> + concord_systems::stats::Space<Id = std::sync::Arc<str>, Node = std::sync::Arc<str>, View = String>> where A: Copy, A: Ord, A: Hash, A: Debug, A: serde::Serialize, A: Send, A: Sync, A: 'static { x }
 fn _TotalSource_1(x: &TotalSource) { match x { TotalSource::Remembered => {} TotalSource::ReadBack => {} TotalSource::Seeded => {} TotalSource::Events => {} TotalSource::Folded(f0) => {is!(f0: Fold);} } }
-fn _impls_68(x: Box<TotalSource>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_79(x: Box<TotalSource>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_80(x: Box<TotalSource>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Totals_1(x: &Totals) { match x { Totals { .. } => {} } }
 const fn _new_3() -> Totals { <Totals>::new() }
 fn _from_sorted_1(a0: impl IntoIterator<Item = (u32, u64)>) -> Totals { <Totals>::from_sorted(a0) }
@@ -3962,7 +4476,7 @@ fn _iter_1(a0: &Totals) -> impl Iterator<Item = (u32, u64)> { <Totals>::iter(a0)
 fn _sum_2(a0: &Totals) -> u64 { <Totals>::sum(a0) }
 fn _apply_1(a0: &mut Totals, a1: u32, a2: u64) -> u64 { <Totals>::apply(a0, a1, a2) }
 fn _merge_1(a0: &mut Totals, a1: &Totals) { <Totals>::merge(a0, a1) }
-fn _impls_69(x: Box<Totals>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_81(x: Box<Totals>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
 mod concord_systems__counter__shell_api { use crate::*;
 use concord_systems::counter::shell::{Counted, Flush, GroupCommit, Handle, Live, LocalHandle, Reader, Writer};
@@ -3994,6 +4508,7 @@ fn _resume_1(a0: &Live, a1: impl IntoIterator<Item = Counted>) { <Live>::resume(
 fn _total_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: concord_systems::counter::Direction) -> u64 { <Live>::total(a0, a1, a2) }
 fn _merged_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: concord_systems::counter::Direction, a3: u64) { <Live>::merged(a0, a1, a2, a3) }
 fn _load_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: [u64; 2]) { <Live>::load(a0, a1, a2) }
+fn _load_exact_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: [u128; 2]) { <Live>::load_exact(a0, a1, a2) }
 fn _raise_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: concord_systems::counter::Direction, a3: u64) { <Live>::raise(a0, a1, a2, a3) }
 fn _loaded_1(a0: &Live, a1: &str) -> Option<Reader> { <Live>::loaded(a0, a1) }
 fn _merge_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: concord_systems::counter::Direction, a3: &concord_systems::counter::Totals) { <Live>::merge(a0, a1, a2, a3) }
@@ -4006,6 +4521,7 @@ fn _add_one_2(a0: &mut LocalHandle) { <LocalHandle>::add_one(a0) }
 fn _value_2(a0: &LocalHandle) -> u64 { <LocalHandle>::value(a0) }
 fn _impls_9(x: Box<LocalHandle>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::ops::Drop> { x }
 fn _Reader_1(x: &Reader) { match x { Reader { .. } => {} } }
+fn _sum_1(a0: &Reader, a1: concord_systems::counter::Direction) -> u64 { <Reader>::sum(a0, a1) }
 fn _value_3(a0: &Reader) -> u64 { <Reader>::value(a0) }
 fn _impls_10(x: Box<Reader>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Writer_1(x: &Writer) { match x { Writer { .. } => {} } }
@@ -4029,7 +4545,7 @@ fn _bounds_1<This>() where This: ?Sized + BlockAddress { fn implied<This>() wher
 fn _BlockHash_1<A>(x: &BlockHash<A>) where concord_systems::counter::Text<A>: concord_systems::merkle::Ids { is!(x: fn(&concord_systems::merkle::Block<concord_systems::counter::Text<A>>) -> A) }
 fn _Changes_1(x: &Changes) { match x { Changes { entries: f0, increases: f1, .. } => {is!(f0: Entries); is!(f1: Vec<((concord_systems::counter::Direction, concord_systems::counter::DataKey), u64)>);} } }
 fn _impls_1(x: Box<Changes>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Config_1(x: &Config) { match x { Config { node: f0, generation: f1, is_resumed: f2, page_bytes: f3, range_len: f4, max_pending_bytes: f5, max_depth: f6, defect: f7, .. } => {is!(f0: std::sync::Arc<str>); is!(f1: concord_systems::counter::Generation); is!(f2: bool); is!(f3: usize); is!(f4: usize); is!(f5: usize); is!(f6: u8);} } }
+fn _Config_1(x: &Config) { match x { Config { node: f0, generation: f1, is_resumed: f2, page_bytes: f3, range_len: f4, max_pending_bytes: f5, message_bytes: f6, max_depth: f7, defect: f8, .. } => {is!(f0: std::sync::Arc<str>); is!(f1: concord_systems::counter::Generation); is!(f2: bool); is!(f3: usize); is!(f4: usize); is!(f5: usize); is!(f6: usize); is!(f7: u8);} } }
 fn _new_1(a0: &str, a1: concord_systems::counter::Generation) -> Config { <Config>::new(a0, a1) }
 fn _impls_2(x: Box<Config>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Entries_1(x: &Entries) { match x { Entries { .. } => {} } }
@@ -4062,6 +4578,7 @@ fn _open_1<A, T>(a0: Config, a1: concord_systems::merkle::Disk<concord_systems::
 fn _config_1<'this, A>(a0: &'this Replica<A>) -> &'this Config where A: BlockAddress { <Replica<A>>::config(a0) }
 fn _has_counted_1<A>(a0: &Replica<A>) -> bool where A: BlockAddress { <Replica<A>>::has_counted(a0) }
 fn _sum_1<A, T>(a0: &T, a1: concord_systems::counter::Direction, a2: &concord_systems::counter::DataKey) -> std::result::Result<u64, T::Error> where A: BlockAddress, T: Table { <Replica<A>>::sum::<T>(a0, a1, a2) }
+fn _exact_sum_1<A, T>(a0: &T, a1: concord_systems::counter::Direction, a2: &concord_systems::counter::DataKey) -> std::result::Result<u128, T::Error> where A: BlockAddress, T: Table { <Replica<A>>::exact_sum::<T>(a0, a1, a2) }
 fn _commit_1<A, T>(a0: &mut Replica<A>, a1: Vec<((concord_systems::counter::Direction, concord_systems::counter::DataKey), u64)>, a2: &T, a3: BlockHash<A>) -> std::result::Result<Update<A>, T::Error> where A: BlockAddress, T: Table { <Replica<A>>::commit::<T>(a0, a1, a2, a3) }
 fn _is_forked_1<A>(a0: &Replica<A>, a1: &Entries) -> bool where A: BlockAddress { <Replica<A>>::is_forked(a0, a1) }
 fn _start_sending_1<A>(a0: &mut Replica<A>, a1: Incarnation) -> bool where A: BlockAddress { <Replica<A>>::start_sending(a0, a1) }
@@ -4094,7 +4611,7 @@ fn _scan_1<This>(a0: &This, a1: &str, a2: &mut Visitor<'_>) -> std::result::Resu
 fn _Ticket_1(x: &Ticket) { match x { Ticket { generation: f0, secret: f1 } => {is!(f0: concord_systems::counter::Generation); is!(f1: [u8; 16]);} } }
 fn _redeem_1(a0: Ticket, a1: impl FnOnce(&[u8; 16]) -> bool) -> Option<concord_systems::counter::Generation> { <Ticket>::redeem(a0, a1) }
 fn _impls_16(x: Box<Ticket>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Update_1<A>(x: &Update<A>) where A: BlockAddress { match x { Update { writes: f0, changes: f1, head: f2, .. } => {is!(f0: Vec<concord_systems::merkle::Write<concord_systems::counter::Text<A>>>); is!(f1: Changes); is!(f2: Option<A>);} } }
+fn _Update_1<A>(x: &Update<A>) where A: BlockAddress { match x { Update { writes: f0, changes: f1, head: f2, merged: f3, .. } => {is!(f0: Vec<concord_systems::merkle::Write<concord_systems::counter::Text<A>>>); is!(f1: Changes); is!(f2: Option<A>);} } }
 fn _impls_17<A>(x: Box<Update<A>>) -> Box<impl ?Sized + Default + Send + Sync> where A: BlockAddress { x }
 fn _impls_18<A>(x: Box<Update<A>>) -> Box<impl ?Sized + Unpin> where A: Unpin, A: BlockAddress { x }
 fn _impls_19<A>(x: Box<Update<A>>) -> Box<impl ?Sized + UnwindSafe> where A: UnwindSafe, A: RefUnwindSafe, A: BlockAddress { x }
@@ -4215,9 +4732,11 @@ fn _impls_42<I>(x: Box<Fetched<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids
 fn _impls_43<I>(x: Box<Fetched<I>>) -> Box<impl ?Sized + Hash> where I: Hash, I: Ids { x }
 fn _impls_44<I>(x: Box<Fetched<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids { x }
 fn _FirstFetch_1(x: &FirstFetch) { match x { FirstFetch::Endless => {} FirstFetch::Limited => {} } }
-fn _impls_45(x: Box<FirstFetch>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_45(x: Box<FirstFetch>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_46(x: Box<FirstFetch>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Height_1(x: &Height) { match x { Height::AboveHighest => {} Height::AboveLowest => {} } }
-fn _impls_46(x: Box<Height>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_47(x: Box<Height>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_48(x: Box<Height>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 const _: () = { struct Stub<T>(T); impl<This, _Key, _Value, _Address> Ids for Stub<(This, _Key, _Value, _Address,)> where Self: Copy + Ord + Hash + Debug + serde::Serialize + Send + Sync + 'static, _Key: Clone + Ord + Hash + Debug + serde::Serialize + Send + Sync, _Value: Clone + Ord + Hash + Debug + serde::Serialize + Send + Sync, _Address: Copy + Ord + Hash + Debug + serde::Serialize + Send + Sync {
   type Key = _Key;
   type Value = _Value;
@@ -4228,64 +4747,67 @@ const _: () = { struct Stub<T>(T); impl<W, This> Image<W> for Stub<(This,)> wher
 fn _bounds_2<W, This>() where This: ?Sized + Image<W> { fn implied<W, This>() where This: ?Sized + Image<W>, This: Clone + Default {  } implied::<W, This>() }
 fn _apply_2<W, This>(a0: &mut This, a1: &W) where This: ?Sized + Image<W> { <This as Image<W>>::apply(a0, a1) }
 fn _Input_1<I>(x: &Input<I>) where I: Ids { match x { Input::Put { key: f0, value: f1 } => {is!(f0: I::Key); is!(f1: I::Value);} Input::PutAll(f0) => {is!(f0: Vec<(I::Key, I::Value)>);} Input::Stored(f0) => {is!(f0: Option<I::Address>);} Input::Announced(f0) => {is!(f0: Vec<I::Address>);} Input::Fetched { address: f0, outcome: f1 } => {is!(f0: I::Address); is!(f1: Fetched<I>);} Input::Repair => {} Input::Reannounce => {} } }
-fn _impls_47<I>(x: Box<Input<I>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where I: Ids { x }
-fn _impls_48<I>(x: Box<Input<I>>) -> Box<impl ?Sized + Unpin> where <I as Ids>::Key: Unpin, <I as Ids>::Value: Unpin, <I as Ids>::Address: Unpin, I: Ids { x }
-fn _impls_49<I>(x: Box<Input<I>>) -> Box<impl ?Sized + UnwindSafe> where <I as Ids>::Key: UnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: UnwindSafe, <I as Ids>::Value: RefUnwindSafe, <I as Ids>::Address: UnwindSafe, <I as Ids>::Address: RefUnwindSafe, I: Ids { x }
-fn _impls_50<I>(x: Box<Input<I>>) -> Box<impl ?Sized + RefUnwindSafe> where <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: RefUnwindSafe, <I as Ids>::Address: RefUnwindSafe, I: Ids { x }
-fn _impls_51<I>(x: Box<Input<I>>) -> Box<impl ?Sized + Clone> where I: Clone, I: Ids, I::Key: Clone, I::Value: Clone, I::Address: Clone { x }
-fn _impls_52<I>(x: Box<Input<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq, I: Ids, I::Key: PartialEq, I::Value: PartialEq, I::Address: PartialEq { x }
-fn _impls_53<I>(x: Box<Input<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids, I::Key: Eq, I::Value: Eq, I::Address: Eq { x }
-fn _impls_54<I>(x: Box<Input<I>>) -> Box<impl ?Sized + Hash> where I: Hash, I: Ids, I::Key: Hash, I::Value: Hash, I::Address: Hash { x }
-fn _impls_55<I>(x: Box<Input<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Key: Debug, I::Value: Debug, I::Address: Debug { x }
+fn _impls_49<I>(x: Box<Input<I>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where I: Ids { x }
+fn _impls_50<I>(x: Box<Input<I>>) -> Box<impl ?Sized + Unpin> where <I as Ids>::Key: Unpin, <I as Ids>::Value: Unpin, <I as Ids>::Address: Unpin, I: Ids { x }
+fn _impls_51<I>(x: Box<Input<I>>) -> Box<impl ?Sized + UnwindSafe> where <I as Ids>::Key: UnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: UnwindSafe, <I as Ids>::Value: RefUnwindSafe, <I as Ids>::Address: UnwindSafe, <I as Ids>::Address: RefUnwindSafe, I: Ids { x }
+fn _impls_52<I>(x: Box<Input<I>>) -> Box<impl ?Sized + RefUnwindSafe> where <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: RefUnwindSafe, <I as Ids>::Address: RefUnwindSafe, I: Ids { x }
+fn _impls_53<I>(x: Box<Input<I>>) -> Box<impl ?Sized + Clone> where I: Clone, I: Ids, I::Key: Clone, I::Value: Clone, I::Address: Clone { x }
+fn _impls_54<I>(x: Box<Input<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq, I: Ids, I::Key: PartialEq, I::Value: PartialEq, I::Address: PartialEq { x }
+fn _impls_55<I>(x: Box<Input<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids, I::Key: Eq, I::Value: Eq, I::Address: Eq { x }
+fn _impls_56<I>(x: Box<Input<I>>) -> Box<impl ?Sized + Hash> where I: Hash, I: Ids, I::Key: Hash, I::Value: Hash, I::Address: Hash { x }
+fn _impls_57<I>(x: Box<Input<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Key: Debug, I::Value: Debug, I::Address: Debug { x }
 fn _Interruption_1(x: &Interruption) { match x { Interruption::Unmarked => {} Interruption::MarkedDirty => {} } }
-fn _impls_56(x: Box<Interruption>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_58(x: Box<Interruption>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_59(x: Box<Interruption>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _LocalWrite_1(x: &LocalWrite) { match x { LocalWrite::Stepwise => {} LocalWrite::Atomic => {} LocalWrite::BesideHeads => {} } }
-fn _impls_57(x: Box<LocalWrite>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_60(x: Box<LocalWrite>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_61(x: Box<LocalWrite>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Lookups_1<I>(x: &Lookups<I>) where I: Ids { match x { Lookups { keys: f0, blocks: f1 } => {is!(f0: Vec<I::Key>); is!(f1: Vec<I::Address>);} } }
 fn _is_empty_1<I>(a0: &Lookups<I>) -> bool where I: Ids { <Lookups<I>>::is_empty(a0) }
-fn _impls_58<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + Default + Send + Sync> where I: Ids { x }
-fn _impls_59<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + Unpin> where <I as Ids>::Key: Unpin, <I as Ids>::Address: Unpin, I: Ids { x }
-fn _impls_60<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + UnwindSafe> where <I as Ids>::Key: UnwindSafe, <I as Ids>::Address: UnwindSafe, I: Ids { x }
-fn _impls_61<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + RefUnwindSafe> where <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Address: RefUnwindSafe, I: Ids { x }
-fn _impls_62<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + Clone> where I: Clone, I: Ids, I::Key: Clone, I::Address: Clone { x }
-fn _impls_63<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq, I: Ids, I::Key: PartialEq, I::Address: PartialEq { x }
-fn _impls_64<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids, I::Key: Eq, I::Address: Eq { x }
-fn _impls_65<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Key: Debug, I::Address: Debug { x }
+fn _impls_62<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + Default + Send + Sync> where I: Ids { x }
+fn _impls_63<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + Unpin> where <I as Ids>::Key: Unpin, <I as Ids>::Address: Unpin, I: Ids { x }
+fn _impls_64<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + UnwindSafe> where <I as Ids>::Key: UnwindSafe, <I as Ids>::Address: UnwindSafe, I: Ids { x }
+fn _impls_65<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + RefUnwindSafe> where <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Address: RefUnwindSafe, I: Ids { x }
+fn _impls_66<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + Clone> where I: Clone, I: Ids, I::Key: Clone, I::Address: Clone { x }
+fn _impls_67<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq, I: Ids, I::Key: PartialEq, I::Address: PartialEq { x }
+fn _impls_68<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids, I::Key: Eq, I::Address: Eq { x }
+fn _impls_69<I>(x: Box<Lookups<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Key: Debug, I::Address: Debug { x }
 fn _Memory_1<D>(x: &Memory<D>) { match x { Memory { .. } => {} } }
-fn _impls_66<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + Send> where D: Send { x }
-fn _impls_67<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + Sync> where D: Sync { x }
-fn _impls_68<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + Unpin> where D: Unpin { x }
-fn _impls_69<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + UnwindSafe> where D: UnwindSafe { x }
-fn _impls_70<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + RefUnwindSafe> where D: RefUnwindSafe { x }
-fn _impls_71<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + Clone> where D: Clone { x }
-fn _impls_72<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + Debug> where D: Debug { x }
-fn _impls_73<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + Default> where D: Default { x }
-fn _impls_74<W, D>(x: Box<Memory<D>>) -> Box<impl ?Sized + concord_systems::merkle::driver::Backend<D, W, Error = std::convert::Infallible>> where D: Image<W> { x }
+fn _impls_70<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + Send> where D: Send { x }
+fn _impls_71<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + Sync> where D: Sync { x }
+fn _impls_72<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + Unpin> where D: Unpin { x }
+fn _impls_73<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + UnwindSafe> where D: UnwindSafe { x }
+fn _impls_74<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + RefUnwindSafe> where D: RefUnwindSafe { x }
+fn _impls_75<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + Clone> where D: Clone { x }
+fn _impls_76<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + Debug> where D: Debug { x }
+fn _impls_77<D>(x: Box<Memory<D>>) -> Box<impl ?Sized + Default> where D: Default { x }
+fn _impls_78<W, D>(x: Box<Memory<D>>) -> Box<impl ?Sized + concord_systems::merkle::driver::Backend<D, W, Error = std::convert::Infallible>> where D: Image<W> { x }
 fn _Merge_1(x: &Merge) { match x { Merge::HighestWins => {} Merge::LatestWins => {} } }
-fn _impls_75(x: Box<Merge>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_79(x: Box<Merge>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_80(x: Box<Merge>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Output_1<I>(x: &Output<I>) where I: Ids { match x { Output::Store(f0) => {is!(f0: std::sync::Arc<Block<I>>);} Output::Write(f0) => {is!(f0: Write<I>);} Output::Sync => {} Output::Fetch { address: f0, patience: f1 } => {is!(f0: I::Address); is!(f1: Patience);} Output::Put(f0) => {is!(f0: Option<I::Address>);} Output::Announce(f0) => {is!(f0: Vec<I::Address>);} Output::Exchanged(f0) => {is!(f0: Exchanged<I>);} } }
-fn _impls_76<I>(x: Box<Output<I>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where I: Ids { x }
-fn _impls_77<I>(x: Box<Output<I>>) -> Box<impl ?Sized + Unpin> where <I as Ids>::Address: Unpin, <I as Ids>::Key: Unpin, <I as Ids>::Value: Unpin, I: Ids { x }
-fn _impls_78<I>(x: Box<Output<I>>) -> Box<impl ?Sized + UnwindSafe> where <I as Ids>::Address: UnwindSafe, <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: UnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: RefUnwindSafe, <I as Ids>::Value: UnwindSafe, I: Ids { x }
-fn _impls_79<I>(x: Box<Output<I>>) -> Box<impl ?Sized + RefUnwindSafe> where <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: RefUnwindSafe, I: Ids { x }
-fn _impls_80<S>(x: Box<concord_systems::counter::Output<S>>) -> Box<impl ?Sized + From<Output<S>>> where S: concord_systems::counter::Space { x }
-fn _impls_81<I>(x: Box<Output<I>>) -> Box<impl ?Sized + Clone> where I: Clone, I: Ids, I::Address: Clone { x }
-fn _impls_82<I>(x: Box<Output<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq, I: Ids, I::Address: PartialEq { x }
-fn _impls_83<I>(x: Box<Output<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids, I::Address: Eq { x }
-fn _impls_84<I>(x: Box<Output<I>>) -> Box<impl ?Sized + Hash> where I: Hash, I: Ids, I::Address: Hash { x }
-fn _impls_85<I>(x: Box<Output<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Address: Debug { x }
-fn _impls_86<S>(x: Box<concord_systems::stats::Output<S>>) -> Box<impl ?Sized + From<Output<S>>> where S: concord_systems::stats::Space { x }
+fn _impls_81<I>(x: Box<Output<I>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where I: Ids { x }
+fn _impls_82<I>(x: Box<Output<I>>) -> Box<impl ?Sized + Unpin> where <I as Ids>::Address: Unpin, <I as Ids>::Key: Unpin, <I as Ids>::Value: Unpin, I: Ids { x }
+fn _impls_83<I>(x: Box<Output<I>>) -> Box<impl ?Sized + UnwindSafe> where <I as Ids>::Address: UnwindSafe, <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: UnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: RefUnwindSafe, <I as Ids>::Value: UnwindSafe, I: Ids { x }
+fn _impls_84<I>(x: Box<Output<I>>) -> Box<impl ?Sized + RefUnwindSafe> where <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: RefUnwindSafe, I: Ids { x }
+fn _impls_85<S>(x: Box<concord_systems::counter::Output<S>>) -> Box<impl ?Sized + From<Output<S>>> where S: concord_systems::counter::Space { x }
+fn _impls_86<I>(x: Box<Output<I>>) -> Box<impl ?Sized + Clone> where I: Clone, I: Ids, I::Address: Clone { x }
+fn _impls_87<I>(x: Box<Output<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq, I: Ids, I::Address: PartialEq { x }
+fn _impls_88<I>(x: Box<Output<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids, I::Address: Eq { x }
+fn _impls_89<I>(x: Box<Output<I>>) -> Box<impl ?Sized + Hash> where I: Hash, I: Ids, I::Address: Hash { x }
+fn _impls_90<I>(x: Box<Output<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Address: Debug { x }
+fn _impls_91<S>(x: Box<concord_systems::stats::Output<S>>) -> Box<impl ?Sized + From<Output<S>>> where S: concord_systems::stats::Space { x }
 fn _Patience_1(x: &Patience) { match x { Patience::Limited => {} Patience::Endless => {} } }
-fn _impls_87(x: Box<Patience>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_92(x: Box<Patience>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Records_1<I>(x: &Records<I>) where I: Ids { match x { Records { entries: f0, processed: f1 } => {is!(f0: Vec<(I::Key, Entry<I>)>); is!(f1: Vec<I::Address>);} } }
-fn _impls_88<I>(x: Box<Records<I>>) -> Box<impl ?Sized + Default + Send + Sync> where I: Ids { x }
-fn _impls_89<I>(x: Box<Records<I>>) -> Box<impl ?Sized + Unpin> where <I as Ids>::Address: Unpin, <I as Ids>::Key: Unpin, <I as Ids>::Value: Unpin, I: Ids { x }
-fn _impls_90<I>(x: Box<Records<I>>) -> Box<impl ?Sized + UnwindSafe> where <I as Ids>::Address: UnwindSafe, <I as Ids>::Key: UnwindSafe, <I as Ids>::Value: UnwindSafe, I: Ids { x }
-fn _impls_91<I>(x: Box<Records<I>>) -> Box<impl ?Sized + RefUnwindSafe> where <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: RefUnwindSafe, I: Ids { x }
-fn _impls_92<I>(x: Box<Records<I>>) -> Box<impl ?Sized + Clone> where I: Clone, I: Ids, I::Key: Clone, I::Address: Clone { x }
-fn _impls_93<I>(x: Box<Records<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq, I: Ids, I::Key: PartialEq, I::Address: PartialEq { x }
-fn _impls_94<I>(x: Box<Records<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids, I::Key: Eq, I::Address: Eq { x }
-fn _impls_95<I>(x: Box<Records<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Key: Debug, I::Address: Debug { x }
+fn _impls_93<I>(x: Box<Records<I>>) -> Box<impl ?Sized + Default + Send + Sync> where I: Ids { x }
+fn _impls_94<I>(x: Box<Records<I>>) -> Box<impl ?Sized + Unpin> where <I as Ids>::Address: Unpin, <I as Ids>::Key: Unpin, <I as Ids>::Value: Unpin, I: Ids { x }
+fn _impls_95<I>(x: Box<Records<I>>) -> Box<impl ?Sized + UnwindSafe> where <I as Ids>::Address: UnwindSafe, <I as Ids>::Key: UnwindSafe, <I as Ids>::Value: UnwindSafe, I: Ids { x }
+fn _impls_96<I>(x: Box<Records<I>>) -> Box<impl ?Sized + RefUnwindSafe> where <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: RefUnwindSafe, I: Ids { x }
+fn _impls_97<I>(x: Box<Records<I>>) -> Box<impl ?Sized + Clone> where I: Clone, I: Ids, I::Key: Clone, I::Address: Clone { x }
+fn _impls_98<I>(x: Box<Records<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq, I: Ids, I::Key: PartialEq, I::Address: PartialEq { x }
+fn _impls_99<I>(x: Box<Records<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids, I::Key: Eq, I::Address: Eq { x }
+fn _impls_100<I>(x: Box<Records<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Key: Debug, I::Address: Debug { x }
 fn _Store_1<I>(x: &Store<I>) where I: Ids { match x { Store { .. } => {} } }
 fn _holes_are_known_1<I>(a0: &Store<I>) -> bool where I: Ids { <Store<I>>::holes_are_known(a0) }
 fn _new_1<I>(a0: Disk<I>) -> Store<I> where I: Ids { <Store<I>>::new(a0) }
@@ -4302,37 +4824,39 @@ fn _has_heard_1<I>(a0: &Store<I>) -> bool where I: Ids { <Store<I>>::has_heard(a
 fn _lookups_1<I>(a0: &Store<I>, a1: &Input<I>) -> Lookups<I> where I: Ids { <Store<I>>::lookups(a0, a1) }
 fn _supply_2<I>(a0: &mut Store<I>, a1: Records<I>) where I: Ids { <Store<I>>::supply(a0, a1) }
 fn _release_records_1<I>(a0: &mut Store<I>) -> bool where I: Ids { <Store<I>>::release_records(a0) }
-fn _impls_96<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Send + Sync + concord_systems::machine::Machine<Input = Input<I>, Output = Output<I>> + serde::Serialize> where I: Ids { x }
-fn _impls_97<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Unpin> where <I as Ids>::Address: Unpin, <I as Ids>::Key: Unpin, <I as Ids>::Value: Unpin, I: Ids { x }
-fn _impls_98<I>(x: Box<Store<I>>) -> Box<impl ?Sized + UnwindSafe> where <I as Ids>::Address: UnwindSafe, <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Key: UnwindSafe, <I as Ids>::Value: RefUnwindSafe, <I as Ids>::Value: UnwindSafe, I: Ids { x }
-fn _impls_99<I>(x: Box<Store<I>>) -> Box<impl ?Sized + RefUnwindSafe> where <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: RefUnwindSafe, I: Ids { x }
-fn _impls_100<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Clone> where I: Clone, I: Ids, I::Address: Clone { x }
-fn _impls_101<I>(x: Box<Store<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq, I: Ids, I::Address: PartialEq { x }
-fn _impls_102<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids, I::Address: Eq { x }
-fn _impls_103<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Hash> where I: Hash, I: Ids, I::Address: Hash { x }
-fn _impls_104<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Address: Debug { x }
+fn _impls_101<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Send + Sync + concord_systems::machine::Machine<Input = Input<I>, Output = Output<I>> + serde::Serialize> where I: Ids { x }
+fn _impls_102<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Unpin> where <I as Ids>::Address: Unpin, <I as Ids>::Key: Unpin, <I as Ids>::Value: Unpin, I: Ids { x }
+fn _impls_103<I>(x: Box<Store<I>>) -> Box<impl ?Sized + UnwindSafe> where <I as Ids>::Address: UnwindSafe, <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Key: UnwindSafe, <I as Ids>::Value: RefUnwindSafe, <I as Ids>::Value: UnwindSafe, I: Ids { x }
+fn _impls_104<I>(x: Box<Store<I>>) -> Box<impl ?Sized + RefUnwindSafe> where <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: RefUnwindSafe, I: Ids { x }
+fn _impls_105<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Clone> where I: Clone, I: Ids, I::Address: Clone { x }
+fn _impls_106<I>(x: Box<Store<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq, I: Ids, I::Address: PartialEq { x }
+fn _impls_107<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids, I::Address: Eq { x }
+fn _impls_108<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Hash> where I: Hash, I: Ids, I::Address: Hash { x }
+fn _impls_109<I>(x: Box<Store<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Address: Debug { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { local_write: f0, walk_root: f1, interruption: f2, first_fetch: f3, unreadable: f4, merge: f5, height: f6 } => {is!(f0: LocalWrite); is!(f1: WalkRoot); is!(f2: Interruption); is!(f3: FirstFetch); is!(f4: Unreadable); is!(f5: Merge); is!(f6: Height);} } }
 const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
 const fn _REMEDIED_1() -> Strategies { <Strategies>::REMEDIED }
 const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
-fn _impls_105(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_110(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Unreadable_1(x: &Unreadable) { match x { Unreadable::Reserved => {} Unreadable::Missing => {} } }
-fn _impls_106(x: Box<Unreadable>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_111(x: Box<Unreadable>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_112(x: Box<Unreadable>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _WalkRoot_1(x: &WalkRoot) { match x { WalkRoot::OnContact => {} WalkRoot::First => {} WalkRoot::BesideHeads => {} } }
-fn _impls_107(x: Box<WalkRoot>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_113(x: Box<WalkRoot>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_114(x: Box<WalkRoot>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Write_1<I>(x: &Write<I>) where I: Ids { match x { Write::Block(f0, f1) => {is!(f0: I::Address); is!(f1: std::sync::Arc<Block<I>>);} Write::Entry(f0, f1) => {is!(f0: I::Key); is!(f1: Entry<I>);} Write::Processed(f0) => {is!(f0: I::Address);} Write::Heads { remove: f0, add: f1 } => {is!(f0: Vec<I::Address>); is!(f1: (I::Address, u64));} Write::Dirty(f0) => {is!(f0: bool);} Write::Batch(f0) => {is!(f0: Vec<Write<I>>);} } }
-fn _impls_108<I>(x: Box<Write<I>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where I: Ids { x }
-fn _impls_109<I>(x: Box<Write<I>>) -> Box<impl ?Sized + Unpin> where <I as Ids>::Address: Unpin, <I as Ids>::Key: Unpin, <I as Ids>::Value: Unpin, I: Ids { x }
-fn _impls_110<I>(x: Box<Write<I>>) -> Box<impl ?Sized + UnwindSafe> where <I as Ids>::Address: UnwindSafe, <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: UnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: UnwindSafe, <I as Ids>::Value: RefUnwindSafe, I: Ids { x }
-fn _impls_111<I>(x: Box<Write<I>>) -> Box<impl ?Sized + RefUnwindSafe> where <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: RefUnwindSafe, I: Ids { x }
-fn _impls_112<I>(x: Box<Write<I>>) -> Box<impl ?Sized + Clone> where I: Clone, I: Ids, I::Address: Clone, I::Key: Clone { x }
-fn _impls_113<I>(x: Box<Write<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq, I: Ids, I::Address: PartialEq, I::Key: PartialEq { x }
-fn _impls_114<I>(x: Box<Write<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids, I::Address: Eq, I::Key: Eq { x }
-fn _impls_115<I>(x: Box<Write<I>>) -> Box<impl ?Sized + Hash> where I: Hash, I: Ids, I::Address: Hash, I::Key: Hash { x }
-fn _impls_116<I>(x: Box<Write<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Address: Debug, I::Key: Debug { x }
-fn _impls_117<I>(x: Box<Disk<I>>) -> Box<impl ?Sized + Image<Write<I>>> where I: Ids { x }
-fn _impls_118<S>(x: Box<concord_systems::stats::Write<S>>) -> Box<impl ?Sized + From<Write<S>>> where S: concord_systems::stats::Space { x }
+fn _impls_115<I>(x: Box<Write<I>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where I: Ids { x }
+fn _impls_116<I>(x: Box<Write<I>>) -> Box<impl ?Sized + Unpin> where <I as Ids>::Address: Unpin, <I as Ids>::Key: Unpin, <I as Ids>::Value: Unpin, I: Ids { x }
+fn _impls_117<I>(x: Box<Write<I>>) -> Box<impl ?Sized + UnwindSafe> where <I as Ids>::Address: UnwindSafe, <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: UnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: UnwindSafe, <I as Ids>::Value: RefUnwindSafe, I: Ids { x }
+fn _impls_118<I>(x: Box<Write<I>>) -> Box<impl ?Sized + RefUnwindSafe> where <I as Ids>::Address: RefUnwindSafe, <I as Ids>::Key: RefUnwindSafe, <I as Ids>::Value: RefUnwindSafe, I: Ids { x }
+fn _impls_119<I>(x: Box<Write<I>>) -> Box<impl ?Sized + Clone> where I: Clone, I: Ids, I::Address: Clone, I::Key: Clone { x }
+fn _impls_120<I>(x: Box<Write<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq, I: Ids, I::Address: PartialEq, I::Key: PartialEq { x }
+fn _impls_121<I>(x: Box<Write<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids, I::Address: Eq, I::Key: Eq { x }
+fn _impls_122<I>(x: Box<Write<I>>) -> Box<impl ?Sized + Hash> where I: Hash, I: Ids, I::Address: Hash, I::Key: Hash { x }
+fn _impls_123<I>(x: Box<Write<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Address: Debug, I::Key: Debug { x }
+fn _impls_124<I>(x: Box<Disk<I>>) -> Box<impl ?Sized + Image<Write<I>>> where I: Ids { x }
+fn _impls_125<S>(x: Box<concord_systems::stats::Write<S>>) -> Box<impl ?Sized + From<Write<S>>> where S: concord_systems::stats::Space { x }
 }
 mod concord_systems__merkle__driver_api { use crate::*;
 use concord_systems::merkle::driver::{Backend, Durable, Host, Interner, drive, exchange, mixed};
@@ -5125,100 +5649,146 @@ fn _interval_key_1(a0: &concord_systems::pullsync::Address, a1: i32) -> String {
 mod concord_systems__pullsync__strategy_api { use crate::*;
 use concord_systems::pullsync::strategy::{Again, BinCheck, CancelDeadline, Collected, Content, Cursor, EarlyCancel, EarlyWant, Edge, Epochs, Eviction, FailedScan, FailedWorker, Fetching, Full, Gone, Hook, Inside, Intervals, Inverted, Keys, KeysOfBins, LiveRetry, LostDatabase, Numbers, Pages, Parse, Partial, Presence, PutError, RangeCheck, Ranges, Repeats, Restamped, Returning, Sealing, SecondClose, Solicited, Stamps, Syncing, Topmost, Unopened, Unregister, WrongLength, ZeroAddress, ZeroEnd};
 fn _Again_1(x: &Again) { match x { Again::LeftAlone => {} Again::Numbered => {} } }
-fn _impls_1(x: Box<Again>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_1(x: Box<Again>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_2(x: Box<Again>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _BinCheck_1(x: &BinCheck) { match x { BinCheck::Refused => {} BinCheck::Truncated => {} } }
-fn _impls_2(x: Box<BinCheck>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_3(x: Box<BinCheck>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_4(x: Box<BinCheck>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _CancelDeadline_1(x: &CancelDeadline) { match x { CancelDeadline::Own => {} CancelDeadline::OfExchange => {} } }
-fn _impls_3(x: Box<CancelDeadline>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_5(x: Box<CancelDeadline>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_6(x: Box<CancelDeadline>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Collected_1(x: &Collected) { match x { Collected::LeftOut => {} Collected::NothingDelivered => {} } }
-fn _impls_4(x: Box<Collected>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_7(x: Box<Collected>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_8(x: Box<Collected>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Content_1(x: &Content) { match x { Content::Checked => {} Content::Unchecked => {} } }
-fn _impls_5(x: Box<Content>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_9(x: Box<Content>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_10(x: Box<Content>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Cursor_1(x: &Cursor) { match x { Cursor::EverAssigned => {} Cursor::Surviving => {} } }
-fn _impls_6(x: Box<Cursor>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_11(x: Box<Cursor>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_12(x: Box<Cursor>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _EarlyCancel_1(x: &EarlyCancel) { match x { EarlyCancel::Pending => {} EarlyCancel::Forgotten => {} } }
-fn _impls_7(x: Box<EarlyCancel>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_13(x: Box<EarlyCancel>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_14(x: Box<EarlyCancel>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _EarlyWant_1(x: &EarlyWant) { match x { EarlyWant::Kept => {} EarlyWant::Lost => {} } }
-fn _impls_8(x: Box<EarlyWant>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_15(x: Box<EarlyWant>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_16(x: Box<EarlyWant>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Edge_1(x: &Edge) { match x { Edge::Saturating => {} Edge::Wrapping => {} } }
-fn _impls_9(x: Box<Edge>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_17(x: Box<Edge>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_18(x: Box<Edge>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Epochs_1(x: &Epochs) { match x { Epochs::Followed => {} Epochs::Ignored => {} } }
-fn _impls_10(x: Box<Epochs>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_19(x: Box<Epochs>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_20(x: Box<Epochs>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Eviction_1(x: &Eviction) { match x { Eviction::Reset => {} Eviction::Kept => {} } }
-fn _impls_11(x: Box<Eviction>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_21(x: Box<Eviction>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_22(x: Box<Eviction>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _FailedScan_1(x: &FailedScan) { match x { FailedScan::Reported => {} FailedScan::Complete => {} } }
-fn _impls_12(x: Box<FailedScan>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_23(x: Box<FailedScan>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_24(x: Box<FailedScan>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _FailedWorker_1(x: &FailedWorker) { match x { FailedWorker::StartedAgain => {} FailedWorker::LeftAlone => {} } }
-fn _impls_13(x: Box<FailedWorker>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_25(x: Box<FailedWorker>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_26(x: Box<FailedWorker>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Fetching_1(x: &Fetching) { match x { Fetching::Concurrent => {} Fetching::OneByOne => {} } }
-fn _impls_14(x: Box<Fetching>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_27(x: Box<Fetching>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_28(x: Box<Fetching>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Full_1(x: &Full) { match x { Full::Nothing => {} Full::FromZero => {} } }
-fn _impls_15(x: Box<Full>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_29(x: Box<Full>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_30(x: Box<Full>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Gone_1(x: &Gone) { match x { Gone::Canceled => {} Gone::LeftRunning => {} } }
-fn _impls_16(x: Box<Gone>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_31(x: Box<Gone>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_32(x: Box<Gone>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Hook_1(x: &Hook) { match x { Hook::AfterPut => {} Hook::BeforePut => {} } }
-fn _impls_17(x: Box<Hook>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_33(x: Box<Hook>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_34(x: Box<Hook>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Inside_1(x: &Inside) { match x { Inside::Merged => {} Inside::Kept => {} } }
-fn _impls_18(x: Box<Inside>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_35(x: Box<Inside>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_36(x: Box<Inside>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Intervals_1(x: &Intervals) { match x { Intervals { inside: f0, edge: f1, inverted: f2, full: f3, zero_end: f4, parse: f5 } => {is!(f0: Inside); is!(f1: Edge); is!(f2: Inverted); is!(f3: Full); is!(f4: ZeroEnd); is!(f5: Parse);} } }
 const fn _REFERENCE_1() -> Intervals { <Intervals>::REFERENCE }
 const fn _CORRECT_1() -> Intervals { <Intervals>::CORRECT }
 const fn _UPSTREAM_1() -> Intervals { <Intervals>::UPSTREAM }
-fn _impls_19(x: Box<Intervals>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_37(x: Box<Intervals>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_38(x: Box<Intervals>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Inverted_1(x: &Inverted) { match x { Inverted::Refused => {} Inverted::Stored => {} } }
-fn _impls_20(x: Box<Inverted>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_39(x: Box<Inverted>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_40(x: Box<Inverted>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Keys_1(x: &Keys) { match x { Keys::PerPeer => {} Keys::Shared => {} } }
-fn _impls_21(x: Box<Keys>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_41(x: Box<Keys>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_42(x: Box<Keys>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _KeysOfBins_1(x: &KeysOfBins) { match x { KeysOfBins::Whole => {} KeysOfBins::Prefix => {} } }
-fn _impls_22(x: Box<KeysOfBins>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_43(x: Box<KeysOfBins>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_44(x: Box<KeysOfBins>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _LiveRetry_1(x: &LiveRetry) { match x { LiveRetry::Missing => {} LiveRetry::One => {} } }
-fn _impls_23(x: Box<LiveRetry>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_45(x: Box<LiveRetry>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_46(x: Box<LiveRetry>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _LostDatabase_1(x: &LostDatabase) { match x { LostDatabase::Reset => {} LostDatabase::Kept => {} } }
-fn _impls_24(x: Box<LostDatabase>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_47(x: Box<LostDatabase>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_48(x: Box<LostDatabase>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Numbers_1(x: &Numbers) { match x { Numbers::AfterHighest => {} Numbers::AfterSurviving => {} } }
-fn _impls_25(x: Box<Numbers>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_49(x: Box<Numbers>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_50(x: Box<Numbers>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Pages_1(x: &Pages) { match x { Pages::Limited => {} Pages::OneMore => {} } }
-fn _impls_26(x: Box<Pages>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_51(x: Box<Pages>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_52(x: Box<Pages>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Parse_1(x: &Parse) { match x { Parse::Whole => {} Parse::Piecewise => {} } }
-fn _impls_27(x: Box<Parse>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_53(x: Box<Parse>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_54(x: Box<Parse>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Partial_1(x: &Partial) { match x { Partial::Unsealed => {} Partial::Sealed => {} } }
-fn _impls_28(x: Box<Partial>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_55(x: Box<Partial>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_56(x: Box<Partial>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Presence_1(x: &Presence) { match x { Presence::Index => {} Presence::Data => {} } }
-fn _impls_29(x: Box<Presence>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_57(x: Box<Presence>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_58(x: Box<Presence>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _PutError_1(x: &PutError) { match x { PutError::Reported => {} PutError::Hidden => {} } }
-fn _impls_30(x: Box<PutError>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_59(x: Box<PutError>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_60(x: Box<PutError>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _RangeCheck_1(x: &RangeCheck) { match x { RangeCheck::Refused => {} RangeCheck::Served => {} } }
-fn _impls_31(x: Box<RangeCheck>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_61(x: Box<RangeCheck>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_62(x: Box<RangeCheck>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Ranges_1(x: &Ranges) { match x { Ranges::Missing => {} Ranges::ByCursor => {} } }
-fn _impls_32(x: Box<Ranges>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_63(x: Box<Ranges>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_64(x: Box<Ranges>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Repeats_1(x: &Repeats) { match x { Repeats::Once => {} Repeats::EachTime => {} } }
-fn _impls_33(x: Box<Repeats>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_65(x: Box<Repeats>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_66(x: Box<Repeats>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Restamped_1(x: &Restamped) { match x { Restamped::Numbered => {} Restamped::InPlace => {} Restamped::Ignored => {} } }
-fn _impls_34(x: Box<Restamped>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_67(x: Box<Restamped>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_68(x: Box<Restamped>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Returning_1(x: &Returning) { match x { Returning::Forgotten => {} Returning::Kept => {} } }
-fn _impls_35(x: Box<Returning>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_69(x: Box<Returning>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_70(x: Box<Returning>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Sealing_1(x: &Sealing) { match x { Sealing::OneStep => {} Sealing::ReadEarly => {} } }
-fn _impls_36(x: Box<Sealing>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_71(x: Box<Sealing>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_72(x: Box<Sealing>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _SecondClose_1(x: &SecondClose) { match x { SecondClose::Harmless => {} SecondClose::Fatal => {} } }
-fn _impls_37(x: Box<SecondClose>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_73(x: Box<SecondClose>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_74(x: Box<SecondClose>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Solicited_1(x: &Solicited) { match x { Solicited::Checked => {} Solicited::Unchecked => {} } }
-fn _impls_38(x: Box<Solicited>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_75(x: Box<Solicited>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_76(x: Box<Solicited>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Stamps_1(x: &Stamps) { match x { Stamps::LeftOut => {} Stamps::Fatal => {} Stamps::FatalIfLast => {} } }
-fn _impls_39(x: Box<Stamps>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_77(x: Box<Stamps>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_78(x: Box<Stamps>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Syncing_1(x: &Syncing) { match x { Syncing::BeforeTold => {} Syncing::Later => {} } }
-fn _impls_40(x: Box<Syncing>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_79(x: Box<Syncing>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_80(x: Box<Syncing>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Topmost_1(x: &Topmost) { match x { Topmost::Checked => {} Topmost::Unchecked => {} Topmost::MaxAllowed => {} } }
-fn _impls_41(x: Box<Topmost>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_81(x: Box<Topmost>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_82(x: Box<Topmost>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Unopened_1(x: &Unopened) { match x { Unopened::NothingCanceled => {} Unopened::ZeroCanceled => {} } }
-fn _impls_42(x: Box<Unopened>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_83(x: Box<Unopened>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_84(x: Box<Unopened>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Unregister_1(x: &Unregister) { match x { Unregister::Own => {} Unregister::Key => {} } }
-fn _impls_43(x: Box<Unregister>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_85(x: Box<Unregister>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_86(x: Box<Unregister>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _WrongLength_1(x: &WrongLength) { match x { WrongLength::Discarded => {} WrongLength::Kept => {} } }
-fn _impls_44(x: Box<WrongLength>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_87(x: Box<WrongLength>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_88(x: Box<WrongLength>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _ZeroAddress_1(x: &ZeroAddress) { match x { ZeroAddress::Refused => {} ZeroAddress::Wanted => {} } }
-fn _impls_45(x: Box<ZeroAddress>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_89(x: Box<ZeroAddress>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_90(x: Box<ZeroAddress>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _ZeroEnd_1(x: &ZeroEnd) { match x { ZeroEnd::Bound => {} ZeroEnd::Unbounded => {} } }
-fn _impls_46(x: Box<ZeroEnd>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_91(x: Box<ZeroEnd>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_92(x: Box<ZeroEnd>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
 mod concord_systems__pullsync__trace_api { use crate::*;
 use concord_systems::pullsync::trace::{replay};
@@ -5227,25 +5797,28 @@ fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<conco
 mod concord_systems__pullsync__wire_api { use crate::*;
 use concord_systems::pullsync::wire::{Body, FrameEnd, FrameError, InconsistentHashLength, Kind, Leftover, Malformed, Message, Oversized, Reader, Strategies, frame, protocol_id};
 fn _Body_1(x: &Body) { match x { Body::Whole => {} Body::OneRead => {} } }
-fn _impls_1(x: Box<Body>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_1(x: Box<Body>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_2(x: Box<Body>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _FrameEnd_1(x: &FrameEnd) { match x { FrameEnd::Cut => {} FrameEnd::Clean => {} } }
-fn _impls_2(x: Box<FrameEnd>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_3(x: Box<FrameEnd>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_4(x: Box<FrameEnd>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _FrameError_1(x: &FrameError) { match x { FrameError::Eof => {} FrameError::UnexpectedEof { held: f0 } => {is!(f0: usize);} FrameError::Overflow => {} FrameError::MessageTooLarge { length: f0 } => {is!(f0: u64);} FrameError::Malformed(f0) => {is!(f0: Malformed);} } }
 const fn _code_1(a0: &FrameError) -> &'static str { <FrameError>::code(a0) }
-fn _impls_3(x: Box<FrameError>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + From<Malformed> + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+fn _impls_5(x: Box<FrameError>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + From<Malformed> + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
 fn _InconsistentHashLength_1(x: &InconsistentHashLength) { match x { InconsistentHashLength(f0) => {is!(f0: usize);} } }
 const fn _code_2(a0: &InconsistentHashLength) -> &'static str { <InconsistentHashLength>::code(a0) }
-fn _impls_4(x: Box<InconsistentHashLength>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+fn _impls_6(x: Box<InconsistentHashLength>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
 fn _Kind_1(x: &Kind) { match x { Kind::Syn => {} Kind::Ack => {} Kind::Ruid => {} Kind::GetRange => {} Kind::Offer => {} Kind::Want => {} Kind::Delivery => {} Kind::Cancel => {} } }
 const fn _ALL_1() -> [Kind; 8] { <Kind>::ALL }
-fn _impls_5(x: Box<Kind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
-fn _impls_6<'de>(x: Box<Kind>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_7(x: Box<Kind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _impls_8<'de>(x: Box<Kind>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Leftover_1(x: &Leftover) { match x { Leftover::Kept => {} Leftover::Lost => {} } }
-fn _impls_7(x: Box<Leftover>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_9(x: Box<Leftover>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_10(x: Box<Leftover>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Malformed_1(x: &Malformed) { match x { Malformed { at: f0, what: f1 } => {is!(f0: usize); is!(f1: &'static str);} } }
 const fn _code_3(a0: &Malformed) -> &'static str { <Malformed>::code(a0) }
-fn _impls_8(x: Box<Malformed>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
-fn _impls_9(x: Box<FrameError>) -> Box<impl ?Sized + From<Malformed>> { x }
+fn _impls_11(x: Box<Malformed>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
+fn _impls_12(x: Box<FrameError>) -> Box<impl ?Sized + From<Malformed>> { x }
 fn _Message_1(x: &Message) { match x { Message::Syn => {} Message::Ack { cursors: f0 } => {is!(f0: Vec<u64>);} Message::AckWithEpochs { cursors: f0, epochs: f1 } => {is!(f0: Vec<u64>); is!(f1: Vec<concord_systems::pullsync::Epoch>);} Message::Ruid { ruid: f0 } => {is!(f0: u32);} Message::GetRange { bin: f0, from: f1, to: f2 } => {is!(f0: i32); is!(f1: u64); is!(f2: u64);} Message::Offer { topmost: f0, hashes: f1 } => {is!(f0: u64); is!(f1: bytes::Bytes);} Message::Want { bit_vector: f0 } => {is!(f0: bytes::Bytes);} Message::Delivery { address: f0, data: f1, stamp: f2 } => {is!(f0: bytes::Bytes); is!(f1: bytes::Bytes); is!(f2: bytes::Bytes);} Message::Cancel { ruid: f0 } => {is!(f0: u32);} } }
 const fn _kind_1(a0: &Message) -> Kind { <Message>::kind(a0) }
 fn _encode_1(a0: &Message) -> bytes::Bytes { <Message>::encode(a0) }
@@ -5253,20 +5826,22 @@ fn _encoded_len_1(a0: &Message) -> usize { <Message>::encoded_len(a0) }
 fn _decode_1(a0: Kind, a1: bytes::Bytes) -> std::result::Result<Message, Malformed> { <Message>::decode(a0, a1) }
 fn _typed_1(a0: Message) -> std::result::Result<concord_systems::pullsync::Message<concord_systems::pullsync::Real>, InconsistentHashLength> { <Message>::typed(a0) }
 fn _untyped_1(a0: concord_systems::pullsync::Message<concord_systems::pullsync::Real>) -> Message { <Message>::untyped(a0) }
-fn _impls_10(x: Box<Message>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_13(x: Box<Message>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Oversized_1(x: &Oversized) { match x { Oversized::Refused => {} Oversized::Written => {} } }
-fn _impls_11(x: Box<Oversized>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_14(x: Box<Oversized>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_15(x: Box<Oversized>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Reader_1(x: &Reader) { match x { Reader { .. } => {} } }
 fn _push_1(a0: &mut Reader, a1: &[u8]) { <Reader>::push(a0, a1) }
 fn _next_1(a0: &mut Reader, a1: Kind) -> std::result::Result<Option<Message>, FrameError> { <Reader>::next(a0, a1) }
 fn _end_1(a0: &Reader) -> FrameError { <Reader>::end(a0) }
 fn _rest_1<'this>(a0: &'this Reader) -> &'this [u8] { <Reader>::rest(a0) }
-fn _impls_12(x: Box<Reader>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_16(x: Box<Reader>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { frame_end: f0, oversized: f1, leftover: f2, body: f3 } => {is!(f0: FrameEnd); is!(f1: Oversized); is!(f2: Leftover); is!(f3: Body);} } }
 const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
 const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
-fn _impls_13(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_17(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_18(x: Box<Strategies>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _frame_1(a0: &Message) -> std::result::Result<bytes::Bytes, FrameError> { frame(a0) }
 const fn _protocol_id_1(a0: concord_systems::pullsync::Protocol) -> &'static str { protocol_id(a0) }
 }
@@ -5274,143 +5849,158 @@ mod concord_systems__stats_api { use crate::*;
 use concord_systems::stats::{CallId, Calls, Change, Deletion, Disk, Failure, Format, History, Input, Isolation, Layout, LikeResult, Listing, Local, Op, Output, OwnRetweet, Pair, PutFailure, PutValue, Query, QueryFailure, RepeatedLike, Repeats, RepliesUnder, ReplyParent, Returns, RetweetCounter, Small, SmallKey, Space, Stat, State, Strategies, Subtraction, TweetStats, Write};
 fn _CallId_1(x: &CallId) { is!(x: u32) }
 fn _Calls_1(x: &Calls) { match x { Calls::Overlap => {} Calls::OneAtATime => {} } }
-fn _impls_1(x: Box<Calls>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_1(x: Box<Calls>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_2(x: Box<Calls>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Change_1<I>(x: &Change<I>) { match x { Change::Like(f0, f1) => {is!(f0: I); is!(f1: I);} Change::Unlike(f0, f1) => {is!(f0: I); is!(f1: I);} Change::Retweet(f0, f1) => {is!(f0: I); is!(f1: I);} Change::Unretweet(f0, f1) => {is!(f0: I); is!(f1: I);} Change::Reply(f0, f1, f2) => {is!(f0: I); is!(f1: I); is!(f2: Option<I>);} Change::DeleteReply(f0, f1) => {is!(f0: I); is!(f1: I);} Change::Counter(f0, f1, f2) => {is!(f0: Stat); is!(f1: I); is!(f2: u64);} } }
-fn _impls_2<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Send> where I: Send { x }
-fn _impls_3<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Sync> where I: Sync { x }
-fn _impls_4<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Unpin> where I: Unpin { x }
-fn _impls_5<I>(x: Box<Change<I>>) -> Box<impl ?Sized + UnwindSafe> where I: UnwindSafe { x }
-fn _impls_6<I>(x: Box<Change<I>>) -> Box<impl ?Sized + RefUnwindSafe> where I: RefUnwindSafe { x }
-fn _impls_7<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Clone> where I: Clone { x }
-fn _impls_8<I>(x: Box<Change<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq { x }
-fn _impls_9<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Eq> where I: Eq { x }
-fn _impls_10<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Hash> where I: Hash { x }
-fn _impls_11<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Debug> where I: Debug { x }
-fn _impls_12<I>(x: Box<Change<I>>) -> Box<impl ?Sized + serde::Serialize> where I: serde::Serialize { x }
+fn _impls_3<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Send> where I: Send { x }
+fn _impls_4<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Sync> where I: Sync { x }
+fn _impls_5<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Unpin> where I: Unpin { x }
+fn _impls_6<I>(x: Box<Change<I>>) -> Box<impl ?Sized + UnwindSafe> where I: UnwindSafe { x }
+fn _impls_7<I>(x: Box<Change<I>>) -> Box<impl ?Sized + RefUnwindSafe> where I: RefUnwindSafe { x }
+fn _impls_8<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Clone> where I: Clone { x }
+fn _impls_9<I>(x: Box<Change<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq { x }
+fn _impls_10<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Eq> where I: Eq { x }
+fn _impls_11<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Hash> where I: Hash { x }
+fn _impls_12<I>(x: Box<Change<I>>) -> Box<impl ?Sized + Debug> where I: Debug { x }
+fn _impls_13<I>(x: Box<Change<I>>) -> Box<impl ?Sized + serde::Serialize> where I: serde::Serialize { x }
 fn _Deletion_1(x: &Deletion) { match x { Deletion::Swapped => {} Deletion::Straight => {} } }
-fn _impls_13(x: Box<Deletion>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_14(x: Box<Deletion>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_15(x: Box<Deletion>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Disk_1<S>(x: &Disk<S>) where S: Space { match x { Disk { local: f0, store: f1 } => {is!(f0: Local<S>); is!(f1: concord_systems::merkle::Disk<S>);} } }
-fn _impls_14<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + Default + Send + Sync + concord_systems::merkle::Image<Write<S>> + serde::Serialize> where S: Space { x }
-fn _impls_15<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + Unpin> where <S as concord_systems::merkle::Ids>::Address: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as Space>::Id: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, S: Space { x }
-fn _impls_16<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as Space>::Id: RefUnwindSafe, <S as Space>::Id: UnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, S: Space { x }
-fn _impls_17<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as Space>::Id: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, S: Space { x }
-fn _impls_18<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space { x }
-fn _impls_19<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space { x }
-fn _impls_20<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space { x }
-fn _impls_21<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space { x }
-fn _impls_22<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space { x }
+fn _impls_16<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + Default + Send + Sync + concord_systems::merkle::Image<Write<S>> + serde::Serialize> where S: Space { x }
+fn _impls_17<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + Unpin> where <S as concord_systems::merkle::Ids>::Address: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as Space>::Id: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, S: Space { x }
+fn _impls_18<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as Space>::Id: RefUnwindSafe, <S as Space>::Id: UnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, S: Space { x }
+fn _impls_19<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as Space>::Id: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, S: Space { x }
+fn _impls_20<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space { x }
+fn _impls_21<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space { x }
+fn _impls_22<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space { x }
+fn _impls_23<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space { x }
+fn _impls_24<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space { x }
 fn _Failure_1(x: &Failure) { match x { Failure::EmptyTweetId => {} Failure::EmptyUserId => {} Failure::RetweetByUnknown => {} Failure::EmptyTweetOrUserId => {} Failure::EmptyRoot => {} Failure::EmptyParent => {} Failure::TweetNotReply => {} Failure::EmptyReplyIds => {} Failure::NotFound => {} Failure::LikeNotFound => {} Failure::TweetNotFound => {} Failure::ReplyNotFound => {} Failure::ViewsNotFound => {} Failure::NoCrdt => {} Failure::WriteFailed => {} Failure::PublishFailed => {} Failure::QueryFailed => {} } }
 const fn _code_1(a0: Failure) -> &'static str { <Failure>::code(a0) }
-fn _impls_23(x: Box<Failure>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
-fn _impls_24<'de>(x: Box<Failure>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_25(x: Box<Failure>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
+fn _impls_26<'de>(x: Box<Failure>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Format_1(x: &Format) { match x { Format { layout: f0, isolation: f1 } => {is!(f0: Layout); is!(f1: Isolation);} } }
-fn _impls_25(x: Box<Format>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_27(x: Box<Format>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _History_1(x: &History) { match x { History::Hidden => {} History::Added => {} } }
-fn _impls_26(x: Box<History>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_28(x: Box<History>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_29(x: Box<History>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Input_1<S>(x: &Input<S>) where S: Space { match x { Input::Call { call: f0, op: f1, read_fails: f2 } => {is!(f0: CallId); is!(f1: Op<S::Id>); is!(f2: bool);} Input::Flush { call: f0 } => {is!(f0: CallId);} Input::Put { call: f0, tweet: f1, stat: f2, value: f3 } => {is!(f0: CallId); is!(f1: S::Id); is!(f2: Stat); is!(f3: u64);} Input::Query { call: f0, query: f1, read_fails: f2 } => {is!(f0: CallId); is!(f1: Query<S::Id>); is!(f2: bool);} Input::Published { call: f0, ok: f1 } => {is!(f0: CallId); is!(f1: bool);} Input::Store(f0) => {is!(f0: concord_systems::merkle::Input<S>);} } }
-fn _impls_27<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where S: Space { x }
-fn _impls_28<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Unpin> where <S as Space>::Id: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, <S as concord_systems::merkle::Ids>::Address: Unpin, S: Space { x }
-fn _impls_29<S>(x: Box<Input<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as Space>::Id: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, S: Space { x }
-fn _impls_30<S>(x: Box<Input<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as Space>::Id: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, S: Space { x }
-fn _impls_31<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Id: Clone { x }
-fn _impls_32<S>(x: Box<Input<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Id: PartialEq { x }
-fn _impls_33<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Id: Eq { x }
-fn _impls_34<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Id: Hash { x }
-fn _impls_35<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Id: Debug { x }
+fn _impls_30<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where S: Space { x }
+fn _impls_31<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Unpin> where <S as Space>::Id: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, <S as concord_systems::merkle::Ids>::Address: Unpin, S: Space { x }
+fn _impls_32<S>(x: Box<Input<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as Space>::Id: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, S: Space { x }
+fn _impls_33<S>(x: Box<Input<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as Space>::Id: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, S: Space { x }
+fn _impls_34<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Id: Clone { x }
+fn _impls_35<S>(x: Box<Input<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Id: PartialEq { x }
+fn _impls_36<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Id: Eq { x }
+fn _impls_37<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Id: Hash { x }
+fn _impls_38<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Id: Debug { x }
 fn _Isolation_1(x: &Isolation) { match x { Isolation::AnyDepth => {} Isolation::OwnEntries => {} } }
-fn _impls_36(x: Box<Isolation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_39(x: Box<Isolation>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_40(x: Box<Isolation>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Layout_1(x: &Layout) { match x { Layout::Documented => {} Layout::Shipped => {} } }
-fn _impls_37(x: Box<Layout>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
-fn _impls_38<'de>(x: Box<Layout>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_41(x: Box<Layout>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _impls_42<'de>(x: Box<Layout>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _LikeResult_1(x: &LikeResult) { match x { LikeResult::LocalCount => {} LikeResult::Sum => {} } }
-fn _impls_39(x: Box<LikeResult>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_43(x: Box<LikeResult>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_44(x: Box<LikeResult>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Listing_1(x: &Listing) { match x { Listing::StringPrefix => {} Listing::Exact => {} } }
-fn _impls_40(x: Box<Listing>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_45(x: Box<Listing>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_46(x: Box<Listing>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Local_1<S>(x: &Local<S>) where S: Space { match x { Local { likes: f0, retweets: f1, replies: f2, counters: f3 } => {is!(f0: concord_systems::map::SortedSet<Pair<S>>); is!(f1: concord_systems::map::SortedSet<Pair<S>>); is!(f2: concord_systems::map::SortedMap<Pair<S>, Option<S::Id>>); is!(f3: concord_systems::map::SortedMap<(Stat, S::Id), u64>);} } }
 fn _counter_1<S>(a0: &Local<S>, a1: Stat, a2: &S::Id) -> Option<u64> where S: Space { <Local<S>>::counter(a0, a1, a2) }
 fn _apply_1<S>(a0: &mut Local<S>, a1: &[Change<S::Id>]) where S: Space { <Local<S>>::apply(a0, a1) }
-fn _impls_41<S>(x: Box<Local<S>>) -> Box<impl ?Sized + Default + Send + Sync + serde::Serialize> where S: Space { x }
-fn _impls_42<S>(x: Box<Local<S>>) -> Box<impl ?Sized + Unpin> where <S as Space>::Id: Unpin, S: Space { x }
-fn _impls_43<S>(x: Box<Local<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as Space>::Id: RefUnwindSafe, <S as Space>::Id: UnwindSafe, S: Space { x }
-fn _impls_44<S>(x: Box<Local<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as Space>::Id: RefUnwindSafe, S: Space { x }
-fn _impls_45<S>(x: Box<Local<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Id: Clone { x }
-fn _impls_46<S>(x: Box<Local<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Id: PartialEq { x }
-fn _impls_47<S>(x: Box<Local<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Id: Eq { x }
-fn _impls_48<S>(x: Box<Local<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Id: Hash { x }
-fn _impls_49<S>(x: Box<Local<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Id: Debug { x }
+fn _impls_47<S>(x: Box<Local<S>>) -> Box<impl ?Sized + Default + Send + Sync + serde::Serialize> where S: Space { x }
+fn _impls_48<S>(x: Box<Local<S>>) -> Box<impl ?Sized + Unpin> where <S as Space>::Id: Unpin, S: Space { x }
+fn _impls_49<S>(x: Box<Local<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as Space>::Id: RefUnwindSafe, <S as Space>::Id: UnwindSafe, S: Space { x }
+fn _impls_50<S>(x: Box<Local<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as Space>::Id: RefUnwindSafe, S: Space { x }
+fn _impls_51<S>(x: Box<Local<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Id: Clone { x }
+fn _impls_52<S>(x: Box<Local<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Id: PartialEq { x }
+fn _impls_53<S>(x: Box<Local<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Id: Eq { x }
+fn _impls_54<S>(x: Box<Local<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Id: Hash { x }
+fn _impls_55<S>(x: Box<Local<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Id: Debug { x }
 fn _Op_1<I>(x: &Op<I>) { match x { Op::Like { tweet: f0, user: f1 } => {is!(f0: I); is!(f1: I);} Op::Unlike { tweet: f0, user: f1 } => {is!(f0: I); is!(f1: I);} Op::Retweet { tweet: f0, author: f1, by: f2 } => {is!(f0: I); is!(f1: I); is!(f2: Option<I>);} Op::Unretweet { tweet: f0, by: f1 } => {is!(f0: I); is!(f1: I);} Op::Reply { root: f0, parent: f1, id: f2 } => {is!(f0: I); is!(f1: Option<I>); is!(f2: I);} Op::DeleteReply { root: f0, parent: f1, id: f2 } => {is!(f0: I); is!(f1: I); is!(f2: I);} Op::View { tweet: f0 } => {is!(f0: I);} Op::DeleteTweet { tweet: f0, user: f1 } => {is!(f0: I); is!(f1: I);} } }
-fn _impls_50<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Send> where I: Send { x }
-fn _impls_51<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Sync> where I: Sync { x }
-fn _impls_52<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Unpin> where I: Unpin { x }
-fn _impls_53<I>(x: Box<Op<I>>) -> Box<impl ?Sized + UnwindSafe> where I: UnwindSafe { x }
-fn _impls_54<I>(x: Box<Op<I>>) -> Box<impl ?Sized + RefUnwindSafe> where I: RefUnwindSafe { x }
-fn _impls_55<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Clone> where I: Clone { x }
-fn _impls_56<I>(x: Box<Op<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq { x }
-fn _impls_57<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Eq> where I: Eq { x }
-fn _impls_58<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Hash> where I: Hash { x }
-fn _impls_59<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Debug> where I: Debug { x }
-fn _impls_60<I>(x: Box<Op<I>>) -> Box<impl ?Sized + serde::Serialize> where I: serde::Serialize { x }
-fn _impls_61<'de, I>(x: Box<Op<I>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where I: serde::de::Deserialize<'de> { x }
+fn _impls_56<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Send> where I: Send { x }
+fn _impls_57<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Sync> where I: Sync { x }
+fn _impls_58<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Unpin> where I: Unpin { x }
+fn _impls_59<I>(x: Box<Op<I>>) -> Box<impl ?Sized + UnwindSafe> where I: UnwindSafe { x }
+fn _impls_60<I>(x: Box<Op<I>>) -> Box<impl ?Sized + RefUnwindSafe> where I: RefUnwindSafe { x }
+fn _impls_61<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Clone> where I: Clone { x }
+fn _impls_62<I>(x: Box<Op<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq { x }
+fn _impls_63<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Eq> where I: Eq { x }
+fn _impls_64<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Hash> where I: Hash { x }
+fn _impls_65<I>(x: Box<Op<I>>) -> Box<impl ?Sized + Debug> where I: Debug { x }
+fn _impls_66<I>(x: Box<Op<I>>) -> Box<impl ?Sized + serde::Serialize> where I: serde::Serialize { x }
+fn _impls_67<'de, I>(x: Box<Op<I>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where I: serde::de::Deserialize<'de> { x }
 fn _Output_1<S>(x: &Output<S>) where S: Space { match x { Output::Commit(f0) => {is!(f0: Vec<Change<S::Id>>);} Output::Store(f0) => {is!(f0: concord_systems::merkle::Output<S>);} Output::Committed { call: f0, result: f1 } => {is!(f0: CallId); is!(f1: std::result::Result<Returns<S::Id>, Failure>);} Output::Publish { call: f0, block: f1 } => {is!(f0: CallId); is!(f1: S::Address);} Output::Returned { call: f0, result: f1 } => {is!(f0: CallId); is!(f1: std::result::Result<Returns<S::Id>, Failure>);} } }
 fn _answer_1<S>(a0: Output<S>, a1: bool) -> Option<Input<S>> where S: Space { <Output<S>>::answer(a0, a1) }
-fn _impls_62<S>(x: Box<Output<S>>) -> Box<impl ?Sized + From<concord_systems::merkle::Output<S>> + Send + Sync + serde::Serialize> where S: Space { x }
-fn _impls_63<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Unpin> where <S as concord_systems::merkle::Ids>::Address: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as Space>::Id: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, S: Space { x }
-fn _impls_64<S>(x: Box<Output<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as Space>::Id: UnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, S: Space { x }
-fn _impls_65<S>(x: Box<Output<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as Space>::Id: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, S: Space { x }
-fn _impls_66<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Id: Clone, S::Address: Clone { x }
-fn _impls_67<S>(x: Box<Output<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Id: PartialEq, S::Address: PartialEq { x }
-fn _impls_68<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Id: Eq, S::Address: Eq { x }
-fn _impls_69<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Id: Hash, S::Address: Hash { x }
-fn _impls_70<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Id: Debug, S::Address: Debug { x }
+fn _impls_68<S>(x: Box<Output<S>>) -> Box<impl ?Sized + From<concord_systems::merkle::Output<S>> + Send + Sync + serde::Serialize> where S: Space { x }
+fn _impls_69<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Unpin> where <S as concord_systems::merkle::Ids>::Address: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as Space>::Id: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, S: Space { x }
+fn _impls_70<S>(x: Box<Output<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as Space>::Id: UnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, S: Space { x }
+fn _impls_71<S>(x: Box<Output<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as Space>::Id: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, S: Space { x }
+fn _impls_72<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Id: Clone, S::Address: Clone { x }
+fn _impls_73<S>(x: Box<Output<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Id: PartialEq, S::Address: PartialEq { x }
+fn _impls_74<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Id: Eq, S::Address: Eq { x }
+fn _impls_75<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Id: Hash, S::Address: Hash { x }
+fn _impls_76<S>(x: Box<Output<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Id: Debug, S::Address: Debug { x }
 fn _OwnRetweet_1(x: &OwnRetweet) { match x { OwnRetweet::Prefixed => {} OwnRetweet::Plain => {} } }
-fn _impls_71(x: Box<OwnRetweet>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_77(x: Box<OwnRetweet>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_78(x: Box<OwnRetweet>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Pair_1<S>(x: &Pair<S>) where S: Space { is!(x: (<S as Space>::Id, <S as Space>::Id)) }
 fn _PutFailure_1(x: &PutFailure) { match x { PutFailure::FailsCall => {} PutFailure::Logged => {} PutFailure::Repeatable => {} } }
-fn _impls_72(x: Box<PutFailure>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_79(x: Box<PutFailure>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_80(x: Box<PutFailure>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _PutValue_1(x: &PutValue) { match x { PutValue::LocalCounter => {} PutValue::ReadModifyWrite => {} PutValue::SumUnderLock => {} } }
-fn _impls_73(x: Box<PutValue>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_81(x: Box<PutValue>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_82(x: Box<PutValue>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Query_1<I>(x: &Query<I>) { match x { Query::Count(f0, f1) => {is!(f0: Stat); is!(f1: I);} Query::TweetStats(f0) => {is!(f0: I);} Query::Aggregate(f0, f1) => {is!(f0: Stat); is!(f1: I);} } }
-fn _impls_74<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Send> where I: Send { x }
-fn _impls_75<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Sync> where I: Sync { x }
-fn _impls_76<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Unpin> where I: Unpin { x }
-fn _impls_77<I>(x: Box<Query<I>>) -> Box<impl ?Sized + UnwindSafe> where I: UnwindSafe { x }
-fn _impls_78<I>(x: Box<Query<I>>) -> Box<impl ?Sized + RefUnwindSafe> where I: RefUnwindSafe { x }
-fn _impls_79<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Clone> where I: Clone { x }
-fn _impls_80<I>(x: Box<Query<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq { x }
-fn _impls_81<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Eq> where I: Eq { x }
-fn _impls_82<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Hash> where I: Hash { x }
-fn _impls_83<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Debug> where I: Debug { x }
-fn _impls_84<I>(x: Box<Query<I>>) -> Box<impl ?Sized + serde::Serialize> where I: serde::Serialize { x }
-fn _impls_85<'de, I>(x: Box<Query<I>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where I: serde::de::Deserialize<'de> { x }
+fn _impls_83<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Send> where I: Send { x }
+fn _impls_84<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Sync> where I: Sync { x }
+fn _impls_85<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Unpin> where I: Unpin { x }
+fn _impls_86<I>(x: Box<Query<I>>) -> Box<impl ?Sized + UnwindSafe> where I: UnwindSafe { x }
+fn _impls_87<I>(x: Box<Query<I>>) -> Box<impl ?Sized + RefUnwindSafe> where I: RefUnwindSafe { x }
+fn _impls_88<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Clone> where I: Clone { x }
+fn _impls_89<I>(x: Box<Query<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq { x }
+fn _impls_90<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Eq> where I: Eq { x }
+fn _impls_91<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Hash> where I: Hash { x }
+fn _impls_92<I>(x: Box<Query<I>>) -> Box<impl ?Sized + Debug> where I: Debug { x }
+fn _impls_93<I>(x: Box<Query<I>>) -> Box<impl ?Sized + serde::Serialize> where I: serde::Serialize { x }
+fn _impls_94<'de, I>(x: Box<Query<I>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where I: serde::de::Deserialize<'de> { x }
 fn _QueryFailure_1(x: &QueryFailure) { match x { QueryFailure::TakenForZero => {} QueryFailure::FallsBack => {} } }
-fn _impls_86(x: Box<QueryFailure>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_95(x: Box<QueryFailure>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_96(x: Box<QueryFailure>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _RepeatedLike_1(x: &RepeatedLike) { match x { RepeatedLike::Idle => {} RepeatedLike::RaisesEntry => {} } }
-fn _impls_87(x: Box<RepeatedLike>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_97(x: Box<RepeatedLike>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_98(x: Box<RepeatedLike>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Repeats_1(x: &Repeats) { match x { Repeats::Counted => {} Repeats::Ignored => {} } }
-fn _impls_88(x: Box<Repeats>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_99(x: Box<Repeats>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_100(x: Box<Repeats>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _RepliesUnder_1(x: &RepliesUnder) { match x { RepliesUnder::Parent => {} RepliesUnder::Root => {} } }
-fn _impls_89(x: Box<RepliesUnder>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_101(x: Box<RepliesUnder>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_102(x: Box<RepliesUnder>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _ReplyParent_1(x: &ReplyParent) { match x { ReplyParent::Given => {} ReplyParent::Stored => {} } }
-fn _impls_90(x: Box<ReplyParent>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_103(x: Box<ReplyParent>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_104(x: Box<ReplyParent>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Returns_1<I>(x: &Returns<I>) { match x { Returns::Nothing => {} Returns::Count(f0) => {is!(f0: u64);} Returns::Stored(f0) => {is!(f0: I);} Returns::Stats(f0) => {is!(f0: TweetStats<I>);} } }
-fn _impls_91<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Send> where I: Send { x }
-fn _impls_92<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Sync> where I: Sync { x }
-fn _impls_93<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Unpin> where I: Unpin { x }
-fn _impls_94<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + UnwindSafe> where I: UnwindSafe { x }
-fn _impls_95<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + RefUnwindSafe> where I: RefUnwindSafe { x }
-fn _impls_96<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Clone> where I: Clone { x }
-fn _impls_97<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq { x }
-fn _impls_98<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Eq> where I: Eq { x }
-fn _impls_99<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Hash> where I: Hash { x }
-fn _impls_100<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Debug> where I: Debug { x }
-fn _impls_101<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + serde::Serialize> where I: serde::Serialize { x }
-fn _impls_102<'de, I>(x: Box<Returns<I>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where I: serde::de::Deserialize<'de> { x }
+fn _impls_105<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Send> where I: Send { x }
+fn _impls_106<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Sync> where I: Sync { x }
+fn _impls_107<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Unpin> where I: Unpin { x }
+fn _impls_108<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + UnwindSafe> where I: UnwindSafe { x }
+fn _impls_109<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + RefUnwindSafe> where I: RefUnwindSafe { x }
+fn _impls_110<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Clone> where I: Clone { x }
+fn _impls_111<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq { x }
+fn _impls_112<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Eq> where I: Eq { x }
+fn _impls_113<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Hash> where I: Hash { x }
+fn _impls_114<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + Debug> where I: Debug { x }
+fn _impls_115<I>(x: Box<Returns<I>>) -> Box<impl ?Sized + serde::Serialize> where I: serde::Serialize { x }
+fn _impls_116<'de, I>(x: Box<Returns<I>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where I: serde::de::Deserialize<'de> { x }
 fn _RetweetCounter_1(x: &RetweetCounter) { match x { RetweetCounter::Counted => {} RetweetCounter::OnlyIfExists => {} RetweetCounter::Twice => {} } }
-fn _impls_103(x: Box<RetweetCounter>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_117(x: Box<RetweetCounter>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_118(x: Box<RetweetCounter>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Small_1(x: &Small) { match x { Small => {} } }
-fn _impls_104(x: Box<Small>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Space<Id = u8, Node = u8, View = SmallKey> + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + concord_systems::merkle::Ids<Key = SmallKey, Value = u64, Address = u64> + serde::Serialize> { x }
+fn _impls_119(x: Box<Small>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Space<Id = u8, Node = u8, View = SmallKey> + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + concord_systems::merkle::Ids<Key = SmallKey, Value = u64, Address = u64> + serde::Serialize> { x }
 fn _SmallKey_1(x: &SmallKey) { match x { SmallKey { layout: f0, tweet: f1, under: f2, nested: f3, stat: f4, node: f5 } => {is!(f0: Layout); is!(f1: u8); is!(f2: Stat); is!(f3: u8); is!(f4: Stat); is!(f5: u8);} } }
-fn _impls_105(x: Box<SmallKey>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _impls_120(x: Box<SmallKey>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
 const _: () = { struct Stub<T>(T); impl<This, _Id, _Node, _View> Space for Stub<(This, _Id, _Node, _View,)> where Self: concord_systems::merkle::Ids, _Id: Clone + Ord + Hash + Debug + serde::Serialize + Send + Sync, _Node: Clone + Ord + Hash + Debug + serde::Serialize + Send + Sync, _View:  {
   type Id = _Id;
   type Node = _Node;
@@ -5439,8 +6029,8 @@ const fn _ALL_1() -> [Stat; 4] { <Stat>::ALL }
 const fn _segment_1(a0: Stat) -> &'static str { <Stat>::segment(a0) }
 const fn _path_1(a0: Stat) -> &'static str { <Stat>::path(a0) }
 const fn _not_found_1(a0: Stat) -> Failure { <Stat>::not_found(a0) }
-fn _impls_106(x: Box<Stat>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
-fn _impls_107<'de>(x: Box<Stat>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn _impls_121(x: Box<Stat>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + concord_systems::counter::transfer::BlockAddress + serde::Serialize> { x }
+fn _impls_122<'de>(x: Box<Stat>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _State_1<S>(x: &State<S>) where S: Space { match x { State { .. } => {} } }
 fn _new_1<S>(a0: S::Node, a1: Layout, a2: Disk<S>, a3: bool) -> State<S> where S: Space { <State<S>>::new(a0, a1, a2, a3) }
 fn _open_1<S>(a0: S::Node, a1: Layout, a2: Disk<S>, a3: bool, a4: Strategies) -> State<S> where S: Space { <State<S>>::open(a0, a1, a2, a3, a4) }
@@ -5458,47 +6048,48 @@ fn _aggregate_1<S>(a0: &State<S>, a1: Stat, a2: &S::Id, a3: bool) -> std::result
 fn _count_1<S>(a0: &State<S>, a1: Stat, a2: &S::Id, a3: bool) -> std::result::Result<u64, Failure> where S: Space { <State<S>>::count(a0, a1, a2, a3) }
 fn _tweet_stats_1<S>(a0: &State<S>, a1: &S::Id, a2: bool) -> std::result::Result<TweetStats<S::Id>, Failure> where S: Space { <State<S>>::tweet_stats(a0, a1, a2) }
 fn _likers_1<S>(a0: &State<S>, a1: &S::Id) -> Vec<S::Id> where S: Space { <State<S>>::likers(a0, a1) }
-fn _impls_108<S>(x: Box<State<S>>) -> Box<impl ?Sized + Send + Sync + concord_systems::machine::Machine<Input = Input<S>, Output = Output<S>> + concord_systems::merkle::driver::Host<Ids = S> + serde::Serialize> where S: Space { x }
-fn _impls_109<S>(x: Box<State<S>>) -> Box<impl ?Sized + Unpin> where <S as Space>::Node: Unpin, <S as concord_systems::merkle::Ids>::Address: Unpin, <S as Space>::Id: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, S: Space { x }
-fn _impls_110<S>(x: Box<State<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as Space>::Node: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as Space>::Id: UnwindSafe, <S as Space>::Id: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, S: Space { x }
-fn _impls_111<S>(x: Box<State<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as Space>::Node: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as Space>::Id: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, S: Space { x }
-fn _impls_112<S>(x: Box<State<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Node: Clone, S::Id: Clone { x }
-fn _impls_113<S>(x: Box<State<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Node: PartialEq, S::Id: PartialEq { x }
-fn _impls_114<S>(x: Box<State<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Node: Eq, S::Id: Eq { x }
-fn _impls_115<S>(x: Box<State<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Node: Hash, S::Id: Hash { x }
-fn _impls_116<S>(x: Box<State<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Node: Debug, S::Id: Debug { x }
+fn _impls_123<S>(x: Box<State<S>>) -> Box<impl ?Sized + Send + Sync + concord_systems::machine::Machine<Input = Input<S>, Output = Output<S>> + concord_systems::merkle::driver::Host<Ids = S> + serde::Serialize> where S: Space { x }
+fn _impls_124<S>(x: Box<State<S>>) -> Box<impl ?Sized + Unpin> where <S as Space>::Node: Unpin, <S as concord_systems::merkle::Ids>::Address: Unpin, <S as Space>::Id: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, S: Space { x }
+fn _impls_125<S>(x: Box<State<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as Space>::Node: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as Space>::Id: UnwindSafe, <S as Space>::Id: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, S: Space { x }
+fn _impls_126<S>(x: Box<State<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as Space>::Node: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as Space>::Id: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, S: Space { x }
+fn _impls_127<S>(x: Box<State<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Node: Clone, S::Id: Clone { x }
+fn _impls_128<S>(x: Box<State<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Node: PartialEq, S::Id: PartialEq { x }
+fn _impls_129<S>(x: Box<State<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Node: Eq, S::Id: Eq { x }
+fn _impls_130<S>(x: Box<State<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Node: Hash, S::Id: Hash { x }
+fn _impls_131<S>(x: Box<State<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Node: Debug, S::Id: Debug { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { query_failure: f0, calls: f1, put_value: f2, history: f3, retweets: f4, repeats: f5, like_result: f6, reply_parent: f7, own_retweet: f8, deletion: f9, put_failure: f10, repeated_like: f11, replies_under: f12, isolation: f13, listing: f14, subtraction: f15, store: f16 } => {is!(f0: QueryFailure); is!(f1: Calls); is!(f2: PutValue); is!(f3: History); is!(f4: RetweetCounter); is!(f5: Repeats); is!(f6: LikeResult); is!(f7: ReplyParent); is!(f8: OwnRetweet); is!(f9: Deletion); is!(f10: PutFailure); is!(f11: RepeatedLike); is!(f12: RepliesUnder); is!(f13: Isolation); is!(f14: Listing); is!(f15: Subtraction); is!(f16: concord_systems::merkle::Strategies);} } }
 const fn _REFERENCE_1() -> Strategies { <Strategies>::REFERENCE }
 const fn _REMEDIED_1() -> Strategies { <Strategies>::REMEDIED }
 const fn _CORRECT_1() -> Strategies { <Strategies>::CORRECT }
 const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
-fn _impls_117(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_132(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Subtraction_1(x: &Subtraction) { match x { Subtraction::StopsAtZero => {} Subtraction::Wraps => {} } }
-fn _impls_118(x: Box<Subtraction>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
+fn _impls_133(x: Box<Subtraction>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
+fn _impls_134(x: Box<Subtraction>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _TweetStats_1<I>(x: &TweetStats<I>) { match x { TweetStats { tweet: f0, likes: f1, retweets: f2, replies: f3, views: f4 } => {is!(f0: I); is!(f1: u64); is!(f2: u64); is!(f3: u64); is!(f4: u64);} } }
-fn _impls_119<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Send> where I: Send { x }
-fn _impls_120<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Sync> where I: Sync { x }
-fn _impls_121<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Unpin> where I: Unpin { x }
-fn _impls_122<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + UnwindSafe> where I: UnwindSafe { x }
-fn _impls_123<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + RefUnwindSafe> where I: RefUnwindSafe { x }
-fn _impls_124<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Clone> where I: Clone { x }
-fn _impls_125<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq { x }
-fn _impls_126<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Eq> where I: Eq { x }
-fn _impls_127<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Hash> where I: Hash { x }
-fn _impls_128<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Debug> where I: Debug { x }
-fn _impls_129<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + serde::Serialize> where I: serde::Serialize { x }
-fn _impls_130<'de, I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where I: serde::de::Deserialize<'de> { x }
+fn _impls_135<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Send> where I: Send { x }
+fn _impls_136<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Sync> where I: Sync { x }
+fn _impls_137<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Unpin> where I: Unpin { x }
+fn _impls_138<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + UnwindSafe> where I: UnwindSafe { x }
+fn _impls_139<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + RefUnwindSafe> where I: RefUnwindSafe { x }
+fn _impls_140<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Clone> where I: Clone { x }
+fn _impls_141<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + PartialEq> where I: PartialEq { x }
+fn _impls_142<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Eq> where I: Eq { x }
+fn _impls_143<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Hash> where I: Hash { x }
+fn _impls_144<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + Debug> where I: Debug { x }
+fn _impls_145<I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + serde::Serialize> where I: serde::Serialize { x }
+fn _impls_146<'de, I>(x: Box<TweetStats<I>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where I: serde::de::Deserialize<'de> { x }
 fn _Write_1<S>(x: &Write<S>) where S: Space { match x { Write::Local(f0) => {is!(f0: Vec<Change<S::Id>>);} Write::Store(f0) => {is!(f0: concord_systems::merkle::Write<S>);} } }
-fn _impls_131<S>(x: Box<Write<S>>) -> Box<impl ?Sized + From<concord_systems::merkle::Write<S>> + Send + Sync + serde::Serialize> where S: Space { x }
-fn _impls_132<S>(x: Box<Write<S>>) -> Box<impl ?Sized + Unpin> where <S as concord_systems::merkle::Ids>::Address: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, <S as Space>::Id: Unpin, S: Space { x }
-fn _impls_133<S>(x: Box<Write<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as Space>::Id: UnwindSafe, S: Space { x }
-fn _impls_134<S>(x: Box<Write<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as Space>::Id: RefUnwindSafe, S: Space { x }
-fn _impls_135<S>(x: Box<Write<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Id: Clone { x }
-fn _impls_136<S>(x: Box<Write<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Id: PartialEq { x }
-fn _impls_137<S>(x: Box<Write<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Id: Eq { x }
-fn _impls_138<S>(x: Box<Write<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Id: Hash { x }
-fn _impls_139<S>(x: Box<Write<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Id: Debug { x }
-fn _impls_140<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + concord_systems::merkle::Image<Write<S>>> where S: Space { x }
+fn _impls_147<S>(x: Box<Write<S>>) -> Box<impl ?Sized + From<concord_systems::merkle::Write<S>> + Send + Sync + serde::Serialize> where S: Space { x }
+fn _impls_148<S>(x: Box<Write<S>>) -> Box<impl ?Sized + Unpin> where <S as concord_systems::merkle::Ids>::Address: Unpin, <S as concord_systems::merkle::Ids>::Key: Unpin, <S as concord_systems::merkle::Ids>::Value: Unpin, <S as Space>::Id: Unpin, S: Space { x }
+fn _impls_149<S>(x: Box<Write<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as concord_systems::merkle::Ids>::Address: UnwindSafe, <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: UnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: UnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as Space>::Id: UnwindSafe, S: Space { x }
+fn _impls_150<S>(x: Box<Write<S>>) -> Box<impl ?Sized + RefUnwindSafe> where <S as concord_systems::merkle::Ids>::Address: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Key: RefUnwindSafe, <S as concord_systems::merkle::Ids>::Value: RefUnwindSafe, <S as Space>::Id: RefUnwindSafe, S: Space { x }
+fn _impls_151<S>(x: Box<Write<S>>) -> Box<impl ?Sized + Clone> where S: Clone, S: Space, S::Id: Clone { x }
+fn _impls_152<S>(x: Box<Write<S>>) -> Box<impl ?Sized + PartialEq> where S: PartialEq, S: Space, S::Id: PartialEq { x }
+fn _impls_153<S>(x: Box<Write<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space, S::Id: Eq { x }
+fn _impls_154<S>(x: Box<Write<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Id: Hash { x }
+fn _impls_155<S>(x: Box<Write<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Id: Debug { x }
+fn _impls_156<S>(x: Box<Disk<S>>) -> Box<impl ?Sized + concord_systems::merkle::Image<Write<S>>> where S: Space { x }
 }
 mod concord_systems__stats__trace_api { use crate::*;
 use concord_systems::stats::trace::{Ids, Step, Words, replay, replay_on};

@@ -1,0 +1,127 @@
+//! Provable modules as the last release accepted them.
+//!
+//! The generated baseline cannot cover the syntax of `#[provable]`, nor the hidden items that its expansion uses. Add
+//! to these modules at a release, and do not change them otherwise.
+
+use concord::prove::{Proof, op_replica, provable, state_replica};
+
+#[provable(pub const LIMIT: u64 = 9;)]
+#[variant(keeps_less, "A merge keeps the smaller count.", { max } => { min })]
+mod state_based {
+    use concord::prove::prelude::*;
+
+    #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+    pub struct Counter(Map<u64, u64>);
+
+    impl StateBased for Counter {
+        type Id = u64;
+        type Op = u64;
+
+        fn update(&mut self, me: u64, amount: &u64) {
+            ensure("is_small", *amount <= LIMIT);
+            self.0.update(me, |count| *count += *amount);
+        }
+
+        fn merge(&mut self, other: &Self) {
+            self.0.merge(&other.0, |_, a, b| *a = (*a).max(*b));
+        }
+    }
+}
+
+#[provable]
+mod op_based {
+    use concord::prove::prelude::*;
+
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+    pub enum Edit {
+        Add(u8),
+        Remove { element: u8 },
+        Nothing,
+    }
+
+    #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+    pub struct Edits {
+        applied: Set<(u32, Edit)>,
+    }
+
+    impl OpBased for Edits {
+        type Id = u32;
+        type Op = Edit;
+        type Message = (u32, Edit);
+
+        fn prepare(&self, me: u32, edit: &Edit) -> (u32, Edit) {
+            (me, *edit)
+        }
+
+        fn apply(&mut self, message: &(u32, Edit)) {
+            self.applied.insert(*message);
+        }
+    }
+}
+
+#[provable]
+mod state_machine {
+    use std::cmp::Ordering;
+
+    use concord::prove::prelude::*;
+
+    use super::state_based::Counter;
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Machine {
+        counter: Counter,
+        unsigned: (u8, u16, u32),
+        signed: (i8, i16, i32),
+        last: Option<i64>,
+        is_open: bool,
+    }
+
+    impl StateMachine for Machine {
+        type Op = List<i64, 2>;
+
+        fn update(&mut self, items: &List<i64, 2>) {
+            for item in items.iter() {
+                self.last = Some(*item);
+            }
+        }
+    }
+
+    fn integers(a: u64, b: u64, small: u8) -> Option<u64> {
+        let mut n: u64 = (a + b - 1) * b / a % b;
+        n += u64::from(small);
+        n -= a.min(b);
+        n *= a.max(b);
+        n /= a.saturating_add(b).saturating_sub(b).saturating_mul(b);
+        n %= a.wrapping_add(b).wrapping_sub(b).wrapping_mul(b);
+        assert!(n != u64::MIN && n < u64::MAX);
+        assert!(matches!(a.cmp(&b), Ordering::Less));
+        let negated = u64::try_from(-i128::from(n)).ok()?;
+        negated.checked_add(a)?.checked_sub(a)?.checked_mul(a)
+    }
+
+    fn maps(map: &mut Map<u64, u64>, key: u64) -> bool {
+        map.set(key, map.get(key));
+        map.retain(|key, value| key < *value);
+        assert!(map.sum(|_, value| *value) >= i128::from(map.count()));
+        map.is_empty() || map.all(|_, value| *value > 0) || map.any(|key, _| key == 0)
+    }
+
+    fn sets(set: &mut Set<u64>, other: &Set<u64>, key: u64) -> bool {
+        set.remove(key);
+        set.merge(other);
+        set.retain(|key| other.contains(key));
+        assert!(joined(|| set.count() > 0));
+        set.is_empty() || set.all(|key| key > 0) || set.any(|key| key == 0)
+    }
+}
+
+fn proofs() -> [Proof; 4] {
+    concord::crdt::Convergence::new(state_replica::<state_based::Counter>);
+    concord::crdt::Convergence::new(op_replica::<op_based::Edits>);
+    [
+        Proof::new::<state_based::Counter>("state_based"),
+        Proof::new::<state_based::keeps_less::Counter>("variant"),
+        Proof::new::<op_based::Edits>("op_based"),
+        Proof::new::<state_machine::Machine>("state_machine"),
+    ]
+}
