@@ -2,6 +2,9 @@
 //!
 //! Model states hold a handful of entries, where one flat allocation clones, hashes and compares
 //! faster than a tree; users hold many, where a vector would shift half its length on every insert.
+//!
+//! The cores use about a hundred instances of this type. Operations on the tree are therefore not inlined, and they are
+//! not compiled at all for a map that cannot grow large.
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -17,10 +20,17 @@ use serde::{Serialize, Serializer};
 const FLAT_MAX: usize = 32;
 
 /// An ordered map that is a sorted vector while small. Equality and hashing depend only on its entries.
-#[derive(Clone)]
-pub struct SortedMap<K, V>(Form<K, V>);
+pub type SortedMap<K, V> = Map<K, V, false>;
 
-#[derive(Clone)]
+/// An ordered map that is always a sorted vector. Use it where the number of entries is small by design.
+pub type FlatMap<K, V> = Map<K, V, true>;
+
+/// An ordered set that is always a sorted vector.
+pub type FlatSet<K> = FlatMap<K, ()>;
+
+/// The implementation of [`SortedMap`] and [`FlatMap`].
+pub struct Map<K, V, const IS_BOUNDED: bool>(Form<K, V>);
+
 enum Form<K, V> {
     Flat(Vec<(K, V)>),
     Tree(BTreeMap<K, V>),
@@ -29,7 +39,29 @@ enum Form<K, V> {
 /// An ordered set.
 pub type SortedSet<K> = SortedMap<K, ()>;
 
-impl<K: Ord, V> SortedMap<K, V> {
+/// Calls `work` through a function that is not inlined.
+#[inline(never)]
+fn outlined<T>(work: impl FnOnce() -> T) -> T {
+    work()
+}
+
+/// Evaluates an expression on the tree of a map. It is compiled only if the map can have a tree, and is not inlined.
+macro_rules! on_tree {
+    ($expression:expr) => {
+        if const { Self::IS_FLAT } {
+            unreachable!("a flat map has no tree")
+        } else {
+            outlined(|| $expression)
+        }
+    };
+}
+
+impl<K, V, const IS_BOUNDED: bool> Map<K, V, IS_BOUNDED> {
+    /// Whether the map never becomes a tree. Keys of one byte allow only 256 entries.
+    const IS_FLAT: bool = IS_BOUNDED || size_of::<K>() <= 1;
+}
+
+impl<K: Ord, V, const IS_BOUNDED: bool> Map<K, V, IS_BOUNDED> {
     /// Creates an empty map, without allocating.
     pub const fn new() -> Self {
         Self(Form::Flat(Vec::new()))
@@ -58,7 +90,7 @@ impl<K: Ord, V> SortedMap<K, V> {
                 Ok(at) => Some(&entries[at].1),
                 Err(_) => None,
             },
-            Form::Tree(entries) => entries.get(key),
+            Form::Tree(entries) => on_tree!(entries.get(key)),
         }
     }
 
@@ -69,7 +101,7 @@ impl<K: Ord, V> SortedMap<K, V> {
                 Ok(at) => Some(&mut entries[at].1),
                 Err(_) => None,
             },
-            Form::Tree(entries) => entries.get_mut(key),
+            Form::Tree(entries) => on_tree!(entries.get_mut(key)),
         }
     }
 
@@ -77,7 +109,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     pub fn change_each(&mut self, change: impl FnMut(&mut V)) {
         match &mut self.0 {
             Form::Flat(entries) => entries.iter_mut().map(|(_, value)| value).for_each(change),
-            Form::Tree(entries) => entries.values_mut().for_each(change),
+            Form::Tree(entries) => on_tree!(entries.values_mut().for_each(change)),
         }
     }
 
@@ -87,10 +119,11 @@ impl<K: Ord, V> SortedMap<K, V> {
         V: Default,
     {
         if let Form::Flat(entries) = &mut self.0
+            && !Self::IS_FLAT
             && entries.len() == FLAT_MAX
             && entries.binary_search_by(|(k, _)| k.cmp(&key)).is_err()
         {
-            self.0 = Form::Tree(tree_of(std::mem::take(entries)));
+            self.0 = Form::Tree(on_tree!(tree_of(std::mem::take(entries))));
         }
         match &mut self.0 {
             Form::Flat(entries) => {
@@ -103,7 +136,7 @@ impl<K: Ord, V> SortedMap<K, V> {
                 };
                 &mut entries[at].1
             }
-            Form::Tree(entries) => entries.entry(key).or_default(),
+            Form::Tree(entries) => on_tree!(entries.entry(key).or_default()),
         }
     }
 
@@ -111,7 +144,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         match &mut self.0 {
             Form::Flat(entries) => entries.retain_mut(|(key, value)| keep(key, value)),
-            Form::Tree(entries) => entries.retain(keep),
+            Form::Tree(entries) => on_tree!(entries.retain(keep)),
         }
     }
 
@@ -125,17 +158,17 @@ impl<K: Ord, V> SortedMap<K, V> {
         if let Form::Flat(entries) = &mut self.0 {
             match entries.binary_search_by(|(k, _)| k.cmp(&key)) {
                 Ok(at) => return Some(std::mem::replace(&mut entries[at].1, value)),
-                Err(at) if entries.len() < FLAT_MAX => {
+                Err(at) if Self::IS_FLAT || entries.len() < FLAT_MAX => {
                     entries.insert(at, (key, value));
                     return None;
                 }
                 Err(_) => {
-                    self.0 = Form::Tree(tree_of(std::mem::take(entries)));
+                    self.0 = Form::Tree(on_tree!(tree_of(std::mem::take(entries))));
                 }
             }
         }
         match &mut self.0 {
-            Form::Tree(entries) => entries.insert(key, value),
+            Form::Tree(entries) => on_tree!(entries.insert(key, value)),
             Form::Flat(_) => None,
         }
     }
@@ -147,7 +180,7 @@ impl<K: Ord, V> SortedMap<K, V> {
                 Ok(at) => Some(entries.remove(at).1),
                 Err(_) => None,
             },
-            Form::Tree(entries) => entries.remove(key),
+            Form::Tree(entries) => on_tree!(entries.remove(key)),
         }
     }
 
@@ -155,7 +188,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     pub fn iter(&self) -> Iter<'_, K, V> {
         match &self.0 {
             Form::Flat(entries) => Iter::Flat(entries.iter()),
-            Form::Tree(entries) => Iter::Tree(entries.range(..)),
+            Form::Tree(entries) => on_tree!(Iter::Tree(entries.range(..))),
         }
     }
 
@@ -178,7 +211,7 @@ impl<K: Ord, V> SortedMap<K, V> {
             }
             // `BTreeMap::range` panics on inverted bounds.
             Form::Tree(_) if is_inverted(from, to) => Iter::Flat([].iter()),
-            Form::Tree(entries) => Iter::Tree(entries.range((from, to))),
+            Form::Tree(entries) => on_tree!(Iter::Tree(entries.range((from, to)))),
         }
     }
 
@@ -216,7 +249,7 @@ impl<'a, K, V> Iterator for Iter<'a, K, V> {
     fn next(&mut self) -> Option<Self::Item> {
         match self {
             Self::Flat(entries) => entries.next().map(|(key, value)| (key, value)),
-            Self::Tree(entries) => entries.next(),
+            Self::Tree(entries) => outlined(|| entries.next()),
         }
     }
 }
@@ -225,7 +258,7 @@ impl<K, V> DoubleEndedIterator for Iter<'_, K, V> {
     fn next_back(&mut self) -> Option<Self::Item> {
         match self {
             Self::Flat(entries) => entries.next_back().map(|(key, value)| (key, value)),
-            Self::Tree(entries) => entries.next_back(),
+            Self::Tree(entries) => outlined(|| entries.next_back()),
         }
     }
 }
@@ -257,13 +290,22 @@ fn is_inverted<Q: Ord + ?Sized>(from: Bound<&Q>, to: Bound<&Q>) -> bool {
     }
 }
 
-impl<K: Ord, V> Default for SortedMap<K, V> {
+impl<K: Clone, V: Clone, const IS_BOUNDED: bool> Clone for Map<K, V, IS_BOUNDED> {
+    fn clone(&self) -> Self {
+        Self(match &self.0 {
+            Form::Flat(entries) => Form::Flat(entries.clone()),
+            Form::Tree(entries) => Form::Tree(on_tree!(entries.clone())),
+        })
+    }
+}
+
+impl<K: Ord, V, const IS_BOUNDED: bool> Default for Map<K, V, IS_BOUNDED> {
     fn default() -> Self {
         Self::new()
     }
 }
 
-impl<K: Ord, V> FromIterator<(K, V)> for SortedMap<K, V> {
+impl<K: Ord, V, const IS_BOUNDED: bool> FromIterator<(K, V)> for Map<K, V, IS_BOUNDED> {
     fn from_iter<T: IntoIterator<Item = (K, V)>>(entries: T) -> Self {
         let mut map = Self::new();
         for (key, value) in entries {
@@ -273,31 +315,37 @@ impl<K: Ord, V> FromIterator<(K, V)> for SortedMap<K, V> {
     }
 }
 
-impl<K: Ord, V: PartialEq> PartialEq for SortedMap<K, V> {
+impl<K: Ord, V: PartialEq, const IS_BOUNDED: bool> PartialEq for Map<K, V, IS_BOUNDED> {
     fn eq(&self, other: &Self) -> bool {
-        self.len() == other.len() && self.iter().eq(other.iter())
-    }
-}
-
-impl<K: Ord, V: Eq> Eq for SortedMap<K, V> {}
-
-impl<K: Ord + Hash, V: Hash> Hash for SortedMap<K, V> {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.len().hash(state);
-        for entry in self.iter() {
-            entry.hash(state);
+        match (&self.0, &other.0) {
+            (Form::Flat(own), Form::Flat(others)) => own == others,
+            _ => on_tree!(self.len() == other.len() && self.iter().eq(other.iter())),
         }
     }
 }
 
-impl<K: Ord + fmt::Debug, V: fmt::Debug> fmt::Debug for SortedMap<K, V> {
+impl<K: Ord, V: Eq, const IS_BOUNDED: bool> Eq for Map<K, V, IS_BOUNDED> {}
+
+impl<K: Ord + Hash, V: Hash, const IS_BOUNDED: bool> Hash for Map<K, V, IS_BOUNDED> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.len().hash(state);
+        match &self.0 {
+            Form::Flat(entries) => Hash::hash_slice(entries, state),
+            Form::Tree(entries) => on_tree!(entries.iter().for_each(|entry| entry.hash(state))),
+        }
+    }
+}
+
+impl<K: Ord + fmt::Debug, V: fmt::Debug, const IS_BOUNDED: bool> fmt::Debug
+    for Map<K, V, IS_BOUNDED>
+{
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_map().entries(self.iter()).finish()
     }
 }
 
 /// Serializes as a list of pairs, so keys need not be strings.
-impl<K: Ord + Serialize, V: Serialize> Serialize for SortedMap<K, V> {
+impl<K: Ord + Serialize, V: Serialize, const IS_BOUNDED: bool> Serialize for Map<K, V, IS_BOUNDED> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_seq(self.iter())
     }
@@ -309,23 +357,50 @@ mod tests {
 
     use super::*;
 
-    fn bounds() -> impl Strategy<Value = Bound<u8>> {
+    fn bounds() -> impl Strategy<Value = Bound<u16>> {
         prop_oneof![
-            (0u8..80).prop_map(Bound::Included),
-            (0u8..80).prop_map(Bound::Excluded),
+            (0u16..80).prop_map(Bound::Included),
+            (0u16..80).prop_map(Bound::Excluded),
             Just(Bound::Unbounded),
         ]
+    }
+
+    fn hash_of(value: &impl Hash) -> u64 {
+        let mut hasher = std::hash::DefaultHasher::new();
+        value.hash(&mut hasher);
+        hasher.finish()
+    }
+
+    #[test]
+    fn all_forms_of_equal_entries_hash_alike() {
+        let entries = || (0..3 * FLAT_MAX as u16).rev().map(|key| (key, key % 7));
+        let tree: SortedMap<u16, u16> = entries().collect();
+        let flat: FlatMap<u16, u16> = entries().collect();
+        assert!(matches!(tree.0, Form::Tree(_)));
+        assert!(matches!(flat.0, Form::Flat(_)));
+        assert!(tree.iter().eq(flat.iter()));
+        assert_eq!(hash_of(&tree), hash_of(&flat));
+    }
+
+    #[test]
+    fn map_with_byte_keys_holds_every_key_without_a_tree() {
+        let mut map: SortedMap<u8, u8> = (0..128).map(|key| (key, key)).collect();
+        for key in (128..=u8::MAX).rev() {
+            *map.or_default(key) = key;
+        }
+        assert!(matches!(map.0, Form::Flat(_)));
+        assert!(map.values().copied().eq(0..=u8::MAX));
     }
 
     proptest! {
         #[test]
         fn ranges_agree_with_filters(
-            keys in prop::collection::vec(0u8..80, 0..90),
+            keys in prop::collection::vec(0u16..80, 0..90),
             from in bounds(),
             to in bounds(),
         ) {
-            let map: SortedMap<u8, ()> = keys.iter().map(|key| (*key, ())).collect();
-            let is_within = |key: &u8| {
+            let map: SortedMap<u16, ()> = keys.iter().map(|key| (*key, ())).collect();
+            let is_within = |key: &u16| {
                 let lower = match from {
                     Bound::Included(from) => from <= *key,
                     Bound::Excluded(from) => from < *key,
@@ -337,17 +412,17 @@ mod tests {
                     Bound::Unbounded => true,
                 }
             };
-            let expected: Vec<u8> = map.keys().copied().filter(is_within).collect();
+            let expected: Vec<u16> = map.keys().copied().filter(is_within).collect();
             let found = map.iter_within(from.as_ref(), to.as_ref());
-            let found: Vec<u8> = found.map(|(key, ())| *key).collect();
+            let found: Vec<u16> = found.map(|(key, ())| *key).collect();
             prop_assert_eq!(&found, &expected);
             let back = map.iter_within(from.as_ref(), to.as_ref()).rev();
-            let back: Vec<u8> = back.map(|(key, ())| *key).collect();
+            let back: Vec<u16> = back.map(|(key, ())| *key).collect();
             prop_assert!(back.iter().eq(expected.iter().rev()));
         }
 
         #[test]
-        fn sorted_map_matches_btree_map(ops in prop::collection::vec((0u8..3, 0u8..80, any::<u8>()), 0..300), rest in any::<u8>()) {
+        fn sorted_map_matches_btree_map(ops in prop::collection::vec((0u8..3, 0u16..80, any::<u8>()), 0..300), rest in 0u16..256) {
             let mut map = SortedMap::new();
             let mut tree = BTreeMap::new();
             for (op, key, value) in ops {
@@ -367,7 +442,7 @@ mod tests {
             map.retain(|key, value| { *value /= 2; *key < rest });
             tree.retain(|key, value| { *value /= 2; *key < rest });
             prop_assert!(map.iter().eq(tree.iter()));
-            let flat: SortedMap<u8, u8> = tree.into_iter().collect();
+            let flat: SortedMap<u16, u8> = tree.into_iter().collect();
             prop_assert_eq!(flat, map);
         }
     }

@@ -4,8 +4,9 @@ use std::collections::VecDeque;
 
 use serde::Serialize;
 
+use crate::map::FlatMap;
 use crate::merkle::driver::Host;
-use crate::merkle::{self, SortedMap, Store};
+use crate::merkle::{self, Store};
 
 use super::disk::{Disk, Local};
 use super::message::{CallId, Failure, Input, Op, Output, Query, Returns, Stat, TweetStats};
@@ -24,7 +25,7 @@ pub struct State<S: Space> {
     /// The replicated store, if the node was started with one. It holds a copy of the store's image in `disk`.
     pub(super) store: Option<Store<S>>,
     /// The pending store writes of locally committed calls; empty without a replicated store.
-    pub(super) committed: SortedMap<CallId, Put<S>>,
+    pub(super) committed: FlatMap<CallId, Put<S>>,
     /// The store write that holds the write lock, which it keeps until its block has been announced (STA-4).
     pub(super) holder: Option<Holder<S>>,
     /// The store writes that wait for the write lock, oldest first; empty while it is free.
@@ -103,7 +104,7 @@ impl<S: Space> State<S> {
             strategies,
             disk,
             store: store.map(|image| Store::open(image, strategies.store)),
-            committed: SortedMap::new(),
+            committed: FlatMap::new(),
             holder: None,
             puts: VecDeque::new(),
             queries: VecDeque::new(),

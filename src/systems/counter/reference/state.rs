@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use serde::Serialize;
 
 use crate::counter::{Direction, Place, Space};
+use crate::map::FlatMap;
 use crate::merkle::driver::Host;
 use crate::merkle::{self, Disk, Lookups, Records, SortedMap, Store};
 
@@ -31,9 +32,9 @@ pub struct State<S: Space> {
     /// The calls that wait for the write mutex, oldest first.
     pub(super) waiting: VecDeque<Writer<S>>,
     /// The calls whose block is stored locally and is still being announced to peers.
-    pub(super) publishing: SortedMap<CallId, Publication<S>>,
+    pub(super) publishing: FlatMap<CallId, Publication<S>>,
     /// Reads in progress, each with its sum of increments once that is known.
-    pub(super) reads: SortedMap<CallId, Read<S>>,
+    pub(super) reads: FlatMap<CallId, Read<S>>,
     /// The number of writes in this incarnation, for [`crate::counter::TotalSource::Events`].
     pub(super) events: u64,
     pub(super) closed: bool,
@@ -114,8 +115,8 @@ impl<S: Space> State<S> {
             callers: Vec::new(),
             holder: None,
             waiting: VecDeque::new(),
-            publishing: SortedMap::new(),
-            reads: SortedMap::new(),
+            publishing: FlatMap::new(),
+            reads: FlatMap::new(),
             events: 0,
             closed: false,
         }

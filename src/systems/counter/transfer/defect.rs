@@ -1,7 +1,7 @@
 //! The seeded bugs of state transfer, which model variants enable.
 
 crate::choices::choices! {
-    /// A seeded bug in state transfer. The variants in `models/counter/node` describe each one.
+    /// A seeded bug in state transfer. The variants in `models/definitions/counter/node` describe each one.
     #[non_exhaustive]
     Defect {
         StateOverwrites,
