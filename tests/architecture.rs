@@ -51,27 +51,45 @@ fn the_state_of_each_model_holds_the_core() {
 
     // Other models hold the core in a field.
     for (model, field) in [
-        ("models/counter/node/host.rs", "replica: Replica<u64>,"),
-        ("models/counter/node/crdt.rs", "core: Replica<u64>,"),
-        ("models/causal/node/protocol.rs", "Replica(Box<Replica>),"),
         (
-            "models/counter/reference/reads.rs",
+            "models/definitions/counter/node/host.rs",
+            "replica: Replica<u64>,",
+        ),
+        (
+            "models/definitions/counter/node/crdt.rs",
+            "core: Replica<u64>,",
+        ),
+        (
+            "models/definitions/causal/node/protocol.rs",
+            "Replica(Box<Replica>),",
+        ),
+        (
+            "models/definitions/counter/reference/reads.rs",
             "machine: Arc<State<Text<u32>>>",
         ),
         (
-            "models/stats/repositories.rs",
+            "models/definitions/stats/repositories.rs",
             "type Core = State<Text<u32>>;",
         ),
-        ("models/pullsync/chain/protocol.rs", "pub core: State<Ids>,"),
-        ("models/catalog/engine/mod.rs", "engine: Engine,"),
-        ("models/catalog/commits/mod.rs", "engine: Engine,"),
+        (
+            "models/definitions/pullsync/chain/protocol.rs",
+            "pub core: State<Ids>,",
+        ),
+        (
+            "models/definitions/catalog/engine/mod.rs",
+            "engine: Engine,",
+        ),
+        (
+            "models/definitions/catalog/commits/mod.rs",
+            "engine: Engine,",
+        ),
         // These hold the core's fields as separate parts, and run its code through `StateLayout`.
         (
-            "models/broadcast/state.rs",
+            "models/definitions/broadcast/state.rs",
             "impl StateLayout<u8> for State",
         ),
         (
-            "models/catalog/nodes/state.rs",
+            "models/definitions/catalog/nodes/state.rs",
             "impl StateLayout for State",
         ),
     ] {
@@ -186,17 +204,11 @@ fn only_sync_module_uses_concurrency_primitives() {
     }
 }
 
+/// Cargo enforces the order of the checker's crates. This test covers the folders of the top one.
 #[test]
 fn checker_folders_import_only_from_lower_layers() {
-    const LAYERS: [&str; 14] = [
-        "readable",
-        "search",
-        "simulator",
-        "model",
-        "counterexample",
+    const LAYERS: [&str; 7] = [
         "cluster",
-        "conformance",
-        "history",
         "graph",
         "engine",
         "actors",
@@ -205,7 +217,7 @@ fn checker_folders_import_only_from_lower_layers() {
         "registry",
     ];
     // `compat` is imported only to re-export its items under their old paths.
-    const SHARED_FILES: [&str; 4] = ["breadth_first", "compat", "digest", "reads"];
+    const SHARED: [&str; 2] = ["compat", "conformance"];
     for (at, layer) in LAYERS.iter().enumerate() {
         let folder = root("src/checker").join(layer);
         for (path, text) in sources(&folder) {
@@ -215,7 +227,7 @@ fn checker_folders_import_only_from_lower_layers() {
             }
             let code = text.lines().filter(|line| !line.trim().starts_with("//"));
             for import in code.flat_map(|line| line.split("crate::").skip(1)) {
-                let mut allowed = LAYERS[..=at].iter().chain(&SHARED_FILES);
+                let mut allowed = LAYERS[..=at].iter().chain(&SHARED);
                 assert!(
                     allowed.any(|lower| import.starts_with(lower)),
                     "{}: crate::{import}",
@@ -231,6 +243,11 @@ fn checker_packages_depend_on_no_system() {
     for package in [
         "src/trace",
         "src/checker",
+        "src/checker/search",
+        "src/checker/counterexample",
+        "src/checker/conformance",
+        "src/checker/history",
+        "src/checker/distributed",
         "src/cli",
         "src/node",
         "src/foreign",

@@ -37,6 +37,6 @@
 pub use crate::actors::{SearchableActor, SearchableHistory};
 pub use crate::engine::check::Check;
 pub use crate::engine::checked::{Checked, Path};
-pub use crate::model::{Assumption, Searchable};
 #[cfg(feature = "registry")]
 pub use crate::registry::named::{Named, erased_model_with, model, model_with};
+pub use concord_search::model::{Assumption, Searchable};

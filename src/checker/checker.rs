@@ -6,24 +6,17 @@
 //! The `transitions` and `depth` of a [`Run`] exclude the initial states. In contrast, stateright and TLC count initial
 //! states as generated, and measure a path in states where concord counts its steps.
 
+use concord_counterexample::{rerun, walk};
+use concord_search::model::Description;
 use serde_json::Value;
 
-use crate::counterexample::{rerun, walk};
 use crate::engine::{self, shape, simulation};
-use crate::model::Description;
 
 #[cfg(feature = "distributed")]
 #[expect(deprecated, reason = "keeps the public path")]
 pub use crate::compat::check_distributed;
 #[expect(deprecated, reason = "keeps the public path")]
 pub use crate::compat::{check, check_on_disk};
-pub use crate::counterexample::explanation::{Explained, Explanation, Saved};
-pub use crate::counterexample::format::{CORRECT, Counterexample, SCHEMA, Step};
-pub use crate::counterexample::rerun::{Reproduction, Rerun, RerunVerdict, Trial};
-pub use crate::counterexample::sequence::Sequence;
-pub use crate::counterexample::text::{Line, States, tell, tell_path};
-pub use crate::counterexample::walk::{Enabled, Walk};
-pub use crate::digest::digest;
 pub use crate::engine::findings::{Job, Outcome};
 #[doc(hidden)]
 pub use crate::engine::open_bound::OpenCheck;
@@ -33,27 +26,34 @@ pub use crate::engine::simulation::{Coverage, Simulated, Walks};
 pub use crate::graph::drawing::{Drawing, Edge, Node};
 #[cfg(feature = "graphs")]
 pub use crate::graph::picture::{Picture, Pictured};
-pub use crate::model::baseline::{Peer, explore, peer, peer_depth_first, peer_with};
-pub use crate::model::{
+pub use concord_counterexample::explanation::{Explained, Explanation, Saved};
+pub use concord_counterexample::format::{CORRECT, Counterexample, SCHEMA, Step};
+pub use concord_counterexample::rerun::{Reproduction, Rerun, RerunVerdict, Trial};
+pub use concord_counterexample::sequence::Sequence;
+pub use concord_counterexample::text::{Line, States, tell, tell_path};
+pub use concord_counterexample::walk::{Enabled, Walk};
+#[cfg(feature = "distributed")]
+pub use concord_distributed::Process;
+pub use concord_search::assurance::{Assurance, Comparison};
+#[doc(hidden)]
+pub use concord_search::diagnostics::{AuditReport, Diagnosis, Diagnostics};
+pub use concord_search::digest::digest;
+pub use concord_search::disk::Disk;
+pub use concord_search::error::SearchError;
+pub use concord_search::invalid::abort_check;
+pub use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
+pub use concord_search::model::baseline::{Peer, explore, peer, peer_depth_first, peer_with};
+pub use concord_search::model::{
     Assumption, Bound, Bounds, Checkable, Claim, FairKinds, Fairness, Goal, Kind, Lane, Mark,
     MarkKind, Predicate, Stated, Tabling, Verdict, Wanted, bounds, claims, safety, set_bound,
 };
-pub use crate::search::assurance::{Assurance, Comparison};
-pub use crate::search::backend::SearchError;
 #[doc(hidden)]
-pub use crate::search::diagnostics::{AuditReport, Diagnosis, Diagnostics};
-pub use crate::search::disk::Disk;
-#[cfg(feature = "distributed")]
-pub use crate::search::distributed::Process;
-pub use crate::search::invalid::abort_check;
-pub use crate::search::limits::{Limits, Notice, Observer, Progress, Stop};
+pub use concord_search::panics::catch_panic;
+pub use concord_search::progress::Estimate;
 #[doc(hidden)]
-pub use crate::search::panics::catch_panic;
-pub use crate::search::progress::Estimate;
-#[doc(hidden)]
-pub use crate::search::proof::{Attempt, Prover};
-pub use crate::search::proof::{Induction, Method, Proof};
-pub use crate::search::sampling::{FindingGroup, Sampling};
+pub use concord_search::proof::{Attempt, Prover};
+pub use concord_search::proof::{Induction, Method, Proof};
+pub use concord_search::sampling::{FindingGroup, Sampling};
 
 /// A deprecated alias of [`SearchError`].
 #[deprecated(note = "renamed to `SearchError`")]

@@ -2,12 +2,13 @@
 
 #![allow(deprecated, reason = "the items refer to each other")]
 
+use concord_search::model::Description;
+
 #[cfg(feature = "distributed")]
 use crate::checker::Process;
 use crate::checker::{Checkable, Disk, Job, Limits, Observer, Outcome, SearchError};
+use crate::engine::backend::Backend;
 use crate::engine::run::Search;
-use crate::model::Description;
-use crate::search::backend::Backend;
 
 /// Checks every property of `model`.
 #[deprecated(note = "use `Check::run`, which also audits the model")]
@@ -62,9 +63,9 @@ pub(crate) mod registry {
     use std::borrow::Cow;
 
     use crate::check::{Check, Named, model_with};
-    use crate::model::{Checkable, Stated};
     use crate::registry::subject::Registered;
     use crate::registry::{Budget, Property, Subject, Variant, VariantOf};
+    use concord_search::model::{Checkable, Stated};
 
     /// A typed model with its variants, which `build` creates by name.
     #[deprecated(note = "use `model_with`")]

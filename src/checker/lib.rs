@@ -10,45 +10,56 @@
 //! - [`laws`]: algebraic laws of merging, delivery and codecs.
 //! - [`registry`]: models and their variants by name, for the command.
 
-// For the models that unit tests share with `tests/checker`.
+// The unit tests inject defects into the search, so they compile the lower crates as modules of this one.
+#[cfg(test)]
+#[path = "conformance/lib.rs"]
+pub mod conformance;
+#[cfg(test)]
+#[path = "counterexample/lib.rs"]
+pub mod counterexample;
+#[cfg(test)]
+#[path = "distributed/lib.rs"]
+pub mod distributed;
+#[cfg(test)]
+#[path = "search/lib.rs"]
+pub mod search;
 #[cfg(test)]
 extern crate self as concord_checker;
+#[cfg(test)]
+extern crate self as concord_counterexample;
+#[cfg(test)]
+extern crate self as concord_distributed;
+#[cfg(test)]
+extern crate self as concord_search;
+#[cfg(test)]
+pub use {counterexample::*, distributed::*, search::*};
 
 mod actors;
-#[cfg(any(feature = "graphs", feature = "logs"))]
-#[cfg_attr(
-    not(feature = "registry"),
-    allow(dead_code, reason = "graphs and logs each use a part")
-)]
-mod breadth_first;
 pub mod check;
 pub mod checker;
 pub mod cluster;
 mod compat;
-#[cfg(feature = "logs")]
-pub mod conformance;
-mod counterexample;
 pub mod crdt;
-mod digest;
 mod engine;
 #[cfg(feature = "graphs")]
 mod graph;
-#[cfg(feature = "logs")]
-pub mod history;
 pub mod laws;
-#[cfg_attr(
-    not(feature = "registry"),
-    allow(dead_code, unreachable_pub, reason = "parts serve only that feature")
-)]
-mod model;
 pub mod processes;
-pub mod readable;
-mod reads;
 #[cfg(feature = "registry")]
 pub mod registry;
-mod search;
+
+#[cfg(all(feature = "logs", not(test)))]
+#[doc(inline)]
+pub use concord_conformance as conformance;
+#[cfg(all(feature = "logs", not(test)))]
+#[doc(inline)]
+pub use concord_history as history;
+#[cfg(not(test))]
+#[doc(inline)]
+pub use concord_search::readable;
+#[cfg(not(test))]
 #[doc(hidden)]
-pub mod simulator;
+pub use concord_search::simulator;
 
 pub use check::{Check, Checked};
 #[cfg(feature = "registry")]

@@ -41,7 +41,7 @@ pub mod internal {
     pub use crate::http::{Reply, respond};
     pub use crate::list::List;
     pub use crate::options::{Format, cores, parse_seconds, parse_size};
-    pub use crate::program::{execute, renamed};
+    pub use crate::program::{EXIT_CODES, execute, renamed};
     pub use crate::registry::{Registry, Which};
     pub use crate::report::{Page, check_quick};
     pub use crate::signals::on_signal;

@@ -14,6 +14,21 @@ use crate::console::OutputError;
 use crate::registry::{Registry, check_names};
 use crate::{Console, exit};
 
+/// The end of the long help of a command that has the built-in systems.
+pub const EXIT_CODES: &str = "\
+Exit codes:
+  0    every property of every correct model holds, and every variant is caught
+  1    a property is violated, a variant escaped, an action never fired, or a trace diverges
+  2    invalid usage or unreadable input
+  3    inconclusive: no violation was found, but a run hit a limit or a trace ends mid-line
+  70   an internal error
+  130  interrupted
+
+Names:
+  counter                       a system: all its models with their variants
+  counter/replicated            a model: the correct one and its variants
+  counter/recovery@node_keyed   one variant; `@correct` is the correct model alone";
+
 /// Parses `arguments`, runs the subcommand and returns the exit code.
 pub fn execute<C: FromArgMatches>(
     parser: Command,

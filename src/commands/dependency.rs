@@ -115,7 +115,15 @@ fn patches(sources: &Path) -> Result<String> {
         Ok(format!("concord-{name} = {{ path = {path} }}\n"))
     };
     let mut table = "\n[patch.crates-io]\n".to_owned();
-    for name in ["checker", "node", "trace"] {
+    for name in [
+        "checker",
+        "conformance",
+        "counterexample",
+        "history",
+        "node",
+        "search",
+        "trace",
+    ] {
         table += &patch(name)?;
     }
     // Cargo warns about unused patches.
@@ -123,11 +131,14 @@ fn patches(sources: &Path) -> Result<String> {
     for name in [
         "adapters",
         "cli",
+        "distributed",
         "foreign",
+        "model-definitions",
         "models",
         "proofs",
         "prove",
         "prove-macros",
+        "scale",
         "systems",
     ] {
         table += &format!("# {}", patch(name)?);

@@ -24,27 +24,13 @@ use anyhow::Result;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches, Parser};
 use concord_checker::registry::System;
 use concord_cli::internal::{
-    Check, Inspect, Registry, Resume, execute, renamed, with_process_console,
+    Check, EXIT_CODES, Inspect, Registry, Resume, execute, renamed, with_process_console,
 };
 use concord_cli::{Console, exit};
 
 use foreign::NodeArgs;
 #[cfg(not(feature = "systems"))]
 use light as simulate;
-
-const EXIT_CODES: &str = "\
-Exit codes:
-  0    every property of every correct model holds, and every variant is caught
-  1    a property is violated, a variant escaped, an action never fired, or a trace diverges
-  2    invalid usage or unreadable input
-  3    inconclusive: no violation was found, but a run hit a limit or a trace ends mid-line
-  70   an internal error
-  130  interrupted
-
-Names:
-  counter                       a system: all its models with their variants
-  counter/replicated            a model: the correct one and its variants
-  counter/recovery@node_keyed   one variant; `@correct` is the correct model alone";
 
 /// Model-check replicated systems, and replay traces of other implementations against them.
 ///

@@ -11,21 +11,21 @@ use concord_systems::causal::{
 use concord_systems::machine::Machine as _;
 use rand_chacha::ChaCha8Rng;
 
-use crate::scale::engine::Driver;
-use crate::scale::mailboxes::{Mailboxes, USER, members, node};
-use crate::scale::network::Network;
+use crate::engine::Driver;
+use crate::mailboxes::{Mailboxes, USER, members, node};
+use crate::network::Network;
 
 const RETRY_MS: u64 = 5_000;
 
-pub(in crate::scale) enum Packet {
+pub(crate) enum Packet {
     Bulk { wire: Bytes, upto: u64 },
     Confirmation { upto: u64 },
 }
 
 /// The timer for resending the operations that this peer has not confirmed.
-pub(in crate::scale) struct Retry(usize);
+pub(crate) struct Retry(usize);
 
-pub(in crate::scale) struct Causal {
+pub(crate) struct Causal {
     replicas: Vec<State>,
     /// The (sender, peer) pairs for which a [`Retry`] timer is pending.
     retries: BTreeSet<(usize, usize)>,

@@ -13,9 +13,9 @@ use concord_systems::merkle::{self, Block, Disk, Fetched};
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 
-use crate::scale::engine::Driver;
-use crate::scale::network::Network;
-use crate::scale::topology::neighbours;
+use crate::engine::Driver;
+use crate::network::Network;
+use crate::topology::neighbours;
 
 /// The store's identifier types. Block addresses are numbers, but traffic and storage count each as a SHA-256 hash.
 type Ids = Text<u32>;
@@ -26,7 +26,7 @@ const REANNOUNCE_MS: u64 = 60_000;
 const REPAIR_MS: u64 = 5_000;
 const FETCH_TIMEOUT_MS: u64 = 1_000;
 
-pub(in crate::scale) enum Packet {
+pub(crate) enum Packet {
     /// The sender subscribes to announcements, and the receiver answers with its heads.
     Subscribe,
     Announce(Vec<u32>),
@@ -34,7 +34,7 @@ pub(in crate::scale) enum Packet {
     Response(Fetch, Option<Arc<Block<Ids>>>),
 }
 
-pub(in crate::scale) enum Timer {
+pub(crate) enum Timer {
     Reannounce,
     Repair,
     Timeout(Fetch),
@@ -42,7 +42,7 @@ pub(in crate::scale) enum Timer {
 
 /// A fetch of one block, which asks the neighbours in turn.
 #[derive(Clone, Copy, PartialEq)]
-pub(in crate::scale) struct Fetch {
+pub(crate) struct Fetch {
     address: u32,
     /// The index of the neighbour that is asked first.
     first: usize,
@@ -58,7 +58,7 @@ struct Replica {
     unsubscribed: BTreeSet<usize>,
 }
 
-pub(in crate::scale) struct Counter {
+pub(crate) struct Counter {
     strategies: Strategies,
     replicas: Vec<Replica>,
     neighbours: Vec<Vec<usize>>,

@@ -1,13 +1,13 @@
 //! Sequence diagrams of actor systems.
 
+use concord_search::model::declared::Diagram;
+use concord_search::model::{Lane, Mark, MarkKind};
+use concord_search::readable;
 use stateright::actor::{ActorModel, ActorModelAction, ActorModelState, Envelope, Id, Network};
 
 use super::parts::envelopes;
 use super::reaction::{react, runtime_of, subject};
 use super::{Action, SearchableActor, SearchableHistory};
-use crate::model::declared::Diagram;
-use crate::model::{Lane, Mark, MarkKind};
-use crate::readable;
 
 fn lane(id: Id) -> String {
     usize::from(id).to_string()

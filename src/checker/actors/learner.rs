@@ -2,6 +2,10 @@
 
 use std::rc::Rc;
 
+use concord_search::memo::{
+    Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, NewValue, Question, Sample, View,
+};
+use concord_search::model::{Condition, Tabling, Wanted};
 use foldhash::HashMap;
 use stateright::Model as _;
 use stateright::actor::{ActorModel, ActorModelAction, Envelope, Id, LossyNetwork};
@@ -10,10 +14,6 @@ use super::parts::{Node, Parts};
 use super::reaction::{react, spontaneous_actions};
 use super::scratch::Scratch;
 use super::{Action, HISTORY, STATES, SearchableActor, SearchableHistory};
-use crate::model::{Condition, Tabling, Wanted};
-use crate::search::memo::{
-    Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, NewValue, Question, Sample, View,
-};
 
 /// The number of low bits of an action's [sort key](Move::rank) that hold its sender. The action's kind is above them.
 const SENDER_BITS: u32 = 13;

@@ -12,11 +12,11 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::Arc;
 
+use concord_search::model::{Condition, PropertyInfo};
 use stateright::Expectation;
 use stateright::actor::{Actor, ActorModel, ActorModelAction, ActorModelState};
 
 use crate::engine::check::Check;
-use crate::model::{Condition, PropertyInfo};
 
 /// The empty mask of the state components that a [`Condition::Partial`] reads. `STATES` and `HISTORY` are its flags.
 const NOTHING: u8 = 0;

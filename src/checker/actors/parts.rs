@@ -7,12 +7,12 @@ use std::any::Any;
 use std::hash::Hash;
 use std::sync::Arc;
 
+use concord_search::memo::{Contents, Decoder, Interner, Machine};
 use stateright::actor::{ActorModelState, Envelope, Network};
 
 use super::reaction::{RuntimeOf, runtime_of};
 use super::scratch::Scratch;
 use super::{SearchableActor, SearchableHistory};
-use crate::search::memo::{Contents, Decoder, Interner, Machine};
 
 /// An actor's local state, without its inbox: the ids of its `Actor::State` and of its timers, storage and crash flag.
 #[derive(Clone, Copy, PartialEq, Hash)]

@@ -4,11 +4,11 @@ use std::any::Any;
 use std::hash::Hash;
 use std::sync::Arc;
 
+use concord_search::memo::Interner;
 use stateright::actor::{ActorModelState, Envelope, Network, Timers};
 
 use super::parts::Parts;
 use super::{SearchableActor, SearchableHistory};
-use crate::search::memo::Interner;
 
 /// The maximum number of cached copies of the values of one state component.
 const COPIES: usize = 4096;

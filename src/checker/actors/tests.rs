@@ -8,6 +8,8 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use concord_search::fingerprint::hash;
+use concord_search::model::{Description, State};
 use fuzzer::soak;
 use stateright::actor::{
     Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id, LossyNetwork, Network, Out,
@@ -17,8 +19,6 @@ use stateright::{Expectation, Model};
 
 use crate::checker::{Disk, MarkKind, Process, Verdict};
 use crate::engine::tests::fixtures::together;
-use crate::model::{Description, State};
-use crate::search::fingerprint::hash;
 use crate::{Check, Checked};
 
 fn draw(key: impl Hash, end: u64) -> u64 {

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use concord_search::fingerprint::hash;
+use concord_search::identifier::Identifier;
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
@@ -12,8 +14,6 @@ use super::outage::{BACK_UP, CUT_LINK, DIE, Outage};
 use super::protocol::Protocol;
 use super::state::{Host, State};
 use super::transition::{Step, Workload};
-use crate::search::fingerprint::hash;
-use crate::search::identifier::Identifier;
 
 /// An action of a cluster running the protocol `P`.
 pub type Action<P> = ActionOf<

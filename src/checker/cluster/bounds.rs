@@ -1,5 +1,6 @@
 //! The bounds of a cluster: its size, its clients and its fault budgets.
 
+use concord_search::model::{self, Bound, Bounds};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -9,7 +10,6 @@ use super::link_fault::DROP;
 use super::outage::{BACK_UP, CUT_LINK, DIE};
 use super::protocol::Protocol;
 use super::structural::structural;
-use crate::model::{self, Bound, Bounds};
 
 /// The size of a cluster, its workload and its fault budgets.
 pub struct ClusterBounds<P: Protocol> {
@@ -274,6 +274,7 @@ impl<P: Protocol> Default for ClusterBounds<P> {
 
 impl Faults {
     /// Returns these budgets, each capped at 1.
+    #[inline]
     pub(super) fn open(&self) -> Self {
         self.with(self, |left, _| Some(left.min(1)))
             .expect("each budget has a smaller one")
@@ -292,6 +293,7 @@ impl Faults {
     }
 
     /// Returns only the budgets of message faults.
+    #[inline]
     pub(super) fn of_messages(&self) -> Self {
         Self {
             losses: self.losses,
@@ -312,6 +314,7 @@ impl Faults {
     }
 
     /// Returns the budgets that remain after spending `cost`, or `None` if one is exceeded.
+    #[inline]
     pub(super) fn less(&self, cost: &Self) -> Option<Self> {
         self.with(cost, u8::checked_sub)
     }

@@ -2,14 +2,15 @@
 
 use std::sync::atomic::Ordering;
 
+use concord_search::fingerprint::hash;
+use concord_search::model::{Bound, Deepening};
+
 use super::Cluster;
 use super::actions::{Action, ActionOf, letter};
 use super::bounds::{Links, Order, Publications, Timers};
 use super::network::Timer;
 use super::protocol::Protocol;
 use super::state::State;
-use crate::model::{Bound, Deepening};
-use crate::search::fingerprint::hash;
 
 /// The name of the bound on the messages of one timer on one link.
 pub(super) const TIMER_MESSAGES: &str = "timer_messages";

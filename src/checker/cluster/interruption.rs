@@ -3,13 +3,14 @@
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
+use concord_search::invalid::refuse;
+
 use super::Cluster;
 use super::actions::ActionOf;
 use super::bounds::Order;
 use super::protocol::{Effect, Protocol};
 use super::state::{Host, Writes};
 use super::transition::Step;
-use crate::search::invalid::refuse;
 
 /// The name of a crash that also erases the disk.
 pub(super) const LOSE_DATA: &str = "lose_data";

@@ -1,6 +1,7 @@
 //! Cluster actions for log validation. A log may record more than the bounds allow: calls outside the clients'
 //! programs, timeouts and deliveries at any time, and faults beyond their budgets.
 
+use concord_search::model::logged::{ANY_KIND, Candidates, Request};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -10,7 +11,6 @@ use super::bounds::{Faults, Links, Timers, node_of};
 use super::protocol::Protocol;
 use super::state::{Client, State};
 use super::transition::{Workload, pair};
-use crate::model::logged::{ANY_KIND, Candidates, Request};
 
 /// The kinds of action that no bound restricts.
 const FREE: &[&str] = &["start", "answer", "give_up", "publish", "heal"];

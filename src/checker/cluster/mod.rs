@@ -20,17 +20,16 @@
 
 use std::sync::atomic::AtomicBool;
 
-use serde_json::Value;
-use stateright::{Model, Path, Property};
-
-use crate::model::logged::{Candidates, Request};
-use crate::model::{
+use concord_search::identifier::Identifier;
+use concord_search::memo::Machine;
+use concord_search::model::logged::{Candidates, Request};
+use concord_search::model::{
     Bound, Bounds, Checkable, Claim, Deepening, Lane, Mark, Predicate, Restore, Tabling, Wanted,
     probe, safety,
 };
-use crate::readable;
-use crate::search::identifier::Identifier;
-use crate::search::memo::Machine;
+use concord_search::readable;
+use serde_json::Value;
+use stateright::{Model, Path, Property};
 
 mod actions;
 mod bounds;
@@ -44,7 +43,6 @@ mod network;
 mod outage;
 mod predicates;
 mod protocol;
-mod reads;
 mod replica;
 mod shown;
 mod state;

@@ -4,10 +4,11 @@ use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
 use std::ops::Range;
 
+use concord_search::reads::cluster::{View, note};
 use serde::{Serialize, Serializer};
 
 use super::bounds::Order;
-use super::reads::{View, note};
+use super::symmetry::insertion_sort;
 
 /// One message in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
@@ -150,9 +151,9 @@ impl<M> Network<M> {
             owner.node = rename(owner.node);
         }
         let mut owned: Vec<_> = self.packets.iter().zip(&self.owners).collect();
-        owned.sort_by_key(|(packet, _)| (packet.to, packet.from));
+        insertion_sort(&mut owned, |(packet, _)| (packet.to, packet.from));
         self.owners = owned.into_iter().map(|(_, owner)| *owner).collect();
-        self.packets.sort_by_key(|packet| (packet.to, packet.from));
+        insertion_sort(&mut self.packets, |packet| (packet.to, packet.from));
     }
 
     /// Returns the timers of which some link holds at least `max` messages, in order.

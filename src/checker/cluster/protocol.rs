@@ -4,6 +4,7 @@ use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::sync::Arc;
 
+use concord_search::readable;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -11,7 +12,6 @@ use serde_json::Value;
 use super::bounds::Faults;
 use super::network::Packet;
 use super::state::{Host, State};
-use crate::readable;
 
 /// A system that runs on a cluster: its state machine, its disk image, and the events that it handles.
 ///

@@ -2,6 +2,11 @@
 
 use std::fmt::{self, Debug};
 
+use concord_counterexample::explanation::Explanation;
+use concord_counterexample::format::Step;
+use concord_counterexample::sequence::Sequence;
+use concord_search::model::{Lane, Mark, MarkKind};
+use concord_search::readable;
 use serde_json::Value;
 
 use super::Cluster;
@@ -11,11 +16,6 @@ use super::network::Packet;
 use super::outage::Outage;
 use super::protocol::{Cause, Protocol};
 use super::state::{Host, State};
-use crate::counterexample::explanation::Explanation;
-use crate::counterexample::format::Step;
-use crate::counterexample::sequence::Sequence;
-use crate::model::{Lane, Mark, MarkKind};
-use crate::readable;
 
 /// The purpose of a rendered state: display or log validation. Users' mapping files refer to the form for logs, so it
 /// must not change.

@@ -5,6 +5,7 @@ use std::hash::{Hash, Hasher};
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
+use concord_search::reads::cluster::{View, note};
 use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
 
@@ -13,7 +14,6 @@ use super::link_fault::SPLIT;
 use super::network::{Network, Timer};
 use super::outage::HostOutages;
 use super::protocol::{Effect, Protocol};
-use super::reads::{View, note};
 use super::structural::structural;
 
 /// One state of a cluster. States share their parts: a transition copies only the node that acts.

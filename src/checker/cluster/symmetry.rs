@@ -4,9 +4,10 @@
 
 use std::sync::Arc;
 
+use concord_search::fingerprint::hash;
+use concord_search::model::NO_SYMMETRY;
+
 use super::{Cluster, Links, Protocol, State};
-use crate::model::NO_SYMMETRY;
-use crate::search::fingerprint::hash;
 
 impl<P: Protocol> Cluster<P> {
     /// Returns the nodes without a client, or the reason why they are not interchangeable.
@@ -76,7 +77,7 @@ impl<P: Protocol> Cluster<P> {
             (key, node, host)
         });
         let mut listeners: Vec<_> = listeners.collect();
-        listeners.sort_by_key(|(key, ..)| *key);
+        insertion_sort(&mut listeners, |(key, ..)| *key);
 
         let mut sorted = state.clone();
         let mut places = [0, 1, 2, 3, 4, 5, 6, 7];
@@ -89,5 +90,16 @@ impl<P: Protocol> Cluster<P> {
             Arc::make_mut(&mut sorted.network).rename(places);
         }
         sorted
+    }
+}
+
+/// Sorts a short slice stably. The standard sort would add 10 kB of machine code for each protocol and call.
+pub(super) fn insertion_sort<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
+    for end in 1..items.len() {
+        let mut at = end;
+        while at > 0 && key(&items[at - 1]) > key(&items[at]) {
+            items.swap(at - 1, at);
+            at -= 1;
+        }
     }
 }

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
+use concord_search::limits::Stop;
 use serde_json::Value;
 
 use super::event::Constraint;
 use super::search::{Goal, Search};
 use super::{Conformance, Log, LogError, Specification, Validated};
-use crate::search::limits::Stop;
 
 /// The largest number in a log line that is tried as a bound's value. Larger ones are usually timestamps or ids.
 const MAX_SIZE: u64 = 1 << 16;
@@ -58,7 +58,7 @@ pub(super) fn sizes(line: &Constraint) -> BTreeSet<u64> {
 
 impl Specification {
     /// Validates a log as [`Specification::validate`] does, and tries larger values of the model's
-    /// [parameters](crate::Check::parameter) before it refuses. The parameters are restored afterwards.
+    /// parameters (`Check::parameter`) before it refuses. The parameters are restored afterwards.
     ///
     /// # Errors
     ///
@@ -82,8 +82,7 @@ impl Specification {
     fn configure(&mut self, bounds: &[Bound]) -> Option<()> {
         let mut settings = self.settings.clone();
         settings.bounds.extend_from_slice(bounds);
-        let model = Arc::get_mut(&mut self.model.model)?;
-        model.configure(&settings).ok()
+        self.model.configure(&settings)
     }
 
     /// Returns the model's numeric bounds that the search can exceed only by reconfiguring the model.

@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use super::graph::StateGraph;
-use super::model::IndexPath;
+use super::model::{IndexPath, trail};
 use super::space::StateCache;
 use super::{Coverage, Specification};
 
@@ -48,7 +48,7 @@ impl Specification {
             .map(|path| graph.numbers(path))
             .collect();
         paths.sort_by(|a, b| (a.len(), a).cmp(&(b.len(), b)));
-        let coverage = self.coverage(graph, paths.iter().map(|path| self.model.trail(path)));
+        let coverage = self.coverage(graph, paths.iter().map(|path| trail(&self.model, path)));
         (
             Cases {
                 paths: Box::new(paths.into_iter()),

@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use concord_search::identifier::restarting;
+use concord_search::properties::Expectation;
 use serde::Serialize;
 
 use super::graph::StateGraph;
-use super::model::ActionPath;
+use super::model::{ActionPath, retake};
 use super::search::{Goal, Search};
 use super::stepper::PathSummary;
 use super::{Log, LogError, Specification};
-use crate::search::identifier::restarting;
-use crate::search::properties::Expectation;
 
 /// The maximum number of missed items that are listed per category.
 const MAX_MISSED: usize = 1_000;
@@ -121,7 +121,7 @@ impl Specification {
                 let label = graph.labels.number(model, action);
                 actions.insert(label);
                 pairs.extend(last.replace(label).map(|last| [last, label]));
-                state = model.retake(&state, action);
+                state = retake(model, &state, action);
             }
         }
         let ((names, kinds), possible) = (graph.kinds(), graph.pairs());

@@ -10,6 +10,9 @@
 //! One early wrong choice can hide an explanation behind exponentially many dead ends. So the search restarts at
 //! doubling intervals with another order of successors. It remembers the dead ends, and therefore stays complete.
 
+use concord_search::fingerprint::{Fingerprint, Hashing};
+use concord_search::limits::Stop;
+use concord_search::model::State;
 use foldhash::{HashSet, HashSetExt as _};
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -18,9 +21,6 @@ use super::order::Cut;
 use super::read::Line;
 use super::search::Search;
 use super::stepper::{PathSummary, States};
-use crate::model::State;
-use crate::search::fingerprint::{Fingerprint, Hashing};
-use crate::search::limits::Stop;
 
 /// The number of dead ends after which the depth-first search first restarts.
 const FIRST_RESTART: usize = 256;

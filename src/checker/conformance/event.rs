@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use concord_search::model::logged::{ANY_KIND, LogLine};
+use concord_search::readable::{compact, short};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -10,8 +12,6 @@ use super::model::Label;
 use super::pattern::{entries, text};
 use super::records::parse_json;
 use super::{spelling, value};
-use crate::model::logged::{ANY_KIND, LogLine};
-use crate::readable::{compact, short};
 
 /// The fields of a line that have a meaning for validation.
 pub(super) const FIELDS: [&str; 9] = [
@@ -184,11 +184,11 @@ impl Constraint {
     }
 
     pub(super) fn line(&self) -> LogLine<'_> {
-        LogLine {
-            kinds: &self.kinds,
-            args: self.args.as_ref().unwrap_or(&Value::Null),
-            fields: self.fields.as_ref().unwrap_or(&Value::Null),
-        }
+        LogLine::new(
+            &self.kinds,
+            self.args.as_ref().unwrap_or(&Value::Null),
+            self.fields.as_ref().unwrap_or(&Value::Null),
+        )
     }
 
     /// Serializes the constraint as text, with one line of JSON per field. An absent field gives an empty line.

@@ -2,15 +2,15 @@
 
 use std::ops::Range;
 
+use concord_search::breadth_first::BreadthFirst;
+use concord_search::fingerprint::Fingerprint;
+use concord_search::identifier::restarting;
+use concord_search::limits::Clock;
 use foldhash::fast::FixedState;
 use indexmap::{IndexMap, IndexSet};
 
 use super::Specification;
 use super::model::{IndexPath, Labels};
-use crate::breadth_first::BreadthFirst;
-use crate::search::fingerprint::Fingerprint;
-use crate::search::identifier::restarting;
-use crate::search::limits::Clock;
 
 #[derive(Default)]
 pub(super) struct StateGraph {

@@ -6,12 +6,12 @@ use std::io::{self, BufRead, BufReader};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use concord_search::readable::visible;
 use serde::Serialize;
 use serde_json::Value;
 
 use super::event::Hidden;
 use super::mapping::{Mapping, Rules};
-use crate::readable::visible;
 
 /// The log files of one run. Each file is a node, unless a [`Mapping`] names the node of each line.
 #[derive(Clone, Default)]
@@ -44,7 +44,9 @@ pub struct LogError {
 }
 
 impl LogError {
-    pub(crate) fn new(place: impl Display, why: impl Display) -> Self {
+    /// Creates an error from its location and its reason.
+    #[doc(hidden)]
+    pub fn new(place: impl Display, why: impl Display) -> Self {
         LogError {
             place: place.to_string(),
             why: why.to_string(),
@@ -138,7 +140,7 @@ impl Log {
         self
     }
 
-    /// Enables symmetry reduction with the model's [representative](crate::Check::representative). Lines may then give
+    /// Enables symmetry reduction with the model's representative (`Check::representative`). Lines may then give
     /// only kinds, and neither kinds nor line constraints may distinguish interchangeable nodes.
     #[must_use]
     pub fn symmetric(mut self) -> Self {

@@ -6,6 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::str::FromStr;
 
+use concord_search::readable::cut;
 use concord_trace::read_text;
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -16,7 +17,6 @@ use super::event::{Event, FIELDS, Hidden, check_form, check_readable, check_spel
 use super::pattern::{child, is_record, matches, text};
 use super::records::Format;
 use super::{spelling, value};
-use crate::readable::cut;
 
 /// A mapping file, which translates log records to model steps: it has the log's format, the hidden steps, and a rule
 /// for each kind of record.

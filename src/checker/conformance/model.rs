@@ -2,15 +2,15 @@
 
 use std::io::Write as _;
 
+use concord_counterexample::path::Path;
+use concord_search::model::declared::Declared;
+use concord_search::model::{Action, Description, State};
+use concord_search::readable;
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
 use serde_json::Value;
 
 use super::pattern::View;
-use crate::counterexample::path::Path;
-use crate::model::declared::Declared;
-use crate::model::{Action, Description, State};
-use crate::readable;
 
 /// A path as indices: that of its initial state, then that of each action among the enabled actions of its state.
 pub(super) type IndexPath = Vec<u32>;
@@ -36,7 +36,7 @@ pub(super) struct Label {
 
 impl Label {
     pub(super) fn new(model: &Description<'_>, action: &Action) -> Self {
-        let declared = model.vocabulary().zip(action.value());
+        let declared = vocabulary(model).zip(action.value());
         let (kind, args) = match declared {
             Some((declared, value)) => declared.logged_action(value),
             None => split_variant(readable::data(&action.value().unwrap_or(&()))),
@@ -62,7 +62,7 @@ pub(super) struct Labels {
 impl Labels {
     pub(super) fn number(&mut self, model: &Description<'_>, action: &Action) -> u32 {
         let (value, identity) = (action.value().unwrap_or(&()), &mut self.identity);
-        let vocabulary = action.value().and(model.vocabulary());
+        let vocabulary = action.value().and(vocabulary(model));
         identity.clear();
         match vocabulary {
             Some(declared) => declared.write_identity(value, identity),
@@ -88,56 +88,55 @@ fn split_variant(mut action: Value) -> (String, Value) {
     (readable::compact(name.as_ref().unwrap_or(&action)), action)
 }
 
-impl Description<'_> {
-    /// Converts a model state to the JSON form that log lines are compared with.
-    pub(super) fn view(&self, state: &State) -> View {
-        let (value, counters) = match self.vocabulary().zip(state.value()) {
-            Some((declared, state)) => (
-                declared.logged_state(state),
-                Some(declared.logged_counters()),
-            ),
-            None => (readable::data(state), None),
-        };
-        let state = state.clone();
-        View::new(value, counters, move || format!("{state:?}"))
-    }
+/// Converts a model state to the JSON form that log lines are compared with.
+pub(super) fn view(model: &Description<'_>, state: &State) -> View {
+    let (value, counters) = match vocabulary(model).zip(state.value()) {
+        Some((declared, state)) => (
+            declared.logged_state(state),
+            Some(declared.logged_counters()),
+        ),
+        None => (readable::data(state), None),
+    };
+    let state = state.clone();
+    View::new(value, counters, move || format!("{state:?}"))
+}
 
-    /// Returns the JSON value of [`Description::view`], with its sets and maps tagged if they are known.
-    #[cfg(feature = "registry")]
-    pub(crate) fn logged_state(&self, state: &State) -> Value {
-        match self.vocabulary() {
-            Some(_) => self.view(state).value,
-            None => readable::typed(&format!("{state:?}")),
-        }
+/// Returns the JSON value that log lines are compared with, with its sets and maps tagged if they are known.
+pub fn logged_state(model: &Description<'_>, state: &State) -> Value {
+    match vocabulary(model) {
+        Some(_) => view(model, state).value,
+        None => readable::typed(&format!("{state:?}")),
     }
+}
 
-    /// Returns the state after an action that the search has executed before.
-    pub(super) fn retake(&self, state: &State, action: &Action) -> State {
-        self.line_successor(state, action).expect(DETERMINISTIC).0
-    }
+/// Returns the state after an action that the search has executed before.
+pub(super) fn retake(model: &Description<'_>, state: &State, action: &Action) -> State {
+    model.line_successor(state, action).expect(DETERMINISTIC).0
+}
 
-    /// Converts a path of action indices to a path of actions.
-    pub(super) fn trail(&self, numbers: &IndexPath) -> ActionPath {
-        ActionPath {
-            initial: numbers[0],
-            actions: Path::of_listed(self, numbers).expect(DETERMINISTIC).actions,
-        }
+/// Converts a path of action indices to a path of actions.
+pub(super) fn trail(model: &Description<'_>, numbers: &IndexPath) -> ActionPath {
+    ActionPath {
+        initial: numbers[0],
+        actions: Path::of_listed(model, numbers)
+            .expect(DETERMINISTIC)
+            .actions,
     }
+}
 
-    /// Returns an error if the model declares its action kinds, and `kind` is not among them under any bounds.
-    pub(super) fn check_kind(&self, kind: &str) -> Result<(), String> {
-        if self.vocabulary().is_none_or(|model| model.may_log(kind)) {
-            return Ok(());
-        }
-        let kinds = self.kinds.declared.join(", ");
-        Err(format!(
-            "the model has no action of the kind {kind:?}, only {kinds}"
-        ))
+/// Returns an error if the model declares its action kinds, and `kind` is not among them under any bounds.
+pub(super) fn check_kind(model: &Description<'_>, kind: &str) -> Result<(), String> {
+    if vocabulary(model).is_none_or(|declared| declared.may_log(kind)) {
+        return Ok(());
     }
+    let kinds = model.kinds.declared.join(", ");
+    Err(format!(
+        "the model has no action of the kind {kind:?}, only {kinds}"
+    ))
+}
 
-    /// Returns the model's declared names for logs, or `None` if logs use its `Debug` names. A model that was passed to
-    /// `Check::new` always uses those, even if it is a cluster.
-    fn vocabulary(&self) -> Option<&dyn Declared> {
-        self.model.declared().filter(|_| self.schema().is_strict)
-    }
+/// Returns the model's declared names for logs, or `None` if logs use its `Debug` names. A model that was passed to
+/// `Check::new` always uses those, even if it is a cluster.
+fn vocabulary<'a>(model: &'a Description<'_>) -> Option<&'a dyn Declared> {
+    model.model.declared().filter(|_| model.schema().is_strict)
 }

@@ -8,16 +8,17 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::iter::Fuse;
 use std::rc::Rc;
 
+use concord_search::fingerprint::hash;
+use concord_search::model::Description;
+use concord_search::model::logged::ANY_KIND;
+use concord_search::readable::compact;
 use serde_json::Value;
 
+use super::model::check_kind;
 use super::partition::Partition;
 use super::pattern::text;
 use super::read::{Line, Read, Reader};
 use super::{LogError, Place};
-use crate::model::Description;
-use crate::model::logged::ANY_KIND;
-use crate::readable::compact;
-use crate::search::fingerprint::hash;
 
 /// A consistent prefix of a log: the number of lines taken from each node.
 pub(super) type Cut = Vec<usize>;
@@ -182,7 +183,7 @@ impl<'a> Order<'a> {
     fn check_kinds(&mut self, kinds: &[String]) -> Result<(), String> {
         for kind in kinds {
             if !self.kinds.contains(kind) {
-                self.model.check_kind(kind)?;
+                check_kind(self.model, kind)?;
                 self.kinds.insert(kind.clone());
             }
         }

@@ -7,13 +7,13 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 
+use concord_search::limits::{Clock, Stop};
 use foldhash::fast::FixedState;
 use indexmap::IndexSet;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::read::{Entry, Line, LogReader, MIXED_CLOCKS, Read, Reader};
 use super::{LogError, Place};
-use crate::search::limits::{Clock, Stop};
 
 /// The maximum number of chains (sequences of ordered lines), which roughly limits the number of concurrent lines.
 const MAX_CHAINS: usize = 4_096;

@@ -3,6 +3,9 @@
 
 use std::hash::BuildHasher as _;
 
+use concord_search::breadth_first::BreadthFirst;
+use concord_search::limits::{Clock, Stop};
+use concord_search::model::{Action, Description, State};
 use foldhash::HashSet;
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
@@ -11,14 +14,11 @@ use rand::seq::IndexedRandom as _;
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
-use super::model::Label;
+use super::model::{Label, view};
 use super::pattern::{OPTIONAL, Path, View, child, elements, entries, is_record};
 use super::value;
 use super::variant::{self, Constructor};
 use super::{LogError, Place, Specification};
-use crate::breadth_first::BreadthFirst;
-use crate::model::{Action, Description, State};
-use crate::search::limits::{Clock, Stop};
 
 /// The maximum number of known field paths that are remembered, and also of missing ones.
 const MAX_PATHS: usize = 1 << 14;
@@ -174,7 +174,7 @@ impl Paths {
     fn visit(&mut self, model: &Description<'_>, state: &State, actions: &[Action]) {
         let wants = |paths: &Self, root| paths.missing.values().any(|missing| missing.root == root);
         if wants(self, Root::State) {
-            self.drop_paths_of(Root::State, &model.view(state));
+            self.drop_paths_of(Root::State, &view(model, state));
         }
         for action in actions {
             if wants(self, Root::Args) {

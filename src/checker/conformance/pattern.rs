@@ -10,12 +10,12 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::iter::successors;
 
+use concord_search::readable::{self, NAME, short};
 use serde_json::{Map, Value};
 
 use super::number::Decimal;
 use super::value::{self, BIGINT, NUMBER, SET, TUPLE, tag};
 use super::variant::{self, Constructor};
-use crate::readable::{self, NAME, short};
 
 /// The tag of a pattern that holds unless the model has a different value.
 pub(super) const OPTIONAL: &str = "#optional";
@@ -372,7 +372,7 @@ fn is_float_of(pattern: &Value, value: &Value) -> bool {
 }
 
 /// Returns the elements of a list, a tuple or a set.
-pub(crate) fn elements(value: &Value) -> Option<&[Value]> {
+pub fn elements(value: &Value) -> Option<&[Value]> {
     match (value, tag(value)) {
         (Value::Array(elements), _) | (_, Some((SET | TUPLE, Value::Array(elements)))) => {
             Some(elements)

@@ -7,6 +7,8 @@ use std::iter;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use concord_search::model::logged::ANY_KIND;
+use concord_search::readable::{cut, visible};
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
 use serde_json::{Map, Number, Value, json};
@@ -17,8 +19,6 @@ use super::mapping::{Field, check_names};
 use super::pattern::{OPTIONAL, text};
 use super::records::{self, Item, PARAMETERS, Record, Span};
 use super::value;
-use crate::model::logged::ANY_KIND;
-use crate::readable::{cut, visible};
 
 /// The maximum number of nodes whose lines are streamed.
 const MAX_NODES: usize = 256;

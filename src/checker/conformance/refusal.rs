@@ -4,25 +4,26 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
+use concord_counterexample::explanation::Saved;
+use concord_counterexample::format::{Counterexample, Origin};
+use concord_counterexample::path::Path;
+use concord_counterexample::rerun::EXPLAINED;
+use concord_counterexample::walk::explain;
+use concord_search::limits::{Clock, Limits};
+use concord_search::model::logged::Request;
+use concord_search::model::{Description, Kind, PropertyInfo, State};
+use concord_search::readable::{changes, compact, cut, sorted_by_key, visible};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::event::{Constraint, Hidden};
+use super::model::retake;
 use super::partition::Partition;
 use super::pattern::View;
 use super::search::{Goal, Search};
 use super::space::{StateCache, Step};
 use super::stepper::{PathSummary, States, Stepper};
 use super::{LogError, Place, Specification};
-use crate::counterexample::explanation::Saved;
-use crate::counterexample::format::{Counterexample, Origin};
-use crate::counterexample::path::Path;
-use crate::counterexample::rerun::EXPLAINED;
-use crate::counterexample::walk::explain;
-use crate::model::logged::Request;
-use crate::model::{Description, Kind, PropertyInfo, State};
-use crate::readable::{changes, compact, cut, sorted_by_key, visible};
-use crate::search::limits::{Clock, Limits};
 
 /// The maximum number of steps in the explained prefix that is saved with a refusal.
 const MAX_STEPS: usize = 100_000;
@@ -81,7 +82,7 @@ struct Unexplained {
 }
 
 /// Returns whether a previously refused line can now be explained from this state.
-pub(crate) fn is_explained(model: &Description<'_>, state: &State, unexplained: &Value) -> bool {
+pub fn is_explained(model: &Description<'_>, state: &State, unexplained: &Value) -> bool {
     Unexplained::deserialize(unexplained).is_ok_and(|Unexplained { line, hidden }| {
         let limits = Limits::default();
         let clock = Clock::start(&limits);
@@ -224,7 +225,7 @@ impl Refusal {
             let trail = ways.trail();
             let mut states = vec![model.initial().swap_remove(trail.initial as usize)];
             for (at, action) in trail.actions.iter().enumerate() {
-                states.push(model.retake(&states[at], action));
+                states.push(retake(model, &states[at], action));
             }
             let path = Path {
                 states,

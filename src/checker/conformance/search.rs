@@ -5,6 +5,8 @@
 //! are counted. If that takes too much work, the search restarts [depth first](super::depth_first) and stops at the
 //! first explanation.
 
+use concord_search::limits::{Clock, Stop};
+use concord_search::model::NO_SYMMETRY;
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
 
@@ -13,8 +15,6 @@ use super::partition::{Halt, Partition, Partitions};
 use super::read::LogReader;
 use super::stepper::{PathSummary, States, Stepper};
 use super::{Log, LogError, Specification};
-use crate::model::NO_SYMMETRY;
-use crate::search::limits::{Clock, Stop};
 
 /// The number of states that the breadth-first search may expand before it switches to depth first. `VISITS_PER_LINE`
 /// is added for each explained line.

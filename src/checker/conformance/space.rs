@@ -3,13 +3,13 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
+use concord_search::model::logged::Request;
+use concord_search::model::{Action, Description, State};
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
 
-use super::model::{DETERMINISTIC, Label, Labels};
+use super::model::{DETERMINISTIC, Label, Labels, view};
 use super::pattern::View;
-use crate::model::logged::Request;
-use crate::model::{Action, Description, State};
 
 /// The number of states that are cached in addition to those in use. `STEPS` limits the cached transitions.
 const STATES: usize = 1 << 12;
@@ -80,7 +80,7 @@ impl<'a> StateCache<'a> {
     pub(super) fn view(&mut self, id: u32) -> &View {
         let node = &mut self.nodes[id as usize];
         node.view
-            .get_or_insert_with(|| self.model.view(&node.state))
+            .get_or_insert_with(|| view(self.model, &node.state))
     }
 
     pub(super) fn label(&self, label: u32) -> &Label {

@@ -3,6 +3,9 @@
 use std::borrow::Cow;
 use std::rc::Rc;
 
+use concord_search::limits::{Clock, Stop};
+use concord_search::model::logged::Request;
+use concord_search::model::{Action, Description, State};
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
 use indexmap::map::Entry;
@@ -14,9 +17,6 @@ use super::paths::{Paths, Root};
 use super::search::Goal;
 use super::space::StateCache;
 use super::{Place, Specification};
-use crate::model::logged::Request;
-use crate::model::{Action, Description, State};
-use crate::search::limits::{Clock, Stop};
 
 /// The number of states that are expanded between two checks of the time and memory limits.
 const CHECK_EVERY: usize = 64;

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::fmt::{self, Display};
 
+use concord_search::limits::{Clock, Stop};
+use concord_search::readable::{counted, visible};
 use serde::Serialize;
 
 use super::bounds::{self, Bound};
 use super::partition::Partition;
 use super::search::{Goal, Search};
 use super::{Log, LogError, Place, Refusal, Specification};
-use crate::readable::{counted, visible};
-use crate::search::limits::{Clock, Stop};
 
 /// The cap on the number of explanations of a log, low enough for every JSON parser to read it exactly.
 const MAX_WAYS: u64 = 1_000_000_000;
@@ -26,6 +26,19 @@ pub enum Conformance {
     Incomplete,
     /// A limit ended the search, or a bound of the model ruled out an explanation.
     Inconclusive,
+}
+
+impl Conformance {
+    /// Returns the word for this verdict in reports.
+    #[doc(hidden)]
+    pub fn name(self) -> &'static str {
+        match self {
+            Conformance::Conforms => "conforms",
+            Conformance::Refused => "refused",
+            Conformance::Incomplete => "incomplete",
+            Conformance::Inconclusive => "inconclusive",
+        }
+    }
 }
 
 /// The result of validating a log.
@@ -80,7 +93,7 @@ impl Specification {
     /// Checks whether some behavior of the model explains every line of a log.
     ///
     /// A refusal holds only for the current values of the model's parameters, which it lists.
-    /// [`Specification::validate_raising`] and [`Check::observed_by`](crate::Check::observed_by) also try larger
+    /// [`Specification::validate_raising`] and `Check::observed_by` also try larger
     /// values.
     ///
     /// # Errors
@@ -294,7 +307,7 @@ impl Display for Validated {
 }
 
 /// Returns the message that says which limit ended a check.
-pub(crate) fn reached(limit: Stop) -> &'static str {
+pub fn reached(limit: Stop) -> &'static str {
     match limit {
         Stop::States => "the maximum number of states was reached",
         Stop::Time => "the timeout was reached",

@@ -1,8 +1,7 @@
 //! Relates the variants of Quint and Apalache, `{"tag": name, "value": payload}`, to the values of Rust enums.
 
+use concord_search::readable::{self, NAME};
 use serde_json::{Map, Value, json};
-
-use crate::readable::{self, NAME};
 
 /// Returns the name and the payload of a variant.
 pub(super) fn split(pattern: &Value) -> Option<(&str, &Value)> {

@@ -1,12 +1,14 @@
 //! Builds the lines that name the assumptions that a counterexample breaks.
 
+use concord_search::model::{Bounds, Breach, Description};
+use concord_search::readable::sorted_by_key;
+
 use super::path::Path;
-use crate::model::{Bounds, Breach, Description};
 
 /// Returns one line for each assumption of `property` that the path breaks, the earliest first.
 pub(super) fn breaches(model: &Description<'_>, path: &Path, property: &str) -> Vec<String> {
-    let mut breaches = model.model.breaches(property, &path.states, &path.actions);
-    breaches.sort_by_key(|breach| breach.step);
+    let breaches = model.model.breaches(property, &path.states, &path.actions);
+    let breaches = sorted_by_key(breaches, |breach| breach.step);
     let line = |breach| sentence(property, breach, &model.schema().bounds);
     breaches.iter().map(line).collect()
 }

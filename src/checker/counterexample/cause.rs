@@ -1,13 +1,13 @@
 //! Builds the sentence that opens the report of a violation. The property supplies it, or a default quotes the state.
 
+use concord_search::model::{Description, NO_DEADLOCK, State};
+use concord_search::properties::Expectation;
+use concord_search::readable::{self, compact, short};
 use serde_json::Value;
 
 use super::explanation::Explanation;
 use super::format::Counterexample;
 use super::path::Path;
-use crate::model::{Description, NO_DEADLOCK, State};
-use crate::readable::{self, compact, short};
-use crate::search::properties::Expectation;
 
 /// Maximum length of a state that is quoted whole.
 const MAX_STATE: usize = 80;

@@ -1,12 +1,12 @@
 //! The displayed states and diagram of a path. They are saved with a counterexample, so that it can be shown without
 //! the model.
 
+use concord_search::model::{Lane, Mark};
+use concord_search::readable::{self, Selection};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::format::{Counterexample, SCHEMA};
-use crate::model::{Lane, Mark};
-use crate::readable::{self, Selection};
 
 /// The data needed to display a path: the violated property, the participants, and the effect of each step.
 #[derive(Clone, Debug, PartialEq, Default, Serialize, Deserialize)]
@@ -14,7 +14,7 @@ use crate::readable::{self, Selection};
 pub struct Explanation {
     /// The values that violate the property, such as `a reads 2, b reads 1`. Empty if nothing is violated.
     ///
-    /// One line for each [assumption](crate::checker::Assumption) that the path breaks comes first.
+    /// One line for each [assumption](concord_search::model::Assumption) that the path breaks comes first.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause: String,
     /// A one-sentence description of the violated property.
@@ -36,7 +36,8 @@ pub struct Explanation {
     pub conclusion: Vec<String>,
     /// For the accepted prefix of a rejected log, the first rejected line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) unexplained: Option<Value>,
+    #[doc(hidden)]
+    pub unexplained: Option<Value>,
 }
 
 /// The effect of one step of a path: its change to the state, and its marks in the sequence diagram.
@@ -69,7 +70,8 @@ impl Explained {
 
 impl Explanation {
     /// Returns an explanation that has a diagram but no states.
-    pub(crate) fn drawn(lanes: Vec<Lane>, marks: Vec<Vec<Mark>>) -> Self {
+    #[doc(hidden)]
+    pub fn drawn(lanes: Vec<Lane>, marks: Vec<Vec<Mark>>) -> Self {
         let steps = marks
             .into_iter()
             .map(|marks| Explained::new(&Value::Null, &Value::Null, marks));

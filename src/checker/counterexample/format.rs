@@ -1,11 +1,11 @@
 //! The file format of counterexamples: `concord.counterexample/1`.
 
+use concord_search::model::{Bounds, COMPUTABLE, Description, FairKinds, Kind, PropertyInfo};
+use concord_search::simulator::{EventKind, SEED};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::path::Path;
-use crate::model::{Bounds, COMPUTABLE, Description, FairKinds, Kind, PropertyInfo};
-use crate::simulator::{EventKind, SEED};
 
 /// The variant name of the correct model.
 pub const CORRECT: &str = "correct";
@@ -31,7 +31,7 @@ pub struct Counterexample {
     pub kind: Kind,
     /// The fairness constraints of a liveness property.
     pub fairness: Option<FairKinds>,
-    /// [`digest`](crate::checker::digest) of the initial state.
+    /// [`digest`](concord_search::digest::digest) of the initial state.
     pub init: String,
     /// The steps from the initial state.
     pub steps: Vec<Step>,
@@ -47,25 +47,27 @@ pub struct Step {
     pub action: Value,
     /// The action's display text.
     pub text: String,
-    /// The [`digest`](crate::checker::digest) of the state after the step.
+    /// The [`digest`](concord_search::digest::digest) of the state after the step.
     pub state: String,
 }
 
 /// The model and variant that a path belongs to.
-pub(crate) struct Origin<'a> {
-    pub(crate) model: &'a str,
-    pub(crate) variant: &'a str,
+pub struct Origin<'a> {
+    pub model: &'a str,
+    pub variant: &'a str,
 }
 
 impl Origin<'_> {
     /// Returns the system part of the model's name.
-    pub(crate) fn system(&self) -> &str {
+    pub fn system(&self) -> &str {
         self.model.split('/').next().unwrap_or(self.model)
     }
 }
 
 impl Counterexample {
-    pub(crate) fn new(
+    /// Records a path that violates a property. With `cycle_start`, the steps from that index on repeat forever.
+    #[doc(hidden)]
+    pub fn new(
         model: &Description<'_>,
         origin: &Origin<'_>,
         property: &PropertyInfo,
@@ -89,7 +91,8 @@ impl Counterexample {
 
     /// Returns whether the path ends in a failure of the model's code, such as a panic. Its actions are then saved as
     /// indices.
-    pub(crate) fn is_failure(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_failure(&self) -> bool {
         self.property == COMPUTABLE
     }
 

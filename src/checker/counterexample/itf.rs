@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use concord_search::model::Kind;
+use concord_search::readable::{NAME, object_of};
 use serde_json::{Map, Value, json};
 
 use super::explanation::Explanation;
 use super::format::Counterexample;
-use crate::model::Kind;
-use crate::readable::{NAME, object_of};
 
 /// The only variable of a model whose states have no named parts.
 const STATE: &str = "state";
@@ -19,14 +19,15 @@ impl Counterexample {
     /// For a liveness violation, `loop` is the index of the state that the last state repeats.
     ///
     /// These are the displayed states. For a trace that can be validated against the model, use
-    /// [`Subject::itf`](crate::registry::Subject::itf).
+    /// `Subject::itf`.
     #[must_use]
     pub fn to_itf(&self, explanation: &Explanation) -> String {
         self.itf_of(explanation.states())
     }
 
     /// Returns the ITF trace with these states: the initial one, and one for each step.
-    pub(crate) fn itf_of(&self, mut states: Vec<Value>) -> String {
+    #[doc(hidden)]
+    pub fn itf_of(&self, mut states: Vec<Value>) -> String {
         // ITF reserves names that begin with `#`.
         let are_variables =
             |parts: &Map<_, _>| !parts.keys().any(|name: &String| name.starts_with('#'));

@@ -6,13 +6,13 @@
 
 use std::collections::HashSet;
 
+use concord_search::model::{Action, Description, RecordedAction, State};
+use concord_search::readable;
 use serde_json::Value;
 
 use super::format::Counterexample;
 use super::path::Path;
 use super::rerun::EXPLAINED;
-use crate::model::{Action, Description, RecordedAction, State};
-use crate::readable;
 
 /// The maximum number of steps that are tried beyond the length of the counterexample.
 const MAX_DETOURS: usize = 20_000;

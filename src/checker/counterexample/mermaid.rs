@@ -4,19 +4,20 @@ use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
 use std::ops::Range;
 
+use concord_search::model::MarkKind;
+use concord_search::readable;
+
 use super::sequence::{Sequence, written};
-use crate::model::MarkKind;
-use crate::readable;
 
 /// The maximum size of a diagram: Mermaid's default `maxTextSize`. Mermaid counts UTF-16 units, which never outnumber
 /// UTF-8 bytes.
-pub(crate) const MAX_BYTES: usize = 50_000;
+pub const MAX_BYTES: usize = 50_000;
 
 /// Maximum characters of a label, so that no single label fills a diagram.
 const MAX_LABEL: usize = 1_000;
 
 /// Returns the largest count up to `max` that fits, or 0. Smaller counts are assumed to fit as well.
-pub(crate) fn largest(max: usize, fits: impl Fn(usize) -> bool) -> usize {
+pub fn largest(max: usize, fits: impl Fn(usize) -> bool) -> usize {
     // A complete diagram has no note on omissions, so it may fit although a smaller one does not.
     if fits(max) {
         return max;
@@ -26,7 +27,7 @@ pub(crate) fn largest(max: usize, fits: impl Fn(usize) -> bool) -> usize {
 }
 
 /// Shortens a label, and escapes the characters that are Mermaid syntax.
-pub(crate) fn label(text: &str) -> String {
+pub fn label(text: &str) -> String {
     let mut label = String::new();
     for char in readable::cut(readable::visible(text), MAX_LABEL).chars() {
         match char {

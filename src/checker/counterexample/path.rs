@@ -2,19 +2,19 @@
 
 use std::collections::HashSet;
 
+use concord_search::fairness::Strength;
+use concord_search::model::{Action, Description, RecordedAction, State};
+use concord_search::properties::Expectation;
+use concord_search::readable;
 use indexmap::IndexMap;
 
 use super::format::Step;
-use crate::model::{Action, Description, RecordedAction, State};
-use crate::readable;
-use crate::search::fairness::Strength;
-use crate::search::properties::Expectation;
 
 /// An executed path. It has one more state than actions.
 #[derive(Clone)]
-pub(crate) struct Path {
-    pub(crate) states: Vec<State>,
-    pub(crate) actions: Vec<Action>,
+pub struct Path {
+    pub states: Vec<State>,
+    pub actions: Vec<Action>,
 }
 
 impl Path {
@@ -27,7 +27,7 @@ impl Path {
 
     /// Executes a path given as the index of its initial state, then of each action among the enabled ones. Returns
     /// `None` if the model no longer offers one of them.
-    pub(crate) fn of_enabled(model: &Description<'_>, indices: &[u32]) -> Option<Self> {
+    pub fn of_enabled(model: &Description<'_>, indices: &[u32]) -> Option<Self> {
         let mut path = Path::of_listed(model, &indices[..1])?;
         for index in &indices[1..] {
             path.take_enabled(model, *index)?;
@@ -36,7 +36,7 @@ impl Path {
     }
 
     /// Appends the action with this index among the enabled ones.
-    pub(crate) fn take_enabled(&mut self, model: &Description<'_>, index: u32) -> Option<()> {
+    pub fn take_enabled(&mut self, model: &Description<'_>, index: u32) -> Option<()> {
         let (action, next) = model.enabled(self.last()).nth(index as usize)?;
         self.push(action, next);
         Some(())
@@ -48,7 +48,7 @@ impl Path {
     }
 
     /// Expands each transition that combines several steps into its individual steps.
-    pub(crate) fn split(self, model: &Description<'_>) -> Option<Self> {
+    pub fn split(self, model: &Description<'_>) -> Option<Self> {
         let mut path = Path::new(self.states[0].clone());
         for (action, next) in self
             .actions
@@ -68,7 +68,7 @@ impl Path {
     }
 
     /// Appends the transition that violates a transition property, since a search finds only its source.
-    pub(crate) fn completed(mut self, model: &Description<'_>, property: usize) -> Self {
+    pub fn completed(mut self, model: &Description<'_>, property: usize) -> Self {
         if model.properties[property].is_transition
             && !self.violates_at(model, property, self.actions.len())
         {
@@ -92,7 +92,7 @@ impl Path {
     }
 
     /// Executes a path given as indices, like [`Path::of_enabled`], but the indices also count disabled actions.
-    pub(crate) fn of_listed(model: &Description<'_>, indices: &[u32]) -> Option<Self> {
+    pub fn of_listed(model: &Description<'_>, indices: &[u32]) -> Option<Self> {
         let mut path = Path::new(model.initial().into_iter().nth(indices[0] as usize)?);
         for index in &indices[1..] {
             let action = model.listed(path.last()).into_iter().nth(*index as usize)?;
@@ -117,12 +117,13 @@ impl Path {
         Ok(path)
     }
 
-    pub(crate) fn last(&self) -> &State {
+    /// Returns the state at the end of the path.
+    pub fn last(&self) -> &State {
         self.states.last().expect("a path has a first state")
     }
 
     /// Appends `action` if it is enabled, and returns whether it was.
-    pub(crate) fn take(&mut self, model: &Description<'_>, action: Action) -> bool {
+    pub fn take(&mut self, model: &Description<'_>, action: Action) -> bool {
         let Some(next) = model.successor(self.last(), &action) else {
             return false;
         };
@@ -131,7 +132,7 @@ impl Path {
     }
 
     /// Returns the path's steps in the format of a counterexample file.
-    pub(crate) fn steps(&self, model: &Description<'_>, by_position: bool) -> Vec<Step> {
+    pub fn steps(&self, model: &Description<'_>, by_position: bool) -> Vec<Step> {
         let steps = self.actions.iter().zip(&self.states[1..]);
         let steps = steps.map(|(action, state)| Step {
             action: model.encode(action, by_position),
@@ -144,7 +145,7 @@ impl Path {
     /// Returns why this path does not violate a property, or `None` if it does. A liveness property must be violated
     /// by the cycle from `cycle_start` or, without one, by ending in a terminal state. An action that crosses the
     /// boundary counts as enabled.
-    pub(crate) fn objection(
+    pub fn objection(
         &self,
         model: &Description<'_>,
         property: usize,

@@ -1,5 +1,8 @@
 //! Replays saved counterexamples, and reports the result as `concord.rerun/1`.
 
+use concord_search::model::logged::CONSTRUCTED;
+use concord_search::model::{Action, Description, Kind, RecordedAction, State};
+use concord_search::readable;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -8,12 +11,9 @@ use super::explanation::Explanation;
 use super::format::{Counterexample, SCHEMA};
 use super::matching::{Matcher, Reading};
 use super::path::Path;
-use crate::model::logged::CONSTRUCTED;
-use crate::model::{Action, Description, Kind, RecordedAction, State};
-use crate::readable;
 
 /// The name of the pseudo-property under which the accepted prefix of a rejected log is saved as a counterexample.
-pub(crate) const EXPLAINED: &str = "next_line_is_explained";
+pub const EXPLAINED: &str = "next_line_is_explained";
 
 /// The beginning of the reason why a counterexample on which the model's code fails is unusable.
 const MODEL_FAILS: &str = "the model fails";
@@ -137,8 +137,8 @@ impl Reproduction {
     }
 
     /// Returns whether the steps fail in another way than the saved one.
-    #[cfg(feature = "registry")]
-    pub(crate) fn fails_otherwise(&self) -> bool {
+    #[doc(hidden)]
+    pub fn fails_otherwise(&self) -> bool {
         match self {
             Reproduction::OtherViolation { .. } => true,
             Reproduction::Unusable { why, .. } => why.starts_with(MODEL_FAILS),
@@ -262,7 +262,7 @@ struct Document<'a> {
 }
 
 /// Replays `recorded` and checks its property again. Without `explains`, prefixes of logs are unusable.
-pub(crate) fn reproduce(
+pub fn reproduce(
     model: &Description<'_>,
     recorded: &Counterexample,
     explanation: Option<&Explanation>,
@@ -400,7 +400,7 @@ fn compare(matcher: &Matcher<'_>, path: &Path, explanation: Option<&Explanation>
 
 /// Decodes recorded actions, and returns them with a model that stutters if they do. Fails with the index of the first
 /// unknown action.
-pub(crate) fn decode<'a>(
+pub fn decode<'a>(
     model: &Description<'a>,
     values: &[Value],
     by_position: bool,
@@ -439,7 +439,7 @@ impl Trial {
 }
 
 /// Replays recorded actions from every initial state of `model`, and returns the worst result.
-pub(crate) fn trial(model: &Description<'_>, steps: &[Value]) -> Trial {
+pub fn trial(model: &Description<'_>, steps: &[Value]) -> Trial {
     let actions = match decode(model, steps, false) {
         Ok((_, actions)) => actions,
         Err((step, message)) => return Trial::Unknown { step, message },

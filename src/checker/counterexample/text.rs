@@ -2,11 +2,11 @@
 
 use std::fmt::{self, Display};
 
+use concord_search::readable;
 use serde_json::Value;
 
 use super::explanation::Explanation;
 use super::format::Counterexample;
-use crate::readable;
 
 /// Maximum length of an initial state that is printed with [`States::Changes`].
 const MAX_START: usize = 100;

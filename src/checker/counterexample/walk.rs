@@ -1,5 +1,8 @@
 //! Replays a path to explain it, and lists the actions that are enabled at its end.
 
+use concord_search::model::State;
+use concord_search::model::{Description, Lane, MarkKind};
+use concord_search::readable;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -10,8 +13,6 @@ use super::format::{Counterexample, Step};
 use super::matching::{Matcher, Reading};
 use super::path::Path;
 use super::rerun::decode;
-use crate::model::{Description, Lane, MarkKind};
-use crate::readable;
 
 /// A path that a user extends one step at a time, as in `explore`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -38,11 +39,7 @@ pub struct Enabled {
 
 /// Replays actions from the initial state at index `beginning`, and returns the path with the actions enabled at its
 /// end.
-pub(crate) fn walk(
-    model: &Description<'_>,
-    beginning: usize,
-    values: &[Value],
-) -> Result<Walk, String> {
+pub fn walk(model: &Description<'_>, beginning: usize, values: &[Value]) -> Result<Walk, String> {
     let initial = model.initial();
     let first = initial.get(beginning).cloned();
     let first = first.ok_or("the model has no such initial state")?;
@@ -69,7 +66,7 @@ pub(crate) fn walk(
 }
 
 /// Returns the state changes and the sequence diagram of a path.
-pub(crate) fn explain(model: &Description<'_>, path: &Path) -> Explanation {
+pub fn explain(model: &Description<'_>, path: &Path) -> Explanation {
     let states = path.states.iter();
     let states: Vec<_> = states.map(|state| model.readable(state)).collect();
     let (mut lanes, marks) = model.diagram(&path.states, &path.actions);
@@ -101,7 +98,7 @@ pub(crate) fn explain(model: &Description<'_>, path: &Path) -> Explanation {
 }
 
 /// Returns the state changes and the sequence diagram of a counterexample's path, with the cause of the violation.
-pub(crate) fn explain_violation(
+pub fn explain_violation(
     model: &Description<'_>,
     path: &Path,
     found: &Counterexample,
@@ -124,10 +121,7 @@ pub(crate) fn explain_violation(
 }
 
 /// Explains a counterexample. Returns `None` if its steps cannot be taken.
-pub(crate) fn explain_found(
-    model: &Description<'_>,
-    found: &Counterexample,
-) -> Option<Explanation> {
+pub fn explain_found(model: &Description<'_>, found: &Counterexample) -> Option<Explanation> {
     with_path(model, found, |matcher, path| {
         let mut explanation = explain_violation(matcher.model, path, found);
         for (at, step) in explanation.steps.iter_mut().enumerate() {
@@ -137,15 +131,17 @@ pub(crate) fn explain_found(
     })
 }
 
-/// Returns the states of a counterexample in the form that logs are compared with, or `None` if the model no longer
-/// reaches the saved states.
-#[cfg(feature = "registry")]
-pub(crate) fn logged_states(model: &Description<'_>, found: &Counterexample) -> Option<Vec<Value>> {
+/// Converts each state of a counterexample to JSON. Returns `None` if the model no longer reaches the saved states.
+pub fn state_values(
+    model: &Description<'_>,
+    found: &Counterexample,
+    convert: fn(&Description<'_>, &State) -> Value,
+) -> Option<Vec<Value>> {
     with_path(model, found, |matcher, path| {
         let states = path
             .states
             .iter()
-            .map(|state| matcher.model.logged_state(state));
+            .map(|state| convert(matcher.model, state));
         matcher
             .first_difference(path)
             .is_none()

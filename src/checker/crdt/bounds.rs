@@ -2,9 +2,8 @@
 
 use std::fmt::{self, Display};
 
+use concord_search::readable::counted;
 use serde_json::{Map, Value};
-
-use crate::readable::counted;
 
 pub(super) const MAX_REPLICAS: usize = 8;
 /// The maximum of `replicas * operations`. Each possible operation needs a bit in a `u64` and a unique character.

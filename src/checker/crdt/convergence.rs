@@ -4,6 +4,12 @@ use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
+use concord_counterexample::format::Counterexample;
+use concord_counterexample::rerun::Rerun;
+use concord_search::invalid::catch_mistake;
+use concord_search::model::short_type_name;
+use concord_search::simulator::Simulator;
+
 use super::bounds::{Bounds, Delivery};
 use super::executor::Callbacks;
 use super::live::{Reach, WalkOptions};
@@ -14,12 +20,7 @@ use super::run::{Plan, run};
 use super::schedule::{Schedule, replay};
 use super::spec::Specification;
 use super::{Replicated, Violation};
-use crate::counterexample::format::Counterexample;
-use crate::counterexample::rerun::Rerun;
 use crate::engine::check::Check;
-use crate::model::short_type_name;
-use crate::search::invalid::catch_mistake;
-use crate::simulator::Simulator;
 
 /// A check that a [`Replicated`] type converges, does not panic, and satisfies its specifications.
 ///

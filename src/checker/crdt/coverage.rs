@@ -4,6 +4,9 @@
 
 use std::sync::Arc;
 
+use concord_search::model::{Condition, Predicate, Premise};
+use concord_search::readable::counted;
+
 use super::action::Kind;
 use super::bounds::{Bounds, Delivery};
 use super::history::{Histories, HistoryId, Input};
@@ -12,8 +15,6 @@ use super::properties::{CONVERGES, comparable};
 use super::reduction::{are_deliverable, reaches};
 use super::spec::SpecificationInfo;
 use super::state::State;
-use crate::model::{Condition, Predicate, Premise};
-use crate::readable::counted;
 
 /// Returns the ways in which the model is smaller than a real system.
 pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<String> {

@@ -2,6 +2,9 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use concord_search::model::Checkable as _;
+use concord_search::readable::sorted_by_key;
+
 use super::action::{Action, Kind, MessageName};
 use super::bounds::Delivery;
 use super::history::{Histories, HistoryId, Input};
@@ -10,7 +13,6 @@ use super::networks::Network;
 use super::properties::{Divergence, divergence};
 use super::state::{State, Step};
 use crate::cluster::letter;
-use crate::model::Checkable as _;
 
 const DETERMINISM: &str = "Derive identifiers, timestamps and random seeds from the replica's index, share no state \
     between replicas, and do not depend on the iteration order of a `HashMap`";
@@ -175,8 +177,8 @@ pub(super) fn divergence_text(operations: &str, values: [(u8, String); 2]) -> St
 /// Returns the names of the operations in a replica's history, as text.
 fn operations(table: &Histories, id: HistoryId) -> String {
     let names = table.operations(id).into_iter();
-    let mut names = Vec::from_iter(names.map(|id| MessageName::of(table, id)));
-    names.sort_by_key(|name| (name.sender, name.number));
+    let names = names.map(|id| MessageName::of(table, id));
+    let names = sorted_by_key(names, |name| (name.sender, name.number));
     operations_text(names.iter().map(MessageName::to_string))
 }
 
@@ -299,9 +301,7 @@ fn sync_all(model: &ConvergenceModel, last: &State) -> State {
         table.child(parent, input).unwrap_or(parent)
     };
     if !bounds.has_sync_callback() {
-        let mut operations = last.messages();
-        operations.sort_by_key(|id| table.causal_rank(*id));
-        for id in operations {
+        for id in sorted_by_key(last.messages(), |id| table.causal_rank(*id)) {
             for to in last.replicas().filter(|to| *to != table[id].inputs.replica) {
                 give(&mut state, to, Input::Receive(id));
             }

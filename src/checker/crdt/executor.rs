@@ -13,6 +13,8 @@ use std::slice;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use concord_search::invalid::refuse;
+use concord_search::panics::catch_panic;
 use foldhash::HashMap;
 use foldhash::quality::FixedState;
 
@@ -22,8 +24,6 @@ use super::history::{
 use super::live::{Replicas, TypedReplicas};
 use super::spec::{Event, Read, Specification};
 use super::{Replicated, diagnosis};
-use crate::search::invalid::refuse;
-use crate::search::panics::catch_panic;
 
 const CONFIGURED: &str = "the bounds enable only inputs that have a callback";
 

@@ -3,6 +3,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use concord_counterexample::format::Counterexample;
+use concord_counterexample::rerun::Rerun;
+use concord_search::audit;
+use concord_search::invalid::refuse;
+use concord_search::model::{self, Bound, Checkable, Claim, Goal, Lane, Mark, MarkKind, probe};
+use concord_search::readable;
 use serde_json::Value;
 use stateright::Model;
 
@@ -16,13 +22,7 @@ use super::spec::SpecificationInfo;
 use super::state::{State, Step};
 use super::{coverage, diagnosis, reduction};
 use crate::cluster::letter;
-use crate::counterexample::format::Counterexample;
-use crate::counterexample::rerun::Rerun;
 use crate::engine::check::Check;
-use crate::model::{self, Bound, Checkable, Claim, Goal, Lane, Mark, MarkKind, probe};
-use crate::readable;
-use crate::search::audit;
-use crate::search::invalid::refuse;
 
 /// The maximum number of times that the determinism audit repeats a new input. It is lower than for other models,
 /// because most inputs are replayed later anyway.

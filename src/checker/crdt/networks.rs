@@ -2,13 +2,14 @@
 
 use std::fmt::{self, Debug, Display};
 
+use concord_search::model::Verdict;
+use concord_search::readable::counted;
+
 use super::bounds::Delivery;
 use super::model::ConvergenceModel;
 use super::report::Report;
 use super::run::{Plan, run};
 use crate::engine::open_bound::DEFAULT_TIME;
-use crate::model::Verdict;
-use crate::readable::counted;
 
 /// An assumption about the network: its delivery order, and whether it duplicates messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -1,10 +1,11 @@
 //! The properties that every CRDT check has: convergence, absence of panics, and the user's specifications.
 
+use concord_search::model::{Claim, Predicate, Stated};
+
 use super::diagnosis;
 use super::history::Input;
 use super::model::ConvergenceModel;
 use super::state::State;
-use crate::model::{Claim, Predicate, Stated};
 
 pub(super) const CONVERGES: &str = "converges";
 pub(super) const NO_PANIC: &str = "no_panic";

@@ -2,11 +2,12 @@
 
 use std::fmt::{self, Debug, Display};
 
+use concord_search::model::Verdict;
+use concord_search::readable::counted;
+use concord_search::sampling::Sampling;
+
 use super::bounds::Bounds;
 use super::violation::Violation;
-use crate::model::Verdict;
-use crate::readable::counted;
-use crate::search::sampling::Sampling;
 
 /// The verdict on a replicated type, with the executions that it covers.
 #[derive(Clone)]

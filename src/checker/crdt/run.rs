@@ -3,6 +3,13 @@
 use std::cell::RefCell;
 use std::time::{Duration, Instant};
 
+use concord_search::assurance::Assurance;
+use concord_search::invalid::catch_mistake;
+use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
+use concord_search::model::{Description, Verdict};
+use concord_search::readable::counted;
+use concord_search::sampling::Sampling;
+
 use super::bounds::Bounds;
 use super::live::Reach;
 use super::model::ConvergenceModel;
@@ -14,12 +21,6 @@ use crate::engine::open_bound::{DEFAULT_MEMORY, DEFAULT_TIME, DEFAULT_WALKS, SEA
 use crate::engine::run::Search;
 use crate::engine::simulation::Walks;
 use crate::engine::simulation::campaign::{Campaign, Sample, isolated, scope};
-use crate::model::{Description, Verdict};
-use crate::readable::counted;
-use crate::search::assurance::Assurance;
-use crate::search::invalid::catch_mistake;
-use crate::search::limits::{Limits, Notice, Observer, Progress, Stop};
-use crate::search::sampling::Sampling;
 
 /// The minimum number of operations that a search must cover to pass, so that two operations can be concurrent.
 const MIN_OPERATIONS: usize = 2;

@@ -1,15 +1,16 @@
 //! Runs single executions of a replicated type, chosen by a property test or a fuzzer.
 
+use concord_counterexample::format::{CORRECT, Counterexample, Origin};
+use concord_search::invalid::refuse;
+use concord_search::limits::{Clock, Limits};
+use concord_search::model::Checkable as _;
+
 use super::action::Kind;
 use super::bounds::Delivery;
 use super::model::ConvergenceModel;
 use super::run::{describe, nothing_compared};
 use super::violation::Violation;
-use crate::counterexample::format::{CORRECT, Counterexample, Origin};
 use crate::engine::simulation::shrink::shrink;
-use crate::model::Checkable as _;
-use crate::search::invalid::refuse;
-use crate::search::limits::{Clock, Limits};
 
 /// A list of choices that selects one execution of a replicated type.
 /// [`Convergence::replay`](super::Convergence::replay) runs it.

@@ -2,6 +2,15 @@
 
 use std::fmt::{self, Debug, Display};
 
+use concord_counterexample::explanation::{Explanation, Saved};
+use concord_counterexample::format::Counterexample;
+use concord_counterexample::sequence::Sequence;
+use concord_counterexample::text::{States, tell};
+use concord_counterexample::walk::explain_found;
+use concord_search::model::Description;
+use concord_search::readable::visible;
+use concord_search::simulator::run::Run;
+use concord_search::simulator::{Execution as _, Matching, Scope, Setup, summarize};
 use serde::Deserialize as _;
 
 use super::action::Action;
@@ -10,16 +19,7 @@ use super::live::LiveSimulator;
 use super::model::ConvergenceModel;
 use super::networks::Network;
 use super::test_code::TestCode;
-use crate::counterexample::explanation::{Explanation, Saved};
-use crate::counterexample::format::Counterexample;
-use crate::counterexample::sequence::Sequence;
-use crate::counterexample::text::{States, tell};
-use crate::counterexample::walk::explain_found;
 use crate::engine::simulation::recording;
-use crate::model::Description;
-use crate::readable::visible;
-use crate::simulator::run::Run;
-use crate::simulator::{Execution as _, Matching, Scope, Setup, summarize};
 
 /// An execution that violates a property.
 ///

@@ -5,8 +5,24 @@ use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
 
+use concord_counterexample::format::Counterexample;
+use concord_counterexample::rerun::Rerun;
+#[cfg(feature = "distributed")]
+use concord_distributed::Process;
+use concord_search::diagnostics::{Diagnosis, Diagnostics};
+use concord_search::disk::Disk;
+use concord_search::error::SearchError;
+use concord_search::fairness::Strength;
+use concord_search::limits::{Limits, Observer, Progress};
+use concord_search::model::{
+    Assumption, Checkable, Condition, Definition, Description, DynModel, Kind, Mode, Options,
+    Parameter, Premise, Property, PropertyInfo, SearchCode, Searchable, Settings, Stated, Typed,
+};
+use concord_search::proof::{Method, Prover};
+use concord_search::simulator::Simulator;
 use stateright::{Model, Representative};
 
+use super::backend::Backend;
 use super::checked::Checked;
 use super::deepening::RunSearch;
 use super::findings::Job;
@@ -15,21 +31,6 @@ use super::run::Search;
 use super::simulation::{Simulation, Walks, recording};
 #[cfg(feature = "logs")]
 use crate::conformance::{Log, LogError, LogLine, Specification, Validated};
-use crate::counterexample::format::Counterexample;
-use crate::counterexample::rerun::Rerun;
-use crate::model::{
-    Assumption, Checkable, Condition, Definition, Description, DynModel, Frontiers, Kind, Mode,
-    Options, Parameter, Premise, Property, PropertyInfo, Searchable, Settings, Stated, Typed,
-};
-use crate::search::backend::{Backend, SearchError};
-use crate::search::diagnostics::{Diagnosis, Diagnostics};
-use crate::search::disk::Disk;
-#[cfg(feature = "distributed")]
-use crate::search::distributed::Process;
-use crate::search::fairness::Strength;
-use crate::search::limits::{Limits, Observer, Progress};
-use crate::search::proof::{Method, Prover};
-use crate::simulator::Simulator;
 
 /// A model with its properties, fairness and search limits.
 ///
@@ -64,6 +65,17 @@ impl<M: Model + 'static> Check<M> {
         M: Checkable,
     {
         Self::with(Definition::declared(), model)
+    }
+
+    /// Starts a check like [`Check::declared`], but compiles only the model's code that a search calls.
+    ///
+    /// The check cannot run by itself. Pass it to `registry::Precompiled`, which adds the rest.
+    #[must_use]
+    pub fn precompiled(model: M) -> Self
+    where
+        M: Checkable,
+    {
+        Self::with(Definition::precompiled(), model)
     }
 
     fn with(definition: Definition<M>, model: M) -> Self {
@@ -698,8 +710,8 @@ impl<M: Model + 'static> Check<M> {
         let max_states = self.limits.max_states.unwrap_or(usize::MAX);
         let boundary = self.definition.boundary.as_ref();
         let key = |state: &M::State| {
-            crate::model::is_within(boundary, &self.model, state)
-                .then(|| crate::search::fingerprint::hash(state))
+            concord_search::model::is_within(boundary, &self.model, state)
+                .then(|| concord_search::fingerprint::hash(state))
         };
         crate::graph::reachable::reached(&self.model, &key, max_states).graph
     }
@@ -870,14 +882,11 @@ impl<M: Searchable> Check<M> {
 
     /// Returns the type-erased model and its options, and drops the limits.
     pub(crate) fn erase(self) -> (Arc<dyn DynModel>, Options) {
-        self.erase_with(Frontiers::typed())
+        self.erase_with(SearchCode::typed())
     }
 
-    pub(crate) fn erase_with(
-        self,
-        frontiers: Option<Frontiers<M>>,
-    ) -> (Arc<dyn DynModel>, Options) {
-        let model = Typed::owned_with(self.model, self.definition, frontiers);
+    pub(crate) fn erase_with(self, code: SearchCode<M>) -> (Arc<dyn DynModel>, Options) {
+        let model = Typed::owned_with(self.model, self.definition, code);
         (model, self.options)
     }
 }

@@ -2,20 +2,20 @@
 
 use std::fmt::{self, Debug, Display};
 
+use concord_counterexample::explanation::{Explanation, Saved};
+use concord_counterexample::format::Counterexample;
+use concord_counterexample::text::{States, tell_path};
+use concord_counterexample::walk::explain_violation;
+use concord_search::assurance::Assurance;
+use concord_search::limits::{Notice, Stop};
+use concord_search::model::{COMPUTABLE, Description, Options, Property, Searchable, Verdict};
+use concord_search::sampling::Sampling;
 use stateright::Model;
 
 use super::findings::{Findings, Job};
 use super::proving::PAIRS;
 use super::report::Run;
 use super::simulation::SIMULATION;
-use crate::counterexample::explanation::{Explanation, Saved};
-use crate::counterexample::format::Counterexample;
-use crate::counterexample::text::{States, tell_path};
-use crate::counterexample::walk::explain_violation;
-use crate::model::{COMPUTABLE, Description, Options, Property, Searchable, Verdict};
-use crate::search::assurance::Assurance;
-use crate::search::limits::{Notice, Stop};
-use crate::search::sampling::Sampling;
 
 /// The result of running a [`Check`](crate::Check): state counts, and each property's verdict and path.
 pub struct Checked<M: Model> {
@@ -368,7 +368,7 @@ impl Display for PropertyResult {
             return Ok(());
         };
         for line in explanation.cause.lines() {
-            writeln!(f, "    {}", crate::readable::visible(line))?;
+            writeln!(f, "    {}", concord_search::readable::visible(line))?;
         }
         if !statement.is_empty() {
             let id = id.map(|id| format!("{id}: ")).unwrap_or_default();

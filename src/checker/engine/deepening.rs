@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use concord_search::diagnostics::Diagnosis;
+use concord_search::error::SearchError;
+use concord_search::limits::{Limits, Stop};
+use concord_search::model::{Description, Verdict};
+
 use super::findings::Findings;
 use super::run::Search;
 use super::vacuity::NO_WARNINGS;
-use crate::model::{Description, Verdict};
-use crate::search::backend::SearchError;
-use crate::search::diagnostics::Diagnosis;
-use crate::search::limits::{Limits, Stop};
 
 /// Returns the model, with these bounds changed. The previous result has been dropped.
 pub(crate) type Describe<'f, 'm> = dyn FnMut(&[(&'static str, u64)]) -> Description<'m> + 'f;
@@ -20,7 +21,7 @@ pub(crate) type RunSearch<'f> =
 /// Runs a search. If it completes without a violation and the model has a [`Deepening`], searches again in memory
 /// under the larger bound. Returns the second result if that completes or finds a violation, otherwise the first.
 ///
-/// [`Deepening`]: crate::model::Deepening
+/// [`Deepening`]: concord_search::model::Deepening
 pub(super) fn search<'m>(
     search: &Search<'_>,
     describe: &mut Describe<'_, 'm>,

@@ -2,93 +2,73 @@
 
 use std::cell::Cell;
 use std::io::{self, Write as _};
-use std::sync::Arc;
 
+use concord_counterexample::path::Path;
+use concord_search::diagnostics::{Diagnosis, Diagnostics};
+use concord_search::error::SearchError;
+use concord_search::invalid::catch_mistake;
+use concord_search::limits::{Limits, Notice, Observer, Progress};
+use concord_search::model::{Bounds, Description, Verdict};
+use concord_search::progress::Estimate;
+
+use super::backend::Backend;
 use super::findings::{Findings, Job};
-use crate::counterexample::path::Path;
-use crate::model::{Bounds, Description, Verdict};
-use crate::search::backend::{Backend, SearchError};
-use crate::search::diagnostics::{Diagnosis, Diagnostics};
-use crate::search::invalid::catch_mistake;
-use crate::search::limits::{Limits, Notice, Observer, Progress};
-use crate::search::progress::Estimate;
 
 /// The number of steps for which an audit follows the cycle of a counterexample.
 const CYCLE_STEPS: usize = 256;
 
-impl Diagnosis {
-    pub(crate) fn of<'a, 'm: 'a>(models: impl IntoIterator<Item = &'a Description<'m>>) -> Self {
-        let mut diagnosis = Diagnosis::default();
-        models.into_iter().for_each(|model| diagnosis.add(model));
-        diagnosis
-    }
-
-    pub(crate) fn add(&mut self, model: &Description<'_>) {
-        if let Some(source) = &model.schema().diagnostics
-            && !self.sources.iter().any(|known| Arc::ptr_eq(known, source))
-        {
-            self.sources.push(Arc::clone(source));
+/// Adds the notices of a diagnosis to the findings, or replaces them after a failed audit, unless the observer takes that over.
+pub(super) fn apply_diagnosis(
+    diagnosis: Diagnosis,
+    model: &Description<'_>,
+    job: Job<'_>,
+    mut findings: Findings,
+    limits: &Limits,
+    observer: &dyn Observer,
+    backend: &Backend,
+) -> Result<Findings, SearchError> {
+    let Some(source) = &model.schema().diagnostics else {
+        return Ok(findings);
+    };
+    let violated =
+        (findings.properties.iter()).filter(|finding| finding.verdict == Verdict::Violated);
+    for finding in violated {
+        if let Some(path) = &finding.path {
+            let replay = || retake(model, path, finding.cycle_start);
+            // The audit reports an error of these steps.
+            let _ = catch_mistake(|| source.trace(&replay));
         }
     }
-
-    /// Also asks for a hint, because a limit has ended the run.
-    pub(super) fn mark_unfinished(&mut self, findings: &Findings) {
-        self.unfinished = Some(findings.run.bounds.clone());
+    let is_invalid = matches!(findings.notices.last(), Some(Notice::Invalid(_)));
+    let diagnosis = observer.defer(diagnosis).unwrap_or_default();
+    let mut audits = diagnosis.audit(limits);
+    if backend.any(audits.is_err())? && audits.is_ok() {
+        let why = "no verdict: the audit has failed in another process";
+        audits = Err(SearchError::invalid(why));
     }
-
-    /// Adds the notices to the findings, or replaces them after a failed audit, unless the observer takes that over.
-    pub(super) fn apply(
-        self,
-        model: &Description<'_>,
-        job: Job<'_>,
-        mut findings: Findings,
-        limits: &Limits,
-        observer: &dyn Observer,
-        backend: &Backend,
-    ) -> Result<Findings, SearchError> {
-        let Some(source) = &model.schema().diagnostics else {
-            return Ok(findings);
-        };
-        let violated =
-            (findings.properties.iter()).filter(|finding| finding.verdict == Verdict::Violated);
-        for finding in violated {
-            if let Some(path) = &finding.path {
-                let replay = || retake(model, path, finding.cycle_start);
-                // The audit reports an error of these steps.
-                let _ = catch_mistake(|| source.trace(&replay));
-            }
+    match audits {
+        Err(error) => findings = Findings::invalid(model, job, &error),
+        Ok(_) if is_invalid => {}
+        Ok(mut notices) => {
+            notices.extend(diagnosis.growth());
+            notices.iter().for_each(|notice| observer.notice(notice));
+            // The last notice says why the search has ended.
+            findings.notices.splice(..0, notices);
         }
-        let is_invalid = matches!(findings.notices.last(), Some(Notice::Invalid(_)));
-        let diagnosis = observer.defer(self).unwrap_or_default();
-        let mut audits = diagnosis.audit(limits);
-        if backend.any(audits.is_err())? && audits.is_ok() {
-            let why = "no verdict: the audit has failed in another process";
-            audits = Err(SearchError::invalid(why));
-        }
-        match audits {
-            Err(error) => findings = Findings::invalid(model, job, &error),
-            Ok(_) if is_invalid => {}
-            Ok(mut notices) => {
-                notices.extend(diagnosis.growth());
-                notices.iter().for_each(|notice| observer.notice(notice));
-                // The last notice says why the search has ended.
-                findings.notices.splice(..0, notices);
-            }
-        }
-        Ok(findings)
     }
+    Ok(findings)
 }
 
 /// Computes the states of a path again. Its cycle is repeated, which shows a counter that the states leave out.
 fn retake(model: &Description<'_>, path: &Path, cycle_start: Option<usize>) {
-    model.model.initial();
+    model.search().initial();
     let steps = path.states.iter().zip(&path.actions);
     let cycle = steps
         .clone()
         .skip(cycle_start.unwrap_or(path.actions.len()));
     for (state, action) in steps.chain(cycle.cycle().take(CYCLE_STEPS)) {
         if let Some((state, action)) = state.value().zip(action.value()) {
-            model.model.successor(state, action);
+            model.search().successor(state, action);
         }
     }
 }

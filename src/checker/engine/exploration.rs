@@ -2,21 +2,23 @@
 
 use std::time::Instant;
 
+#[cfg(feature = "distributed")]
+use concord_distributed as distributed;
+use concord_search::bfs::{Explored, SearchContext};
+use concord_search::digest::digest;
+use concord_search::disk::{Identity, Reloading};
+use concord_search::error::SearchError;
+use concord_search::frontier::Detail;
+use concord_search::limits::{Notice, Stop};
+use concord_search::liveness::Answer;
+use concord_search::lookahead::Speculation;
+use concord_search::memo::ReloadedRows;
+use concord_search::model::Description;
+use concord_search::{bfs, disk, liveness};
+
+use super::backend::Backend;
 use super::findings::Job;
 use super::slow_property;
-use crate::digest::digest;
-use crate::model::Description;
-use crate::search::backend::{Backend, SearchError};
-use crate::search::bfs::{Explored, SearchContext};
-use crate::search::disk::{Identity, Reloading};
-#[cfg(feature = "distributed")]
-use crate::search::distributed;
-use crate::search::frontier::Detail;
-use crate::search::limits::{Notice, Stop};
-use crate::search::liveness::Answer;
-use crate::search::lookahead::Speculation;
-use crate::search::memo::ReloadedRows;
-use crate::search::{bfs, disk, liveness};
 
 /// The checkpoint subdirectory of the unmemoized fallback search, whose fingerprints differ from the memoized search's.
 const UNMEMOIZED: &str = "unmemoized";

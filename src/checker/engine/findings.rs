@@ -1,15 +1,16 @@
 //! The per-property results of a search or a simulation, and their conversion into a report.
 
+use concord_counterexample::explanation::Saved;
+use concord_counterexample::format::{CORRECT, Counterexample, Origin};
+use concord_counterexample::path::Path;
+use concord_search::assurance::Assurance;
+use concord_search::error::SearchError;
+use concord_search::limits::{Notice, Observer, Stop};
+use concord_search::model::{COMPUTABLE, Description, Kind, PropertyInfo, Verdict};
+use concord_search::sampling::Sampling;
+
 use super::report::{PropertyVerdict, Reference, Run};
 use super::simulation::campaign::Sample;
-use crate::counterexample::explanation::Saved;
-use crate::counterexample::format::{CORRECT, Counterexample, Origin};
-use crate::counterexample::path::Path;
-use crate::model::{COMPUTABLE, Description, Kind, PropertyInfo, Verdict};
-use crate::search::assurance::Assurance;
-use crate::search::backend::SearchError;
-use crate::search::limits::{Notice, Observer, Stop};
-use crate::search::sampling::Sampling;
 
 /// The result of a run: its report, its counterexamples, and the limit that ended it.
 #[derive(Clone, Debug)]

@@ -1,5 +1,6 @@
 //! Runs checks and simulations, and reports their results.
 
+pub(crate) mod backend;
 pub(crate) mod check;
 pub(crate) mod checked;
 pub(crate) mod deepening;
@@ -18,10 +19,10 @@ mod symmetry;
 pub(crate) mod tests;
 mod vacuity;
 
-use crate::counterexample::explanation::Explanation;
-use crate::counterexample::format::Counterexample;
-use crate::counterexample::rerun::Reproduction;
-use crate::model::Description;
+use concord_counterexample::explanation::Explanation;
+use concord_counterexample::format::Counterexample;
+use concord_counterexample::rerun::Reproduction;
+use concord_search::model::Description;
 
 /// Replays a counterexample on a model. It may also be the prefix of a log that the model rejected.
 pub(crate) fn reproduce(
@@ -33,5 +34,5 @@ pub(crate) fn reproduce(
     let explains = Some(crate::conformance::is_explained as _);
     #[cfg(not(feature = "logs"))]
     let explains = None;
-    crate::counterexample::rerun::reproduce(model, recorded, explanation, explains)
+    concord_counterexample::rerun::reproduce(model, recorded, explanation, explains)
 }

@@ -4,18 +4,19 @@
 use std::cell::RefCell;
 use std::time::{Duration, Instant};
 
+use concord_search::diagnostics::Diagnosis;
+use concord_search::error::SearchError;
+use concord_search::invalid::catch_mistake;
+use concord_search::limits::{Limits, Stop};
+use concord_search::model::Description;
+use concord_search::proof::{Method, Proof};
+
 use super::deepening::{Describe, RunSearch, has_violation};
 use super::findings::Findings;
 use super::proving;
 use super::run::Search;
 use super::simulation::Walks;
 use super::simulation::campaign::{Campaign, scope};
-use crate::model::Description;
-use crate::search::backend::SearchError;
-use crate::search::diagnostics::Diagnosis;
-use crate::search::invalid::catch_mistake;
-use crate::search::limits::{Limits, Stop};
-use crate::search::proof::{Method, Proof};
 
 pub(crate) const DEFAULT_TIME: Duration = Duration::from_secs(10);
 pub(crate) const DEFAULT_MEMORY: usize = 4 << 30;

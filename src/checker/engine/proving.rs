@@ -9,6 +9,15 @@ use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use concord_search::assurance::{Assurance, Comparison};
+use concord_search::diagnostics::Diagnosis;
+use concord_search::error::SearchError;
+use concord_search::invalid::catch_mistake;
+use concord_search::limits::{Clock, Limits, Notice, Observer, Progress, Stop};
+use concord_search::model::{Description, Kind, Verdict};
+use concord_search::progress::Estimate;
+use concord_search::proof::{Attempt, Method, Proof, Prover};
+
 use super::deepening::{self, Describe, RunSearch, has_violation};
 use super::findings::{Finding, Findings};
 use super::open_bound::share;
@@ -16,14 +25,6 @@ use super::report::Run;
 use super::run::Search;
 use super::simulation::witnesses;
 use super::vacuity;
-use crate::model::{Description, Kind, Verdict};
-use crate::search::assurance::{Assurance, Comparison};
-use crate::search::backend::SearchError;
-use crate::search::diagnostics::Diagnosis;
-use crate::search::invalid::catch_mistake;
-use crate::search::limits::{Clock, Limits, Notice, Observer, Progress, Stop};
-use crate::search::progress::Estimate;
-use crate::search::proof::{Attempt, Method, Proof, Prover};
 
 /// The [`Run::strategy`] of a proof.
 pub(super) const PAIRS: &str = "pairs";

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use concord_counterexample::format::CORRECT;
+use concord_search::model::{Bounds, FairKinds, Kind, Verdict};
 use serde::{Deserialize, Serialize};
-
-use crate::counterexample::format::CORRECT;
-use crate::model::{Bounds, FairKinds, Kind, Verdict};
 
 /// The overall result of one run, or of all runs in a report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

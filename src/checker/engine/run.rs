@@ -3,28 +3,32 @@
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
+use concord_counterexample::path::Path;
+use concord_search::assurance::{Assurance, Comparison};
+use concord_search::bfs::{Explored, SearchContext};
+use concord_search::diagnostics::Diagnosis;
+use concord_search::disk::Disk;
+use concord_search::error::SearchError;
+use concord_search::identifier::{SMALL_SPACE, restarting};
+use concord_search::invalid::{panic_message, refusal};
+use concord_search::limits::{Clock, Limits, Notice, Observer, Stop};
+use concord_search::liveness::{Answer, Lasso};
+use concord_search::lookahead::Speculation;
+use concord_search::model::{
+    Action, BoundaryPolicy, Description, Kind, Mode, PropertyInfo, State, Verdict,
+};
+use concord_search::pool::ThreadPool;
+use concord_search::readable;
+
+use super::backend::Backend;
 use super::deepening::{Describe, RunSearch};
-use super::diagnostics::GrowthWatch;
+use super::diagnostics::{GrowthWatch, apply_diagnosis};
 use super::exploration::explore;
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::open_bound::{self, OpenCheck};
 use super::proving::{Paced, Pacer};
 use super::report::Run;
 use super::{symmetry, vacuity};
-use crate::counterexample::path::Path;
-use crate::model::{Action, BoundaryPolicy, Description, Kind, Mode, PropertyInfo, State, Verdict};
-use crate::readable;
-use crate::search::assurance::{Assurance, Comparison};
-use crate::search::backend::{Backend, SearchError};
-use crate::search::bfs::{Explored, SearchContext};
-use crate::search::diagnostics::Diagnosis;
-use crate::search::disk::Disk;
-use crate::search::identifier::{SMALL_SPACE, restarting};
-use crate::search::invalid::{panic_message, refusal};
-use crate::search::limits::{Clock, Limits, Notice, Observer, Stop};
-use crate::search::liveness::{Answer, Lasso};
-use crate::search::lookahead::Speculation;
-use crate::search::pool::ThreadPool;
 
 /// The explanation for a liveness counterexample that is withdrawn because its fairness depends on the model's
 /// boundary.
@@ -96,9 +100,11 @@ impl<'a> Search<'a> {
         } = findings.run;
         let is_too_deep = self.max_depth.is_some_and(|max| depth >= max);
         if !complete && (findings.stop.is_some() || is_too_deep) {
-            diagnosis.mark_unfinished(&findings);
+            // This asks for a hint about the growth of the search.
+            diagnosis.unfinished = Some(findings.run.bounds.clone());
         }
-        let findings = diagnosis.apply(
+        let findings = apply_diagnosis(
+            diagnosis,
             &model,
             self.job,
             findings,
@@ -355,13 +361,11 @@ impl Phases<'_> {
         } else {
             Comparison::Sampled
         };
-        let assurance = Assurance {
-            symmetry: has_symmetry,
-            cut_transitions: explored.complete.then_some(explored.cut),
-            warnings: vacuity::warnings(model, &explored, &run),
-            restrictions: vacuity::restrictions(model, &run),
-            ..Assurance::new(model.options.hashing, comparison)
-        };
+        let mut assurance = Assurance::new(model.options.hashing, comparison);
+        assurance.symmetry = has_symmetry;
+        assurance.cut_transitions = explored.complete.then_some(explored.cut);
+        assurance.warnings = vacuity::warnings(model, &explored, &run);
+        assurance.restrictions = vacuity::restrictions(model, &run);
         let has_diverged = properties
             .iter()
             .any(|p| p.why.as_deref() == Some(DIVERGED));

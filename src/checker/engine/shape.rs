@@ -1,14 +1,13 @@
 //! A digest of a model's state graph, in 16 hex digits.
 
+use concord_search::bfs::{SearchContext, explore};
+use concord_search::digest::first_digits;
+use concord_search::frontier::{Detail, Frontier, Steps};
+use concord_search::identifier::restarting;
+use concord_search::limits::{Clock, Limits};
+use concord_search::model::Description;
+use concord_search::pool::ThreadPool;
 use sha2::{Digest as _, Sha256};
-
-use crate::digest::first_digits;
-use crate::model::Description;
-use crate::search::bfs::{SearchContext, explore};
-use crate::search::frontier::{Detail, Frontier, Steps};
-use crate::search::identifier::restarting;
-use crate::search::limits::{Clock, Limits};
-use crate::search::pool::ThreadPool;
 
 /// Returns a digest of the model's state graph; see [`crate::checker::shape`].
 pub(crate) fn shape(model: &Description<'_>) -> String {

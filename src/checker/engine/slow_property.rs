@@ -4,10 +4,10 @@
 
 use std::time::{Duration, Instant};
 
-use crate::counterexample::path::Path;
-use crate::model::{BoundaryPolicy, Description, Kind, NO_DEADLOCK, State};
-use crate::search::bfs::Explored;
-use crate::search::limits::Stop;
+use concord_counterexample::path::Path;
+use concord_search::bfs::Explored;
+use concord_search::limits::Stop;
+use concord_search::model::{BoundaryPolicy, Description, Kind, NO_DEADLOCK, State};
 
 /// The minimum duration of a search that is worth a hint.
 const MIN_DURATION: Duration = Duration::from_secs(2);

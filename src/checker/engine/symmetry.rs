@@ -1,16 +1,15 @@
 //! Validates a declared symmetry on a sample of the unreduced state space.
 
+use concord_search::bfs::Explored;
+use concord_search::frontier::StateSpace as _;
+use concord_search::identifier::SMALL_SPACE;
+use concord_search::invalid::refuse;
+use concord_search::limits::{Clock, Stop};
+use concord_search::model::{Description, State};
 use indexmap::{IndexMap, IndexSet};
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
-
-use crate::model::{Description, State};
-use crate::search::bfs::Explored;
-use crate::search::frontier::StateSpace as _;
-use crate::search::identifier::SMALL_SPACE;
-use crate::search::invalid::refuse;
-use crate::search::limits::{Clock, Stop};
 
 /// The number of shallowest states whose successors are compared with their representative's. Random walks check at
 /// least as many more.

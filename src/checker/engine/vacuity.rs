@@ -1,10 +1,11 @@
 //! Errors and warnings for checks that prove nothing, or less than they seem to.
 
+use concord_search::bfs::Explored;
+use concord_search::invalid::refuse;
+use concord_search::model::{COMPUTABLE, Declared, Description, Kind, PropertyInfo};
+
 use super::findings::Job;
 use super::report::Run;
-use crate::model::{COMPUTABLE, Declared, Description, Kind, PropertyInfo};
-use crate::search::bfs::Explored;
-use crate::search::invalid::refuse;
 
 /// The name of the pseudo-property that is reported as violated when a strict check has warnings.
 pub(super) const NO_WARNINGS: &str = "no_warnings";

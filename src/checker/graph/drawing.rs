@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use concord_search::model::Description;
 use petgraph::algo::condensation;
 use petgraph::graph::DiGraph;
 use petgraph::visit::EdgeRef as _;
 
 use super::reachable::Reached;
-use crate::model::Description;
 
 /// A state graph with the texts of its states and transitions.
 #[derive(Clone, Debug, PartialEq, Eq)]

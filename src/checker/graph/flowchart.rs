@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
+use concord_counterexample::mermaid::{self, MAX_BYTES, largest};
 use indexmap::{IndexMap, IndexSet};
 
 use super::drawing::Edge;
 use super::picture::{Picture, text};
-use crate::counterexample::mermaid::{self, MAX_BYTES, largest};
 
 /// The maximum number of edges in a flowchart: Mermaid's default `maxEdges`.
 const MAX_EDGES: usize = 500;

@@ -1,13 +1,13 @@
 //! A state graph with a short label and the violated invariants of each state.
 
+use concord_search::model::Description;
+use concord_search::readable;
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::NodeIndex;
 use petgraph::visit::EdgeRef as _;
 
 use super::drawing::{Drawing, Edge, Node, dot};
 use super::reachable::Reached;
-use crate::model::Description;
-use crate::readable;
 
 /// A state graph whose nodes have short labels.
 #[derive(Clone, Debug, PartialEq, Eq)]

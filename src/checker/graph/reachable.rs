@@ -2,11 +2,10 @@
 
 use std::hash::Hash;
 
+use concord_search::breadth_first::BreadthFirst;
+use concord_search::model::{Action, Description, State};
 use petgraph::graph::DiGraph;
 use stateright::Model;
-
-use crate::breadth_first::BreadthFirst;
-use crate::model::{Action, Description, State};
 
 /// The reachable states of a model, or those nearest to the initial states.
 pub(crate) struct Reached<S = State, A = Action> {

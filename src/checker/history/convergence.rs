@@ -3,12 +3,12 @@
 use std::collections::HashSet;
 use std::fmt::{self, Display};
 
+use concord_search::readable::counted;
 use indexmap::IndexMap;
 use serde::Serialize;
 
 use super::values::{Function, is_query};
 use super::{History, Operation, Outcome};
-use crate::readable::counted;
 
 /// The coverage of a convergence check: the final reads that the history has, and the keys that lack one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]

@@ -1,7 +1,8 @@
 //! The limits of a search.
 
+use concord_search::limits::Clock;
+
 use super::{Limits, Stop};
-use crate::search::limits::Clock;
 
 /// The number of search moves between two checks of the time and memory limits.
 const CHECK_INTERVAL: usize = 256;

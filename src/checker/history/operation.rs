@@ -3,11 +3,11 @@
 use std::fmt::{self, Display};
 use std::sync::Arc;
 
+use concord_search::readable::visible;
 use serde::Serialize;
 use serde_json::{Number, Value};
 
 use super::LogError;
-use crate::readable::visible;
 
 /// The maximum number of characters of a value in a message.
 const MAX_SHOWN: usize = 120;

@@ -2,13 +2,13 @@
 
 use std::fmt::{self, Display};
 
+use concord_conformance::reached;
+use concord_search::readable::{counted, visible};
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use super::values::{Function, is_query};
 use super::{Conformance, Convergence, History, Operation, Outcome, Stop};
-use crate::conformance::reached;
-use crate::readable::{counted, visible};
 
 /// The maximum number of operations of a violation that are printed.
 const MAX_PRINTED: usize = 40;
@@ -209,12 +209,7 @@ impl Display for Report {
         if !self.files.is_empty() {
             write!(f, "{}: ", visible(&self.files.join(", ")))?;
         }
-        let verdict = match self.verdict {
-            Conformance::Conforms => "conforms",
-            Conformance::Refused => "refused",
-            Conformance::Incomplete => "incomplete",
-            Conformance::Inconclusive => "inconclusive",
-        };
+        let verdict = self.verdict.name();
         let (model, consistency) = (visible(&self.model), &self.consistency);
         writeln!(f, "{verdict} ({model}, {consistency}), {}", self.counts)?;
         for place in &self.torn {

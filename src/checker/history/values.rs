@@ -1,10 +1,10 @@
 //! The function names and value shapes that the built-in models accept.
 
+use concord_conformance::pattern;
 use serde_json::Value;
 
 use super::operation::shown;
 use super::{Operation, Outcome};
-use crate::conformance::pattern;
 
 /// The built-in function that an operation's name denotes. Each has several aliases, such as `get` for `read`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

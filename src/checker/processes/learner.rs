@@ -1,14 +1,14 @@
 //! Fills the memoization tables by running the model on a state whose reads are recorded.
 
+use concord_search::memo::{
+    Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, NewValue, Question, Sample, View,
+};
+use concord_search::model::{Tabling, Wanted};
+use concord_search::reads::{Reads, evaluate};
 use foldhash::HashMap;
 
 use super::Processes;
 use super::rows::Rows;
-use crate::model::{Tabling, Wanted};
-use crate::reads::{Reads, evaluate};
-use crate::search::memo::{
-    Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, NewValue, Question, Sample, View,
-};
 
 /// The computation whose result a memoization table caches.
 #[derive(Clone, Copy)]

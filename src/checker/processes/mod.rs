@@ -67,13 +67,13 @@
 
 mod learner;
 mod part;
-mod reads;
 mod rows;
 
 pub use part::{Part, PartValue, Parts};
 
+use concord_search::model::Searchable;
+
 use crate::engine::check::Check;
-use crate::model::Searchable;
 
 /// A model whose state consists of [`Part`]s, and whose actions belong to processes. Check it with
 /// [`Check::memoize`].

@@ -6,10 +6,9 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::ops::{Deref, DerefMut};
 
+use concord_search::memo::{Contents, Interner};
+use concord_search::reads::processes::Tag;
 use serde::{Serialize, Serializer};
-
-use super::reads::Tag;
-use crate::search::memo::{Contents, Interner};
 
 /// A field of a state whose accesses the checker records. It compares, hashes, prints and serializes as its value does.
 ///

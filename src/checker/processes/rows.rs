@@ -2,11 +2,12 @@
 
 use std::any::Any;
 
+use concord_search::invalid::refuse;
+use concord_search::memo::{Contents, Decoder};
+use concord_search::reads::processes::Recording;
+
 use super::Processes;
 use super::part::{AnyPart, Values, visit};
-use super::reads::Recording;
-use crate::search::invalid::refuse;
-use crate::search::memo::{Contents, Decoder};
 
 /// The interners of a model's parts, and a working state into which a row of ids is decoded to run the model.
 pub(super) struct Rows<M: Processes> {

@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
+use concord_counterexample::path::Path;
+use concord_counterexample::sequence::Sequence;
+use concord_counterexample::walk::explain;
+use concord_search::model::baseline::{Baseline, Peer, Traversal};
+use concord_search::model::{Condition, Definition, Description, State};
+use concord_search::properties::Expectation;
+use concord_search::readable;
 use stateright::Model;
-
-use crate::counterexample::path::Path;
-use crate::counterexample::sequence::Sequence;
-use crate::counterexample::walk::explain;
-use crate::model::baseline::{Baseline, Peer, Traversal};
-use crate::model::{Condition, Definition, Description, State};
-use crate::readable;
-use crate::search::properties::Expectation;
 
 pub(super) struct Adapter(Description<'static>);
 
@@ -29,7 +28,7 @@ pub(super) fn search(model: Description<'static>, traversal: Traversal) -> Peer 
     // Cargo enables the benchmarks' features for tests too, which should not compile this for every model.
     #[cfg(all(feature = "baseline", not(debug_assertions)))]
     if !model.options.may_stop {
-        return model.model.baseline(traversal);
+        return model.search().baseline(traversal);
     }
     baseline(model).search(traversal)
 }

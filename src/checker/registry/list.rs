@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use concord_search::invalid::refuse;
+use concord_search::model::{Bounds, FairKinds, Kind};
 use serde::Serialize;
 
 use super::names::{DECLARED, Models};
 use super::{Budget, Claimed, NotExpressible, Property, Subject, System, Variant};
-use crate::model::{Bounds, FairKinds, Kind};
-use crate::search::invalid::refuse;
 
 /// Systems with their models, properties and variants.
 #[derive(Clone, Debug, Serialize)]

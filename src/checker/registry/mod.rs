@@ -4,6 +4,7 @@ mod baseline;
 mod list;
 pub(crate) mod named;
 mod names;
+mod precompiled;
 pub(crate) mod subject;
 #[cfg(test)]
 mod tests;
@@ -11,34 +12,35 @@ mod variant_of;
 
 use std::io::{self, BufRead, Seek};
 
+use concord_counterexample::explanation::Explanation;
+use concord_counterexample::format::Counterexample;
+use concord_counterexample::rerun::{Reproduction, Rerun, Trial};
+use concord_counterexample::walk::Walk;
+#[cfg(feature = "distributed")]
+use concord_distributed::Process;
+use concord_search::disk::Disk;
+use concord_search::error::SearchError;
+use concord_search::limits::{Limits, Observer};
+use concord_search::model::baseline::Peer;
+use concord_search::model::{Bounds, FairKinds, Kind, Verdict};
+use concord_search::proof::Method;
 use concord_trace::Replayed;
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::conformance::Specification;
-use crate::counterexample::explanation::Explanation;
-use crate::counterexample::format::Counterexample;
-use crate::counterexample::rerun::{Reproduction, Rerun, Trial};
-use crate::counterexample::walk::Walk;
 use crate::engine::findings::Outcome;
 use crate::engine::open_bound::OpenCheck;
 use crate::engine::simulation::{Simulated, Walks};
 use crate::graph::drawing::Drawing;
 use crate::graph::picture::Picture;
-use crate::model::baseline::Peer;
-use crate::model::{Bounds, FairKinds, Kind, Verdict};
-use crate::search::backend::SearchError;
-use crate::search::disk::Disk;
-#[cfg(feature = "distributed")]
-use crate::search::distributed::Process;
-use crate::search::limits::{Limits, Observer};
-use crate::search::proof::Method;
 
 #[expect(deprecated, reason = "keeps the public path")]
 pub use crate::compat::registry::{Family, family};
-pub use crate::model::Property;
+pub use concord_search::model::Property;
 pub use list::{ListedModel, ListedProperty, ListedSystem, Listing};
 pub use names::{Target, names, resolve, targets};
+pub use precompiled::Precompiled;
 pub use variant_of::VariantOf;
 
 /// The size of the state space to explore.

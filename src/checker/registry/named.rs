@@ -2,28 +2,30 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
+use concord_counterexample::explanation::Explanation;
+use concord_counterexample::format::{CORRECT, Counterexample};
+use concord_counterexample::rerun::{Reproduction, RerunVerdict, decode};
+use concord_counterexample::walk::{explain_found, state_values};
+use concord_search::diagnostics::Diagnosis;
+use concord_search::error::SearchError;
+use concord_search::invalid::{in_model, refuse};
+use concord_search::limits::{Limits, Observer};
+use concord_search::model::{
+    Description, DynModel, NO_DEADLOCK, Options, Property, SYMMETRY_WITH_LIVENESS, SearchCode,
+    Searchable, Settings, Verdict,
+};
+use concord_search::readable;
 use serde_json::Value;
 
 use super::{Budget, CheckOptions, Reduction, Variant, VariantOf};
-use crate::counterexample::explanation::Explanation;
-use crate::counterexample::format::{CORRECT, Counterexample};
-use crate::counterexample::rerun::{Reproduction, RerunVerdict, decode};
-use crate::counterexample::walk::{explain_found, logged_states};
+use crate::conformance::logged_state;
+use crate::engine::backend::Backend;
 use crate::engine::check::Check;
 use crate::engine::findings::{Job, Outcome};
 use crate::engine::open_bound::OpenCheck;
 use crate::engine::reproduce;
 use crate::engine::run::Search;
 use crate::engine::simulation::recording;
-use crate::model::{
-    Description, DynModel, Frontiers, NO_DEADLOCK, Options, Property, SYMMETRY_WITH_LIVENESS,
-    Searchable, Settings, Verdict,
-};
-use crate::readable;
-use crate::search::backend::{Backend, SearchError};
-use crate::search::diagnostics::Diagnosis;
-use crate::search::invalid::{in_model, refuse};
-use crate::search::limits::{Limits, Observer};
 
 /// A model with a name, and with the variants that its properties must catch.
 #[derive(Clone)]
@@ -60,7 +62,7 @@ pub fn model_with<M: Searchable>(
     check: impl Fn(Budget) -> Check<M> + Send + Sync + 'static,
     variants: Vec<VariantOf<M>>,
 ) -> Named {
-    Named::on_demand(name, Arc::new(check), variants, Frontiers::typed)
+    Named::on_demand(name, Arc::new(check), variants, SearchCode::typed)
 }
 
 /// Names a check as [`model_with`] does, but searches it on type-erased states, which compiles faster and runs slower.
@@ -71,7 +73,7 @@ pub fn erased_model_with<M: Searchable>(
     check: impl Fn(Budget) -> Check<M> + Send + Sync + 'static,
     variants: Vec<VariantOf<M>>,
 ) -> Named {
-    Named::on_demand(name, Arc::new(check), variants, || None)
+    Named::on_demand(name, Arc::new(check), variants, SearchCode::erased)
 }
 
 impl Named {
@@ -93,11 +95,11 @@ impl Named {
         }
     }
 
-    fn on_demand<M: Searchable>(
+    pub(super) fn on_demand<M: Searchable>(
         name: &'static str,
         build: Arc<dyn Fn(Budget) -> Check<M> + Send + Sync>,
         variants: Vec<VariantOf<M>>,
-        frontiers: fn() -> Option<Frontiers<M>>,
+        code: fn() -> SearchCode<M>,
     ) -> Self {
         let source = |budget, variant: Option<VariantOf<M>>| {
             let build = Arc::clone(&build);
@@ -106,7 +108,7 @@ impl Named {
                 if let Some(variant) = &variant {
                     (variant.make)(&mut check.model);
                 }
-                check.erase_with(frontiers())
+                check.erase_with(code())
             }))
         };
         let mut named = Named::new(name, source(Budget::Quick, None));
@@ -369,8 +371,8 @@ impl Named {
             .ok()?
             .iter()
             .find_map(|model| match found.is_failure() {
-                true => logged_states(&model.guarded(), found),
-                false => logged_states(model, found),
+                true => state_values(&model.guarded(), found, logged_state),
+                false => state_values(model, found, logged_state),
             })
     }
 

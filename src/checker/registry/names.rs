@@ -1,7 +1,8 @@
 //! Resolves names to systems, models and variants.
 
+use concord_counterexample::format::CORRECT;
+
 use super::{Subject, System};
-use crate::counterexample::format::CORRECT;
 
 /// One model with the variants that a name selects.
 pub struct Target {

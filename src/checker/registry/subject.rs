@@ -3,17 +3,23 @@
 use std::borrow::Cow;
 use std::io;
 
+use concord_counterexample::explanation::Explanation;
+use concord_counterexample::format::Counterexample;
+use concord_counterexample::rerun::{Reproduction, Rerun, Trial};
+use concord_counterexample::walk::Walk;
+use concord_counterexample::{rerun, walk};
+use concord_search::disk::Disk;
+use concord_search::error::SearchError;
+use concord_search::limits::{Limits, Observer};
+use concord_search::model::baseline::{Peer, Traversal};
+use concord_search::model::{Bounds, Property, Verdict};
 use serde_json::Value;
 
 use super::baseline::{baseline, search};
 use super::named::Named;
 use super::{Budget, CheckOptions, Claimed, FIXED, Reduction, Subject, Variant};
 use crate::conformance::Specification;
-use crate::counterexample::explanation::Explanation;
-use crate::counterexample::format::Counterexample;
-use crate::counterexample::rerun::{Reproduction, Rerun, Trial};
-use crate::counterexample::walk::Walk;
-use crate::counterexample::{rerun, walk};
+use crate::engine::backend::Backend;
 use crate::engine::findings::Outcome;
 use crate::engine::open_bound::OpenCheck;
 use crate::engine::simulation::{Simulated, Simulation, Walks};
@@ -21,11 +27,6 @@ use crate::engine::{shape, simulation};
 use crate::graph::drawing::Drawing;
 use crate::graph::picture::Picture;
 use crate::graph::{drawing, picture};
-use crate::model::baseline::{Peer, Traversal};
-use crate::model::{Bounds, Property, Verdict};
-use crate::search::backend::{Backend, SearchError};
-use crate::search::disk::Disk;
-use crate::search::limits::{Limits, Observer};
 
 /// A [`Named`] model, or a value that converts into one.
 #[doc(hidden)]

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 /// The parent of each state, stored as the sizes of *families*, the children of one state. A breadth-first search
 /// numbers each family consecutively and in parent order, so these sizes determine every parent.
 #[derive(Default)]
-pub(crate) struct Ancestry {
+pub struct Ancestry {
     /// A bit string with, for each expanded state, a zero per child and then a one. The initial states form the first
     /// family.
     families: Vec<u64>,
@@ -37,7 +37,7 @@ impl Ancestry {
 
     /// Returns the number of parents whose children are all recorded. The initial states count as one parent's
     /// children.
-    pub(crate) fn families(&self) -> u32 {
+    pub fn families(&self) -> u32 {
         (self.bits - self.steps.len()) as u32
     }
 
@@ -72,7 +72,7 @@ impl Ancestry {
 
     /// Returns a shortest path to `state` as (transition index, state id) pairs. The first pair has the index of the
     /// initial state.
-    pub(crate) fn path_to(&self, state: u32) -> Vec<(u32, u32)> {
+    pub fn path_to(&self, state: u32) -> Vec<(u32, u32)> {
         let mut before = Vec::new();
         self.index(&mut before);
         let mut path = vec![(self.step(state), state)];
@@ -86,7 +86,7 @@ impl Ancestry {
     }
 
     /// Extends the rank index `before`, which holds the number of states recorded before each word of the bit string.
-    pub(crate) fn index(&self, before: &mut Vec<u32>) {
+    pub fn index(&self, before: &mut Vec<u32>) {
         for word in before.len()..self.families.len() {
             let last = word.checked_sub(1);
             before.push(last.map_or(0, |last| before[last] + self.families[last].count_zeros()));

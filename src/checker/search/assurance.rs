@@ -55,7 +55,8 @@ pub struct Assurance {
 
 impl Assurance {
     /// Creates the assurance of a run without reductions, warnings or restrictions.
-    pub(crate) fn new(hashing: Hashing, comparison: Comparison) -> Self {
+    #[doc(hidden)]
+    pub fn new(hashing: Hashing, comparison: Comparison) -> Self {
         Assurance {
             comparison,
             fingerprint_bits: hashing.bits(),

@@ -21,6 +21,6 @@ pub(crate) fn initial_repeats(calls: usize) -> usize {
 /// Returns how many times to recompute the transitions of the state numbered `sample`: many times early in a search,
 /// and later once for every `INTERVAL`th state.
 #[inline]
-pub(crate) fn repeats(calls: usize, sample: usize) -> usize {
+pub fn repeats(calls: usize, sample: usize) -> usize {
     initial_repeats(calls).max(sample.is_multiple_of(INTERVAL).into())
 }

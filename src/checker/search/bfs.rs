@@ -25,34 +25,34 @@ use super::visited::{UNKNOWN, Visited};
 const MANY: usize = 1024;
 
 /// The explored state space and the results of a search.
-pub(crate) struct Explored {
+pub struct Explored {
     visited: Visited,
-    pub(crate) ancestry: Ancestry,
+    pub ancestry: Ancestry,
     /// The id of the first state at each depth.
-    pub(crate) layers: Vec<u32>,
+    pub layers: Vec<u32>,
     /// The transitions, recorded only if there is a liveness property.
-    pub(crate) edges: Option<Edges>,
+    pub edges: Option<Edges>,
     /// The action instance of each fairness label.
-    pub(crate) instances: Vec<Option<Instance>>,
+    pub instances: Vec<Option<Instance>>,
     /// The values of the liveness predicates in each state, recorded together with `edges`.
-    pub(crate) bits: PackedBits,
+    pub bits: PackedBits,
     /// For each property, the first state that violates an `always`, satisfies a `sometimes`, or triggers a `leads_to`.
-    pub(crate) found: Vec<Option<u32>>,
-    pub(crate) ahead: LookaheadResults,
-    pub(crate) transitions: u64,
+    pub found: Vec<Option<u32>>,
+    pub ahead: LookaheadResults,
+    pub transitions: u64,
     /// The number of transitions that left the model's boundary and were dropped.
-    pub(crate) cut: u64,
+    pub cut: u64,
     /// The number of transitions per action kind.
-    pub(crate) actions: Vec<u64>,
+    pub actions: Vec<u64>,
     /// Whether every reachable state was expanded.
-    pub(crate) complete: bool,
-    pub(crate) stop: Option<Stop>,
-    pub(crate) notices: Vec<Notice>,
+    pub complete: bool,
+    pub stop: Option<Stop>,
+    pub notices: Vec<Notice>,
 }
 
 impl Explored {
     /// Creates the result of a search that has not explored any state yet.
-    pub(crate) fn new(compiled: &CompiledProperties) -> Self {
+    pub fn new(compiled: &CompiledProperties) -> Self {
         Explored {
             visited: Visited::default(),
             ancestry: Ancestry::default(),
@@ -71,37 +71,40 @@ impl Explored {
         }
     }
 
-    pub(crate) fn states(&self) -> usize {
+    /// Returns the number of states found.
+    pub fn states(&self) -> usize {
         self.ancestry.states()
     }
 
-    pub(crate) fn depth(&self) -> usize {
+    /// Returns the depth of the deepest state found.
+    pub fn depth(&self) -> usize {
         self.layers.len().saturating_sub(1).max(self.ahead.depth)
     }
 
-    pub(crate) fn is_initial(&self, state: u32) -> bool {
+    /// Returns whether the state with this id is initial.
+    pub fn is_initial(&self, state: u32) -> bool {
         self.layers.get(1).is_none_or(|second| state < *second)
     }
 }
 
 /// The properties, limits and shared resources of a search.
-pub(crate) struct SearchContext<'a> {
-    pub(crate) compiled: &'a CompiledProperties,
+pub struct SearchContext<'a> {
+    pub compiled: &'a CompiledProperties,
     /// The indices of the invariants whose violation ends the search: it stops after the layer in which all of them are
     /// violated. If empty, the search never stops early.
-    pub(crate) enough: &'a [usize],
+    pub enough: &'a [usize],
     /// Whether the search ends once any invariant in `enough` is violated, instead of all of them.
-    pub(crate) fails_fast: bool,
+    pub fails_fast: bool,
     /// Whether the search ends at the first state that violates an invariant in `enough`, without finishing its layer.
-    pub(crate) stops_at_once: bool,
+    pub stops_at_once: bool,
     /// A callback that receives a property's index as soon as a state decides it.
-    pub(crate) on_found: &'a dyn Fn(&Explored, usize),
-    pub(crate) max_depth: Option<usize>,
-    pub(crate) limits: &'a Limits,
-    pub(crate) notes: &'a SharedNotes,
-    pub(crate) clock: &'a Clock<'a>,
-    pub(crate) observer: &'a dyn Observer,
-    pub(crate) pool: ThreadPool,
+    pub on_found: &'a dyn Fn(&Explored, usize),
+    pub max_depth: Option<usize>,
+    pub limits: &'a Limits,
+    pub notes: &'a SharedNotes,
+    pub clock: &'a Clock<'a>,
+    pub observer: &'a dyn Observer,
+    pub pool: ThreadPool,
 }
 
 impl SearchContext<'_> {
@@ -114,7 +117,7 @@ impl SearchContext<'_> {
     }
 
     /// Returns the ids of the states to expand next and whether they form a whole layer, or `None` if the search ends.
-    pub(crate) fn next_layer(&self, explored: &mut Explored) -> Option<(Range<u32>, bool)> {
+    pub fn next_layer(&self, explored: &mut Explored) -> Option<(Range<u32>, bool)> {
         let (first, states) = (explored.ancestry.families() - 1, explored.states() as u32);
         let last = explored.layers.last().copied().unwrap_or(0);
         explored.complete = first == states;
@@ -126,7 +129,7 @@ impl SearchContext<'_> {
     }
 
     /// Reports a notice to the observer, and records it in the result.
-    pub(crate) fn tell(&self, notice: Notice, explored: &mut Explored) {
+    pub fn tell(&self, notice: Notice, explored: &mut Explored) {
         self.observer.notice(&notice);
         explored.notices.push(notice);
     }
@@ -134,7 +137,7 @@ impl SearchContext<'_> {
 
 /// Runs the in-memory breadth-first search until all states are explored, a limit is reached, or the awaited violations
 /// are found.
-pub(crate) fn explore<'a>(
+pub fn explore<'a>(
     frontier: &mut dyn Frontier,
     setting: &'a SearchContext<'a>,
     note: Option<Note<'a>>,

@@ -129,7 +129,7 @@ mod tests {
     use proptest::test_runner::RngSeed;
 
     use super::{Edges, Partition};
-    use crate::search::fairness::PLAIN;
+    use crate::fairness::PLAIN;
 
     proptest! {
         #![proptest_config(ProptestConfig {

@@ -11,7 +11,7 @@ use super::limits::{Clock, Stop};
 ///
 /// The walk goes to the nearest transition that satisfies a pending fairness constraint until none is pending, then
 /// back to `entry`. The way back may enable further constraints, but a satisfied one stays satisfied.
-pub(crate) fn fair_cycle(
+pub fn fair_cycle(
     edges: &Edges,
     constraints: &Constraints,
     entry: u32,

@@ -2,7 +2,7 @@
 
 /// An injected bug that would silently make a search unsound.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Defect {
+pub enum Defect {
     /// The search drops one of a state's transitions.
     SkippedSuccessor,
     /// The search skips one breadth-first layer.
@@ -24,13 +24,13 @@ thread_local! {
 
 /// Returns whether the defect is injected into this thread's search.
 #[cfg(test)]
-pub(crate) fn has(defect: Defect) -> bool {
+pub fn has(defect: Defect) -> bool {
     PRESENT.get() == Some(defect)
 }
 
 /// Returns `false`: defects are injected only in tests.
 #[cfg(not(test))]
-pub(crate) const fn has(_: Defect) -> bool {
+pub const fn has(_: Defect) -> bool {
     false
 }
 

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::backend::SearchError;
+use super::error::SearchError;
 use super::limits::{Limits, Notice, Progress};
+use super::model::Description;
 
 type Bounds = serde_json::Map<String, Value>;
 
@@ -44,12 +45,28 @@ pub struct AuditReport {
 #[derive(Default)]
 pub struct Diagnosis {
     /// The distinct diagnostics of the run's models. A deeper search may have built a second model.
-    pub(crate) sources: Vec<Arc<dyn Diagnostics>>,
+    pub sources: Vec<Arc<dyn Diagnostics>>,
     /// The bounds of the run, if a limit has ended it.
-    pub(crate) unfinished: Option<Bounds>,
+    pub unfinished: Option<Bounds>,
 }
 
 impl Diagnosis {
+    /// Collects the diagnostics of these models.
+    pub fn of<'a, 'm: 'a>(models: impl IntoIterator<Item = &'a Description<'m>>) -> Self {
+        let mut diagnosis = Diagnosis::default();
+        models.into_iter().for_each(|model| diagnosis.add(model));
+        diagnosis
+    }
+
+    /// Adds the diagnostics of a model, unless they are known.
+    pub fn add(&mut self, model: &Description<'_>) {
+        if let Some(source) = &model.schema().diagnostics
+            && !self.sources.iter().any(|known| Arc::ptr_eq(known, source))
+        {
+            self.sources.push(Arc::clone(source));
+        }
+    }
+
     /// Returns a [`Notice::Audit`] for each audit.
     ///
     /// # Errors

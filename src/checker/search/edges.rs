@@ -4,16 +4,16 @@ use std::iter::FusedIterator;
 
 /// A transition of the state graph.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Edge {
-    pub(crate) target: u32,
+pub struct Edge {
+    pub target: u32,
     /// The label that identifies the transition's fairness constraints; see [`Labels`](super::fairness::Labels).
-    pub(crate) label: u32,
+    pub label: u32,
 }
 
 /// The outgoing transitions of every expanded state, in action order.
 ///
 /// Targets are delta-encoded as varints, because most targets have ids close to their source.
-pub(crate) struct Edges {
+pub struct Edges {
     bytes: Vec<u8>,
     /// The byte offset of the transitions of every [`SPAN`]th state. `starts` has each state's offset from there.
     spans: Vec<u64>,
@@ -22,8 +22,15 @@ pub(crate) struct Edges {
 
 const SPAN: usize = 64;
 
+impl Default for Edges {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl Edges {
-    pub(crate) fn new() -> Self {
+    /// Creates a graph without states.
+    pub fn new() -> Self {
         Edges {
             bytes: Vec::new(),
             spans: vec![0],
@@ -32,12 +39,12 @@ impl Edges {
     }
 
     /// Returns the memory use in bytes.
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.bytes.len() + size_of_val(&*self.starts)
     }
 
     /// Appends the outgoing transitions of the next state, in id order.
-    pub(crate) fn push_row(&mut self, targets: &[u32], labels: &[u32]) {
+    pub fn push_row(&mut self, targets: &[u32], labels: &[u32]) {
         let mut last = self.rows();
         for (target, label) in targets.iter().zip(labels) {
             push_varint(&mut self.bytes, zigzag(*target, last).into());
@@ -59,12 +66,12 @@ impl Edges {
     }
 
     /// Returns the number of states whose transitions are stored. These are the states with the lowest ids.
-    pub(crate) fn rows(&self) -> u32 {
+    pub fn rows(&self) -> u32 {
         (self.starts.len() - 1) as u32
     }
 
     /// Returns the transitions out of `state`.
-    pub(crate) fn row(&self, state: u32) -> Row<'_> {
+    pub fn row(&self, state: u32) -> Row<'_> {
         let at = state as usize;
         Row {
             bytes: &self.bytes[self.start(at)..self.start(at + 1)],
@@ -72,7 +79,8 @@ impl Edges {
         }
     }
 
-    pub(crate) fn is_terminal(&self, state: u32) -> bool {
+    /// Returns whether a state has no outgoing transition.
+    pub fn is_terminal(&self, state: u32) -> bool {
         self.row(state).bytes.is_empty()
     }
 }
@@ -116,7 +124,7 @@ pub(super) fn unzigzag(encoded: u64, base: u32) -> u32 {
 
 /// An iterator over the transitions out of a state.
 #[derive(Clone, Copy)]
-pub(crate) struct Row<'a> {
+pub struct Row<'a> {
     bytes: &'a [u8],
     last: u32,
 }

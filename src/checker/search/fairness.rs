@@ -15,7 +15,7 @@ pub(crate) const UNDECLARED: u16 = u16::MAX;
 
 /// An action instance: the data about an action that determines its fairness constraints under every property.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Instance {
+pub struct Instance {
     /// An index into the model's declared kinds, or [`UNDECLARED`].
     pub(crate) kind: u16,
     /// The key that distinguishes actions of one declared kind, each of which is treated fairly on its own.
@@ -26,16 +26,16 @@ pub(crate) struct Instance {
 
 /// A fairness constraint on a set of actions. The set is enabled, or taken, if one of its actions is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Constraint {
+pub struct Constraint {
     pub(crate) scope: Scope,
     /// The key that distinguishes the constrained action sets within one scope.
     pub(crate) number: u64,
-    pub(crate) strength: Strength,
+    pub strength: Strength,
 }
 
 /// The declaration that defines the set of actions of a fairness constraint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) enum Scope {
+pub enum Scope {
     /// The actions belong to the declared action kind with this index.
     Kind(u16),
     /// The set is a single action that a user's fairness closure selects.
@@ -44,8 +44,9 @@ pub(crate) enum Scope {
     Group(u32),
 }
 
+/// The strength of a fairness constraint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) enum Strength {
+pub enum Strength {
     /// Weak fairness: an action of the set is eventually taken if the set stays enabled.
     Weak,
     /// Strong fairness: an action of the set is eventually taken if the set is enabled infinitely often.
@@ -54,10 +55,7 @@ pub(crate) enum Strength {
 
 impl Instance {
     /// Returns the action's fairness constraints under a property that assumes the fairness `by_kind` for each kind.
-    pub(crate) fn constraints(
-        &self,
-        by_kind: &[Option<Strength>],
-    ) -> impl Iterator<Item = Constraint> {
+    pub fn constraints(&self, by_kind: &[Option<Strength>]) -> impl Iterator<Item = Constraint> {
         let strength = by_kind.get(usize::from(self.kind)).copied().flatten();
         let declared = strength.map(|strength| Constraint {
             scope: Scope::Kind(self.kind),
@@ -70,10 +68,11 @@ impl Instance {
 
 /// An interner that gives each action instance a fairness label, numbered in order of appearance after [`PLAIN`].
 #[derive(Default)]
-pub(crate) struct Labels(IndexSet<Instance, FixedState>);
+pub struct Labels(IndexSet<Instance, FixedState>);
 
 impl Labels {
-    pub(crate) fn label(&mut self, instance: Option<Instance>) -> u32 {
+    /// Returns the label of an action instance, and interns the instance if it is new.
+    pub fn label(&mut self, instance: Option<Instance>) -> u32 {
         instance.map_or(PLAIN, |instance| self.0.insert_full(instance).0 as u32 + 1)
     }
 
@@ -103,13 +102,14 @@ impl Labels {
 }
 
 /// The fairness constraints of one liveness property, numbered from zero.
-pub(crate) struct Constraints {
+pub struct Constraints {
     all: IndexSet<Constraint, FixedState>,
     by_label: Vec<Vec<u32>>,
 }
 
 impl Constraints {
-    pub(crate) fn new(by_kind: &[Option<Strength>], instances: &[Option<Instance>]) -> Self {
+    /// Computes the constraints of each label, for a property that assumes the fairness `by_kind`.
+    pub fn new(by_kind: &[Option<Strength>], instances: &[Option<Instance>]) -> Self {
         let mut all = IndexSet::default();
         let by_label = instances.iter().map(|instance| {
             let instance = instance.iter().filter(|_| !has(Defect::IgnoredFairness));
@@ -124,17 +124,18 @@ impl Constraints {
         self.all.len()
     }
 
-    pub(crate) fn is_strong(&self, constraint: u32) -> bool {
+    /// Returns whether the constraint with this index requires strong fairness.
+    pub fn is_strong(&self, constraint: u32) -> bool {
         self.all[constraint as usize].strength == Strength::Strong
     }
 
     /// Returns the fairness constraints that a transition with this label satisfies.
-    pub(crate) fn of(&self, label: u32) -> impl Iterator<Item = u32> + use<'_> {
+    pub fn of(&self, label: u32) -> impl Iterator<Item = u32> + use<'_> {
         self.by_label[label as usize].iter().copied()
     }
 
     /// Returns the fairness constraints that are enabled in a state with these transitions, possibly with duplicates.
-    pub(crate) fn enabled(&self, row: Row<'_>) -> impl Iterator<Item = u32> {
+    pub fn enabled(&self, row: Row<'_>) -> impl Iterator<Item = u32> {
         row.flat_map(|edge| self.of(edge.label))
     }
 }

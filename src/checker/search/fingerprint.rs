@@ -10,22 +10,23 @@ const BLOCK: usize = 240;
 
 /// A 64-bit or 128-bit hash that identifies a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) struct Fingerprint {
-    pub(crate) low: u64,
+pub struct Fingerprint {
+    pub low: u64,
     /// The upper 64 bits, which are zero if and only if the fingerprint has 64 bits.
-    pub(crate) high: u64,
+    pub high: u64,
 }
 
 /// The seed and the width of the fingerprint function.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct Hashing {
-    pub(crate) seed: u64,
-    pub(crate) is_wide: bool,
+pub struct Hashing {
+    pub seed: u64,
+    pub is_wide: bool,
 }
 
 impl Hashing {
+    /// Returns the fingerprint of a value.
     #[inline(always)]
-    pub(crate) fn fingerprint<S: Hash + ?Sized>(self, value: &S) -> Fingerprint {
+    pub fn fingerprint<S: Hash + ?Sized>(self, value: &S) -> Fingerprint {
         let mut hasher = BlockHasher {
             block: [0; BLOCK],
             len: 0,
@@ -33,6 +34,12 @@ impl Hashing {
         };
         value.hash(&mut hasher);
         self.truncate(hasher.digest())
+    }
+
+    /// Like [`Hashing::fingerprint`], but compiled once for each type instead of into every caller.
+    #[inline(never)]
+    pub(crate) fn shared_fingerprint<S: Hash + ?Sized>(self, value: &S) -> Fingerprint {
+        self.fingerprint(value)
     }
 
     /// Returns a 64-bit fingerprint that is faster to compute, but differs from [`Hashing::fingerprint`]. It must not
@@ -81,8 +88,8 @@ impl Hashing {
 }
 
 /// Returns a 64-bit hash that is equal in every run and process.
-pub(crate) fn hash<S: Hash + ?Sized>(value: &S) -> u64 {
-    Hashing::default().fingerprint(value).low
+pub fn hash<S: Hash + ?Sized>(value: &S) -> u64 {
+    Hashing::default().shared_fingerprint(value).low
 }
 
 /// A hasher that applies one-shot XXH3 to fixed-size blocks, each prefixed with the previous block's hash. XXH3's

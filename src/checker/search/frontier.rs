@@ -18,7 +18,7 @@ pub(crate) type Listed<'a, A> = Option<(&'a A, u32)>;
 pub(crate) const NO_POSITION: u8 = u8::MAX;
 
 /// A model as the unmemoized search uses it: initial states, transitions, fingerprints and predicates on whole states.
-pub(crate) trait StateSpace: Copy + Send + Sync {
+pub trait StateSpace: Copy + Send + Sync {
     type State: Clone + Debug + Send + Sync;
     type Action;
 
@@ -66,7 +66,7 @@ pub(crate) trait StateSpace: Copy + Send + Sync {
 
 /// How much a frontier reports about each transition.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Detail {
+pub enum Detail {
     /// Report only the transitions whose targets may be unvisited. This suffices for safety properties.
     NewStates,
     /// Report the target and the fairness label of every transition, as liveness checking requires.
@@ -75,7 +75,7 @@ pub(crate) enum Detail {
 
 /// The breadth-first search's queue: the states of the current and the next layer, stored in a form that suits the
 /// model.
-pub(crate) trait Frontier {
+pub trait Frontier {
     /// Returns the initial states as pseudo-transitions from a virtual common parent.
     fn begin(&mut self) -> Steps;
 
@@ -104,27 +104,27 @@ pub(crate) trait Frontier {
 
 /// The progress of the depth-first lookahead beyond the breadth-first search, such as the number of extra states found.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct LookaheadResults {
-    pub(crate) states: usize,
+pub struct LookaheadResults {
+    pub states: usize,
     /// The maximum depth of the lookahead, set only if it records no graph. `reached` then has the bits of the
     /// satisfied `sometimes` properties.
     pub(crate) depth: usize,
-    pub(crate) reached: u64,
+    pub reached: u64,
 }
 
 /// The transitions out of a chunk of states, as parallel arrays ordered by source state and then by action.
 #[derive(Default)]
-pub(crate) struct Steps {
+pub struct Steps {
     /// The number of transitions out of each source state.
     pub(crate) counts: Vec<u32>,
     /// The action kind of each transition.
-    pub(crate) kinds: Vec<u16>,
+    pub kinds: Vec<u16>,
     /// The number of transitions per action kind; see [`Steps::tally`].
     pub(crate) tally: Vec<u64>,
     /// The fairness label of each transition. Empty unless there is a liveness property.
     pub(crate) labels: Vec<u32>,
     /// The target state id of each transition, or [`UNKNOWN`]. Empty unless targets were requested.
-    pub(crate) targets: Vec<u32>,
+    pub targets: Vec<u32>,
     /// The fingerprints of the successors that may be new.
     pub(crate) unknown: Vec<Fingerprint>,
     /// For each fingerprint in `unknown`, the index of the transition that leads to it.

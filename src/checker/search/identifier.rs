@@ -19,7 +19,7 @@ use super::fingerprint::{Fingerprint, Hashing};
 use super::invalid::refuse;
 
 /// The number of states up to which every fingerprint match is verified by `==`. Beyond it, only a sample is.
-pub(crate) const SMALL_SPACE: usize = 10_000;
+pub const SMALL_SPACE: usize = 10_000;
 /// The initial sampling interval for `==` checks: one fingerprint in this many. It doubles every `SAMPLES` stored
 /// states.
 const FIRST_INTERVAL: u64 = 64;
@@ -86,7 +86,7 @@ impl Identifier {
 
     /// Returns the state's fingerprint. Must be called within [`restarting`], unless the table is exact or shared.
     #[inline(always)]
-    pub(crate) fn identify<S>(&self, state: &S) -> Fingerprint
+    pub fn identify<S>(&self, state: &S) -> Fingerprint
     where
         S: Hash + PartialEq + Debug + ToOwned<Owned: Any + Clone + Debug + Send + Sync> + ?Sized,
     {
@@ -109,7 +109,7 @@ impl Identifier {
     }
 
     /// Returns a number that uniquely identifies a key and its type. The table must be in exact mode.
-    pub(crate) fn number<K>(&self, key: &K) -> u64
+    pub fn number<K>(&self, key: &K) -> u64
     where
         K: Hash + PartialEq + Clone + Any + Debug + Send + Sync,
     {
@@ -118,7 +118,7 @@ impl Identifier {
     }
 
     /// Empties the sample, before a search with another fingerprint function. A collision is remembered.
-    pub(crate) fn clear(&self) {
+    pub fn clear(&self) {
         let mut table = self.kept.write().unwrap_or_else(PoisonError::into_inner);
         table.clear();
         self.count.store(0, Ordering::Relaxed);
@@ -126,7 +126,7 @@ impl Identifier {
     }
 
     /// Returns the `Debug` text of the first two unequal values that had the same fingerprint, if any.
-    pub(crate) fn collision(&self) -> Option<&str> {
+    pub fn collision(&self) -> Option<&str> {
         self.collision.get().map(String::as_str)
     }
 
@@ -139,7 +139,8 @@ impl Identifier {
         self.is_shared
     }
 
-    pub(crate) fn is_exact(&self) -> bool {
+    /// Returns whether all states are compared by equality, and not only a sample.
+    pub fn is_exact(&self) -> bool {
         self.is_exact || self.collision().is_some()
     }
 
@@ -205,7 +206,7 @@ pub(super) fn refuse_collision(both: &str) -> ! {
 }
 
 /// Runs `search`, and runs it again after a [`Restart`].
-pub(crate) fn restarting<T>(search: impl Fn() -> T) -> T {
+pub fn restarting<T>(search: impl Fn() -> T) -> T {
     loop {
         match catch_unwind(AssertUnwindSafe(&search)) {
             Ok(result) => return result,

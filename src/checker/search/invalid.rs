@@ -6,13 +6,13 @@ use std::any::Any;
 use std::fmt::Display;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use super::backend::SearchError;
+use super::error::SearchError;
 
 const INVALID: &str = "invalid model: ";
 const PANICKED: &str = "the model panicked in ";
 
 /// Aborts the search by unwinding, with the reason why the model cannot be checked.
-pub(crate) fn refuse(why: impl Display) -> ! {
+pub fn refuse(why: impl Display) -> ! {
     resume_unwind(Box::new(format!("{INVALID}{why}")))
 }
 
@@ -23,17 +23,17 @@ pub fn abort_check(why: impl Display) -> ! {
 }
 
 /// Returns the reason in a panic message from [`refuse`], or `None` for any other message.
-pub(crate) fn refusal(message: &str) -> Option<&str> {
+pub fn refusal(message: &str) -> Option<&str> {
     message.strip_prefix(INVALID)
 }
 
 /// Runs `call`, which executes the user's model. A panic in it is reported as a panic in the model's `part`.
-pub(crate) fn in_model<T>(part: &str, call: impl FnOnce() -> T) -> T {
+pub fn in_model<T>(part: &str, call: impl FnOnce() -> T) -> T {
     catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|panic| attribute(part, panic))
 }
 
 /// Runs `call`, and converts a panic that the model caused into an error. Other panics keep unwinding.
-pub(crate) fn catch_mistake<T>(call: impl FnOnce() -> T) -> Result<T, SearchError> {
+pub fn catch_mistake<T>(call: impl FnOnce() -> T) -> Result<T, SearchError> {
     let error = |panic: Box<dyn Any + Send>| {
         SearchError::of_panic(&*panic).unwrap_or_else(|| resume_unwind(panic))
     };
@@ -47,7 +47,8 @@ fn attribute(part: &str, panic: Box<dyn Any + Send>) -> ! {
     })
 }
 
-pub(crate) fn panic_message(panic: &(dyn Any + Send)) -> String {
+/// Returns the text of a panic's payload.
+pub fn panic_message(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
     text.unwrap_or("without a message").to_owned()
@@ -62,7 +63,9 @@ impl SearchError {
         Some(Self::invalid(why))
     }
 
-    pub(crate) fn invalid(why: impl Into<String>) -> Self {
+    /// Creates the error for a model that cannot be checked.
+    #[doc(hidden)]
+    pub fn invalid(why: impl Into<String>) -> Self {
         SearchError::Invalid { why: why.into() }
     }
 }

@@ -43,7 +43,8 @@ impl Default for Limits {
 
 impl Limits {
     /// Returns the effective maximum number of states, which the range of ids also limits.
-    pub(crate) fn state_limit(&self) -> usize {
+    #[doc(hidden)]
+    pub fn state_limit(&self) -> usize {
         self.max_states.unwrap_or(MAX_STATES).min(MAX_STATES)
     }
 }
@@ -165,7 +166,7 @@ impl Observer for () {
 }
 
 /// Tracks a running search against its timeout, interrupt flag and memory limit.
-pub(crate) struct Clock<'a> {
+pub struct Clock<'a> {
     started: Instant,
     deadline: Option<Instant>,
     interrupt: Option<&'a AtomicBool>,
@@ -174,7 +175,8 @@ pub(crate) struct Clock<'a> {
 }
 
 impl<'a> Clock<'a> {
-    pub(crate) fn start(limits: &'a Limits) -> Self {
+    /// Starts measuring a search against its limits.
+    pub fn start(limits: &'a Limits) -> Self {
         let started = Instant::now();
         Clock {
             started,
@@ -186,12 +188,13 @@ impl<'a> Clock<'a> {
         }
     }
 
-    pub(crate) fn elapsed(&self) -> Duration {
+    /// Returns the time since the search started.
+    pub fn elapsed(&self) -> Duration {
         self.started.elapsed()
     }
 
     /// Returns the reason to stop if the run was interrupted or has timed out.
-    pub(crate) fn stop(&self) -> Option<Stop> {
+    pub fn stop(&self) -> Option<Stop> {
         if self.interrupt.is_some_and(|i| i.load(Ordering::Relaxed)) {
             return Some(Stop::Interrupt);
         }
@@ -202,7 +205,7 @@ impl<'a> Clock<'a> {
     }
 
     /// Ends the run as its timeout would.
-    pub(crate) fn expire(&self) {
+    pub fn expire(&self) {
         self.has_expired.store(true, Ordering::Relaxed);
     }
 
@@ -213,18 +216,19 @@ impl<'a> Clock<'a> {
     }
 
     /// Returns an error if the run has timed out or was interrupted.
-    pub(crate) fn check(&self) -> Result<(), Stop> {
+    pub fn check(&self) -> Result<(), Stop> {
         self.stop().map_or(Ok(()), Err)
     }
 
     /// Returns the reason to stop like [`Clock::stop`], but also checks the memory limit. For threads that allocate.
-    pub(crate) fn stop_growing(&self) -> Option<Stop> {
+    pub fn stop_growing(&self) -> Option<Stop> {
         // While one thread measures the memory, the others need not.
         let memory = || self.memory.try_lock().ok()?.stop();
         self.stop().or_else(memory)
     }
 
-    pub(crate) fn memory(&self) -> MutexGuard<'_, Memory> {
+    /// Locks the record of the search's memory use.
+    pub fn memory(&self) -> MutexGuard<'_, Memory> {
         self.memory.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

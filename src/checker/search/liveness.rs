@@ -18,29 +18,29 @@ use super::pool::ThreadPool;
 use super::properties::Expectation;
 
 /// A liveness property with its fairness assumptions.
-pub(crate) struct Liveness {
-    pub(crate) compiled: Expectation,
+pub struct Liveness {
+    pub compiled: Expectation,
     /// The fairness assumed for each declared action kind.
-    pub(crate) by_kind: Vec<Option<Strength>>,
+    pub by_kind: Vec<Option<Strength>>,
 }
 
 /// A counterexample to a liveness property: a path (the stem) to a fair cycle or to a terminal state.
-pub(crate) struct Lasso {
+pub struct Lasso {
     /// The path from an initial state to the cycle's entry or to a terminal state, in the format of
     /// [`Ancestry::path_to`].
     ///
-    /// [`Ancestry::path_to`]: crate::search::ancestry::Ancestry::path_to
-    pub(crate) stem: Vec<(u32, u32)>,
+    /// [`Ancestry::path_to`]: crate::ancestry::Ancestry::path_to
+    pub stem: Vec<(u32, u32)>,
     /// The cycle, as the index of each transition among those of its source state. Empty if the stem ends in a terminal
     /// state.
-    pub(crate) cycle: Vec<u32>,
+    pub cycle: Vec<u32>,
 }
 
 /// The result of checking a liveness property: a violation if there is one, or the limit that ended the check.
-pub(crate) type Answer = Result<Option<Lasso>, Stop>;
+pub type Answer = Result<Option<Lasso>, Stop>;
 
 /// Checks every liveness property with [`violation`].
-pub(crate) fn violations(
+pub fn violations(
     explored: &Explored,
     questions: &[Liveness],
     clock: &Clock<'_>,

@@ -26,7 +26,7 @@ fn capped(preferred: usize, cgroup_limit: Option<u64>) -> usize {
 }
 
 /// Watches the memory of the process.
-pub(crate) struct Memory {
+pub struct Memory {
     most: Option<usize>,
     looked: Option<Instant>,
     /// The process's memory use at the last measurement.
@@ -35,7 +35,7 @@ pub(crate) struct Memory {
     growth: usize,
     reserve: Reserve,
     /// The highest measured memory use, in bytes.
-    pub(crate) peak_bytes: usize,
+    pub peak_bytes: usize,
 }
 
 /// The part of the memory limit that is set aside for a fallback search.
@@ -63,23 +63,24 @@ impl Memory {
         self.most.is_some()
     }
 
-    pub(crate) fn is_half_spent(&self) -> bool {
+    /// Returns whether the search has used at least half of its memory limit.
+    pub fn is_half_spent(&self) -> bool {
         self.most.is_some_and(|most| self.bytes >= most / 2)
     }
 
     /// Reserves an eighth of the memory limit until [`Memory::release_reserve`].
-    pub(crate) fn hold_reserve(&mut self) {
+    pub fn hold_reserve(&mut self) {
         self.reserve = Reserve::Held;
     }
 
     /// Releases the reserved part of the memory limit, and returns whether the search had exceeded the rest.
-    pub(crate) fn release_reserve(&mut self) -> bool {
+    pub fn release_reserve(&mut self) -> bool {
         self.growth = 0;
         std::mem::replace(&mut self.reserve, Reserve::Released) == Reserve::Needed
     }
 
     /// Returns whether the process exceeds its memory limit now. For searches that spill, whose tables stop growing.
-    pub(crate) fn is_exceeded(&mut self) -> bool {
+    pub fn is_exceeded(&mut self) -> bool {
         let bytes = self.look();
         self.exceeds(bytes)
     }
@@ -95,14 +96,14 @@ impl Memory {
     }
 
     /// Measures the process's resident memory in bytes.
-    pub(crate) fn look(&mut self) -> usize {
+    pub fn look(&mut self) -> usize {
         let bytes = memory_stats::memory_stats().map_or(0, |stats| stats.physical_mem);
         self.peak_bytes = self.peak_bytes.max(bytes);
         bytes
     }
 
     /// Returns [`Stop::Memory`] if the process is about to exceed its limit, according to the operating system.
-    pub(crate) fn stop(&mut self) -> Option<Stop> {
+    pub fn stop(&mut self) -> Option<Stop> {
         if self
             .looked
             .is_some_and(|looked| looked.elapsed() < LOOK_EVERY)
@@ -113,7 +114,7 @@ impl Memory {
     }
 
     /// Returns [`Stop::Memory`] if allocating `more` bytes would exceed the limit.
-    pub(crate) fn stop_before(&mut self, more: usize) -> Option<Stop> {
+    pub fn stop_before(&mut self, more: usize) -> Option<Stop> {
         let bytes = self.look();
         if self.looked.replace(Instant::now()).is_some() {
             let added = bytes.saturating_sub(self.bytes);

@@ -10,7 +10,7 @@ pub(crate) const UNNAMED: &str = "action";
 
 /// The model metadata that a search collects, which checkpoints store and processes exchange.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Notes {
+pub struct Notes {
     /// Names of the action kinds seen so far, for a model that declares none.
     pub(crate) kinds: BTreeMap<u16, String>,
 }
@@ -23,7 +23,8 @@ impl Notes {
         }
     }
 
-    pub(crate) fn merge(&mut self, other: &Notes) {
+    /// Adds the notes of another search.
+    pub fn merge(&mut self, other: &Notes) {
         for (kind, name) in &other.kinds {
             self.name_kind(*kind, name);
         }
@@ -32,10 +33,11 @@ impl Notes {
 
 /// The collected model metadata, shared by all threads of a search.
 #[derive(Default)]
-pub(crate) struct SharedNotes(Mutex<Notes>);
+pub struct SharedNotes(Mutex<Notes>);
 
 impl SharedNotes {
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Notes> {
+    /// Locks the notes.
+    pub fn lock(&self) -> MutexGuard<'_, Notes> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -13,20 +13,20 @@ use super::progress::Estimate;
 
 /// A handle to the threads of a search, which runs work on them in parallel.
 #[derive(Clone, Copy)]
-pub(crate) struct ThreadPool {
+pub struct ThreadPool {
     threads: usize,
 }
 
 impl ThreadPool {
     /// A pool of only the calling thread.
-    pub(crate) const ALONE: ThreadPool = ThreadPool { threads: 1 };
+    pub const ALONE: ThreadPool = ThreadPool { threads: 1 };
 
     /// Runs `work` with a pool of `threads` threads, or on the calling thread alone if no threads can be spawned.
     /// `observer` is called on the calling thread.
     ///
     /// One thread leads, and the others poll for its tasks. If they slept between tasks, some schedulers would wake
     /// them on the leader's core and serialize them.
-    pub(crate) fn run<R: Send>(
+    pub fn run<R: Send>(
         threads: usize,
         observer: &dyn Observer,
         work: impl FnOnce(ThreadPool, &dyn Observer) -> R + Send,
@@ -40,12 +40,13 @@ impl ThreadPool {
         found.expect("a run ends after its work, or with its panic")
     }
 
-    pub(crate) fn threads(self) -> usize {
+    /// Returns the number of threads.
+    pub fn threads(self) -> usize {
         self.threads
     }
 
     /// Runs `work` on every item in parallel, and returns the results in item order.
-    pub(crate) fn share<T: Send, R: Send>(
+    pub fn share<T: Send, R: Send>(
         self,
         items: Vec<T>,
         work: impl Fn(T) -> R + Sync + Send,

@@ -1,7 +1,7 @@
 //! Compact storage of predicate values for every state.
 
 /// A vector of `u64` predicate masks that stores only selected bits of each, in as few bytes as possible.
-pub(crate) struct PackedBits {
+pub struct PackedBits {
     /// The indices of the stored bits, ascending.
     kept: Vec<u32>,
     stride: usize,
@@ -30,7 +30,7 @@ impl PackedBits {
     }
 
     /// Returns bit `bit` of the word at index `word`.
-    pub(crate) fn get(&self, word: u32, bit: u32) -> bool {
+    pub fn get(&self, word: u32, bit: u32) -> bool {
         let place = self.kept.binary_search(&bit);
         let place = place.expect("only bits that are kept are asked for");
         self.bytes[word as usize * self.stride + place / 8] >> (place % 8) & 1 == 1

@@ -55,7 +55,7 @@ fn extrapolate(starts: &[u32]) -> Option<(f64, Option<RangeInclusive<usize>>)> {
 }
 
 /// Sends periodic progress reports to an observer.
-pub(crate) struct ProgressReporter {
+pub struct ProgressReporter {
     last: Duration,
     /// The number of states that were expanded before this process resumed the search.
     inherited: u32,
@@ -64,7 +64,8 @@ pub(crate) struct ProgressReporter {
 }
 
 impl ProgressReporter {
-    pub(crate) fn after(explored: &Explored) -> Self {
+    /// Creates a reporter for a search that continues from `explored`.
+    pub fn after(explored: &Explored) -> Self {
         ProgressReporter {
             last: Duration::ZERO,
             announced: 0,
@@ -73,7 +74,7 @@ impl ProgressReporter {
     }
 
     /// Reports progress if a report is due. `queue` is the number of states that are found but not expanded.
-    pub(crate) fn tell(&mut self, explored: &Explored, queue: usize, setting: &SearchContext<'_>) {
+    pub fn tell(&mut self, explored: &Explored, queue: usize, setting: &SearchContext<'_>) {
         for (property, found) in explored.found.iter().enumerate() {
             if found.is_some() && self.announced >> property & 1 == 0 {
                 self.announced |= 1 << property;

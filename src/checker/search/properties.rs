@@ -1,10 +1,10 @@
 //! Properties, compiled to one bit per predicate.
 
 /// The properties that a search checks.
-pub(crate) struct CompiledProperties {
-    pub(crate) claims: Vec<Expectation>,
+pub struct CompiledProperties {
+    pub claims: Vec<Expectation>,
     /// The number of action kinds.
-    pub(crate) kinds: usize,
+    pub kinds: usize,
     /// The bit mask of the predicates of all `always` properties.
     pub(crate) invariants: u64,
     reached: u64,
@@ -14,7 +14,7 @@ pub(crate) struct CompiledProperties {
 
 /// A compiled property, which refers to its predicates by bit index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Expectation {
+pub enum Expectation {
     /// An `always`, decided by a state in which the predicate is false.
     Always(u32),
     /// A `sometimes`, decided by a state in which the predicate is true.
@@ -27,7 +27,7 @@ pub(crate) enum Expectation {
 
 impl Expectation {
     /// Returns the bit mask of this property's predicates.
-    pub(crate) fn mask(self) -> u64 {
+    pub fn mask(self) -> u64 {
         match self {
             Self::Always(bit) | Self::Sometimes(bit) | Self::Stays(bit) => 1 << bit,
             Self::LeadsTo(from, to) => from.map_or(0, |from| 1 << from) | 1 << to,
@@ -35,7 +35,7 @@ impl Expectation {
     }
 
     /// Returns whether a state with these predicate values decides a safety property, or triggers a `leads_to`.
-    pub(crate) fn is_settled_by(self, bits: u64) -> bool {
+    pub fn is_settled_by(self, bits: u64) -> bool {
         match self {
             Expectation::Always(bit) => bits >> bit & 1 == 0,
             Expectation::Sometimes(bit) | Expectation::LeadsTo(Some(bit), _) => {
@@ -68,7 +68,7 @@ impl CompiledProperties {
 
     /// Records `state` in `found` for each still undecided property that its predicate values `bits` decide.
     #[inline]
-    pub(crate) fn settle(&self, found: &mut [Option<u32>], state: u32, bits: u64, unsettled: u64) {
+    pub fn settle(&self, found: &mut [Option<u32>], state: u32, bits: u64, unsettled: u64) {
         if (self.invariants & !bits | (self.reached | self.triggers) & bits) & unsettled == 0 {
             return;
         }
@@ -84,14 +84,14 @@ impl CompiledProperties {
     }
 
     /// Returns the bit mask of the predicates of all liveness properties.
-    pub(crate) fn live(&self) -> u64 {
+    pub fn live(&self) -> u64 {
         let all = self.claims.iter().fold(0, |all, claim| all | claim.mask());
         all & !(self.invariants | self.reached)
     }
 
     /// Returns the bit mask of the predicates that the search must still evaluate: those of undecided and liveness
     /// properties.
-    pub(crate) fn open(&self, found: &[Option<u32>]) -> u64 {
+    pub fn open(&self, found: &[Option<u32>]) -> u64 {
         self.unsettled(found) | self.live()
     }
 

@@ -47,6 +47,27 @@ pub struct FindingGroup {
 }
 
 impl Sampling {
+    /// Creates the record of walks that have not started.
+    #[doc(hidden)]
+    pub fn with_seed(seed: u64) -> Self {
+        Sampling {
+            seed,
+            ..Sampling::default()
+        }
+    }
+
+    /// Starts a group of findings with the walk that was counted last.
+    #[doc(hidden)]
+    pub fn add_group(&mut self, property: &str, cause: &str) {
+        self.findings.push(FindingGroup {
+            property: property.to_owned(),
+            cause: cause.to_owned(),
+            walks: 1,
+            first_walk: self.walks,
+            steps_to_find: self.steps,
+        });
+    }
+
     /// Returns the line that lists the restrictions, or `None` if there are none.
     #[must_use]
     pub fn restrictions_line(&self) -> Option<String> {

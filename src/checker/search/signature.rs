@@ -28,7 +28,7 @@ const CLOCK_INTERVAL: u32 = 128;
 /// A digest of a model's behavior on sampled states. It consists of sums, so that it can be extended as the search
 /// grows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Signature {
+pub struct Signature {
     /// The number of explored states from which the sample was drawn.
     covered: u32,
     /// The sum of the sampled states' fingerprints.
@@ -39,7 +39,7 @@ pub(crate) struct Signature {
 
 impl Signature {
     /// The name of a signature in error messages.
-    pub(crate) const NAME: &str = "digest of transitions and properties";
+    pub const NAME: &str = "digest of transitions and properties";
 }
 
 impl fmt::Display for Signature {
@@ -49,7 +49,7 @@ impl fmt::Display for Signature {
 }
 
 /// Computes a search's model signature, by which checkpoints and peer processes detect a different model.
-pub(crate) trait Signer {
+pub trait Signer {
     /// Returns the model signature over the explored states. Only states added since the last call are processed.
     fn sign(&mut self, explored: &Explored, clock: Option<&Clock<'_>>) -> Result<Signature, Stop>;
 }

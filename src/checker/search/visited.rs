@@ -11,11 +11,11 @@ use super::pool::ThreadPool;
 pub(crate) const MAX_STATES: usize = u32::MAX as usize - 1;
 
 /// The placeholder id of a state that is not in the set.
-pub(crate) const UNKNOWN: u32 = NONE;
+pub const UNKNOWN: u32 = NONE;
 
 /// A map from fingerprints to state ids, which are assigned in order of discovery. The states are not stored.
 #[derive(Default)]
-pub(crate) struct Visited {
+pub struct Visited {
     shards: Shards,
     len: usize,
     /// The high half of each state's 128-bit fingerprint, by id. `overflow` has the states whose low half collides.
@@ -27,7 +27,12 @@ pub(crate) struct Visited {
 pub(super) const FULL: usize = 85;
 
 impl Visited {
-    pub(crate) fn len(&self) -> usize {
+    /// Returns the number of visited states.
+    #[expect(
+        clippy::len_without_is_empty,
+        reason = "a search always has an initial state"
+    )]
+    pub fn len(&self) -> usize {
         self.len
     }
 
@@ -38,7 +43,7 @@ impl Visited {
     }
 
     /// Prefetches the hash buckets of these fingerprints into the CPU cache.
-    pub(crate) fn fetch(&self, fingerprints: &[Fingerprint]) {
+    pub fn fetch(&self, fingerprints: &[Fingerprint]) {
         prefetch(
             fingerprints
                 .iter()
@@ -48,7 +53,7 @@ impl Visited {
 
     /// Returns a state's id and whether the state is new. A new state gets the next id.
     #[inline]
-    pub(crate) fn insert(&mut self, fingerprint: Fingerprint) -> (u32, bool) {
+    pub fn insert(&mut self, fingerprint: Fingerprint) -> (u32, bool) {
         debug_assert!(self.len <= MAX_STATES);
         let next = self.len as u32;
         let shard = self.shards.of_mut(fingerprint.low);

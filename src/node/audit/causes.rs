@@ -1,6 +1,6 @@
 //! Finds the likely cause of a step whose answer differs from the memoized one, by repeating it in several ways.
 
-use concord_checker::readable::changes;
+use concord_checker::readable::{changes, sorted_by_key};
 use serde_json::Value;
 
 use super::{Auditor, Difference, REPETITIONS, on_new_thread};
@@ -253,9 +253,7 @@ fn is_counting(differences: &[&Option<Difference>]) -> bool {
 fn sorted(value: &Value) -> Value {
     match value {
         Value::Array(elements) => {
-            let mut elements = Vec::from_iter(elements.iter().map(sorted));
-            elements.sort_by_cached_key(Value::to_string);
-            elements.into()
+            sorted_by_key(elements.iter().map(sorted), Value::to_string).into()
         }
         Value::Object(fields) => (fields.iter())
             .map(|(name, field)| (name.clone(), sorted(field)))

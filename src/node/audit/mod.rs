@@ -11,7 +11,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use concord_checker::checker::Limits;
-use concord_checker::readable::counted;
+use concord_checker::readable::{counted, sorted_by_key};
 use foldhash::HashMap;
 use foldhash::fast::RandomState;
 use indexmap::IndexSet;
@@ -380,8 +380,10 @@ impl<'a> Auditor<'a> {
     /// Returns the fields of an answer that the model reads. Their keys are sorted: an order matters only once it has
     /// an effect.
     fn fields(&self, answer: &Answer) -> [(&'static str, Value); 12] {
-        let mut sends = Vec::from_iter(answer.sends.iter().map(|(to, body)| (*to, &**body)));
-        sends.sort_by_cached_key(|(to, body)| (*to, (!self.is_fifo).then(|| body.to_string())));
+        let sends = answer.sends.iter().map(|(to, body)| (*to, &**body));
+        let sends = sorted_by_key(sends, |(to, body)| {
+            (*to, (!self.is_fifo).then(|| body.to_string()))
+        });
         let mut replies = answer.replies.clone();
         replies
             .iter_mut()

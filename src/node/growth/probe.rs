@@ -10,6 +10,7 @@ use std::iter::successors;
 use std::time::{Duration, Instant};
 
 use concord_checker::cluster::{ActionOf, Packet, State};
+use concord_checker::readable::sorted_by_key;
 use concord_checker::stateright::Model as _;
 use foldhash::{HashMap, HashSet};
 use rand::seq::IndexedRandom as _;
@@ -179,12 +180,13 @@ impl Probe {
         let mut timers = Vec::from_iter(firings);
         // A timer that fires only a few times may begin the growth, but does not feed it.
         timers.retain(|(_, firings)| *firings >= MANY / 3);
-        timers.sort_by_key(|(timer, firings)| (track.causes.get(*timer), *firings));
-        timers
-            .into_iter()
-            .rev()
-            .map(|(timer, _)| timer.clone())
-            .collect()
+        sorted_by_key(timers, |(timer, firings)| {
+            (track.causes.get(*timer), *firings)
+        })
+        .into_iter()
+        .rev()
+        .map(|(timer, _)| timer.clone())
+        .collect()
     }
 
     /// Returns the number of calls on the way to a track's last progress.

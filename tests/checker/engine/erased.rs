@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use concord_checker::check::{Check, Named, Searchable, erased_model_with, model_with};
 use concord_checker::checker::{Disk, Judgement, Outcome};
-use concord_checker::registry::{Budget, Subject as _};
+use concord_checker::registry::{Budget, Precompiled, Subject as _};
 use stateright::Model;
 
 use super::{stable, threads};
@@ -31,6 +31,31 @@ fn erased_search_matches_typed_search() {
     assert_eq!(agreed(safety), Judgement::Pass);
     let liveness = |_| Check::declared(gossip::fair());
     assert_eq!(agreed(liveness), Judgement::Pass);
+}
+
+#[test]
+fn precompiled_model_matches_declared_model() {
+    let declared = model_with("fixture", |_| Check::declared(gossip::fair()), Vec::new());
+    let expected = outcome(&declared);
+    assert_eq!(expected.run.judgement(), Judgement::Pass);
+    let erased = || {
+        Precompiled::new(
+            "fixture",
+            |_| Check::precompiled(gossip::fair()),
+            Vec::new(),
+        )
+    };
+    for model in [erased(), erased().with_typed_search()] {
+        assert_eq!(stable(&outcome(&model.into())), stable(&expected));
+    }
+}
+
+#[test]
+fn unregistered_precompiled_check_is_an_error() {
+    let checked = Check::precompiled(gossip::fair()).run();
+    assert!(!checked.holds());
+    let error = checked.error().unwrap().to_string();
+    assert!(error.contains("use `Check::declared`"), "{error}");
 }
 
 /// Counts to 5 by a function. Its action `Never` is listed, but always disabled.

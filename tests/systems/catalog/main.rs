@@ -18,6 +18,6 @@ mod traces;
 mod watcher;
 
 // Shared with the models, and included by path so that these tests do not build `concord-models`.
-#[path = "../../../models/catalog/store/oracle.rs"]
+#[path = "../../../models/definitions/catalog/store/oracle.rs"]
 #[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
 mod store_oracle;

@@ -23,9 +23,9 @@ mod together;
 mod traces;
 
 // Shared with the models, and included by path so that these tests do not build `concord-models`.
-#[path = "../../../models/causal/oracle.rs"]
+#[path = "../../../models/definitions/causal/oracle.rs"]
 #[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
 mod oracle;
-#[path = "../../../models/causal/workload.rs"]
+#[path = "../../../models/definitions/causal/workload.rs"]
 #[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
 mod workload;

@@ -32,6 +32,6 @@ mod traffic;
 mod transfer;
 
 // Shared with the models, and included by path so that these tests do not build `concord-models`.
-#[path = "../../../models/counter/workload.rs"]
+#[path = "../../../models/definitions/counter/workload.rs"]
 #[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
 mod workload;

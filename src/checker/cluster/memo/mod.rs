@@ -11,6 +11,13 @@ use std::collections::HashMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use concord_search::memo::{
+    Decoder, Entry, Learner, Machine, Missing, Move, NewValue, Question, RowLookup, Sample,
+    View as Seen,
+};
+use concord_search::model::{Condition, Wanted};
+use concord_search::reads::cluster::{View, add_view, note, reads_of};
+use concord_search::reads::{Reads, evaluate};
 use foldhash::fast::FixedState;
 
 use super::Cluster;
@@ -20,15 +27,8 @@ use super::change::{Change, CountsChange, NetworkChange};
 use super::interruption::Interruption;
 use super::network::{Packet, Timer};
 use super::protocol::{Cause, Protocol};
-use super::reads::{View, add_view, note, reads_of};
 use super::state::Host;
 use super::transition::{Observation, Step, first_pair};
-use crate::model::{Condition, Wanted};
-use crate::reads::{Reads, evaluate};
-use crate::search::memo::{
-    Decoder, Entry, Learner, Machine, Missing, Move, NewValue, Question, RowLookup, Sample,
-    View as Seen,
-};
 use parts::{LoadedState, Parts};
 
 /// Computes the missing entries of a cluster's memoization tables.

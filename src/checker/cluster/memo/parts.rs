@@ -3,13 +3,14 @@
 use std::any::Any;
 use std::sync::Arc;
 
+use concord_search::memo::{Budgets, Contents, Decoder, Interner, Machine, View as Seen};
+use concord_search::reads::cluster::{MAX_NODES, View};
+
 use super::super::Cluster;
 use super::super::bounds::Faults;
 use super::super::network::{Network, Timer};
 use super::super::protocol::Protocol;
-use super::super::reads::{MAX_NODES, View};
 use super::super::state::{Client, Counts, Host, State};
-use crate::search::memo::{Budgets, Contents, Decoder, Interner, Machine, View as Seen};
 
 /// The interners for the parts of cluster states, and for the coarser values (classes) derived from them.
 ///

@@ -291,7 +291,8 @@ impl<'a> Parser<'a> {
             .windows(2)
             .find(|pair| pair[0].0.text == pair[1].0.text);
         if let Some([(element, ()), _]) = repeated {
-            let text = crate::readable::cut(String::from_utf8_lossy(element.text).into(), 40);
+            let text =
+                concord_search::readable::cut(String::from_utf8_lossy(element.text).into(), 40);
             return Ok(value::unreadable(format!("has a set with `{text}` twice")));
         }
         let elements = elements.into_iter().map(|(element, ())| element.value);

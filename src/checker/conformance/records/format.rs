@@ -2,6 +2,7 @@
 
 use std::io::BufRead;
 
+use concord_search::readable::cut;
 use concord_trace::internal::Syntax;
 
 use super::edn::Purpose;
@@ -11,11 +12,10 @@ use super::lines::ByLine;
 use super::regex::{Matches, Pattern};
 use super::sequence::{EdnMaps, JsonArray};
 use super::{Reader, itf, jepsen, logfmt, otlp};
-use crate::readable::cut;
 
 /// The format of a log.
 #[derive(Clone, Debug, Default)]
-pub(crate) enum Format {
+pub enum Format {
     /// Detects the format from the first bytes: JSON Lines, a JSON array, EDN, Jepsen's text log, OTLP or ITF.
     #[default]
     Auto,

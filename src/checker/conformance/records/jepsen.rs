@@ -2,13 +2,13 @@
 
 use std::borrow::Cow;
 
+use concord_search::readable::cut;
 use concord_trace::internal::TextLine;
 use serde_json::{Map, Value};
 
 use super::edn::Purpose;
 use super::input::ParseError;
 use super::{Output, Position, Stop, edn, lines};
-use crate::readable::cut;
 
 /// The names of the Jepsen loggers that print operations.
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];

@@ -1,10 +1,10 @@
 //! Parses the literals that several formats share.
 
+use concord_search::readable::cut;
 use serde_json::{Number, Value};
 
 use super::input::ParseError;
 use super::{number, value};
-use crate::readable::cut;
 
 const NOT_UTF8: &str = "is not UTF-8: save the file as UTF-8";
 

@@ -5,11 +5,11 @@
 use std::borrow::Cow;
 use std::str::Chars;
 
+use concord_search::readable::cut;
 use concord_trace::internal::TextLine;
 use serde_json::{Map, Value};
 
 use super::{Output, Position, Stop, lines, literal, value};
-use crate::readable::cut;
 
 pub(super) fn read_line(
     line: &TextLine<'_>,

@@ -1,7 +1,7 @@
 //! Reads logs of every supported format as streams of flat records.
 //!
 //! Memory is bounded by the size of one record. A stream ends after its first error or truncated record. A field that is
-//! duplicated or unreadable is no error: it holds a [placeholder](value::check) until a verdict needs it.
+//! duplicated or unreadable is no error: it holds a placeholder until a verdict needs it.
 
 mod edn;
 mod format;
@@ -31,7 +31,7 @@ use serde_json::{Map, Value};
 
 use super::{number, value};
 use format::Detected;
-pub(crate) use format::Format;
+pub use format::Format;
 pub(super) use itf::PARAMETERS;
 pub(super) use json::parse_all as parse_json;
 use meter::Meter;
@@ -41,7 +41,7 @@ const HEAD: u64 = 16 << 10;
 
 /// An item of a log reader's output: a record, a truncated record, or a notice of dropped data.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Item {
+pub enum Item {
     Record(Record),
     /// A truncated record, within which the file ends.
     Torn {
@@ -58,13 +58,13 @@ pub(crate) enum Item {
 
 /// A line, span, state or other entry of a log.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Record {
+pub struct Record {
     /// The record's number, from 1, counted separately for each `unit`, such as lines or spans.
-    pub(crate) number: u64,
-    pub(crate) unit: &'static str,
-    pub(crate) fields: Map<String, Value>,
+    pub number: u64,
+    pub unit: &'static str,
+    pub fields: Map<String, Value>,
     /// The record's time and causes. Set for all OTLP records, whose file order is meaningless.
-    pub(crate) span: Option<Box<Span>>,
+    pub span: Option<Box<Span>>,
 }
 
 impl Record {
@@ -73,7 +73,7 @@ impl Record {
     /// # Errors
     ///
     /// If the field is duplicated, or if any part of it is unreadable. The message names the field.
-    pub(crate) fn take(&mut self, name: &str) -> Result<Option<Value>, String> {
+    pub fn take(&mut self, name: &str) -> Result<Option<Value>, String> {
         let Some(mut field) = self.fields.remove(name) else {
             return Ok(None);
         };
@@ -85,7 +85,7 @@ impl Record {
 
 /// The time and the causes of an OTLP record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Span {
+pub struct Span {
     /// The service instance or host. Times are comparable only within one instance.
     pub(crate) instance: String,
     /// The span's id, or `None` for log records, span events, and spans with an empty or all-zero id.
@@ -100,10 +100,10 @@ pub(crate) struct Span {
 
 /// The reason why a log cannot be read further.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ReadError {
+pub struct ReadError {
     /// The position of the invalid record, such as `(3, "line")`.
-    pub(crate) at: Option<(u64, &'static str)>,
-    pub(crate) why: String,
+    pub at: Option<(u64, &'static str)>,
+    pub why: String,
 }
 
 /// The position of a record in a log, as a number and its unit, such as `(3, "line")`.
@@ -180,7 +180,7 @@ trait Reader {
 
 /// Returns the records of a log, which may be compressed or in UTF-16. A record that would take more than `max_memory`
 /// bytes is an error.
-pub(crate) fn read<'a>(
+pub fn read<'a>(
     input: Box<dyn BufRead + 'a>,
     format: &Format,
     max_memory: Option<usize>,

@@ -3,19 +3,19 @@
 use std::borrow::Cow;
 use std::io::BufRead;
 
+use concord_search::readable::cut;
 use concord_trace::internal::TextLines;
 use regex_lite::{Captures, Regex, RegexBuilder};
 use serde_json::{Map, Value};
 
 use super::{Output, Position, Reader, Stop, json, lines, literal};
-use crate::readable::cut;
 
 /// Maximum size of one match in bytes.
 pub(super) const MAX_MATCH: usize = 256 << 10;
 
 /// A regular expression with at least one named group.
 #[derive(Clone, Debug)]
-pub(crate) struct Pattern(Regex);
+pub struct Pattern(Regex);
 
 impl Pattern {
     pub(super) fn new(pattern: &str) -> Result<Self, String> {

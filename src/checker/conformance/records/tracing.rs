@@ -1,9 +1,9 @@
 //! Reads the JSON lines of `tracing-subscriber`, with or without `flatten_event`.
 
+use concord_search::readable;
 use serde_json::{Map, Value};
 
 use super::value;
-use crate::readable;
 
 /// The metadata fields that `tracing-subscriber` adds to each event.
 const ENVELOPE: [&str; 9] = [

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fmt::{self, Debug};
 
+use concord_counterexample::explanation::Saved;
+use concord_history::{self as history, History, Limits, Operation};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -10,8 +12,6 @@ use serde_json::{Value, json};
 use stateright::Model;
 
 use super::super::{Conformance, Log, LogError};
-use crate::counterexample::explanation::Saved;
-use crate::history::{self, History, Limits, Operation};
 use crate::{Check, readable};
 
 /// A model whose only state has this `Debug` text.
@@ -79,7 +79,7 @@ fn reads_back(is_edn: bool, value: &str, result: &str) -> bool {
 
 fn is_linearizable(history: &History) -> bool {
     let report = history.check(history::Model::Register, &Limits::default());
-    report.unwrap().verdict == Conformance::Conforms
+    report.unwrap().verdict == history::Conformance::Conforms
 }
 
 /// Asserts that two values of a history are equal exactly if they are in one class.

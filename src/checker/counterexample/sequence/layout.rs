@@ -5,9 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use concord_search::model::{Mark, MarkKind};
+use concord_search::readable;
+
 use super::Sequence;
-use crate::model::{Mark, MarkKind};
-use crate::readable;
 
 /// The width of a character.
 pub(super) const LETTER: usize = 7;

@@ -6,11 +6,12 @@ mod tests;
 
 use std::fmt::{self, Write as _};
 
+use concord_search::model::{Mark, MarkKind};
+use concord_search::readable;
+
 use self::layout::{Arrow, Layout, Point, width};
 use super::explanation::Explanation;
 use super::format::{Counterexample, Step};
-use crate::model::{Mark, MarkKind};
-use crate::readable;
 
 /// A sequence diagram of a path, with a vertical lane for each participant and a row for each step.
 #[derive(Clone, Copy, Debug)]

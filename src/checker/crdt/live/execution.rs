@@ -6,6 +6,12 @@
 use std::any::Any;
 use std::rc::Rc;
 
+use concord_search::panics::catch_panic;
+use concord_search::simulator::{
+    self, ASCII_FRESH, Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching,
+    MessageId, Random, Scheduler, Setup, find_operation,
+};
+
 use super::network::{Knowledge, Link, Message, position};
 use super::observer::{Observer, Operation, Reading};
 use super::operation_set::OperationSet;
@@ -17,11 +23,6 @@ use crate::crdt::bounds::{Bounds, Delivery};
 use crate::crdt::diagnosis;
 use crate::crdt::properties::{COMPARED, CONVERGES, NO_PANIC};
 use crate::crdt::spec::SpecificationInfo;
-use crate::search::panics::catch_panic;
-use crate::simulator::{
-    self, ASCII_FRESH, Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching,
-    MessageId, Random, Scheduler, Setup, find_operation,
-};
 
 /// The maximum number of readings that wait for their comparison.
 const MAX_PENDING: usize = 64;

@@ -17,8 +17,8 @@ use super::bounds::{Bounds, Delivery};
 use super::executor::DataType;
 use super::properties::{COMPARED, CONVERGES, NO_PANIC};
 use super::spec::SpecificationInfo;
-use crate::readable::counted;
-use crate::simulator::{
+use concord_search::readable::counted;
+use concord_search::simulator::{
     ASCII_FRESH, EventKind, Execution, Profile, REPLICAS, Scope, Setup, Simulator,
 };
 

@@ -3,10 +3,11 @@
 use std::collections::VecDeque;
 use std::rc::Rc;
 
+use concord_search::simulator::{EventKind, MessageId};
+
 use super::operation_set::OperationSet;
 use super::replicas::Payload;
 use crate::crdt::bounds::Delivery;
-use crate::simulator::{EventKind, MessageId};
 
 /// The number of a link's latest sync messages that can arrive, and of its delivered messages that can arrive again.
 pub(super) const WINDOW: usize = 32;

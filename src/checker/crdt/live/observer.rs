@@ -3,12 +3,13 @@
 use std::collections::VecDeque;
 use std::rc::Rc;
 
+use concord_search::invalid::refuse;
+use concord_search::panics::catch_panic;
+
 use super::network::Knowledge;
 use super::operation_set::OperationSet;
 use super::replicas::{Payload, Replicas, Value};
 use crate::crdt::spec::SpecificationInfo;
-use crate::search::invalid::refuse;
-use crate::search::panics::catch_panic;
 
 /// The number of each replica's latest readings with which a new one is compared.
 const RECENT_READINGS: usize = 16;

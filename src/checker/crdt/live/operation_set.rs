@@ -118,7 +118,7 @@ mod tests {
     use rand::{RngExt as _, SeedableRng as _};
 
     use super::*;
-    use crate::simulator::Random;
+    use concord_search::simulator::Random;
 
     #[test]
     fn operation_sets_agree_with_ordered_sets() {

@@ -6,6 +6,7 @@ use std::hash::{BuildHasher, Hash};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use concord_search::simulator::{EventKind, Shape};
 use foldhash::HashSet;
 use foldhash::quality::FixedState;
 
@@ -13,7 +14,6 @@ use super::observer::{Operation, Reading};
 use crate::crdt::Replicated;
 use crate::crdt::executor::Callbacks;
 use crate::crdt::spec::{Event, Read};
-use crate::simulator::{EventKind, Shape};
 
 /// Two characters that no operation keeps. An operation that is offered for two characters depends on neither.
 pub(super) const PROBES: [char; 2] = ['+', '#'];

@@ -2,6 +2,9 @@
 
 use std::rc::Rc;
 
+use concord_search::readable;
+use concord_search::simulator::{Event, EventKind, Execution as _, Frame, MessageId};
+
 use super::LiveExecution;
 use super::execution::Member;
 use super::network::Message;
@@ -14,8 +17,6 @@ use crate::crdt::diagnosis::{self, Healing, SYNC_ROUNDS};
 use crate::crdt::networks::Network;
 use crate::crdt::properties::{CONVERGES, NO_PANIC};
 use crate::crdt::test_code::TestCode;
-use crate::readable;
-use crate::simulator::{Event, EventKind, Execution as _, Frame, MessageId};
 
 /// The data that only the report of an execution needs.
 pub(super) struct Record {

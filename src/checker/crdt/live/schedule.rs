@@ -1,11 +1,11 @@
 //! The events that are enabled in a live execution, and the fair schedule that ends it.
 
+use concord_search::simulator::{Candidate, Event, EventKind, Scheduler};
 use rand::RngExt as _;
 
 use super::network::Queue;
 use super::{LiveExecution, UNLIMITED};
 use crate::crdt::bounds::Bounds;
-use crate::simulator::{Candidate, Event, EventKind, Scheduler};
 
 /// The maximum number of messages in a batch.
 const MAX_BATCH: usize = 8;

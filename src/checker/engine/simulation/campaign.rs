@@ -10,21 +10,21 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::{self, Scope as ThreadScope, ScopedJoinHandle};
 use std::time::Duration;
 
+use concord_counterexample::explanation::Saved;
+use concord_search::diagnostics::AuditReport;
+use concord_search::invalid::{catch_mistake, refuse};
+use concord_search::limits::{Clock, Limits, Notice, Observer, Progress, Stop};
+use concord_search::model::{Description, Kind};
+use concord_search::readable::counted;
+use concord_search::sampling::Sampling;
+use concord_search::simulator::run::{Script, System, Walk, Walker, Witness};
+use concord_search::simulator::shrink::shrink;
+use concord_search::simulator::{EventKind, Scope, Simulator};
 use serde_json::json;
 
 use super::coverage::WalkCoverage;
 use super::{Walks, recording};
-use crate::counterexample::explanation::Saved;
 use crate::engine::findings::Job;
-use crate::model::{Description, Kind};
-use crate::readable::counted;
-use crate::search::diagnostics::AuditReport;
-use crate::search::invalid::{catch_mistake, refuse};
-use crate::search::limits::{Clock, Limits, Notice, Observer, Progress, Stop};
-use crate::search::sampling::{FindingGroup, Sampling};
-use crate::simulator::run::{Script, System, Walk, Walker, Witness};
-use crate::simulator::shrink::shrink;
-use crate::simulator::{EventKind, Scope, Simulator};
 
 /// The maximum number of groups of findings for one property. Further causes count as the last one.
 const MAX_GROUPS: usize = 8;
@@ -244,13 +244,11 @@ impl Campaign<'_> {
 impl Tally {
     fn new(system: &System<'_>, seed: u64) -> Self {
         let kinds = system.profile.kinds.iter();
+        let mut sampling = Sampling::with_seed(seed);
+        sampling.settle_steps = system.profile.settle_steps;
+        sampling.restrictions = system.profile.restrictions.clone();
         let sample = Sample {
-            sampling: Sampling {
-                seed,
-                settle_steps: system.profile.settle_steps,
-                restrictions: system.profile.restrictions.clone(),
-                ..Sampling::default()
-            },
+            sampling,
             findings: Vec::new(),
             reached: Vec::new(),
             covered: WalkCoverage::new(EventKind::COUNT),
@@ -301,13 +299,7 @@ impl Tally {
                 group.walks += 1;
                 continue;
             }
-            sampling.findings.push(FindingGroup {
-                property: cause.property.to_owned(),
-                cause: cause.origin.clone(),
-                walks: 1,
-                first_walk: sampling.walks,
-                steps_to_find: sampling.steps,
-            });
+            sampling.add_group(cause.property, &cause.origin);
             self.failures.push(FirstFailure {
                 walk: walk.clone(),
                 witness: witness.clone(),

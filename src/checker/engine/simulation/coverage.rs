@@ -1,10 +1,10 @@
 //! The states and actions that the random walks have covered so far.
 
+use concord_search::fingerprint::Fingerprint;
+use concord_search::visited::Visited;
 use foldhash::HashMap;
 
 use super::Coverage;
-use crate::search::fingerprint::Fingerprint;
-use crate::search::visited::Visited;
 
 /// The maximum number of states counted, which bounds the memory of a simulation.
 const MAX_STATES: usize = 10_000_000;

@@ -12,17 +12,17 @@ pub(super) mod witnesses;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
+use concord_counterexample::explanation::Saved;
+use concord_search::error::SearchError;
+use concord_search::limits::{Clock, Limits, Notice, Observer};
+use concord_search::model::{Description, Verdict};
+use concord_search::sampling::Sampling;
+use concord_search::simulator::Simulator;
 use serde::Serialize;
 
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::report::Run;
 use super::vacuity;
-use crate::counterexample::explanation::Saved;
-use crate::model::{Description, Verdict};
-use crate::search::backend::SearchError;
-use crate::search::limits::{Clock, Limits, Notice, Observer};
-use crate::search::sampling::Sampling;
-use crate::simulator::Simulator;
 use campaign::Campaign;
 use coverage::WalkCoverage;
 

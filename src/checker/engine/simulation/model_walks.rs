@@ -3,16 +3,18 @@
 //! Walks run in batches. Each walk depends only on the seed, its index and the coverage of earlier batches, so the
 //! result is independent of the number of threads.
 
+use concord_search::diagnostics::Diagnosis;
+use concord_search::limits::{Clock, Observer, Progress, Stop};
+use concord_search::model::{Description, Kind, Verdict};
+use concord_search::pool::ThreadPool;
+
 use super::coverage::WalkCoverage;
 use super::random_walk::{self, Policy, RandomWalk};
 use super::{Coverage, Simulation, Walks, shrink};
+use crate::engine::backend::Backend;
+use crate::engine::diagnostics::apply_diagnosis;
 use crate::engine::findings::{Finding, Findings, Job};
 use crate::engine::run::DIVERGED;
-use crate::model::{Description, Kind, Verdict};
-use crate::search::backend::Backend;
-use crate::search::diagnostics::Diagnosis;
-use crate::search::limits::{Clock, Observer, Progress, Stop};
-use crate::search::pool::ThreadPool;
 
 /// The approximate maximum number of steps in one batch of walks.
 const BATCH: usize = 1 << 14;
@@ -45,8 +47,15 @@ pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> (Find
         properties,
         ..simulation.findings(model, covered, &covered.actions, clock)
     };
-    let findings =
-        Diagnosis::of([model]).apply(model, job, findings, limits, observer, &Backend::Memory);
+    let findings = apply_diagnosis(
+        Diagnosis::of([model]),
+        model,
+        job,
+        findings,
+        limits,
+        observer,
+        &Backend::Memory,
+    );
     let findings = findings.expect("there is no other process to lose");
     (findings, covered.coverage())
 }

@@ -1,13 +1,13 @@
 //! One random walk, and its policy for choosing actions.
 
+use concord_search::frontier::StateSpace as _;
+use concord_search::limits::Clock;
+use concord_search::model::Description;
 use rand::distr::weighted::WeightedIndex;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
 use super::coverage::WalkCoverage;
-use crate::model::Description;
-use crate::search::frontier::StateSpace as _;
-use crate::search::limits::Clock;
 
 /// The weights from which a swarm-testing walk draws one for each action kind. The first nearly disables the kind.
 const WEIGHTS: [f64; 4] = [1e-4, 0.1, 1.0, 1.0];

@@ -3,23 +3,27 @@
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use concord_counterexample::explanation::Saved;
+use concord_counterexample::format::Counterexample;
+use concord_counterexample::path::Path;
+use concord_counterexample::walk::explain_violation;
+use concord_search::invalid::{catch_mistake, refuse};
+use concord_search::model::{
+    Bounds, Checkable, Claim, Description, Kind, Lane, Mark, MarkKind, SearchCode,
+};
+use concord_search::readable::counted;
+use concord_search::simulator::run::{End, Script, System};
+use concord_search::simulator::{
+    Effect, Event, EventKind, Failure, Frame, Matching, REPLICAS, SEED, Scope,
+};
 use serde::{Deserialize as _, Serialize, Serializer};
 use serde_json::Value;
 use stateright::Model;
 
 use super::campaign::{NONDETERMINISM, isolated, scope};
 use crate::cluster::letter;
-use crate::counterexample::explanation::Saved;
-use crate::counterexample::format::Counterexample;
-use crate::counterexample::path::Path;
-use crate::counterexample::walk::explain_violation;
 use crate::engine::check::Check;
 use crate::engine::findings::Job;
-use crate::model::{Bounds, Checkable, Claim, Description, Kind, Lane, Mark, MarkKind};
-use crate::readable::counted;
-use crate::search::invalid::{catch_mistake, refuse};
-use crate::simulator::run::{End, Script, System};
-use crate::simulator::{Effect, Event, EventKind, Failure, Frame, Matching, REPLICAS, SEED, Scope};
 
 /// The steps of one execution, with the states between them.
 struct Recording {
@@ -246,7 +250,7 @@ impl Recording {
                     failure.map_or_else(String::new, |(_, failure)| failure.text.clone())
                 });
         }
-        let (model, options) = check.erase_with(None);
+        let (model, options) = check.erase_with(SearchCode::erased());
         Description::new(model, options)
     }
 

@@ -3,9 +3,9 @@
 use std::iter::successors;
 use std::ops::Range;
 
-use crate::counterexample::path::Path;
-use crate::model::Description;
-use crate::search::limits::Clock;
+use concord_counterexample::path::Path;
+use concord_search::limits::Clock;
+use concord_search::model::Description;
 
 /// The maximum number of consecutive steps whose removal is tried at every offset. Longer runs are tried only in
 /// blocks.

@@ -1,12 +1,13 @@
 //! Random walks that show that a proof is not vacuous.
 
+use concord_counterexample::path::Path;
+use concord_search::limits::Clock;
+use concord_search::model::{Description, Kind, Verdict};
+
 use super::coverage::WalkCoverage;
 use super::random_walk::{self, Policy};
-use crate::counterexample::path::Path;
 use crate::engine::findings::{Finding, Findings};
 use crate::engine::vacuity;
-use crate::model::{Description, Kind, Verdict};
-use crate::search::limits::Clock;
 
 const DEPTH: usize = 200;
 /// The number of walks that are taken even if the time is up, so that common witnesses do not depend on the load.

@@ -5,12 +5,13 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use concord_search::defects::{Defect, with};
+
 use super::fixtures::cluster::{bounds, claims};
 use super::fixtures::register::Register;
 use super::fixtures::{gossip, two_phase};
 use crate::checker::{Checkable, Claim, Fairness, Job, Limits, Verdict, check, peer};
 use crate::cluster::{Cluster, Faults};
-use crate::search::defects::{Defect, with};
 
 /// Returns a correct cluster whose liveness property holds only under fairness.
 fn cluster() -> impl Checkable {

@@ -4,11 +4,11 @@ use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
+use concord_search::fingerprint::hash;
 use fuzzer::soak;
 use stateright::Model;
 
 use crate::checker::Verdict;
-use crate::search::fingerprint::hash;
 use crate::{Check, Checked};
 
 /// A pseudo-random graph model whose states own heap memory, so that the lookahead applies.

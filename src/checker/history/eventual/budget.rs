@@ -1,7 +1,7 @@
 //! Runs the exact searches within a budget, and shrinks the violations that they find.
 
 use super::{Limits, Outcome, Step, Stop};
-use crate::history::meter::Meter;
+use crate::meter::Meter;
 
 /// The work that each operation adds to the budget of its search. A unit of work takes some tens of nanoseconds.
 const WORK_PER_OPERATION: usize = 128;

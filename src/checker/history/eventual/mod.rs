@@ -12,11 +12,12 @@ mod tests;
 
 use std::collections::HashMap;
 
+use concord_search::readable::sorted_by_key;
+
 use self::budget::Budget;
 use super::convergence::FinalReads;
 use super::visibility;
 use super::{History, Limits, LogError, Model, Operation, Outcome, Report, Stop, Violation};
-use crate::readable::sorted_by_key;
 
 /// The number of operations between two checks of the limits.
 const LIMITS_INTERVAL: usize = 1024;

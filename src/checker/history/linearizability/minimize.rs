@@ -5,12 +5,13 @@
 
 use std::cmp::Reverse;
 
+use concord_search::readable::sorted_by_key;
+
 use super::Meter;
 use super::plan::Plan;
 use super::search::{Answer, Search};
 use super::view::{Entry, View, without_outcome};
-use crate::history::{Operation, Sequential, Violation};
-use crate::readable::sorted_by_key;
+use crate::{Operation, Sequential, Violation};
 
 /// Shrinks a non-linearizable history by checking weakened copies of it, within a budget.
 pub(super) struct Reducer<'a, 'b, S> {

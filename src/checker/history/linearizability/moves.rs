@@ -2,7 +2,7 @@
 
 use super::plan::NONE;
 use super::search::{DONE, Node, Phase, SATISFIED, Search};
-use crate::history::{Effect, Sequential};
+use crate::{Effect, Sequential};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Move {

@@ -6,7 +6,7 @@ use foldhash::fast::FixedState;
 use indexmap::IndexSet;
 
 use super::view::View;
-use crate::history::{Effect, LogError, Sequential};
+use crate::{Effect, LogError, Sequential};
 
 /// The placeholder for a missing index of an operation, slot, pool or completion. It is greater than any valid index.
 pub(super) const NONE: u32 = u32::MAX;

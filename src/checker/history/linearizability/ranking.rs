@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use super::moves::Move;
 use super::plan::NONE;
 use super::search::Search;
-use crate::history::{Effect, Sequential};
+use crate::{Effect, Sequential};
 
 /// The heuristic cost of linearizing an operation with an unknown outcome; a successful one costs 1. It is high because
 /// running out of such operations shows only much later.

@@ -17,7 +17,7 @@ use super::memo::{Memo, Shortage};
 use super::moves::Move;
 use super::plan::{NONE, Plan};
 use super::window::Window;
-use crate::history::{Sequential, Stop};
+use crate::{Sequential, Stop};
 
 /// The status of an in-progress operation that is not linearized yet, and of an unused status slot.
 pub(super) const OPEN: u8 = 0;

@@ -3,7 +3,7 @@
 use super::memo::Shortage;
 use super::plan::NONE;
 use super::search::{Node, OPEN, Phase, Search};
-use crate::history::{Effect, Sequential};
+use crate::{Effect, Sequential};
 
 /// The maximum number of future operations that are scanned for an overwrite that could make an operation possible.
 const MAX_LOOKAHEAD: u32 = 256;

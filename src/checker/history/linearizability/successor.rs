@@ -6,7 +6,7 @@ use super::memo::Shortage;
 use super::moves::{Member, Move};
 use super::plan::NONE;
 use super::search::{DONE, Node, OPEN, Phase, SATISFIED, Search, Successor, Usage};
-use crate::history::Sequential;
+use crate::Sequential;
 
 impl<S: Sequential> Search<'_, S> {
     /// Returns the root node of the search.

@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use crate::history::{Effect, LogError, Operation, Outcome, Sequential};
+use crate::{Effect, LogError, Operation, Outcome, Sequential};
 
 #[derive(Clone, Copy)]
 pub(super) struct Entry {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::plan::{NONE, Plan};
-use crate::history::Sequential;
+use crate::Sequential;
 
 /// The next operations that produce and that require one object state, among those not yet invoked.
 #[derive(Clone, Copy)]

@@ -1,7 +1,7 @@
 //! The sequential specification of an integer counter. The results of updates are not checked.
 
-use crate::history::values::{CounterCall as Call, Function, delta};
-use crate::history::{Effect, History, LogError, Model, Operation, Sequential};
+use crate::values::{CounterCall as Call, Function, delta};
+use crate::{Effect, History, LogError, Model, Operation, Sequential};
 
 pub(super) struct Counter {
     initial: i128,

@@ -7,8 +7,8 @@ use std::borrow::Cow;
 use serde_json::Value;
 
 use super::register::Access;
-use crate::history::values::{Function, cas_arguments, is_mismatch, result};
-use crate::history::{Effect, History, Model, Operation, Sequential};
+use crate::values::{Function, cas_arguments, is_mismatch, result};
+use crate::{Effect, History, Model, Operation, Sequential};
 
 /// Marker bytes that occur in no UTF-8 text. In an encoded value, they delimit the JSON of list elements and of other
 /// non-string values.
@@ -65,7 +65,7 @@ fn delimited(mark: u8, value: &Value) -> Vec<u8> {
 }
 
 /// Returns whether `append` adds an element to a list, rather than text to a string.
-pub(in crate::history) fn has_lists(history: &History) -> bool {
+pub(crate) fn has_lists(history: &History) -> bool {
     let values = history.operations().iter().filter_map(compared);
     values.chain([&history.initial]).any(Value::is_array)
 }
@@ -80,14 +80,14 @@ fn compared(operation: &Operation) -> Option<&Value> {
 }
 
 /// Returns the bytes that an append adds to an encoded value.
-pub(in crate::history) fn appended(argument: &Value, has_lists: bool) -> Vec<u8> {
+pub(crate) fn appended(argument: &Value, has_lists: bool) -> Vec<u8> {
     match argument {
         Value::String(text) if !has_lists => text.clone().into_bytes(),
         element => delimited(ELEMENT, element),
     }
 }
 
-pub(in crate::history) fn encode(value: &Value) -> Cow<'_, [u8]> {
+pub(crate) fn encode(value: &Value) -> Cow<'_, [u8]> {
     match value {
         Value::Null => Cow::Borrowed(&[]),
         Value::String(text) => text.as_bytes().into(),

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::history::values::{Function, cas_arguments, is_mismatch, result, unknown_function};
-use crate::history::{Effect, Model, Operation, Sequential};
+use crate::values::{Function, cas_arguments, is_mismatch, result, unknown_function};
+use crate::{Effect, Model, Operation, Sequential};
 
 /// A register with this initial value.
 pub(super) struct Register<'a>(pub(super) &'a Value);

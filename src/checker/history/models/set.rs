@@ -6,11 +6,9 @@ use foldhash::fast::FixedState;
 use indexmap::IndexSet;
 use serde_json::Value;
 
-use crate::history::operation::shown;
-use crate::history::values::{Function, elements, result, unknown_function};
-use crate::history::{
-    Effect, History, Limits, LogError, Model, Operation, Report, Sequential, Violation,
-};
+use crate::operation::shown;
+use crate::values::{Function, elements, result, unknown_function};
+use crate::{Effect, History, Limits, LogError, Model, Operation, Report, Sequential, Violation};
 
 /// The maximum number of elements that are tried as the single cause of a violation.
 const MAX_SUSPECTS: usize = 8;

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::history::values::{Function, is_relevant};
-use crate::history::{LogError, Operation, Outcome};
+use crate::values::{Function, is_relevant};
+use crate::{LogError, Operation, Outcome};
 
 /// Moves the keys out of the arguments and results, if the history is of an independent test.
 pub(super) fn split(operations: &mut [Operation]) -> Result<(), LogError> {

@@ -12,11 +12,11 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 
+use concord_conformance::records::{self, Format, Item};
 use serde_json::Value;
 
 use self::reader::Reader;
 use super::{History, Limits, LogError};
-use crate::conformance::records::{self, Format, Item};
 
 impl History {
     /// Reads the files of one run: JSON Lines, a JSON array, EDN or Jepsen's text log. Several files are merged by time.

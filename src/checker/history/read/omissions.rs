@@ -6,18 +6,18 @@
 
 use std::collections::HashSet;
 
+use concord_conformance::time::{self, Time};
+use concord_search::readable::counted;
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
 use serde_json::Value;
 
 use super::field::{ARGUMENT, END, ERROR, FINAL, Field, KEY, OUTPUT, PROCESS, RESULT, TYPE};
 use super::payload::{Payload, may_have_late_argument};
-use crate::conformance::time::{self, Time};
-use crate::history::gaps::Need;
-use crate::history::operation::shown;
-use crate::history::values::{Function, is_query, is_relevant};
-use crate::history::{History, LogError, Operation, Outcome};
-use crate::readable::counted;
+use crate::gaps::Need;
+use crate::operation::shown;
+use crate::values::{Function, is_query, is_relevant};
+use crate::{History, LogError, Operation, Outcome};
 
 /// The fields of an operation's records that are not read.
 pub(super) type SpareFields<'a> = [(&'a String, &'a Value)];

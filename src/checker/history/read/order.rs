@@ -1,9 +1,10 @@
 //! Derives the real-time order of a history's events from their timestamps.
 
+use concord_conformance::time::Time;
+
 use super::record::Taken;
-use crate::conformance::time::Time;
-use crate::history::values::is_relevant;
-use crate::history::{History, LogError, Operation, Outcome};
+use crate::values::is_relevant;
+use crate::{History, LogError, Operation, Outcome};
 
 /// The times of an operation's invocation and completion.
 pub(super) type Times = [Taken<Time>; 2];

@@ -4,9 +4,9 @@ use serde_json::Value;
 
 use super::field::{ARGUMENT, INPUT, KEY, OUTPUT, RESULT, VALUE};
 use super::record::{Record, Taken, differs_within_type};
-use crate::history::operation::shown;
-use crate::history::values::{Function, is_relevant};
-use crate::history::{LogError, Operation, Outcome};
+use crate::operation::shown;
+use crate::values::{Function, is_relevant};
+use crate::{LogError, Operation, Outcome};
 
 /// The values of an operation. Each is `None` if no record has its field.
 pub(super) struct Payload {

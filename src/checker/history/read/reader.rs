@@ -4,6 +4,10 @@ use std::collections::{HashMap, HashSet};
 use std::io::BufRead;
 use std::sync::Arc;
 
+use concord_conformance::reached;
+use concord_conformance::records::{self, Format, Item};
+use concord_conformance::time::Time;
+use concord_search::limits::Clock;
 use serde_json::Value;
 
 use super::field::{END, FUNCTION, PROCESS, START, TIME};
@@ -12,13 +16,9 @@ use super::omissions::{Interval, Omissions};
 use super::order::{self, Times};
 use super::payload::{self, Payload};
 use super::record::{Kind, Record, Taken};
-use crate::conformance::reached;
-use crate::conformance::records::{self, Format, Item};
-use crate::conformance::time::Time;
-use crate::history::gaps::Need;
-use crate::history::values::{is_final_read, is_query};
-use crate::history::{History, Limits, LogError, Operation, Outcome};
-use crate::search::limits::Clock;
+use crate::gaps::Need;
+use crate::values::{is_final_read, is_query};
+use crate::{History, Limits, LogError, Operation, Outcome};
 
 pub(super) struct Reader<'a> {
     history: History,

@@ -4,14 +4,14 @@ use std::fmt::Display;
 use std::mem::discriminant;
 use std::sync::Arc;
 
+use concord_conformance::records;
+use concord_conformance::time::{self, Time};
 use serde_json::{Map, Value};
 
 use super::field::{FINAL, FUNCTION, Field, PROCESS, TYPE};
-use crate::conformance::records;
-use crate::conformance::time::{self, Time};
-use crate::history::operation::shown;
-use crate::history::values::Function;
-use crate::history::{Event, LogError, Outcome};
+use crate::operation::shown;
+use crate::values::Function;
+use crate::{Event, LogError, Outcome};
 
 /// A field's value: `None` if the record lacks the field, or an error if it is duplicated or not understood.
 pub(super) type Taken<T> = Result<Option<T>, LogError>;

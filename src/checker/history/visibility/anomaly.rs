@@ -9,8 +9,8 @@ use super::Level;
 use super::execution::{Execution, INITIAL, Id};
 use super::graph::Edge;
 use super::views::Views;
-use crate::history::operation::shown;
-use crate::history::{Link, Relation, Violation};
+use crate::operation::shown;
+use crate::{Link, Relation, Violation};
 
 /// The reason why a read cannot be explained. The first five have the names that Bouajjani et al. gave them.
 #[derive(Clone, Copy)]

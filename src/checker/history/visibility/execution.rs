@@ -1,13 +1,13 @@
 //! The facts that a history records: its operations in the order of invocation, their keys and their sessions.
 
+use concord_search::readable::sorted_by_key;
 use foldhash::HashMap;
 use indexmap::IndexSet;
 use serde_json::Value;
 
 use super::Level;
-use crate::history::convergence::FinalReads;
-use crate::history::{History, LogError, Operation, Outcome};
-use crate::readable::sorted_by_key;
+use crate::convergence::FinalReads;
+use crate::{History, LogError, Operation, Outcome};
 
 /// The index of an operation in [`Execution::nodes`].
 pub(super) type Id = usize;

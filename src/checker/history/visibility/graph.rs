@@ -6,7 +6,7 @@ use std::iter;
 use foldhash::HashMap;
 
 use super::execution::Id;
-use crate::history::Relation;
+use crate::Relation;
 
 /// The index of no edge.
 const NONE: usize = usize::MAX;

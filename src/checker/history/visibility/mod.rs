@@ -14,6 +14,8 @@ mod search;
 mod set;
 mod views;
 
+use concord_search::readable::counted;
+
 use self::execution::Execution;
 use self::register::Registers;
 use self::search::DataType;
@@ -22,7 +24,6 @@ use super::convergence::FinalReads;
 use super::meter::Meter;
 use super::values::{Function, is_mismatch};
 use super::{Eventual, History, Limits, LogError, Model, Operation, Report, Violation};
-use crate::readable::counted;
 
 /// The options of [`History::check_causal`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

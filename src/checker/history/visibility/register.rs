@@ -14,9 +14,9 @@ use super::anomaly::{Anomaly, Pattern};
 use super::execution::{Access, Execution, INITIAL, Id};
 use super::search::{Choice, DataType, Halt, Search};
 use super::views::Views;
-use crate::history::models::kv::{appended, encode, has_lists};
-use crate::history::values::{Function, cas_arguments, is_mismatch, unknown_function};
-use crate::history::{History, Model, Operation};
+use crate::models::kv::{appended, encode, has_lists};
+use crate::values::{Function, cas_arguments, is_mismatch, unknown_function};
+use crate::{History, Model, Operation};
 
 /// A value, encoded so that an append is a concatenation.
 type Text<'a> = Cow<'a, [u8]>;

@@ -17,8 +17,8 @@ use super::anomaly::{Anomaly, Pattern};
 use super::execution::{Execution, INITIAL, Id};
 use super::graph::{Edge, merge_sessions};
 use super::views::{Checkpoint, Phase, Views};
-use crate::history::meter::Meter;
-use crate::history::{Relation, Stop};
+use crate::meter::Meter;
+use crate::{Relation, Stop};
 
 /// The number of most recent candidates for a source that are ranked.
 const RANKED: usize = 32;

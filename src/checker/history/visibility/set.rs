@@ -15,9 +15,9 @@ use super::execution::{Access, Execution, INITIAL, Id, Stamp, by_writer};
 use super::graph::Edge;
 use super::search::{Choice, DataType, Halt, Search};
 use super::views::Views;
-use crate::history::operation::shown;
-use crate::history::values::{Function, elements, result, unknown_function};
-use crate::history::{Operation, Relation};
+use crate::operation::shown;
+use crate::values::{Function, elements, result, unknown_function};
+use crate::{Operation, Relation};
 
 /// The maximum number of updates of one element that are faster to test one by one than by writer.
 const FEW: usize = 16;

@@ -8,7 +8,7 @@ use super::Level;
 use super::clock::{Clock, Clocks};
 use super::execution::{Execution, INITIAL, Id, Stamp, by_writer};
 use super::graph::{Edge, Graph};
-use crate::history::{Eventual, Relation};
+use crate::{Eventual, Relation};
 
 /// The number of writers whose updates a read orders at once, before it omits those that they are known to follow.
 const BATCH: usize = 32;

@@ -12,40 +12,40 @@ use sha2::{Digest as _, Sha256};
 
 use super::SearchError;
 use super::log::Extent;
+use crate::bfs::Explored;
 use crate::digest::{digest, first_digits};
-use crate::search::bfs::Explored;
-use crate::search::fairness::Instance;
-use crate::search::fingerprint::Hashing;
-use crate::search::notes::{Notes, SharedNotes};
-use crate::search::signature::Signature;
+use crate::fairness::Instance;
+use crate::fingerprint::Hashing;
+use crate::notes::{Notes, SharedNotes};
+use crate::signature::Signature;
 
 const NAME: &str = "checkpoint.json";
 const SCHEMA: &str = "concord.checkpoint/1";
 
 /// The model and settings that identify a search. A checkpoint or a peer process must have equal ones.
-pub(crate) struct Identity {
+pub struct Identity {
     /// The model's registered name, including its variant.
-    pub(crate) model: String,
+    pub model: String,
     /// The name that the model has in its `Check`.
-    pub(crate) name: String,
-    pub(crate) bounds: Value,
-    pub(crate) hashing: Hashing,
-    pub(crate) is_exact: bool,
+    pub name: String,
+    pub bounds: Value,
+    pub hashing: Hashing,
+    pub is_exact: bool,
     /// A digest of the properties, the initial states and their transitions.
-    pub(crate) digest: String,
+    pub digest: String,
     /// The process's index and the number of processes, in a distributed search.
-    pub(crate) process: Option<String>,
+    pub process: Option<String>,
 }
 
 /// The counters and results that a checkpoint stores in its manifest, because its log files do not contain them.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct SavedProgress {
+pub struct SavedProgress {
     pub(crate) actions: Vec<u64>,
     pub(crate) found: Vec<Option<u32>>,
     /// The action instance of each fairness label, or `None` without liveness properties.
-    pub(crate) instances: Option<Vec<Option<Instance>>>,
-    pub(crate) sums: Sums,
-    pub(crate) signature: Signature,
+    pub instances: Option<Vec<Option<Instance>>>,
+    pub sums: Sums,
+    pub signature: Signature,
     #[serde(rename = "notes")]
     cut: u64,
     kinds: BTreeMap<u16, String>,
@@ -53,11 +53,11 @@ pub(crate) struct SavedProgress {
 
 /// Checksums over state fingerprints, which verify that recomputed states equal the ones originally found.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Sums {
+pub struct Sums {
     /// The sum of the fingerprints of the current layer's unexpanded states.
-    pub(crate) current: u64,
+    pub current: u64,
     /// The sum of the fingerprints of the next layer.
-    pub(crate) next: u64,
+    pub next: u64,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -72,7 +72,8 @@ pub(super) struct Checkpoint {
 }
 
 impl SavedProgress {
-    pub(crate) fn of(
+    /// Captures the progress of a search for a checkpoint.
+    pub fn of(
         explored: &Explored,
         instances: Vec<Option<Instance>>,
         sums: Sums,
@@ -90,7 +91,8 @@ impl SavedProgress {
         }
     }
 
-    pub(crate) fn restore(self, explored: &mut Explored, notes: &SharedNotes) {
+    /// Copies the saved counts and findings into a resumed search.
+    pub fn restore(self, explored: &mut Explored, notes: &SharedNotes) {
         notes.lock().merge(&Notes { kinds: self.kinds });
         explored.cut = self.cut;
         explored.transitions = self.actions.iter().sum();
@@ -100,7 +102,8 @@ impl SavedProgress {
 }
 
 impl Identity {
-    pub(crate) fn of_process(self, index: usize, count: usize) -> Self {
+    /// Returns the identity of one process of a distributed search.
+    pub fn of_process(self, index: usize, count: usize) -> Self {
         Identity {
             process: Some(format!("{index} of {count}")),
             ..self
@@ -114,7 +117,7 @@ impl Identity {
     }
 
     /// Returns the fields that a checkpoint must match, the most informative first.
-    pub(crate) fn fields(&self) -> Result<[(&'static str, Value); 11], SearchError> {
+    pub fn fields(&self) -> Result<[(&'static str, Value); 11], SearchError> {
         let program = program().map_err(SearchError::io("the file of this program"))?;
         Ok([
             ("schema", SCHEMA.into()),

@@ -1,44 +1,44 @@
 //! Collects the successors of recomputed states, before it is known which of them are new.
 
 use super::replayed::{Reloading, Tree};
-use crate::search::bfs::Explored;
-use crate::search::edges::Edges;
-use crate::search::fingerprint::Fingerprint;
-use crate::search::frontier::{Frontier, NO_POSITION, Steps};
-use crate::search::limits::{Clock, Limits};
-use crate::search::properties::CompiledProperties;
-use crate::search::visited::Visited;
+use crate::bfs::Explored;
+use crate::edges::Edges;
+use crate::fingerprint::Fingerprint;
+use crate::frontier::{Frontier, NO_POSITION, Steps};
+use crate::limits::{Clock, Limits};
+use crate::properties::CompiledProperties;
+use crate::visited::Visited;
 
 /// The successors generated in one round of delayed duplicate detection, with a table of recently seen states.
-pub(crate) struct Expansion {
+pub struct Expansion {
     /// The recently seen states, numbered by table index instead of state id. Kept across rounds while memory allows.
-    pub(crate) table: Visited,
+    pub table: Visited,
     /// The possibly new states that this round added to `table`, in table order.
-    pub(crate) candidates: Vec<Candidate>,
+    pub candidates: Vec<Candidate>,
     /// The [position](Steps::positions) of the action that led to each candidate.
-    pub(crate) positions: Vec<u8>,
+    pub positions: Vec<u8>,
     /// The number of parents whose children are complete, including those of this round.
-    pub(crate) families: u32,
-    pub(crate) actions: Vec<u64>,
-    pub(crate) cut: u64,
+    pub families: u32,
+    pub actions: Vec<u64>,
+    pub cut: u64,
     /// For each property, the first state that decides it, as in [`Explored::found`]. A state of this round is given by
     /// its table index.
-    pub(crate) found: Vec<Option<u32>>,
+    pub found: Vec<Option<u32>>,
     /// The predicate values of each candidate, and the transitions by table index. `None` unless liveness is checked.
-    pub(crate) graph: Option<(Vec<u64>, Edges)>,
+    pub graph: Option<(Vec<u64>, Edges)>,
 }
 
 /// A successor that is not among the recently seen states, and so may be new.
-pub(crate) struct Candidate {
-    pub(crate) fingerprint: Fingerprint,
+pub struct Candidate {
+    pub fingerprint: Fingerprint,
     /// The state's parent, as an index of the spanning tree's child lists. Replaced by the state's id if it proves new.
-    pub(crate) place: u32,
-    pub(crate) step: u32,
+    pub place: u32,
+    pub step: u32,
 }
 
 impl Expansion {
     /// Creates an expansion that continues from `explored`, with an empty table of recent states.
-    pub(crate) fn after(explored: &Explored) -> Self {
+    pub fn after(explored: &Explored) -> Self {
         Expansion {
             table: Visited::default(),
             candidates: Vec::new(),
@@ -52,19 +52,19 @@ impl Expansion {
     }
 
     /// Returns the id of the next state to expand.
-    pub(crate) fn expanded(&self) -> u32 {
+    pub fn expanded(&self) -> u32 {
         self.families - 1
     }
 
     /// Adds the initial states as the first candidates for new states.
-    pub(crate) fn begin(&mut self, frontier: &mut dyn Frontier, compiled: &CompiledProperties) {
+    pub fn begin(&mut self, frontier: &mut dyn Frontier, compiled: &CompiledProperties) {
         let initial = frontier.begin();
         self.take_block(frontier, vec![initial], compiled);
     }
 
     /// Recomputes and expands the next `states` states. Returns the sum of their fingerprints, as [`Reloading::load`]
     /// does.
-    pub(crate) fn expand(
+    pub fn expand(
         &mut self,
         model: &mut dyn Reloading,
         tree: &Tree<'_>,
@@ -85,9 +85,9 @@ impl Expansion {
     }
 
     /// Removes and returns the predicate values and transitions that this round recorded for liveness checking.
-    pub(crate) fn take_graph(&mut self) -> Option<(Vec<u64>, Edges)> {
+    pub fn take_graph(&mut self) -> Option<(Vec<u64>, Edges)> {
         let graph = self.graph.as_mut()?;
-        Some(std::mem::replace(graph, (Vec::new(), Edges::new())))
+        Some(std::mem::take(graph))
     }
 
     fn take_block(

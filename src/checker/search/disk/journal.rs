@@ -2,12 +2,12 @@
 
 use std::io::{self, BufRead};
 
-use crate::search::bfs::Explored;
-use crate::search::edges::push_varint;
+use crate::bfs::Explored;
+use crate::edges::push_varint;
 
 /// One addition to the spanning tree or the graph.
 #[derive(Clone, Copy)]
-pub(crate) enum Entry<'a> {
+pub enum Entry<'a> {
     /// A new state, reached by the current parent's transition with this index.
     Child(u32),
     /// The current parent has no more children.
@@ -28,8 +28,9 @@ const ROW: u64 = 2;
 const CHILD: u64 = 3;
 
 impl Entry<'_> {
+    /// Adds the recorded step to a resumed search.
     #[inline]
-    pub(crate) fn apply(self, explored: &mut Explored) {
+    pub fn apply(self, explored: &mut Explored) {
         match (self, &mut explored.edges) {
             (Entry::Child(step), _) => {
                 let families = explored.ancestry.families();

@@ -7,8 +7,8 @@ use std::io::{self, Read as _};
 use std::sync::{Mutex, PoisonError};
 
 use super::log::Log;
-use crate::search::fingerprint::{Fingerprint, Hashing};
-use crate::search::pool::ThreadPool;
+use crate::fingerprint::{Fingerprint, Hashing};
+use crate::pool::ThreadPool;
 
 /// The number of records that a thread processes at once.
 const SHARE: usize = 1 << 14;

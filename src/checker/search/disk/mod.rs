@@ -16,21 +16,22 @@ mod store;
 
 use std::path::PathBuf;
 
-use super::backend::SearchError;
+use super::error::SearchError;
 
-pub(crate) use checkpoint::{Identity, SavedProgress, Sums};
-pub(crate) use expansion::Expansion;
-pub(crate) use journal::Entry;
-pub(crate) use replayed::{Reloading, Replay, Replayed, Tree};
-pub(crate) use search::{explore, room};
-pub(crate) use store::{SAVE_EVERY, Store};
+pub use checkpoint::{Identity, SavedProgress, Sums};
+pub use expansion::Expansion;
+pub use journal::Entry;
+pub use replayed::{Reloading, Replay, Replayed, Tree};
+pub use search::{explore, room};
+pub use store::{SAVE_EVERY, Store};
 
 /// The location and limits of the files to which a search spills.
 #[derive(Clone, Debug)]
 pub struct Disk {
     directory: Option<PathBuf>,
     max_bytes: u64,
-    pub(super) max_in_memory: usize,
+    #[doc(hidden)]
+    pub max_in_memory: usize,
 }
 
 impl Disk {
@@ -72,18 +73,22 @@ impl Disk {
         self
     }
 
-    pub(crate) fn is_checkpoint(&self) -> bool {
+    /// Returns whether the files outlast the search, so that it can be resumed.
+    #[doc(hidden)]
+    pub fn is_checkpoint(&self) -> bool {
         self.directory.is_some()
     }
 
     /// Returns whether the checkpoint directory already has files of the search with this identity.
-    pub(crate) fn has_begun(&self, identity: &Identity) -> bool {
+    #[doc(hidden)]
+    pub fn has_begun(&self, identity: &Identity) -> bool {
         let directory = self.directory.as_ref();
         directory.is_some_and(|it| it.join(identity.directory()).exists())
     }
 
     /// Returns these settings with the subdirectory `name`, for a follow-up search of the same model.
-    pub(crate) fn below(&self, name: &str) -> Self {
+    #[doc(hidden)]
+    pub fn below(&self, name: &str) -> Self {
         Disk {
             directory: self
                 .directory

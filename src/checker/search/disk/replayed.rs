@@ -5,17 +5,17 @@
 
 use std::ops::Range;
 
-use crate::search::ancestry::Ancestry;
-use crate::search::fairness::Instance;
-use crate::search::frontier::{Detail, Frontier, NO_POSITION, StateSpace};
-use crate::search::pool::ThreadPool;
-use crate::search::values::Values;
+use crate::ancestry::Ancestry;
+use crate::fairness::Instance;
+use crate::frontier::{Detail, Frontier, NO_POSITION, StateSpace};
+use crate::pool::ThreadPool;
+use crate::values::Values;
 
 /// A generous estimate of the heap bytes that a state owns for each byte of its `Debug` text.
 const HEAP_PER_TEXT: usize = 16;
 
 /// A frontier that can recompute a layer's states from their ids. The disk and distributed searches need one.
-pub(crate) trait Reloading {
+pub trait Reloading {
     fn frontier(&mut self) -> &mut dyn Frontier;
 
     /// Returns whether to cache a layer of `states` states in memory, to shorten later replays.
@@ -46,16 +46,16 @@ pub(crate) trait Reloading {
 }
 
 /// The search's spanning tree, with the [`Ancestry::index`] for parent lookups.
-pub(crate) struct Tree<'a> {
-    pub(crate) ancestry: &'a Ancestry,
-    pub(crate) index: &'a [u32],
+pub struct Tree<'a> {
+    pub ancestry: &'a Ancestry,
+    pub index: &'a [u32],
     /// For each state id, the index of the action that led to it in its parent's action list, if known. It saves a
     /// replay from computing the state's siblings.
-    pub(crate) positions: &'a [u8],
+    pub positions: &'a [u8],
 }
 
 /// The cached states from which other states are recomputed.
-pub(crate) struct Replay<S> {
+pub struct Replay<S> {
     /// The last cached layer, from which replays start. Without it, recomputing a state would take time linear in its
     /// depth.
     base: Option<Layer<S>>,
@@ -202,7 +202,7 @@ impl<S> AncestorPath<S> {
 }
 
 /// A frontier of whole states that recomputes each layer along the spanning tree instead of storing it.
-pub(crate) struct Replayed<M: StateSpace> {
+pub struct Replayed<M: StateSpace> {
     space: M,
     pool: ThreadPool,
     values: Values<M>,

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use super::expansion::Expansion;
 use super::journal::Entry;
 use super::store::Store;
-use crate::search::bfs::Explored;
-use crate::search::pool::ThreadPool;
-use crate::search::visited::UNKNOWN;
+use crate::bfs::Explored;
+use crate::pool::ThreadPool;
+use crate::visited::UNKNOWN;
 
 /// The estimated memory per in-memory state of a round, in bytes: its table slot, id, candidate record, Bloom filter
 /// bits and allocator overhead.

@@ -9,12 +9,12 @@ use super::replayed::{Reloading, Tree};
 use super::round::Round;
 use super::store::{SAVE_EVERY, Store};
 use super::{Disk, SearchError};
-use crate::search::bfs::{Explored, SearchContext};
-use crate::search::frontier::NO_POSITION;
-use crate::search::limits::{Clock, Notice, Stop};
-use crate::search::liveness;
-use crate::search::progress::ProgressReporter;
-use crate::search::signature::Signer;
+use crate::bfs::{Explored, SearchContext};
+use crate::frontier::NO_POSITION;
+use crate::limits::{Clock, Notice, Stop};
+use crate::liveness;
+use crate::progress::ProgressReporter;
+use crate::signature::Signer;
 
 /// The bytes budgeted per state that is being expanded, and per state of a kept layer. They are generous because the
 /// size of states is unknown.
@@ -33,8 +33,8 @@ const PROGRAM: usize = 64 << 20;
 /// The maximum number of states that a thread expands at once.
 const TURN: usize = 1024;
 
-/// Explores the state space on disk, as [`explore`](crate::search::bfs::explore) does in memory.
-pub(crate) fn explore(
+/// Explores the state space on disk, as [`explore`](crate::bfs::explore) does in memory.
+pub fn explore(
     model: &mut dyn Reloading,
     signer: &mut dyn Signer,
     setting: &SearchContext<'_>,
@@ -78,7 +78,7 @@ pub(crate) fn explore(
 }
 
 /// Returns the memory budget of a search, which leaves headroom because allocators release freed memory late.
-pub(crate) fn room(memory: usize, clock: &Clock<'_>) -> usize {
+pub fn room(memory: usize, clock: &Clock<'_>) -> usize {
     // Memory beyond this is mostly left over from earlier runs, and is reused.
     let program = clock.memory().look().min(PROGRAM.max(memory / 4));
     let free = memory.saturating_sub(program);

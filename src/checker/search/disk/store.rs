@@ -9,21 +9,21 @@ use super::checkpoint::{Checkpoint, Identity, SavedProgress};
 use super::journal::{self, Entry};
 use super::log::{Extent, Log};
 use super::{Disk, SearchError, known};
-use crate::search::bfs::Explored;
-use crate::search::fingerprint::Fingerprint;
-use crate::search::pool::ThreadPool;
-use crate::search::signature::Signature;
-use crate::search::visited::{UNKNOWN, Visited};
+use crate::bfs::Explored;
+use crate::fingerprint::Fingerprint;
+use crate::pool::ThreadPool;
+use crate::signature::Signature;
+use crate::visited::{UNKNOWN, Visited};
 
 /// The minimum time between two checkpoints, so that small layers do not wait for the disk.
-pub(crate) const SAVE_EVERY: Duration = Duration::from_millis(50);
+pub const SAVE_EVERY: Duration = Duration::from_millis(50);
 
 const KNOWN: &str = "known.bin";
 const JOURNAL: &str = "journal.bin";
 
 /// The files of one search. After a failed write, later writes are skipped so that the round can finish in memory;
 /// [`Store::written`] reports the error.
-pub(crate) struct Store<'a> {
+pub struct Store<'a> {
     known: Log,
     record_size: usize,
     resumable: Option<Resumable<'a>>,
@@ -44,7 +44,7 @@ struct Resumable<'a> {
 impl<'a> Store<'a> {
     /// Opens or creates a search's files. If they hold a checkpoint, loads its spanning tree and graph into `explored`.
     /// `agree` receives the checkpoint's sequence number, and may return the previous one to roll back.
-    pub(crate) fn open(
+    pub fn open(
         disk: &Disk,
         identity: &'a Identity,
         explored: &mut Explored,
@@ -111,7 +111,8 @@ impl<'a> Store<'a> {
         }
     }
 
-    pub(crate) fn add_known(&mut self, fingerprint: Fingerprint, id: u32) {
+    /// Appends a visited state to its file. A write error is kept, and reported later.
+    pub fn add_known(&mut self, fingerprint: Fingerprint, id: u32) {
         if self.failure.is_none() {
             let record = &known::record(fingerprint, id)[..self.record_size];
             self.failure = append(&mut self.known, record, &mut self.room).err();
@@ -119,13 +120,13 @@ impl<'a> Store<'a> {
     }
 
     /// Returns the number of fingerprints in the file of visited states.
-    pub(crate) fn known_states(&self) -> usize {
+    pub fn known_states(&self) -> usize {
         (self.known.len() / self.record_size as u64) as usize
     }
 
     /// Scans the first `states` fingerprints on disk. Calls `found` with the `table` index and the state id of each one
     /// whose low half is `wanted`, and possibly of a few others that are in `table`.
-    pub(crate) fn find_known(
+    pub fn find_known(
         &mut self,
         states: usize,
         table: &Visited,
@@ -146,12 +147,13 @@ impl<'a> Store<'a> {
         known::pass(&mut self.known, size, states, wanted, pool, meet)
     }
 
-    pub(crate) fn is_checkpoint(&self) -> bool {
+    /// Returns whether the files outlast the search, so that it can be resumed.
+    pub fn is_checkpoint(&self) -> bool {
         self.resumable.is_some()
     }
 
     /// Checks that the model signature saved in the checkpoint equals the one that the running model computes.
-    pub(crate) fn verify(&self, saved: Signature, own: Signature) -> Result<(), SearchError> {
+    pub fn verify(&self, saved: Signature, own: Signature) -> Result<(), SearchError> {
         match saved == own {
             true => Ok(()),
             false if saved.states != own.states => Err(SearchError::Unstable),
@@ -175,7 +177,7 @@ impl<'a> Store<'a> {
 
     /// Applies a journal entry to `explored`, and appends it to the checkpoint's journal if there is one.
     #[inline]
-    pub(crate) fn add(&mut self, entry: Entry<'_>, explored: &mut Explored) {
+    pub fn add(&mut self, entry: Entry<'_>, explored: &mut Explored) {
         entry.apply(explored);
         if let (
             Some(Resumable {
@@ -191,12 +193,12 @@ impl<'a> Store<'a> {
     }
 
     /// Returns the error of a failed write, if any. After an error, the store is unusable.
-    pub(crate) fn written(&mut self) -> io::Result<()> {
+    pub fn written(&mut self) -> io::Result<()> {
         self.failure.take().map_or(Ok(()), Err)
     }
 
     /// Saves a checkpoint of everything added so far, if the store is resumable.
-    pub(crate) fn save(&mut self, standing: SavedProgress) -> io::Result<()> {
+    pub fn save(&mut self, standing: SavedProgress) -> io::Result<()> {
         let Some(resumable) = &mut self.resumable else {
             return Ok(());
         };

@@ -3,8 +3,8 @@
 use super::pages::Pages;
 use super::recorder::Recorder;
 use super::row;
-use crate::search::frontier::Steps;
-use crate::search::numbers::prefetch;
+use crate::frontier::Steps;
+use crate::numbers::prefetch;
 
 /// The capacity of a chunk in bytes. Only a chunk with a single row can be larger.
 const CHUNK: usize = 1 << 14;

@@ -32,7 +32,7 @@ use graph::Graph;
 use leaves::{Leaf, Leaves, Stack};
 use nodes::Nodes;
 use recorder::Recorder;
-pub(crate) use speculation::Speculation;
+pub use speculation::Speculation;
 use turn::Turn;
 
 /// The number of speculative depth-first expansions allowed for each state that the breadth-first search needs. It

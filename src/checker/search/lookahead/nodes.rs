@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{PoisonError, RwLock};
 
 use super::pages::{PAGE, Pages};
-use crate::search::numbers::prefetch;
+use crate::numbers::prefetch;
 
 /// The number of node ids that a thread reserves at once.
 const RESERVED: u32 = PAGE as u32;
@@ -166,7 +166,7 @@ mod tests {
     use std::thread;
 
     use super::*;
-    use crate::search::fingerprint::hash;
+    use crate::fingerprint::hash;
 
     #[test]
     fn concurrent_insertions_agree_on_ids_while_the_index_grows() {

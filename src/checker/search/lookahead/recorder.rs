@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::nodes::Nodes;
 use super::row;
-use crate::search::numbers::NONE;
+use crate::numbers::NONE;
 
 /// The number of slots in a thread's cache of recent successors. Most transitions lead to a recently reached state.
 const RECENT: usize = 1 << 10;

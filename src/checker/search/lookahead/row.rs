@@ -5,7 +5,7 @@
 //! targets, relative to the source. A shortest path takes neither a self-loop nor a second transition to one target,
 //! so these are not stored.
 
-use crate::search::edges::{pop_varint, push_varint, unzigzag, zigzag};
+use crate::edges::{pop_varint, push_varint, unzigzag, zigzag};
 
 const GROUP: usize = 7;
 const CONTINUES: u8 = 1 << GROUP;

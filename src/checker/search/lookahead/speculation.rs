@@ -4,11 +4,12 @@ use std::any::Any;
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::search::bfs::SearchContext;
-use crate::search::identifier::Restart;
+use crate::bfs::SearchContext;
+use crate::identifier::Restart;
 
+/// Tracks whether a search may use the depth-first lookahead, and whether it has.
 #[derive(Default)]
-pub(crate) struct Speculation {
+pub struct Speculation {
     /// Whether to search purely depth first, without recording the graph. Cleared when a violation needs a
     /// counterexample.
     is_depth_first: AtomicBool,
@@ -17,7 +18,8 @@ pub(crate) struct Speculation {
 }
 
 impl Speculation {
-    pub(crate) fn new(is_depth_first: bool) -> Self {
+    /// Allows the lookahead. With `is_depth_first`, it records no graph.
+    pub fn new(is_depth_first: bool) -> Self {
         Speculation {
             is_depth_first: is_depth_first.into(),
             ..Speculation::default()
@@ -26,7 +28,7 @@ impl Speculation {
 
     /// Returns whether the depth-first lookahead may be used and wastes no work: the search checks only safety, and
     /// will explore the whole state space.
-    pub(crate) fn suits(&self, setting: &SearchContext<'_>) -> bool {
+    pub fn suits(&self, setting: &SearchContext<'_>) -> bool {
         let is_limited = setting.max_depth.or(setting.limits.max_states).is_some();
         let is_whole = setting.enough.is_empty() && !is_limited;
         is_whole && !setting.compiled.has_liveness() && !self.is_withdrawn.load(Ordering::Relaxed)
@@ -46,13 +48,14 @@ impl Speculation {
         self.has_begun.store(true, Ordering::Relaxed);
     }
 
-    pub(crate) fn has_begun(&self) -> bool {
+    /// Returns whether the lookahead has run.
+    pub fn has_begun(&self) -> bool {
         self.has_begun.load(Ordering::Relaxed)
     }
 
     /// Disables the depth-first lookahead, after a failure that may be due to the order of expansions. Returns whether
     /// the lookahead had run, in which case the search should be repeated.
-    pub(crate) fn withdraw(&self) -> bool {
+    pub fn withdraw(&self) -> bool {
         !self.is_withdrawn.swap(true, Ordering::Relaxed) && self.has_begun()
     }
 

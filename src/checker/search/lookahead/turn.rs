@@ -8,11 +8,11 @@ use super::Speculation;
 use super::leaves::{Leaf, Leaves, Stack};
 use super::nodes::Nodes;
 use super::recorder::Recorder;
-use crate::search::audit;
-use crate::search::defects::{Defect, has};
-use crate::search::frontier::StateSpace;
-use crate::search::limits::{Clock, Stop};
-use crate::search::numbers::NONE;
+use crate::audit;
+use crate::defects::{Defect, has};
+use crate::frontier::StateSpace;
+use crate::limits::{Clock, Stop};
+use crate::numbers::NONE;
 
 /// The number of successors that are looked up together, so that their cache misses overlap.
 const BATCH: usize = 12;

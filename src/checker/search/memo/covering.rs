@@ -9,16 +9,16 @@
 
 use super::expanded::Expanded;
 use super::worker::retain;
-use crate::search::frontier::Steps;
-use crate::search::numbers::{NONE, prefetch};
-use crate::search::visited::{UNKNOWN, Visited};
+use crate::frontier::Steps;
+use crate::numbers::{NONE, prefetch};
+use crate::visited::{UNKNOWN, Visited};
 
 /// A value of the last part of a state, which holds the budgets.
 #[derive(Clone, Copy)]
-pub(crate) struct Budgets {
+pub struct Budgets {
     /// The id of the value without its budgets.
-    pub(crate) base: u32,
-    pub(crate) left: [u8; 10],
+    pub base: u32,
+    pub left: [u8; 10],
 }
 
 impl Budgets {

@@ -6,8 +6,8 @@
 use foldhash::HashMap;
 
 use super::Decoder;
-use crate::search::fingerprint::{Fingerprint, Hashing};
-use crate::search::identifier::refuse_collision;
+use crate::fingerprint::{Fingerprint, Hashing};
+use crate::identifier::refuse_collision;
 
 pub(super) struct Digests {
     hashing: Hashing,

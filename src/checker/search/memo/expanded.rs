@@ -8,8 +8,8 @@ use std::ops::Range;
 use super::machine::Listing;
 use super::tables::{Batch, OPEN};
 use super::{Machine, Missing, NewValue, Question, RowLookup, Sample};
-use crate::search::defects::{Defect, has};
-use crate::search::fairness::PLAIN;
+use crate::defects::{Defect, has};
+use crate::fairness::PLAIN;
 
 /// A chunk of consecutive states of a breadth-first layer, as rows of interned ids, with their predicate values.
 #[derive(Default)]

@@ -7,20 +7,20 @@ use super::digests::Digests;
 use super::expanded::{Expanded, Piece};
 use super::worker::{Context, Worker};
 use super::{Inspector, Learner, Machine, Missing, RowLookup};
-use crate::search::audit;
-use crate::search::fairness::Instance;
-use crate::search::fingerprint::Fingerprint;
-use crate::search::frontier::{Detail, Frontier, PIECE, Steps};
-use crate::search::identifier::Identifier;
-use crate::search::limits::Clock;
-use crate::search::pool::ThreadPool;
-use crate::search::visited::Visited;
+use crate::audit;
+use crate::fairness::Instance;
+use crate::fingerprint::Fingerprint;
+use crate::frontier::{Detail, Frontier, PIECE, Steps};
+use crate::identifier::Identifier;
+use crate::limits::Clock;
+use crate::pool::ThreadPool;
+use crate::visited::Visited;
 
 /// The number of chunks of states that each thread expands per batch of a multithreaded search.
 const PIECES: usize = 8;
 
 /// A frontier whose transitions come from memoization tables.
-pub(crate) struct Memoized<'a> {
+pub struct Memoized<'a> {
     pub(super) model: MemoizedModel<'a>,
     pool: ThreadPool,
     detail: Detail,

@@ -8,7 +8,7 @@ use foldhash::fast::FixedState;
 use indexmap::IndexSet;
 
 /// A set of distinct values, each with an id, assigned from zero in order of insertion.
-pub(crate) struct Interner<T>(IndexSet<Key<T>, FixedState>);
+pub struct Interner<T>(IndexSet<Key<T>, FixedState>);
 
 /// A wrapper that implements `Eq` for a `PartialEq` value. Stateright requires only `PartialEq`, and treats it as an
 /// equivalence.
@@ -31,26 +31,28 @@ impl<T> Default for Interner<T> {
 
 impl<T: PartialEq + Hash> Interner<T> {
     /// Interns a value, and returns its id and whether it is new.
-    pub(crate) fn insert(&mut self, value: T) -> (u32, bool) {
+    pub fn insert(&mut self, value: T) -> (u32, bool) {
         let (number, is_new) = self.0.insert_full(Key(value));
         (number as u32, is_new)
     }
 
     /// Returns the id of a value, or `None` if it is not interned.
-    pub(crate) fn number(&self, value: &T) -> Option<u32>
+    pub fn number(&self, value: &T) -> Option<u32>
     where
         T: Eq,
     {
         Some(self.0.get_index_of(value)? as u32)
     }
 
-    pub(crate) fn intern(&mut self, value: T) -> u32 {
+    /// Returns the number of a value, and assigns the next one if the value is new.
+    pub fn intern(&mut self, value: T) -> u32 {
         self.insert(value).0
     }
 }
 
 impl<T> Interner<T> {
-    pub(crate) fn get(&self, number: u32) -> Option<&T> {
+    /// Returns the value with this number.
+    pub fn get(&self, number: u32) -> Option<&T> {
         self.0.get_index(number as usize).map(|key| &key.0)
     }
 }

@@ -2,28 +2,28 @@
 
 use super::Budgets;
 use super::tables::{Missing, OPEN, Question, RowLookup, Tables};
-use crate::search::fairness::Labels;
-use crate::search::numbers::{NONE, prefetch};
+use crate::fairness::Labels;
+use crate::numbers::{NONE, prefetch};
 
 /// The maximum number of separately interned components (*parts*) of a state.
-pub(crate) const MAX_PARTS: usize = u64::BITS as usize;
+pub const MAX_PARTS: usize = u64::BITS as usize;
 
 /// A memoized action: the changes that it makes to a state's components, valid in every state in which it is listed.
-pub(crate) struct Move<'a> {
-    pub(crate) kind: u16,
+pub struct Move<'a> {
+    pub kind: u16,
     /// The action's fairness label, from [`Machine::labels`].
-    pub(crate) label: u32,
+    pub label: u32,
     /// The action's sort key among the actions of a state. Actions of equal rank keep the order of their lists.
-    pub(crate) rank: u16,
+    pub rank: u16,
     /// The index and the new value of each state component that the action changes.
-    pub(crate) changes: &'a [(u8, NewValue)],
+    pub changes: &'a [(u8, NewValue)],
     /// The table lookup for follow-up actions, which are listed after all those from [`Machine::first`].
-    pub(crate) later: Option<Question>,
+    pub later: Option<Question>,
 }
 
 /// The value that a memoized action assigns to a state component: a constant id, or the result of a table lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum NewValue {
+pub enum NewValue {
     Value(u32),
     /// The result of this memoized function on the source state.
     Answer(Question),
@@ -34,7 +34,7 @@ pub(crate) enum NewValue {
 
 /// An element of a memoized list of enabled actions: one action, or a nested list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Entry {
+pub enum Entry {
     /// The memoized action with this id.
     Move(u32),
     /// All actions in the list that this memoized function returns for the state.
@@ -88,26 +88,26 @@ pub(super) struct Group {
 
 /// The memoization tables of a model: the transitions and predicate values computed so far.
 #[derive(Default)]
-pub(crate) struct Machine {
-    pub(crate) tables: Tables,
-    pub(crate) labels: Labels,
+pub struct Machine {
+    pub tables: Tables,
+    pub labels: Labels,
     /// The memoized functions whose results, concatenated, list a state's enabled actions.
-    pub(crate) first: Vec<Question>,
+    pub first: Vec<Question>,
     /// The memoized function that tells whether a state has any follow-up actions ([`Move::later`]).
-    pub(crate) has_later: Option<Question>,
+    pub has_later: Option<Question>,
     /// The kind of the stuttering step that every state has, if stuttering is allowed.
     pub(crate) stutter: Option<u16>,
     /// The bits of the predicates that are evaluated on each whole state instead of being memoized.
-    pub(crate) opaque: u64,
+    pub opaque: u64,
     /// Whether a state can be outside the model's boundary.
-    pub(crate) is_bounded: bool,
+    pub is_bounded: bool,
     /// Whether symmetry reduction is on, so that a state has the fingerprint of its representative.
     pub(crate) is_symmetric: bool,
     /// Whether the search may merge states that differ only in their record of past faults, and omit
     /// [covered](super::covering) states.
-    pub(crate) is_reduced: bool,
+    pub is_reduced: bool,
     /// The budgets in each value of the last part. Filled only in a reduced search.
-    pub(crate) budgets: Vec<Budgets>,
+    pub budgets: Vec<Budgets>,
     /// The bits of the invariants after whose violation the goal of an `eventually` may cease to hold. A reduced search
     /// then keeps covered states, because the covering state may be reachable only through the goal.
     pub(crate) ends_covering: u64,
@@ -123,7 +123,7 @@ pub(crate) struct Machine {
 
 impl Machine {
     /// Stores a memoized action, and returns its id.
-    pub(crate) fn add_move(&mut self, step: &Move<'_>) -> u32 {
+    pub fn add_move(&mut self, step: &Move<'_>) -> u32 {
         self.is_ranked |= step.rank != 0;
         let head = u32::from(step.rank) << 16 | u32::from(step.kind);
         let (later, count) = (step.later.unwrap_or(NONE), step.changes.len() as u32);
@@ -139,7 +139,7 @@ impl Machine {
     }
 
     /// Stores a list of enabled actions, and returns its id for use as a memoized result.
-    pub(crate) fn add_list(&mut self, list: &[Entry]) -> u32 {
+    pub fn add_list(&mut self, list: &[Entry]) -> u32 {
         if let ([], Some(empty)) = (list, self.empty_list) {
             return empty;
         }
@@ -168,7 +168,7 @@ impl Machine {
     }
 
     /// Interns a bit mask of predicate values, and returns its id for use as a memoized result.
-    pub(crate) fn add_values(&mut self, values: u64) -> u32 {
+    pub fn add_values(&mut self, values: u64) -> u32 {
         let known = self.values.iter().position(|known| *known == values);
         known.unwrap_or_else(|| {
             self.values.push(values);
@@ -178,7 +178,7 @@ impl Machine {
 
     /// Groups the predicates in the mask `open` by the state components that they read. Returns each group's predicate
     /// bits and memoized function. A group whose members are unchanged keeps its memoized results.
-    pub(crate) fn group(&mut self, parts: &[u64], open: u64) -> Vec<(u64, Question)> {
+    pub fn group(&mut self, parts: &[u64], open: u64) -> Vec<(u64, Question)> {
         let mut groups: Vec<(u64, u64)> = Vec::new();
         for (bit, parts) in parts
             .iter()

@@ -18,18 +18,18 @@ use std::any::Any;
 use std::fmt::Debug;
 use std::hash::Hash;
 
-pub(crate) use covering::Budgets;
-pub(crate) use frontier::Memoized;
-pub(crate) use interner::Interner;
-pub(crate) use machine::{Entry, MAX_PARTS, Machine, Move, NewValue};
-pub(crate) use reloading::ReloadedRows;
-pub(crate) use tables::{Missing, Question, RowLookup, View};
+pub use covering::Budgets;
+pub use frontier::Memoized;
+pub use interner::Interner;
+pub use machine::{Entry, MAX_PARTS, Machine, Move, NewValue};
+pub use reloading::ReloadedRows;
+pub use tables::{Missing, Question, RowLookup, View};
 
 use super::fingerprint::{Fingerprint, Hashing};
 
 /// A model adapter that fills the memoization tables ([`Machine`]) by running the model. Only the leading thread calls
 /// it.
-pub(crate) trait Learner {
+pub trait Learner {
     /// Returns the number of interned components per state, at most [`MAX_PARTS`].
     fn width(&self) -> usize;
 
@@ -55,7 +55,7 @@ pub(crate) trait Learner {
 }
 
 /// Converts rows of interned component ids back into model states. Shared by all threads.
-pub(crate) trait Decoder: Sync {
+pub trait Decoder: Sync {
     /// Returns a buffer in which one thread decodes states.
     fn scratch(&self) -> Box<dyn Any + Send>;
 
@@ -75,7 +75,7 @@ pub(crate) trait Decoder: Sync {
 }
 
 /// The value of a state component in a hashable form, without ids that depend on the order of discovery.
-pub(crate) trait Contents: Debug {
+pub trait Contents: Debug {
     fn digest(&self, hashing: Hashing) -> Fingerprint;
 }
 
@@ -97,8 +97,8 @@ pub(crate) trait Inspector: Sync {
 }
 
 /// One state's memoized transitions and predicate values, to be compared with the model's own.
-pub(crate) struct Sample<'a> {
-    pub(crate) row: &'a [u32],
+pub struct Sample<'a> {
+    pub row: &'a [u32],
     /// The memoized values of the state's predicates, one bit each.
     bits: u64,
     /// The component ids of the state's successors, concatenated.
@@ -109,7 +109,7 @@ pub(crate) struct Sample<'a> {
 
 impl Sample<'_> {
     /// Describes the first predicate in the mask `open` whose memoized value differs from the result of `holds`.
-    pub(crate) fn predicate_difference<P>(
+    pub fn predicate_difference<P>(
         &self,
         predicates: &[P],
         open: u64,
@@ -122,7 +122,7 @@ impl Sample<'_> {
 
     /// Describes the first difference between the memoized transitions and the model's `steps`. `compare` returns a
     /// step's kind and fairness label if its successor equals the given row, and `None` otherwise.
-    pub(crate) fn step_difference<A: Debug, S>(
+    pub fn step_difference<A: Debug, S>(
         &self,
         steps: impl IntoIterator<Item = (A, S)>,
         mut compare: impl FnMut(&A, S, &[u32]) -> Option<(u16, u32)>,

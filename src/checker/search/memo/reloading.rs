@@ -7,11 +7,12 @@ use std::ops::Range;
 
 use super::expanded::Piece;
 use super::frontier::{Memoized, push};
-use crate::search::disk::{Reloading, Replay, Tree};
-use crate::search::fairness::Instance;
-use crate::search::frontier::{Frontier, PIECE};
+use crate::disk::{Reloading, Replay, Tree};
+use crate::fairness::Instance;
+use crate::frontier::{Frontier, PIECE};
 
-pub(crate) struct ReloadedRows<'a> {
+/// A memoized frontier whose layers can be dropped and recomputed, for searches on disk and across processes.
+pub struct ReloadedRows<'a> {
     frontier: Memoized<'a>,
     replay: Replay<Box<[u32]>>,
     /// The new states that are kept in memory instead of being recomputed. `ids` is their id range.
@@ -20,7 +21,8 @@ pub(crate) struct ReloadedRows<'a> {
 }
 
 impl<'a> ReloadedRows<'a> {
-    pub(crate) fn new(frontier: Memoized<'a>) -> Self {
+    /// Wraps a memoized frontier.
+    pub fn new(frontier: Memoized<'a>) -> Self {
         ReloadedRows {
             frontier,
             replay: Replay::new(1),

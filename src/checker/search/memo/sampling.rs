@@ -2,9 +2,9 @@
 
 use super::expanded::Expanded;
 use super::frontier::Memoized;
-use crate::search::fingerprint::Fingerprint;
-use crate::search::frontier::Frontier as _;
-use crate::search::signature::{Sampled, Transition};
+use crate::fingerprint::Fingerprint;
+use crate::frontier::Frontier as _;
+use crate::signature::{Sampled, Transition};
 
 impl Sampled for Memoized<'_> {
     type State = Box<[u32]>;

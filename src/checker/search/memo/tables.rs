@@ -6,15 +6,15 @@
 
 use std::cell::Cell;
 
-use crate::search::defects::{Defect, has};
-use crate::search::numbers::{NONE, Shards};
+use crate::defects::{Defect, has};
+use crate::numbers::{NONE, Shards};
 
 /// A memoized function of a state, identified by the index of its decision tree.
-pub(crate) type Question = u32;
+pub type Question = u32;
 
 /// A value of a state that a decision tree can branch on: a component, or a coarser function of components.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum View {
+pub enum View {
     /// The state component with this index.
     Part(u8),
     /// A function of one state component: the component's index, and the function's index in [`Tables::classes`].
@@ -29,10 +29,10 @@ pub(crate) enum View {
 ///
 /// A tree node is one word: a result, [`OPEN`], or [`BRANCH`] with the index of a branch.
 #[derive(Default)]
-pub(crate) struct Tables {
+pub struct Tables {
     /// The state values that branches can test, indexed by the numbers passed to [`Tables::learn`].
-    pub(crate) views: Vec<View>,
-    pub(crate) classes: Vec<Vec<u32>>,
+    pub views: Vec<View>,
+    pub classes: Vec<Vec<u32>>,
     roots: Vec<u32>,
     /// For each decision tree branch, the index in `views` of the value that it tests.
     tests: Vec<u8>,
@@ -53,7 +53,7 @@ const ARRAYS: usize = 64;
 const MAX_INDEX: u32 = 1 << 24;
 
 /// A state to look up, as a row of component ids, with a cache of its nested lookups.
-pub(crate) struct RowLookup<'a> {
+pub struct RowLookup<'a> {
     pub(crate) row: &'a [u32],
     /// The values of [`View::Answer`] views, each looked up at most once.
     known: Option<[u32; 64]>,
@@ -61,9 +61,9 @@ pub(crate) struct RowLookup<'a> {
 
 /// A cache miss: a memoized function whose result is not yet known for a row.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Missing {
-    pub(crate) question: Question,
-    pub(crate) row: Vec<u32>,
+pub struct Missing {
+    pub question: Question,
+    pub row: Vec<u32>,
 }
 
 /// The buffers for a batch of table lookups, which advance together so that their CPU cache misses overlap.
@@ -98,8 +98,9 @@ fn key(branch: u32, value: u32) -> u64 {
 }
 
 impl<'a> RowLookup<'a> {
+    /// Creates a lookup for the state that `row` encodes.
     #[inline]
-    pub(crate) fn about(row: &'a [u32]) -> Self {
+    pub fn about(row: &'a [u32]) -> Self {
         RowLookup { row, known: None }
     }
 
@@ -112,14 +113,14 @@ impl<'a> RowLookup<'a> {
 
 impl Tables {
     /// Adds a memoized function with an empty decision tree.
-    pub(crate) fn question(&mut self) -> Question {
+    pub fn question(&mut self) -> Question {
         self.roots.push(OPEN);
         (self.roots.len() - 1) as u32
     }
 
     /// Looks up a memoized function's result for a state, or returns the miss.
     #[inline(always)]
-    pub(crate) fn answer(
+    pub fn answer(
         &self,
         question: Question,
         asked: &mut RowLookup<'_>,
@@ -308,7 +309,7 @@ impl Tables {
     ///
     /// Panics if a state that agreed on all earlier reads led to a different read or result, since the computation then
     /// depends on something that is not recorded.
-    pub(crate) fn learn(&mut self, question: Question, row: &[u32], reads: &[u8], answer: u32) {
+    pub fn learn(&mut self, question: Question, row: &[u32], reads: &[u8], answer: u32) {
         assert!(
             answer & BRANCH == 0,
             "a memoized result must fit into 31 bits"

@@ -6,11 +6,11 @@ use super::digests::Digests;
 use super::expanded::{Expanded, Piece};
 use super::tables::{Batch, OPEN};
 use super::{Decoder, Inspector, Machine, Question};
-use crate::search::fingerprint::Fingerprint;
-use crate::search::frontier::{Detail, Steps};
-use crate::search::identifier::Identifier;
-use crate::search::numbers::prefetch;
-use crate::search::visited::{Recent, UNKNOWN, Visited};
+use crate::fingerprint::Fingerprint;
+use crate::frontier::{Detail, Steps};
+use crate::identifier::Identifier;
+use crate::numbers::prefetch;
+use crate::visited::{Recent, UNKNOWN, Visited};
 
 /// The number of slots in a thread's cache of boundary checks and fingerprints.
 const REMEMBERED: usize = 1 << 15;

@@ -5,9 +5,9 @@ use std::collections::VecDeque;
 use concord_trace::internal::kind;
 use serde_json::{Map, Value};
 
+use super::super::super::pattern::text;
+use super::super::super::{number, spelling, time, value};
 use super::super::{Output, Position, Span, Stop};
-use crate::conformance::pattern::text;
-use crate::conformance::{number, spelling, time, value};
 
 pub(super) const SPAN: &str = "span";
 pub(super) const LOG_RECORD: &str = "log record";

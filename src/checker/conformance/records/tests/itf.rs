@@ -1,10 +1,10 @@
 //! Tests of reading and writing ITF traces.
 
+use concord_counterexample::explanation::Saved;
 use serde_json::{Value, json};
 
 use super::outcome;
 use crate::conformance::value::canonical;
-use crate::counterexample::explanation::Saved;
 
 #[test]
 fn itf_expressions_convert_to_json() {

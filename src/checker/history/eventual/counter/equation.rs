@@ -1,7 +1,7 @@
 //! Enumerates the integer solutions of one linear equation with bounded variables: a bounded knapsack problem.
 
 use super::sums::gcd;
-use crate::history::eventual::budget::{Budget, Cutoff};
+use crate::eventual::budget::{Budget, Cutoff};
 
 /// A positive coefficient times a variable in `low..=high`. That range includes zero.
 pub(super) struct Term {

@@ -7,12 +7,13 @@ mod sums;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use concord_search::readable::sorted_by_key;
+
 use self::search::Problem;
 use self::sums::Sums;
 use super::budget::Budget;
 use super::{Anomaly, Eventual, History, LogError, Operation, Outcome, Pass, Stop};
-use crate::history::values::CounterCall as Action;
-use crate::readable::sorted_by_key;
+use crate::values::CounterCall as Action;
 
 /// The maximum length of a sub-history that is minimized by deleting one step at a time, in quadratic time.
 const MAX_MINIMIZED: usize = 1_000;

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::equation::{Equation, Term};
 use super::{Action, Step};
-use crate::history::Eventual;
-use crate::history::eventual::budget::{Budget, Cutoff};
+use crate::Eventual;
+use crate::eventual::budget::{Budget, Cutoff};
 
 /// The work of computing the bounds on one count of a view.
 const WORK_PER_COUNT: usize = 4;
@@ -92,7 +92,7 @@ struct Search {
     nogoods: Vec<Vec<Vec<i128>>>,
 }
 
-/// The history of one counter, as a [search](crate::history::eventual::budget::Search) problem.
+/// The history of one counter, as a [search](crate::eventual::budget::Search) problem.
 pub(super) struct Problem<'a> {
     pub(super) steps: &'a [Step<'a>],
     pub(super) initial: i128,

@@ -13,8 +13,8 @@ use serde_json::Value;
 use self::search::Problem;
 use super::budget::Budget;
 use super::{Anomaly, Eventual, History, LogError, Operation, Outcome, Pass, Stop};
-use crate::history::operation::shown;
-use crate::history::values::{Function, elements, unknown_function};
+use crate::operation::shown;
+use crate::values::{Function, elements, unknown_function};
 
 /// The number of pairs of an element and a read that the searches may consider, for each element in a result.
 const PAIRS_PER_ELEMENT: usize = 16;

@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 
 use super::{Action, Step};
-use crate::history::Eventual;
-use crate::history::eventual::budget::{Budget, Cutoff};
+use crate::Eventual;
+use crate::eventual::budget::{Budget, Cutoff};
 
 /// The number of words of two views that are compared or merged in one unit of work.
 const WORDS_PER_WORK: usize = 32;
@@ -94,7 +94,7 @@ struct Search<'a> {
     views: Vec<View>,
 }
 
-/// The history of one element, as a [search](crate::history::eventual::budget::Search) problem.
+/// The history of one element, as a [search](crate::eventual::budget::Search) problem.
 pub(super) struct Problem<'a> {
     /// The operations, each with whether it found the element if it is a read.
     pub(super) items: Vec<(&'a Step<'a>, Option<bool>)>,

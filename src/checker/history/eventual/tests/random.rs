@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::oracle::{Case, is_update};
 use super::{Eventual, History, Limits, Model, Operation, Outcome, check, is_cut_short};
-use crate::history::{Conformance, Violation};
+use crate::{Conformance, Violation};
 
 const MAX_UPDATES: usize = 5;
 

@@ -1,0 +1,101 @@
+//! The registry entry of causal broadcast.
+
+use concord_model_definitions::causal::{incarnations, node, reference};
+use concord_model_definitions::replay;
+
+use crate::checking;
+use crate::registry::{NotExpressible, Subject, System};
+
+#[doc(hidden)]
+pub use concord_model_definitions::causal::{Applies, Causal, Tick, Wire, oracle, workload};
+pub use concord_model_definitions::causal::{Call, Packet};
+
+/// Causal's entry in the registry.
+pub const SYSTEM: System = System {
+    name: "causal",
+    summary: "Reliable causal broadcast with vector clocks, and an OR-set that is replicated \
+        over it",
+    models,
+    replay: replay::causal,
+    not_expressible: NOT_EXPRESSIBLE,
+};
+
+const NODE: &str = "Checks the current core, `causal::replica::Replica`, which nodes run.";
+const CODEC: &str = "Checks the current core's decoder, `causal::framed`, which nodes run.";
+const REFERENCE: &str =
+    "Checks the reference core, `causal::State` or a part of it, which nodes do not run.";
+const COMPAT: &str =
+    "Checks compatibility code, `causal::incarnation`: the handshake of storage format 2.";
+
+fn models() -> Vec<Box<dyn Subject>> {
+    let groups = [
+        checking(REFERENCE, reference::models()),
+        checking(COMPAT, [incarnations::model()]),
+        checking(REFERENCE, [reference::delivery::model()]),
+        checking(CODEC, [node::wire::model()]),
+        checking(REFERENCE, [reference::crdt::model()]),
+        checking(REFERENCE, reference::scenarios::models()),
+        checking(NODE, node::models()),
+        checking(NODE, [node::damage::model()]),
+    ];
+    groups.into_iter().flatten().collect()
+}
+
+const NOT_EXPRESSIBLE: &[NotExpressible] = &[
+    NotExpressible {
+        id: "D13",
+        reason: "A race between threads of one process, which the core's atomic steps cannot \
+            express. loom finds the deadlock (self_signal).",
+    },
+    NotExpressible {
+        id: "D14",
+        reason: "A lock cycle between threads of one process. loom finds the deadlock \
+            (lock_cycle).",
+    },
+    NotExpressible {
+        id: "D15",
+        reason: "A client stalls while its call holds a lock, but calls are atomic in a model. \
+            loom finds the deadlock (silent_client).",
+    },
+    NotExpressible {
+        id: "D21",
+        reason: "Open connections belong to the transport, which is not modeled. An adapter test \
+            counts file descriptors.",
+    },
+    NotExpressible {
+        id: "D22",
+        reason: "Read and handshake errors belong to the transport, which is not modeled. \
+            Adapter tests send garbage and abort handshakes.",
+    },
+    NotExpressible {
+        id: "D23",
+        reason: "Socket error messages belong to the transport, which is not modeled. The \
+            adapter retries on every error, and the cluster test cuts connections at arbitrary \
+            points.",
+    },
+    NotExpressible {
+        id: "D24",
+        reason: "Closing a node while threads wait or write. loom finds the thread that waits \
+            forever (silent_close).",
+    },
+    NotExpressible {
+        id: "D30",
+        reason: "The models treat a failed write as a crash, so there is no in-memory state to \
+            roll back.",
+    },
+    NotExpressible {
+        id: "D32",
+        reason: "A lock is not released on an error path. The core has a single owner and no \
+            locks.",
+    },
+    NotExpressible {
+        id: "D34",
+        reason: "A model requires deterministic steps. A test of the core checks that equal runs \
+            produce equal bytes.",
+    },
+    NotExpressible {
+        id: "D35",
+        reason: "One lock is missing and another is not released. The core has a single owner \
+            and no locks.",
+    },
+];

@@ -1,0 +1,102 @@
+//! Tests of the command behind `cargo concord`. Its subcommands are those of `concord`, which `tests/cli` covers.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+use std::path::Path;
+use std::process::{Command, Output};
+
+use serde_json::Value;
+
+const VARIANT: &str = "counter/crdt@state_overwrites";
+
+fn run(folder: &Path, arguments: &[&str]) -> Output {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_concord-models-command"));
+    // The seeded violations must not annotate a CI run.
+    command
+        .env_remove("GITHUB_ACTIONS")
+        .env_remove("GITHUB_STEP_SUMMARY");
+    command
+        .current_dir(folder)
+        .args(arguments)
+        .output()
+        .unwrap()
+}
+
+/// Asserts the exit code, and returns both output streams.
+#[track_caller]
+fn expect(folder: &Path, code: i32, arguments: &[&str]) -> String {
+    let output = run(folder, arguments);
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(code), "{text}");
+    text
+}
+
+#[test]
+fn list_has_all_built_in_systems() {
+    let output = run(Path::new("."), &["list", "--format", "json"]);
+    let listing: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let systems = listing["systems"].as_array().unwrap();
+    let names: Vec<_> = systems.iter().map(|system| &system["name"]).collect();
+    assert_eq!(
+        names,
+        [
+            "counter",
+            "stats",
+            "broadcast",
+            "causal",
+            "pullsync",
+            "catalog"
+        ]
+    );
+}
+
+#[test]
+fn saved_counterexample_is_replayed_and_drawn() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let checked = expect(folder, 0, &["check", VARIANT, "--out", "found"]);
+    assert!(checked.contains("converges is violated"), "{checked}");
+    assert!(expect(folder, 0, &["rerun", "found"]).contains("confirmed"));
+    let file = "found/counter-crdt-state_overwrites-converges.json";
+    assert!(expect(folder, 0, &["graph", file]).contains("<svg"));
+}
+
+#[test]
+fn limited_search_is_inconclusive() {
+    let arguments = ["check", "counter/replicated@correct", "--max-states", "10"];
+    assert!(expect(Path::new("."), 3, &arguments).contains("inconclusive"));
+}
+
+#[test]
+fn hints_name_the_alias() {
+    let text = expect(Path::new("."), 2, &["check", "zzzzzz"]);
+    assert!(text.contains("`cargo concord list`"), "{text}");
+}
+
+#[test]
+fn parts_of_the_full_command_say_how_to_get_it() {
+    for line in [
+        "counter node",
+        "prove",
+        "simulate --help",
+        "check --workers=2",
+        "explore --node ./node",
+    ] {
+        let arguments: Vec<_> = line.split(' ').collect();
+        let text = expect(Path::new("."), 2, &arguments);
+        assert!(text.contains("cargo install"), "{text}");
+    }
+}
+
+#[test]
+fn help_omits_the_distributed_search() {
+    let text = expect(Path::new("."), 0, &["check", "-h"]);
+    assert!(
+        text.contains("--checkpoint <") && !text.contains("--workers <"),
+        "{text}"
+    );
+}
+
+#[test]
+fn misspelled_subcommand_gets_a_suggestion() {
+    assert!(expect(Path::new("."), 2, &["chek"]).contains("'check'"));
+}

@@ -1,0 +1,62 @@
+//! The registry entry of the replicated counter.
+
+use concord_model_definitions::counter::{log, node, reference};
+use concord_model_definitions::replay;
+
+use crate::checking;
+use crate::registry::{NotExpressible, Subject, System};
+
+pub use concord_model_definitions::counter::reference::{Call, Counter, Generations, cluster};
+#[doc(hidden)]
+pub use concord_model_definitions::counter::workload;
+
+/// The registry entry of the counter system.
+pub const SYSTEM: System = System {
+    name: "counter",
+    summary: "PN-counter with per-process generations on a Merkle-CRDT key-value store",
+    models,
+    replay: replay::counter,
+    not_expressible: &[
+        NotExpressible {
+            id: "C-10",
+            reason: "The defect is in the caller, which records who likes a tweet. CTR-S6 allows \
+                the counter's part in it: a failed update that has no effect.",
+        },
+        NotExpressible {
+            id: "C-11",
+            reason: "The defect is in the caller, which records who likes a tweet. The counter \
+                stays correct.",
+        },
+        NotExpressible {
+            id: "C-13",
+            reason: "The defect leaks a started store. The core takes its generation as an \
+                argument and starts nothing.",
+        },
+        NotExpressible {
+            id: "C-H2",
+            reason: "The defect violates no invariant: a local write is visible before it returns, \
+                so the total read from the store equals the total in memory.",
+        },
+    ],
+};
+
+const NODE: &str = "Checks the current core, `counter::transfer::Replica`, which nodes run.";
+const LOG: &str = "Checks the current core's write-ahead log, `counter::wal`, which nodes run.";
+const REFERENCE: &str = "Checks the reference core, `counter::State`, which nodes do not run.";
+
+fn models() -> Vec<Box<dyn Subject>> {
+    let groups = [
+        checking(REFERENCE, reference::clusters()),
+        checking(REFERENCE, [reference::reads::model()]),
+        checking(REFERENCE, [reference::calls::model()]),
+        checking(REFERENCE, [reference::store::model()]),
+        checking(REFERENCE, [reference::three_writers::model()]),
+        checking(NODE, node::transfers()),
+        checking(NODE, [node::crdt::model()]),
+        checking(NODE, [node::network::model()]),
+        checking(NODE, [node::reconnections()]),
+        checking(NODE, [node::cache::model()]),
+        checking(LOG, [log::model()]),
+    ];
+    groups.into_iter().flatten().collect()
+}

@@ -1,0 +1,101 @@
+//! Models of the broadcaster: threads that make concurrent calls on one instance.
+//!
+//! The calls have the names of the specification: `Receive` queues a message from the network, `Next` takes a message
+//! from the queue or waits for one, and `Broadcast` publishes a message.
+
+pub mod cases;
+mod causes;
+mod history;
+mod oracle;
+mod properties;
+mod state;
+pub mod steps;
+mod text;
+mod threads;
+mod variants;
+
+use std::num::NonZeroU64;
+
+use concord_systems::broadcast::Strategies;
+
+use crate::check::Check;
+use crate::checker::Checkable;
+use crate::registry::{Budget, Precompiled};
+
+use properties::properties;
+use variants::variants;
+
+pub use threads::{Action, Call, End, Process, Program, Publications, Returned, Thread, Threads};
+
+/// Returns the models of concurrent calls, one for each capacity of the queue.
+pub fn capacities() -> [Precompiled<impl Checkable>; 2] {
+    let model = |name, build: fn(Budget) -> Threads, variants| {
+        let check = move |budget| {
+            Check::precompiled(build(budget))
+                .memoize()
+                .documented(properties)
+        };
+        Precompiled::new(name, check, variants)
+    };
+    [
+        model("broadcast/capacity_one", capacity_one, variants(ONE)),
+        model("broadcast/capacity_two", capacity_two, variants(TWO)),
+    ]
+}
+
+const ONE: NonZeroU64 = NonZeroU64::MIN;
+const TWO: NonZeroU64 = NonZeroU64::new(2).expect("two is not zero");
+
+/// Returns the model with a queue of capacity 1, in which one consumer's caller cancels its call.
+fn capacity_one(budget: Budget) -> Threads {
+    let mut threads = match budget {
+        Budget::Quick => loops(ONE, &[1], [&[2], &[3]]),
+        Budget::Full => loops(ONE, &[], [&[1, 2], &[3, 4]]),
+    };
+    let calls = [Call::Signal(0)];
+    threads.programs.push(program("caller", &calls, false));
+    threads
+}
+
+/// Returns the model with a queue of capacity 2, the smallest in which a message can be dropped while there is room.
+fn capacity_two(budget: Budget) -> Threads {
+    match budget {
+        Budget::Quick => loops(TWO, &[1, 2], [&[3], &[4]]),
+        Budget::Full => loops(TWO, &[], [&[1, 2], &[3, 4]]),
+    }
+}
+
+/// Returns a model with two consumers that call `Next` in a loop, two senders, a publisher that repeats forever, and a
+/// thread that cancels the broadcaster.
+fn loops(capacity: NonZeroU64, pending: &[u8], senders: [&[u8]; 2]) -> Threads {
+    let sender = |name, messages: &[u8]| {
+        let calls: Vec<_> = messages.iter().copied().map(Call::Receive).collect();
+        program(name, &calls, false)
+    };
+    Threads {
+        capacity,
+        strategies: Strategies::CORRECT,
+        programs: vec![
+            program("consumer", &[Call::Next], true),
+            program("other consumer", &[Call::Next], true),
+            sender("sender", senders[0]),
+            sender("other sender", senders[1]),
+            program("publisher", &[Call::Broadcast(0)], true),
+            program("canceller", &[Call::Cancel], false),
+        ],
+        pending: pending.to_vec(),
+        cancelled: false,
+        publications: Publications::Whenever,
+        order: Vec::new(),
+        keeps_returns: false,
+        fair: true,
+    }
+}
+
+fn program(name: &'static str, calls: &[Call], repeats: bool) -> Program {
+    Program {
+        name,
+        calls: calls.to_vec(),
+        repeats,
+    }
+}

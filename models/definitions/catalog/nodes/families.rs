@@ -1,0 +1,338 @@
+//! The models of nodes on one store: their nodes, workloads and properties.
+
+use concord_systems::catalog::{Admission, Level, Settings};
+
+use crate::check::Check;
+use crate::checker::Checkable;
+use crate::registry::{Budget, Precompiled};
+
+use super::properties::properties;
+use super::workload::{Client, Edit, Write};
+use super::{Nodes, variants};
+
+/// Returns the models of nodes that share one store.
+pub fn models() -> Vec<Precompiled<impl Checkable>> {
+    let model = |name, build: fn(Budget) -> Nodes, variants| {
+        let check = move |budget| {
+            Check::precompiled(build(budget))
+                .memoize()
+                .documented(properties)
+        };
+        Precompiled::new(name, check, variants)
+    };
+    vec![
+        model("catalog/saves", saves, variants::saves()),
+        model("catalog/histories", histories, variants::histories()),
+        model("catalog/tables", tables, variants::tables()),
+        model("catalog/permissive", permissive, variants::permissive()),
+        model("catalog/bootstraps", bootstraps, variants::bootstraps()),
+        model("catalog/deltas", deltas, variants::deltas()),
+        model("catalog/rollbacks", rollbacks, variants::rollbacks()),
+        model(
+            "catalog/delta_rollbacks",
+            delta_rollbacks,
+            variants::rollbacks(),
+        ),
+        model(
+            "catalog/foreign_writes",
+            foreign_writes,
+            variants::rollbacks(),
+        ),
+        model(
+            "catalog/foreign_deltas",
+            foreign_deltas,
+            variants::rollbacks(),
+        ),
+        model("catalog/clean_up", clean_up, variants::clean_up()),
+    ]
+}
+
+/// Returns a model of `count` bootstrapped nodes, with watchers and without clients.
+fn nodes(count: usize, level: Level, claimed: &'static [&'static str]) -> Nodes {
+    Nodes {
+        settings: Settings::strict(level),
+        defaults: vec![true; count],
+        watchers: vec![true; count],
+        batch: 1,
+        clients: Vec::new(),
+        writes: Vec::new(),
+        crashes: 0,
+        rollbacks: 0,
+        registrations: 0,
+        rebootstraps: false,
+        seeded: true,
+        linear: false,
+        fair: true,
+        claimed,
+    }
+}
+
+pub(super) fn client(node: u8, edits: &[Edit]) -> Client {
+    let edits = edits.to_vec();
+    Client { node, edits }
+}
+
+const SAVES: &[&str] = &[
+    "version_steps_by_one",
+    "no_lost_save",
+    "commit_ts_increases",
+    "snapshot_is_atomic",
+    "engine_version_monotone",
+    "engine_mirrors_snapshot",
+    "watcher_converges",
+    "crash_leaves_readable_catalog",
+    "split_preserves_coverage",
+    "durable_split_succeeds",
+    "lost_against_another",
+    "write_within_a_save",
+    "reading_while_another_commits",
+    "stale_lookup",
+    "stale_sync",
+    "crash_within_a_save",
+    "engine_ahead_of_its_split",
+    "fenced_route_split",
+    "version_three",
+];
+
+fn saves(budget: Budget) -> Nodes {
+    let mut model = nodes(2, Level::One, SAVES);
+    model.clients = vec![
+        client(0, &[Edit::Fence("a")]),
+        client(1, &[Edit::Split("b")]),
+    ];
+    model.writes = vec![Write::User];
+    model.crashes = 1;
+    if budget == Budget::Full {
+        model.clients.push(client(0, &[Edit::Move("a", 2)]));
+    }
+    model
+}
+
+const HISTORIES: &[&str] = &[
+    "saves_linearizable",
+    "lost_against_another",
+    "reading_while_another_commits",
+    "write_within_a_save",
+    "id_changes_hands",
+];
+
+fn histories(budget: Budget) -> Nodes {
+    let mut model = nodes(2, Level::One, HISTORIES);
+    model.watchers = vec![false; 2];
+    model.linear = true;
+    model.writes = vec![Write::User];
+    model.clients = vec![
+        client(0, &[Edit::Move("a", 2)]),
+        client(1, &[Edit::Move("a", 3)]),
+        client(0, &[Edit::Read]),
+    ];
+    if budget == Budget::Full {
+        model.clients[2] = client(0, &[Edit::Read, Edit::Read]);
+        model.clients[1] = client(1, &[Edit::Move("a", 3), Edit::Move("a", 4)]);
+    }
+    model
+}
+
+const TABLES: &[&str] = &[
+    "ids_never_reused",
+    "counter_above_ids",
+    "table_disjoint_ordered",
+    "single_owner",
+    "watcher_converges",
+    "retired_id_refused",
+    "overlap_refused",
+    "routes_left",
+    "two_routes",
+    "stale_lookup",
+];
+
+/// Returns the model `catalog/tables`, whose clients save tables that strict admission refuses.
+fn tables(budget: Budget) -> Nodes {
+    let mut model = nodes(2, Level::One, TABLES);
+    model.clients = vec![
+        client(0, &[Edit::Split("b"), Edit::Merge]),
+        client(1, &[Edit::Revive, Edit::Overlap]),
+    ];
+    if budget == Budget::Full {
+        model.clients[1].edits.push(Edit::Revive);
+    }
+    model
+}
+
+const PERMISSIVE: &[&str] = &[
+    "version_steps_by_one",
+    "no_lost_save",
+    "commit_ts_increases",
+    "counter_above_ids",
+    "lost_against_another",
+    "write_within_a_save",
+    "routes_left",
+    "durable_split_fails",
+    "sync_fails_again",
+];
+
+/// Returns the model `catalog/permissive`, whose nodes use upstream's permissive admission.
+fn permissive(budget: Budget) -> Nodes {
+    let mut model = tables(budget);
+    model.settings.admission = Admission::Permissive;
+    model.clients = vec![
+        client(0, &[Edit::Split("b"), Edit::Merge]),
+        client(1, &[Edit::Overlap]),
+    ];
+    model.writes = vec![Write::User];
+    model.claimed = PERMISSIVE;
+    model
+}
+
+const BOOTSTRAPS: &[&str] = &[
+    "bootstrap_agrees",
+    "crash_leaves_readable_catalog",
+    "version_steps_by_one",
+    "slower_bootstrap_adopts",
+    "crash_within_a_save",
+    "lost_against_another",
+    "empty_node_seeds",
+];
+
+/// Returns the model `catalog/bootstraps`: nodes start on an empty store, one of them without a default route.
+fn bootstraps(budget: Budget) -> Nodes {
+    let mut model = nodes(3, Level::One, BOOTSTRAPS);
+    model.defaults = vec![true, true, false];
+    model.watchers = vec![false; 3];
+    model.clients = vec![
+        client(0, &[Edit::Move("a", 2)]),
+        client(1, &[Edit::Move("a", 3)]),
+    ];
+    model.seeded = false;
+    model.crashes = 1;
+    if budget == Budget::Full {
+        model.watchers = vec![true, false, false];
+    }
+    model
+}
+
+const DELTAS: &[&str] = &[
+    "version_steps_by_one",
+    "no_lost_save",
+    "commit_ts_increases",
+    "engine_version_monotone",
+    "engine_mirrors_snapshot",
+    "watcher_converges",
+    "crash_leaves_readable_catalog",
+    "split_preserves_coverage",
+    "deltas_compose",
+    "delta_log_contiguous",
+    "history_matches",
+    "lost_against_another",
+    "write_within_a_save",
+    "stale_lookup",
+    "crash_within_a_save",
+    "fenced_route_split",
+    "two_routes",
+    "older_version_remembered",
+    "version_three",
+];
+
+/// Returns the model `catalog/deltas`: the workload of [`saves`], with the delta log.
+fn deltas(budget: Budget) -> Nodes {
+    let mut model = saves(budget);
+    model.settings = Settings::strict(Level::Two);
+    model.batch = 2;
+    model.claimed = DELTAS;
+    model
+}
+
+const ROLLBACKS: &[&str] = &[
+    "engine_version_monotone",
+    "stale_lookup",
+    "saved_then_stale",
+    "same_version_other_table",
+];
+
+/// Returns the model `catalog/rollbacks`, whose store is rolled back as if restored from a backup.
+fn rollbacks(budget: Budget) -> Nodes {
+    let count = if budget == Budget::Full { 2 } else { 1 };
+    let mut model = nodes(count, Level::One, ROLLBACKS);
+    model.seeded = false;
+    model.rebootstraps = true;
+    model.rollbacks = 1;
+    model.clients = vec![client(0, &[Edit::Move("a", 2), Edit::Move("a", 3)])];
+    model
+}
+
+const DELTA_ROLLBACKS: &[&str] = &[
+    "engine_version_monotone",
+    "stale_lookup",
+    "engine_ahead_of_the_catalog",
+];
+
+fn delta_rollbacks(budget: Budget) -> Nodes {
+    let mut model = rollbacks(budget);
+    model.settings = Settings::strict(Level::Two);
+    model.claimed = DELTA_ROLLBACKS;
+    model
+}
+
+const FOREIGN: &[&str] = &[
+    "engine_version_monotone",
+    "stale_lookup",
+    "routes_without_version",
+    "counter_lags",
+    "bad_record_disables",
+    "compacted_past_the_newest",
+];
+
+/// Returns the model `catalog/foreign_writes`, in which a writer outside the catalog modifies its reserved keys.
+fn foreign_writes(budget: Budget) -> Nodes {
+    let mut model = nodes(1, Level::One, FOREIGN);
+    model.seeded = false;
+    model.clients = vec![client(0, &[Edit::Fence("a"), Edit::Split("b")])];
+    model.writes = vec![
+        Write::Route(5),
+        Write::Counter(2),
+        Write::Garbage,
+        Write::Compact,
+    ];
+    if budget == Budget::Full {
+        model.crashes = 1;
+    }
+    model
+}
+
+const FOREIGN_DELTAS: &[&str] = &[
+    "engine_version_monotone",
+    "stale_lookup",
+    "older_reader_fails",
+    "drift_stays",
+    "hole_in_the_log",
+];
+
+/// Returns the model `catalog/foreign_deltas`: a writer outside the catalog skips the delta log, and a route is
+/// registered with only one engine.
+fn foreign_deltas(budget: Budget) -> Nodes {
+    let mut model = nodes(1, Level::Two, FOREIGN_DELTAS);
+    model.clients = vec![
+        client(0, &[Edit::Fence("a")]),
+        client(0, &[Edit::Split("b")]),
+    ];
+    model.writes = vec![Write::Version(2)];
+    model.registrations = 1;
+    if budget == Budget::Full {
+        model.crashes = 1;
+    }
+    model
+}
+
+const CLEAN_UP: &[&str] = &[
+    "clean_up_is_bounded",
+    "log_behind_its_window",
+    "reset_to_a_snapshot",
+];
+
+/// Returns the model `catalog/clean_up`, in which the version jumps past the delta log's retention window.
+fn clean_up(_: Budget) -> Nodes {
+    let mut model = nodes(1, Level::Two, CLEAN_UP);
+    model.clients = vec![client(0, &[Edit::Move("a", 2)])];
+    model.writes = vec![Write::Version(2200)];
+    model
+}

@@ -1,0 +1,41 @@
+//! Models of causal broadcast: a group of nodes on a simulated cluster.
+//!
+//! The models in `node` check the current core, which nodes run. Those in `reference` check the reference core, and
+//! `incarnations` checks compatibility code.
+
+mod calls;
+mod display;
+pub mod incarnations;
+pub mod node;
+pub mod oracle;
+mod records;
+pub mod reference;
+mod text;
+pub mod workload;
+
+use std::sync::Arc;
+
+use concord_systems::causal::{Clock, Group, Profile, Settings, Strategies};
+
+pub use reference::protocol::{Applies, Causal, Tick, Wire};
+pub use reference::protocol::{Call, Packet};
+
+/// Returns a correct group of `members` nodes whose clock entries all start at `preset`.
+fn group(profile: Profile, members: usize, preset: u64) -> Causal {
+    let names = (0..members as u8).map(|node| crate::cluster::letter(node).to_string().into());
+    let group = Group::new(names).expect("letters are distinct legal names");
+    let settings = group.nodes().map(|me| {
+        Arc::new(Settings {
+            profile,
+            group: group.clone(),
+            me,
+            initial: Clock::from_entries(vec![preset; members]),
+            strategies: Strategies::CORRECT,
+        })
+    });
+    Causal {
+        settings: settings.collect(),
+        applies: Applies::AtOnce,
+        fair: true,
+    }
+}

@@ -1,0 +1,170 @@
+//! Models of the current core, which nodes run, under restored backups, lost disks, permanent node failures and
+//! one-way links (spec 6.9).
+//!
+//! The variant `handshake` runs the earlier design (spec 6.8) within the same bounds.
+
+pub mod damage;
+mod network;
+mod properties;
+mod protocol;
+pub mod wire;
+
+use concord_systems::causal::Profile;
+
+use super::calls::framed::{create, delete};
+use super::incarnations::{Lives, bounds};
+use super::{Call, group};
+use crate::check::Check;
+use crate::checker::{Checkable, claims, set_bound};
+use crate::cluster::{self, Timers};
+use crate::registry::{Budget, Precompiled, VariantOf};
+use properties::properties;
+use protocol::{Design, Replicas};
+
+type Cluster = cluster::Cluster<Replicas>;
+
+/// Returns the models of clusters that run the current core.
+pub fn models() -> [Precompiled<impl Checkable>; 5] {
+    let with_losses = |violates, statement| {
+        vec![
+            handshake(violates, statement),
+            VariantOf::mutant(
+                "reused_incarnation",
+                &["convergence", "causal_exactly_once"],
+                "Every start uses the same incarnation id, so a node with an outdated disk reuses \
+                 a message id.",
+                |cluster: &mut Cluster| cluster.protocol.design = Design::ReusedIncarnation,
+            ),
+            unfair(),
+        ]
+    };
+    let backup_variants = with_losses(
+        &["convergence"],
+        "The earlier handshake design does not detect a restored backup of a running node, so the \
+         peer confirms the node's next message and drops it as a duplicate.",
+    );
+    let loss_variants = with_losses(
+        &["convergence", "refusal_is_durable"],
+        "In the earlier handshake design, a peer that never met the lost incarnation accepts \
+         reused sequence numbers. The node stops when another peer detects the loss, but rejoins \
+         after a restart.",
+    );
+    let relay_variant = handshake(
+        &["delivered_reaches_all"],
+        "In the earlier handshake design, nodes do not relay messages, so a message never reaches \
+         a member that its sender cannot reach.",
+    );
+    let restart_variant = handshake(
+        &["no_false_alarm"],
+        "In the earlier handshake design, a node remembers only 64 incarnations, so a peer that \
+         met none of them wrongly concludes that the node lost its data.",
+    );
+    [
+        Precompiled::new("causal/backups", backups, backup_variants),
+        Precompiled::new("causal/lost_disks", lost_disks, loss_variants),
+        Precompiled::new("causal/relay", relay, vec![relay_variant, unfair()]),
+        Precompiled::new("causal/restarts", restarts, vec![restart_variant, unfair()]),
+        network::model(),
+    ]
+}
+
+fn handshake(violates: &'static [&'static str], statement: &'static str) -> VariantOf<Cluster> {
+    let make = |cluster: &mut Cluster| {
+        cluster.protocol.design = Design::Handshake;
+        // Only this design has fatal errors to restart from.
+        if cluster.protocol.checks_refusals {
+            set_bound(cluster, "restarts", 1).expect("every cluster has this bound");
+        }
+    };
+    VariantOf::mutant("handshake", violates, statement, make)
+}
+
+fn unfair() -> VariantOf<Cluster> {
+    VariantOf::mutant(
+        "unfair",
+        &["delivered_reaches_all"],
+        "The correct code without fairness: a node may never contact one of its peers.",
+        |cluster: &mut Cluster| cluster.protocol.fair = false,
+    )
+}
+
+/// Returns the check of `causal/backups`: a node is restored from a backup taken at any time. In the full budget, the
+/// node also re-adds an element that a peer removes.
+fn backups(budget: Budget) -> Check<Cluster> {
+    let (first, second) = match budget {
+        Budget::Quick => (vec![create("A", "1"), create("B", "2")], vec![]),
+        Budget::Full => (
+            vec![create("A", "1"), create("B", "2"), create("A", "1")],
+            vec![delete("A")],
+        ),
+    };
+    checked(cluster(2, &[&first, &second], 1, 1).with_backups(1))
+}
+
+/// Returns the check of `causal/lost_disks`: disks are lost in a group whose members may never have connected. The full
+/// budget has two losses and three writers.
+fn lost_disks(budget: Budget) -> Check<Cluster> {
+    let a = [create("A", "1"), create("B", "2")];
+    let b = [delete("A")];
+    let c = [create("A", "1")];
+    let mut cluster = match budget {
+        Budget::Quick => cluster(3, &[&a], 1, 1),
+        Budget::Full => cluster(3, &[&a, &b, &c], 2, 2),
+    };
+    cluster.protocol.dialers = 1;
+    cluster.protocol.checks_refusals = true;
+    checked(cluster)
+}
+
+/// Returns the check of `causal/relay`: a member fails permanently. The full budget adds a one-way link, and a message
+/// that depends on the failed member's message.
+fn relay(budget: Budget) -> Check<Cluster> {
+    let (first, second) = ([create("A", "1")], [create("B", "2")]);
+    checked(match budget {
+        Budget::Quick => cluster(3, &[&first], 1, 0).with_deaths(1),
+        Budget::Full => (cluster(3, &[&first, &second], 1, 0).with_deaths(1)).with_one_way_links(1),
+    })
+}
+
+/// Returns the check of `causal/restarts`, where each restart represents 65 consecutive restarts. In the quick budget,
+/// one node writes in two incarnations. In the full budget, both nodes write, exchanges overlap, and a message may be
+/// lost or duplicated.
+fn restarts(budget: Budget) -> Check<Cluster> {
+    let mut cluster = match budget {
+        Budget::Quick => cluster(2, &[&[create("A", "1"), create("B", "2")]], 1, 0),
+        Budget::Full => cluster(2, &[&[create("A", "1")], &[delete("A")]], 1, 0),
+    };
+    if budget == Budget::Full {
+        cluster.bounds.timers = Timers::AfterOwnDelivery;
+        cluster.bounds.faults.losses = 1;
+        cluster.bounds.faults.duplicates = 1;
+    }
+    cluster.protocol.handshake.starts = 65;
+    checked(cluster)
+}
+
+fn cluster(replicas: usize, programs: &[&[Call]], crashes: u8, data_losses: u8) -> Cluster {
+    let bounds = bounds(replicas, programs, crashes, data_losses);
+    let protocol = Replicas {
+        handshake: Lives::new(group(Profile::Framed, replicas, 0).settings),
+        design: Design::Replica,
+        dialers: replicas,
+        syncs_heads: replicas > 2,
+        checks_refusals: false,
+        fair: true,
+    };
+    Cluster::new(protocol, bounds, |cluster| claims(properties(cluster)))
+}
+
+fn checked(cluster: Cluster) -> Check<Cluster> {
+    let has_one_dialer = cluster.protocol.dialers == 1;
+    let syncs_heads = cluster.protocol.syncs_heads;
+    let mut check = Check::precompiled(cluster).documented(properties);
+    if has_one_dialer {
+        check = check.restriction("only the first node opens connections");
+    }
+    if syncs_heads {
+        check = check.restriction("every write is synced");
+    }
+    check
+}

@@ -1,0 +1,411 @@
+//! Compares counting through the cache, the log's records and the memtable with `Replica::commit` on a plain table.
+
+use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use concord_systems::counter::transfer::{
+    Cache, Capacity, Config, Defect, Entries, Memtable, Message, Record, Replay, Replica, Version,
+};
+use concord_systems::counter::{DataKey, Direction, Space as _};
+use concord_systems::merkle::{Disk, SortedMap};
+use serde::{Deserialize, Serialize, Serializer};
+use serde_json::Value;
+
+use super::host::{Ids, address, generation, summary};
+use crate::checker::Checkable;
+use crate::lockstep::{Comparison, Pair, SeededBug, compare};
+use crate::registry::Precompiled;
+
+/// Returns the model `counter/cache`.
+pub fn model() -> Precompiled<impl Checkable> {
+    crate::lockstep::model::<Cached>()
+}
+
+/// The counters. The second is nested below the first.
+const KEYS: [&str; 2] = ["a", "a/b"];
+
+const PEER: (&str, u64, u64) = ("b", 0, 0);
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Action {
+    /// Counts in the counter with this index: up in the first, and down in the second.
+    Add(usize),
+    Read(usize),
+    Commit,
+    Publish,
+    /// Merges a newer sub-counter of another node into the first counter.
+    Merge,
+    /// Merges the entries of the snapshot with this index, which a peer got from a copy of the store.
+    MergeSnapshot(usize),
+}
+
+/// The parts of a node that its requests pass through.
+#[derive(Clone, Debug)]
+struct Node {
+    replica: Replica<u64>,
+    cache: Cache,
+    table: Memtable,
+    log: Vec<Vec<u8>>,
+}
+
+#[derive(Clone, Debug)]
+struct Reference {
+    replica: Replica<u64>,
+    table: SortedMap<Arc<str>, Version>,
+    staged: BTreeMap<(Direction, DataKey), u64>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Cached {
+    /// The setup and the actions so far, which determine the rest.
+    history: (String, Vec<Action>),
+    node: Node,
+    reference: Reference,
+    /// The entries that a copy of the store had after each commit. A copy includes the log, so they need not have been
+    /// published.
+    snapshots: Vec<Entries>,
+    has_evicted: bool,
+}
+
+impl PartialEq for Cached {
+    fn eq(&self, other: &Self) -> bool {
+        self.history == other.history
+    }
+}
+
+impl Eq for Cached {}
+
+impl Hash for Cached {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.history.hash(hasher);
+    }
+}
+
+impl Serialize for Cached {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.history.serialize(serializer)
+    }
+}
+
+fn counter(index: usize) -> (Direction, DataKey) {
+    let direction = [Direction::Incr, Direction::Decr][index];
+    (direction, DataKey::new(KEYS[index]))
+}
+
+fn store_key(index: usize, node: &str) -> Arc<str> {
+    let (direction, key) = counter(index);
+    Ids::full(direction, &key, &node.into(), &generation(1))
+}
+
+impl Node {
+    fn commit(&mut self) {
+        let mut record = Record::default();
+        self.cache.commit(self.replica.log_height(), &mut record);
+        self.log.push(record.bytes().to_vec());
+    }
+
+    fn publish(&mut self) {
+        let update = self.replica.publish(self.cache.publish(), false, address);
+        self.table.insert(update.changes.entries);
+    }
+
+    /// Merges a peer's entries. Returns whether the node must stop, because another process uses its generation.
+    fn merge(&mut self, entries: Entries) -> bool {
+        let message = Message::Merge {
+            entries,
+            depth: None,
+        };
+        let Ok(must_publish) = self.replica.must_publish_before(&message, &self.table);
+        if must_publish {
+            self.publish();
+        }
+        let Ok((update, _)) = self.replica.receive(PEER, message, &self.table, address);
+        let is_forked = self.replica.is_forked(&update.changes.entries);
+        let mut record = Record::default();
+        record.push_entries(&update.changes.entries);
+        self.log.push(record.bytes().to_vec());
+        for (key, _) in update.changes.entries.iter() {
+            self.cache.note_stored(key);
+        }
+        for ((direction, key), increase) in &update.changes.increases {
+            self.cache.raise(*direction, key, Some(*increase));
+        }
+        self.table.insert(update.changes.entries);
+        is_forked
+    }
+
+    fn sums(&mut self, index: usize) -> Option<[u128; 2]> {
+        let cached = self.cache.get(KEYS[index]).and_then(|found| found.sums());
+        cached.or_else(|| {
+            let Ok(fetched) = self.cache.fetch(&counter(index).1, true, &self.table);
+            fetched.sums()
+        })
+    }
+}
+
+impl Reference {
+    fn store(&mut self, entries: &Entries) {
+        for (key, version) in entries.iter() {
+            self.table.insert(key.into(), version);
+        }
+    }
+
+    fn commit(&mut self) {
+        let increases = Vec::from_iter(std::mem::take(&mut self.staged));
+        let Ok(update) = self.replica.commit(increases, &self.table, address);
+        self.store(&update.changes.entries);
+    }
+
+    fn sums(&self, index: usize) -> [u128; 2] {
+        let (_, key) = counter(index);
+        [Direction::Incr, Direction::Decr].map(|direction| {
+            let Ok(stored) = Replica::<u64>::exact_sum(&self.table, direction, &key);
+            let staged = self.staged.get(&(direction, key.clone()));
+            stored + u128::from(staged.copied().unwrap_or(0))
+        })
+    }
+
+    fn entries(&self) -> Entries {
+        self.table
+            .iter()
+            .map(|(key, version)| (key, *version))
+            .collect()
+    }
+}
+
+impl Cached {
+    /// Compares all that a client, a recovery or a peer could see next, on copies.
+    fn observe(&self) -> Comparison {
+        let mut node = self.node.clone();
+        let mut reference = self.reference.clone();
+        for index in 0..KEYS.len() {
+            compare!("the sums", node.sums(index), Some(reference.sums(index)));
+        }
+        let replay = Replay::decode(node.log.iter().map(Vec::as_slice));
+        let recovered = replay.map(|replay| {
+            let logged = replay
+                .entries
+                .iter()
+                .map(|(key, version)| (&**key, *version));
+            Entries::from_iter(logged.chain(stored(&self.history.0).iter()))
+        });
+        compare!(
+            "the entries after a crash",
+            recovered,
+            Some(reference.entries())
+        );
+        node.commit();
+        node.publish();
+        reference.commit();
+        let entries = Entries::from_iter(node.table.iter_from(""));
+        compare!("the entries after a commit", entries, reference.entries());
+        reference.replica.set_summary(summary(entries.iter()));
+        let [ours, expected] = [node.replica, reference.replica].map(|mut replica| {
+            replica.start_sending(0);
+            replica.next_message(0, &reference.table)
+        });
+        compare!("the summary", ours, expected);
+        Ok(())
+    }
+}
+
+/// Returns the entries of the store at the start.
+fn stored(setup: &str) -> Entries {
+    let version = Version {
+        priority: 3,
+        total: 7,
+    };
+    let keys = match setup {
+        "empty" => vec![],
+        "stored" => vec![store_key(0, "c"), store_key(1, "c")],
+        _ => vec![store_key(0, "a"), store_key(1, "c")],
+    };
+    keys.into_iter().map(|key| (key, version)).collect()
+}
+
+impl Pair for Cached {
+    type Strategies = Option<Defect>;
+    type Action = Action;
+
+    const NAME: &str = "counter/cache";
+    const STATEMENT: &str = "Counting through a cache that evicts gives the sums, entries and summary of \
+        direct commits, even if its own entries return from a snapshot, and its log records restore every committed \
+        entry.";
+    const WITNESS: (&str, &str) = ("evicted", "A counter with committed counts is evicted.");
+    const VARIANT: (&str, &str) = (
+        "evicted_total_forgotten",
+        "A counter that was evicted counts from zero again.",
+    );
+    const SETUPS: &[&str] = &["empty", "stored", "resumed"];
+    const KINDS: &[&str] = &[
+        "add",
+        "read",
+        "commit",
+        "publish",
+        "merge",
+        "merge_snapshot",
+    ];
+    const STEPS: u8 = 4;
+    const RESTRICTIONS: &[&str] = &["the cache has room for one counter"];
+
+    fn seed_defect(defect: &mut Option<Defect>) {
+        *defect = Some(Defect::EvictedTotalForgotten);
+    }
+
+    fn other_variants() -> Vec<SeededBug<Option<Defect>>> {
+        vec![SeededBug {
+            name: "merge_before_publication",
+            statement: "A node merges its own unpublished counts, which return from a snapshot of its store, as \
+                those of another process.",
+            strategies: Some(Defect::MergeBeforePublication),
+        }]
+    }
+
+    fn new(setup: &str, defect: Option<Defect>) -> Self {
+        let mut config = Config::new("a", generation(1));
+        config.is_resumed = setup == "resumed";
+        config.defect = defect;
+        let capacity = Capacity {
+            counters: 1,
+            key_bytes: usize::MAX,
+            filter_bytes: 32,
+        };
+        let mut cache = Cache::new(&config, capacity);
+        let entries = stored(setup);
+        entries.iter().for_each(|(key, _)| cache.note_stored(key));
+        let mut table = Memtable::default();
+        table.insert(entries.clone());
+        let Ok(mut replica) = Replica::open(config, Disk::default(), &table);
+        replica.pruned();
+        let mut reference = Reference {
+            replica: replica.clone(),
+            table: SortedMap::new(),
+            staged: BTreeMap::new(),
+        };
+        reference.store(&entries);
+        replica.set_summary(summary(entries.iter()));
+        Self {
+            history: (setup.to_owned(), Vec::new()),
+            node: Node {
+                replica,
+                cache,
+                table,
+                log: Vec::new(),
+            },
+            reference,
+            snapshots: Vec::new(),
+            has_evicted: false,
+        }
+    }
+
+    fn actions(&self) -> Vec<Action> {
+        let cache = &self.node.cache;
+        let mut actions = vec![
+            Action::Add(0),
+            Action::Add(1),
+            Action::Read(0),
+            Action::Read(1),
+            Action::Merge,
+        ];
+        actions.extend((cache.staged_bytes() > 0).then_some(Action::Commit));
+        actions.extend((cache.unpublished_bytes() > 0).then_some(Action::Publish));
+        actions.extend((0..self.snapshots.len()).map(Action::MergeSnapshot));
+        actions
+    }
+
+    fn kind(action: &Action) -> &'static str {
+        match action {
+            Action::Add(_) => "add",
+            Action::Read(_) => "read",
+            Action::Commit => "commit",
+            Action::Publish => "publish",
+            Action::Merge => "merge",
+            Action::MergeSnapshot(_) => "merge_snapshot",
+        }
+    }
+
+    fn step(&mut self, action: Action) -> Comparison {
+        self.history.1.push(action);
+        let Self {
+            node, reference, ..
+        } = self;
+        // Each step has its own amount.
+        let amount = 10 << self.history.1.len();
+        match action {
+            Action::Add(index) => {
+                let (direction, key) = counter(index);
+                let Ok(mut cached) = node.cache.fetch(&key, false, &node.table);
+                cached.add(direction, amount);
+                *reference.staged.entry((direction, key)).or_default() += amount;
+            }
+            Action::Read(index) => {
+                compare!("the sums", node.sums(index), Some(reference.sums(index)))
+            }
+            Action::Commit => {
+                node.commit();
+                reference.commit();
+                self.snapshots.push(reference.entries());
+            }
+            Action::Publish => node.publish(),
+            Action::Merge => {
+                let version = Version {
+                    priority: amount,
+                    total: amount,
+                };
+                let entries = Entries::from_iter([(store_key(0, PEER.0), version)]);
+                reference.store(&entries);
+                compare!("the fork check", node.merge(entries), false);
+            }
+            Action::MergeSnapshot(index) => {
+                // The reference stores each commit at once, so no snapshot is newer than its table.
+                let entries = self.snapshots[index].clone();
+                compare!("the fork check", node.merge(entries), false);
+            }
+        }
+        let has_committed = self
+            .history
+            .1
+            .starts_with(&[Action::Add(0), Action::Commit]);
+        self.has_evicted |= has_committed && self.node.cache.clone().get(KEYS[0]).is_none();
+        self.observe()
+    }
+
+    fn describe_setup(setup: &str) -> String {
+        match setup {
+            "empty" => "start on an empty store",
+            "stored" => "start on a store with counts of another node",
+            _ => "resume a generation with stored counts",
+        }
+        .to_owned()
+    }
+
+    fn describe(action: &Action) -> String {
+        match *action {
+            Action::Add(0) => format!("increment {}", KEYS[0]),
+            Action::Add(index) => format!("decrement {}", KEYS[index]),
+            Action::Read(index) => format!("read {}", KEYS[index]),
+            Action::Merge => format!("merge an increment of {}", KEYS[0]),
+            Action::MergeSnapshot(index) => {
+                format!("merge a snapshot of the store after commit {}", index + 1)
+            }
+            Action::Commit | Action::Publish => Self::kind(action).to_owned(),
+        }
+    }
+
+    fn displayed(&self) -> Value {
+        let mut cache = self.node.cache.clone();
+        let cached = KEYS.into_iter().filter(|key| cache.get(key).is_some());
+        let sums = |index| format!("{:?}", self.reference.sums(index)).into();
+        crate::readable::parts([
+            ("cached", cached.collect()),
+            ("sums of a", sums(0)),
+            ("sums of a/b", sums(1)),
+        ])
+    }
+
+    fn is_witness(&self) -> bool {
+        self.has_evicted
+    }
+}

@@ -1,0 +1,482 @@
+//! Models of the core that nodes run, `transfer::Replica`: state transfer, pruning, resuming and repair (spec
+//! section 12).
+//!
+//! Increment number `i` adds `2^i`. The sum on a disk is therefore a set of increments, and one that is lost or counted
+//! twice changes that set. A node restarts within the step that stops it: until it connects again, its peers cannot
+//! tell the difference.
+
+mod block_peer;
+pub mod cache;
+mod connections;
+pub mod crdt;
+mod damage;
+mod display;
+mod host;
+pub mod network;
+mod properties;
+mod transition;
+mod variants;
+
+use concord_systems::counter::transfer::{Config, Defect};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::check::Check;
+use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
+use crate::predicates::{possible_kinds, requested};
+use crate::registry::{Budget, Precompiled, VariantOf};
+
+use block_peer::Exchange;
+use host::{NAMES, generation};
+use properties::{FAIR, properties};
+use transition::{Action, Cluster, LinkStep, NodeStep};
+
+/// The state-transfer model: a chain of counter nodes with its workload and fault budgets.
+#[derive(Clone, Debug)]
+struct Transfer {
+    /// The number of nodes with state transfer.
+    nodes: u8,
+    /// Whether there is one more node, which replicates by blocks.
+    has_block_peer: bool,
+    /// The node and the key of each increment. The block peer has the number `nodes`.
+    calls: Vec<(u8, u8)>,
+    /// The number of each node's increments that are on its disk in the initial state.
+    stored: u8,
+    /// The number of entries per page.
+    page_len: u8,
+    faults: Faults,
+    /// The number of nodes that can stop. They are the first nodes of the chain.
+    faulty_nodes: u8,
+    /// Whether the model has the bound `damages`.
+    has_damage: bool,
+    /// Whether nodes count through their cache, compare summaries before a pass, and split large messages.
+    has_summaries: bool,
+    is_fair: bool,
+    defect: Option<Defect>,
+    driver_bug: Option<DriverBug>,
+}
+
+/// The maximum number of faults of each kind.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
+struct Faults {
+    crashes: u8,
+    closes: u8,
+    data_losses: u8,
+    restores: u8,
+    disconnects: u8,
+    block_peer_losses: u8,
+    #[serde(skip_serializing_if = "is_zero")]
+    damages: u8,
+}
+
+fn is_zero<N: Copy + Into<u64>>(number: &N) -> bool {
+    (*number).into() == 0
+}
+
+/// A seeded bug in the code that drives the core.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum DriverBug {
+    PeersByName,
+    SecretKept,
+    NeverPrunes,
+    DamageTrusted,
+    RepairInMemory,
+}
+
+/// Returns the models of state transfer, other than `counter/reconnect`.
+pub fn transfers() -> [Precompiled<impl Checkable>; 6] {
+    [
+        model("counter/transfer", transfer, variants::transfer()),
+        model("counter/relay", relay, variants::relay()),
+        model("counter/backups", backups, variants::backups()),
+        model("counter/mixed", mixed, variants::mixed()),
+        model("counter/damage", damage, variants::damage()),
+        model("counter/repair", repair, variants::repair()),
+    ]
+}
+
+/// Returns the model `counter/reconnect`.
+pub fn reconnections() -> Precompiled<impl Checkable> {
+    model("counter/reconnect", reconnect, variants::reconnect())
+}
+
+fn model(
+    name: &'static str,
+    build: fn(Budget) -> Transfer,
+    variants: Vec<VariantOf<Transfer>>,
+) -> Precompiled<Transfer> {
+    let check = move |budget| {
+        let check = Check::precompiled(build(budget)).documented(properties);
+        check.parameter_fn("writers", Transfer::writers, Transfer::set_writers)
+    };
+    Precompiled::new(name, check, variants).with_typed_search()
+}
+
+/// Returns the model of two nodes whose transfers take several pages and can be interrupted.
+fn transfer(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(2, &[(0, 0), (0, 1)]);
+    model.faults.crashes = 1;
+    model.faults.data_losses = 1;
+    if budget == Budget::Full {
+        model.calls.push((0, 0));
+        model.faults.disconnects = 1;
+    }
+    model
+}
+
+/// Returns the model of two nodes that skip the pass of a new connection if their summaries are equal.
+fn reconnect(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(2, &[(0, 0), (0, 1), (0, 0)]);
+    model.has_summaries = true;
+    model.stored = 2;
+    model.page_len = 3;
+    model.faults.disconnects = 1;
+    if budget == Budget::Full {
+        model.calls.push((1, 0));
+        model.faults.crashes = 1;
+    }
+    model
+}
+
+/// Returns the model of three writers in a chain, in which the middle node relays between the outer two.
+fn relay(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(3, &[(0, 0), (1, 0), (2, 0)]);
+    model.stored = 1;
+    model.page_len = 3;
+    if budget == Budget::Full {
+        model.faults.crashes = 1;
+    }
+    model
+}
+
+/// Returns the model in which a node that resumes its generation can be restored from a backup.
+fn backups(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(2, &[(0, 0), (0, 0)]);
+    model.page_len = 3;
+    model.faulty_nodes = 1;
+    model.faults.closes = 1;
+    model.faults.restores = 1;
+    if budget == Budget::Full {
+        model.calls.push((0, 0));
+        model.faults.closes = 2;
+    }
+    model
+}
+
+/// Returns the model of one node that prunes its blocks and one that replicates by blocks.
+fn mixed(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(1, &[(0, 0), (0, 1), (1, 0), (1, 0)]);
+    model.has_block_peer = true;
+    model.stored = 1;
+    model.faults.crashes = 1;
+    if budget == Budget::Full {
+        model.faults.block_peer_losses = 1;
+    }
+    model
+}
+
+/// Returns the model in which a node that counts and resumes its generation finds a damaged entry.
+fn damage(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(2, &[(0, 0), (0, 0)]);
+    model.has_damage = true;
+    model.page_len = 3;
+    model.faulty_nodes = 1;
+    model.faults.damages = 1;
+    model.faults.closes = 1;
+    if budget == Budget::Full {
+        model.faults.crashes = 1;
+    }
+    model
+}
+
+/// Returns the model in which two nodes find damaged entries, also both at once or during a repair. With the full
+/// budget, a lost increment may survive only at a third node.
+fn repair(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(2, &[]);
+    model.has_damage = true;
+    model.page_len = 3;
+    model.faults.damages = 2;
+    if budget == Budget::Full {
+        (model.nodes, model.stored, model.calls) = (3, 1, vec![(0, 0)]);
+    } else {
+        three_entries(&mut model);
+    }
+    model
+}
+
+/// Replaces the cluster with two nodes that store three entries, so that one can separate two lost ranges.
+fn three_entries(model: &mut Transfer) {
+    (model.nodes, model.stored, model.calls) = (2, 2, vec![(0, 0), (0, 1), (1, 1)]);
+}
+
+impl Transfer {
+    fn new(nodes: u8, calls: &[(u8, u8)]) -> Self {
+        Self {
+            nodes,
+            has_block_peer: false,
+            calls: calls.to_vec(),
+            stored: 0,
+            page_len: 1,
+            faults: Faults::default(),
+            faulty_nodes: nodes,
+            has_damage: false,
+            has_summaries: false,
+            is_fair: true,
+            defect: None,
+            driver_bug: None,
+        }
+    }
+
+    /// Returns the number of hops within which a complete node has caught up: the length of the chain.
+    fn max_depth(&self) -> u8 {
+        (self.nodes - 1).max(1)
+    }
+
+    fn depth_restriction(&self) -> String {
+        let usual = Config::new("", generation(0)).max_depth;
+        format!(
+            "completeness depth {} (nodes use {usual})",
+            self.max_depth()
+        )
+    }
+
+    fn neighbors(&self, node: u8) -> impl Iterator<Item = u8> {
+        (0..self.nodes).filter(move |other| node.abs_diff(*other) == 1)
+    }
+
+    /// Returns the key and the amount of each increment of a node, in order.
+    fn amounts(&self, node: u8) -> impl Iterator<Item = (u8, u64)> {
+        let calls = self.calls.iter().enumerate();
+        calls.filter_map(move |(index, (of, key))| (*of == node).then_some((*key, 1 << index)))
+    }
+
+    /// Returns the sum of the increments that are on a disk in the initial state.
+    fn stored_sum(&self) -> u64 {
+        let stored = (0..=self.nodes).flat_map(|node| self.amounts(node).take(self.stored.into()));
+        stored.map(|(_, amount)| amount).sum()
+    }
+
+    /// Returns the sum of all increments of a key.
+    fn sum_of_key(&self, key: u8) -> u64 {
+        let amounts = (0..=self.nodes).flat_map(|node| self.amounts(node));
+        amounts
+            .filter_map(|(counted, amount)| (counted == key).then_some(amount))
+            .sum()
+    }
+
+    fn writers(&self) -> u64 {
+        (0..=self.nodes)
+            .filter(|node| self.amounts(*node).next().is_some())
+            .count() as u64
+    }
+
+    /// Replaces the workload with one increment per writer, and adds nodes as needed.
+    fn set_writers(&mut self, writers: u64) -> Result<(), String> {
+        if !(1..=NAMES.len() as u64).contains(&writers) {
+            return Err(format!("1 to {}", NAMES.len()));
+        }
+        if writers != self.writers() {
+            let writers = writers as u8;
+            self.nodes = self.nodes.max(writers - u8::from(self.has_block_peer));
+            self.calls = (0..writers).map(|node| (node, 0)).collect();
+        }
+        Ok(())
+    }
+}
+
+impl Checkable for Transfer {
+    fn bounds(&self) -> Bounds {
+        let faults = self.faults;
+        let mut bounds = checker::bounds([
+            ("replicas", self.nodes + u8::from(self.has_block_peer)),
+            ("calls", self.calls.len() as u8),
+            ("stored_calls", self.stored),
+            ("page_entries", self.page_len),
+            ("faulty_nodes", self.faulty_nodes),
+            ("crashes", faults.crashes),
+            ("closes", faults.closes),
+            ("data_losses", faults.data_losses),
+            ("restores", faults.restores),
+            ("disconnects", faults.disconnects),
+            ("block_peer_losses", faults.block_peer_losses),
+        ]);
+        if self.has_damage {
+            bounds.extend(checker::bounds([("damages", faults.damages)]));
+        }
+        bounds
+    }
+
+    fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+        let faults = &mut self.faults;
+        let mut bounds = vec![
+            ("page_entries", Bound::number(&mut self.page_len)),
+            ("crashes", Bound::number(&mut faults.crashes)),
+            ("closes", Bound::number(&mut faults.closes)),
+            ("data_losses", Bound::number(&mut faults.data_losses)),
+            ("restores", Bound::number(&mut faults.restores)),
+            ("disconnects", Bound::number(&mut faults.disconnects)),
+            (
+                "block_peer_losses",
+                Bound::number(&mut faults.block_peer_losses),
+            ),
+        ];
+        if self.has_damage {
+            bounds.push(("damages", Bound::number(&mut faults.damages)));
+        }
+        bounds
+    }
+
+    fn kinds(&self) -> Vec<&'static str> {
+        let Faults {
+            crashes,
+            closes,
+            data_losses,
+            restores,
+            disconnects,
+            block_peer_losses,
+            damages,
+        } = self.faults;
+        let (has_links, has_blocks) = (self.nodes > 1, self.has_block_peer);
+        let stops = crashes > 0 || closes > 0 || data_losses > 0 || restores > 0 || damages > 0;
+        let loses_peer = has_blocks && block_peer_losses > 0;
+        let interrupts_blocks = has_blocks && (stops || disconnects > 0 || loses_peer);
+        let increments = self.calls.len() > self.stored_sum().count_ones() as usize;
+        possible_kinds(&[
+            ("increment", increments),
+            ("connect", true),
+            ("heartbeat", true),
+            ("send", has_links),
+            ("deliver", has_links),
+            ("deliver_late", has_links && (stops || disconnects > 0)),
+            ("disconnect", disconnects > 0),
+            ("crash", crashes > 0),
+            ("close", closes > 0),
+            ("lose_data", data_losses > 0 || loses_peer),
+            ("backup", restores > 0),
+            ("restore", restores > 0),
+            ("damage", damages > 0),
+            ("announce", has_blocks),
+            ("fetch", has_blocks),
+            ("repair", interrupts_blocks),
+            ("prune", interrupts_blocks),
+            ("release", loses_peer),
+            ("crash_in_export", has_blocks && crashes > 0),
+        ])
+    }
+
+    fn knows(&self, kind: &str) -> bool {
+        FAIR.weak.contains(&kind) || FAIR.strong.contains(&kind) || self.kinds().contains(&kind)
+    }
+
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        let faults = self.faults;
+        // The loss of any node's disk has the same kind.
+        let peer_loss: &[_] = if self.has_block_peer {
+            &["lose_data"]
+        } else {
+            &[]
+        };
+        requested(&[
+            ("crashes", faults.crashes, &["crash", "crash_in_export"]),
+            ("closes", faults.closes, &["close"]),
+            ("data_losses", faults.data_losses, &["lose_data"]),
+            ("restores", faults.restores, &["restore"]),
+            ("damages", faults.damages, &["damage"]),
+            ("disconnects", faults.disconnects, &["disconnect"]),
+            ("block_peer_losses", faults.block_peer_losses, peer_loss),
+        ])
+    }
+
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
+        let has_links = self.nodes > 1;
+        let has_faults = self.faults != Faults::default();
+        let has_spared_nodes = has_faults && self.faulty_nodes < self.nodes;
+        let restrictions = possible_kinds(&[
+            ("one message in flight per connection", has_links),
+            ("replies arrive at once", has_links),
+            ("commits are published at once", true),
+            (
+                "no summaries before a pass",
+                has_links && !self.has_summaries,
+            ),
+            ("nodes restart at once", has_faults),
+            ("damage is found at once", self.faults.damages > 0),
+            (
+                "only the first node fails",
+                has_spared_nodes && self.faulty_nodes == 1,
+            ),
+            (
+                "only the first nodes fail",
+                has_spared_nodes && self.faulty_nodes > 1,
+            ),
+        ]);
+        let restrictions = restrictions.into_iter().map(str::to_owned);
+        restrictions.chain([self.depth_restriction()]).collect()
+    }
+
+    fn kind_of(&self, action: &Action) -> &'static str {
+        match action {
+            Action::Increment { .. } => "increment",
+            Action::Link { step, .. } => match step {
+                LinkStep::Connect => "connect",
+                LinkStep::Send => "send",
+                LinkStep::Deliver => "deliver",
+                LinkStep::DeliverLate => "deliver_late",
+                LinkStep::Disconnect => "disconnect",
+            },
+            Action::Node { step, .. } => match step {
+                NodeStep::Crash => "crash",
+                NodeStep::Close => "close",
+                NodeStep::LoseData => "lose_data",
+                NodeStep::Backup | NodeStep::CloseAndBackup => "backup",
+                NodeStep::Restore => "restore",
+                NodeStep::Damage(_) | NodeStep::CloseAndDamage(_) => "damage",
+            },
+            Action::Blocks { step, .. } => match step {
+                Exchange::Announce => "announce",
+                Exchange::Fetch => "fetch",
+                Exchange::Repair => "repair",
+            },
+            Action::ConnectBlocks => "connect",
+            Action::CrashInExport => "crash_in_export",
+            Action::DisconnectBlocks => "disconnect",
+            Action::LoseBlockPeer => "lose_data",
+            Action::Release => "release",
+            Action::Prune => "prune",
+            Action::Heartbeat => "heartbeat",
+        }
+    }
+
+    fn instance_of(&self, action: &Action) -> u64 {
+        match *action {
+            Action::Link { from, to, .. } => 1 << 16 | u64::from(from) << 8 | u64::from(to),
+            Action::Blocks { end, .. } => end as u64,
+            _ => 0,
+        }
+    }
+
+    fn describe(&self, action: &Action) -> String {
+        display::describe(self, action)
+    }
+
+    fn mark(&self, action: &Action) -> Option<Mark> {
+        display::mark(self, action)
+    }
+
+    fn readable(&self, cluster: &Cluster) -> Value {
+        display::readable(cluster)
+    }
+
+    fn views(&self, cluster: &Cluster) -> Vec<(String, String)> {
+        let cached = cluster.hosts.iter().map(|host| host.cached_sum);
+        let sums = cached.chain(cluster.block_peer.as_ref().map(|peer| peer.sum()));
+        (0..)
+            .zip(sums)
+            .map(|(node, sum)| (display::name(self, node).to_owned(), sum.to_string()))
+            .collect()
+    }
+
+    fn claims(&self) -> Vec<Claim<Self>> {
+        checker::claims(properties(self))
+    }
+}

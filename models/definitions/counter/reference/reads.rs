@@ -1,0 +1,498 @@
+//! Models counter reads that interleave with updates in one process. Keys are text, and each store query is a separate
+//! step.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use concord_systems::counter::{
+    DataKey, Difference, Direction, EmptyRead, Failure, Generation, Input, Output, QueryEnd, State,
+    Strategies, Text,
+};
+use concord_systems::merkle::Disk;
+use concord_systems::merkle::driver::drive;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use stateright::Model;
+
+use crate::checker::{self, Bound, Bounds, Checkable, Stated};
+use crate::documented_model;
+use crate::predicates::last_step;
+use crate::registry::{Budget, Precompiled, Status, VariantOf};
+use crate::violation::joined;
+use crate::{merkle, readable};
+
+/// Returns the model `counter/reads`.
+pub fn model() -> Precompiled<impl Checkable> {
+    documented_model("counter/reads", correct, properties, variants())
+}
+
+/// The keys of three distinct counters. The last two are paths below the first, and `a` is also the node's name.
+const KEYS: [&str; 3] = ["/LIKES/t1", "/LIKES/t1/x", "/LIKES/t1/a"];
+
+/// The model of one counter replica whose callers increment, decrement and read.
+#[derive(Debug)]
+pub(super) struct Reads {
+    strategies: Strategies,
+    bumps: u8,
+    reads: u8,
+    closes: bool,
+}
+
+/// The state of the replica and its callers.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) struct Process {
+    machine: Arc<State<Text<u32>>>,
+    bumps: u8,
+    reads: u8,
+    /// The read in progress.
+    reading: Option<Reading>,
+    /// The number of successful increments and decrements of each key.
+    counted: [(u64, u64); KEYS.len()],
+    flags: Flags,
+}
+
+/// A read in progress: its key, and every value that the counter had since the call.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+struct Reading {
+    key: u8,
+    values: Vec<u64>,
+    cut: bool,
+    /// Whether an increment or decrement occurred during the read.
+    interleaved: bool,
+}
+
+/// The history variables: the kinds of read result that have occurred.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
+struct Flags {
+    /// Whether a read returned a value that the counter never had during that read.
+    torn: bool,
+    /// Whether a read did not return increments minus decrements, although no other key was updated.
+    wrong: bool,
+    /// Whether a read returned a wrong value because closing the store truncated its query.
+    truncated: bool,
+    /// Whether a read without concurrent updates was wrong after other keys had been updated.
+    leaked: bool,
+    /// Whether a read succeeded although an update occurred during it.
+    interleaved: bool,
+    /// Whether a read was refused because the store was closed.
+    refused: bool,
+}
+
+/// A step of a caller or of the store.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Action {
+    /// A caller increments or decrements the counter with this index in [`KEYS`].
+    Bump(Direction, u8),
+    /// A caller begins to read the counter with this index in [`KEYS`].
+    Read(u8),
+    /// The read in progress runs its next store query, which ends as given.
+    Query(QueryEnd),
+    /// The store is closed.
+    Close,
+}
+
+const CALL: u32 = 0;
+
+impl Reads {
+    fn key(key: u8) -> DataKey {
+        DataKey::new(KEYS[usize::from(key)])
+    }
+
+    /// Steps the core, and immediately answers its disk and network requests. Returns the result of a call that ended.
+    fn drive(
+        machine: &mut State<Text<u32>>,
+        input: Input<Text<u32>>,
+    ) -> Option<Result<Option<u64>, Failure>> {
+        // A single replica writes its blocks in sequence, so their count is a unique address.
+        let address = machine.store().disk().blocks.len() as u32;
+        let mut returned = None;
+        let Ok(()) = drive(
+            machine,
+            input,
+            |_| Some(address),
+            |output| {
+                match output {
+                    Output::Returned { result, .. } => returned = Some(result),
+                    // The action `Query` answers it later.
+                    Output::Query { .. } => {}
+                    output => return Ok(output.answer(true)),
+                }
+                Ok::<_, Infallible>(None)
+            },
+        );
+        returned
+    }
+
+    fn bump(&self, process: &mut Process, direction: Direction, key: u8) {
+        let bump = Input::Bump {
+            call: CALL + 1,
+            direction,
+            key: Self::key(key),
+            unreadable: false,
+        };
+        let returned = Self::drive(Arc::make_mut(&mut process.machine), bump);
+        process.bumps -= 1;
+        if returned == Some(Ok(None)) {
+            let (up, down) = &mut process.counted[usize::from(key)];
+            match direction {
+                Direction::Incr => *up += 1,
+                Direction::Decr => *down += 1,
+            }
+        }
+        if let Some(reading) = &mut process.reading {
+            reading.interleaved = true;
+            let value = difference(process.counted[usize::from(reading.key)]);
+            if !reading.values.contains(&value) {
+                reading.values.push(value);
+            }
+        }
+    }
+
+    fn returned(process: &mut Process, result: Result<Option<u64>, Failure>) {
+        let Some(reading) = process.reading.take() else {
+            return;
+        };
+        let flags = &mut process.flags;
+        flags.refused |= result == Err(Failure::Closed);
+        match result {
+            Ok(value) => {
+                let possible = value.is_some_and(|value| reading.values.contains(&value));
+                let mut others = process.counted.iter().enumerate();
+                let alone =
+                    others.all(|(key, bumps)| key == usize::from(reading.key) || *bumps == (0, 0));
+                flags.interleaved |= reading.interleaved;
+                if !possible {
+                    match (reading.cut, reading.interleaved) {
+                        (true, _) => flags.truncated = true,
+                        (false, true) => flags.torn = true,
+                        (false, false) if alone => flags.wrong = true,
+                        (false, false) => flags.leaked = true,
+                    }
+                }
+            }
+            Err(failure) => flags.wrong |= failure == Failure::NotFound,
+        }
+    }
+}
+
+/// Removes the generation from the key of an entry, for models in which it is constant.
+pub(super) fn without_generation(key: &str) -> String {
+    let path = key.rsplit_once('/').map_or(key, |(path, _)| path);
+    path.to_owned()
+}
+
+/// Returns the expected value of a counter from its numbers of increments and decrements.
+fn difference((up, down): (u64, u64)) -> u64 {
+    up.saturating_sub(down)
+}
+
+impl Model for Reads {
+    type State = Process;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<Process> {
+        let generation = Generation([7; 16]);
+        let machine = State::open("a".into(), generation, Disk::default(), self.strategies);
+        vec![Process {
+            machine: Arc::new(machine),
+            bumps: self.bumps,
+            reads: self.reads,
+            reading: None,
+            counted: Default::default(),
+            flags: Flags::default(),
+        }]
+    }
+
+    fn actions(&self, process: &Process, actions: &mut Vec<Action>) {
+        let keys = 0..KEYS.len() as u8;
+        if process.bumps > 0 {
+            for key in keys.clone() {
+                actions.push(Action::Bump(Direction::Incr, key));
+                actions.push(Action::Bump(Direction::Decr, key));
+            }
+        }
+        match &process.reading {
+            None if process.reads > 0 => actions.extend(keys.map(Action::Read)),
+            None => {}
+            Some(_) => {
+                actions.push(Action::Query(QueryEnd::Complete));
+                if process.machine.is_closed() {
+                    let entries = process.machine.store().disk().entries.len();
+                    actions.extend((0..entries).map(|at| Action::Query(QueryEnd::Cut(at))));
+                }
+            }
+        }
+        if self.closes && !process.machine.is_closed() {
+            actions.push(Action::Close);
+        }
+    }
+
+    fn next_state(&self, last: &Process, action: Action) -> Option<Process> {
+        let mut process = last.clone();
+        let input = match action {
+            Action::Bump(direction, key) => {
+                process.bumps.checked_sub(1)?;
+                self.bump(&mut process, direction, key);
+                return Some(process);
+            }
+            Action::Read(key) => {
+                process.reads = process.reads.checked_sub(1)?;
+                process.reading = Some(Reading {
+                    key,
+                    values: vec![difference(process.counted[usize::from(key)])],
+                    cut: false,
+                    interleaved: false,
+                });
+                Input::Read {
+                    call: CALL,
+                    key: Self::key(key),
+                }
+            }
+            Action::Query(end) => {
+                let reading = process.reading.as_mut()?;
+                reading.cut |= matches!(end, QueryEnd::Cut(_));
+                Input::Queried { call: CALL, end }
+            }
+            Action::Close => Input::Close,
+        };
+        let returned = Self::drive(Arc::make_mut(&mut process.machine), input);
+        if let Some(result) = returned {
+            Self::returned(&mut process, result);
+        }
+        Some(process)
+    }
+}
+
+type Claim = crate::checker::Claim<Reads>;
+
+impl Checkable for Reads {
+    fn bounds(&self) -> Bounds {
+        checker::bounds([
+            ("bumps", self.bumps),
+            ("reads", self.reads),
+            ("keys", KEYS.len() as u8),
+            ("closes", u8::from(self.closes)),
+        ])
+    }
+
+    fn may_terminate(&self, process: &Process) -> bool {
+        process.bumps == 0 && process.reads == 0 && process.reading.is_none()
+    }
+
+    fn kinds(&self) -> Vec<&'static str> {
+        let mut kinds = vec!["increment", "decrement", "read", "query"];
+        if self.closes {
+            kinds.extend(["query_cut", "close"]);
+        }
+        kinds
+    }
+
+    fn kind_of(&self, action: &Action) -> &'static str {
+        match action {
+            Action::Bump(Direction::Incr, _) => "increment",
+            Action::Bump(Direction::Decr, _) => "decrement",
+            Action::Read(_) => "read",
+            Action::Query(QueryEnd::Cut(_)) => "query_cut",
+            Action::Query(_) => "query",
+            Action::Close => "close",
+        }
+    }
+
+    fn describe(&self, action: &Action) -> String {
+        let name = |key: &u8| KEYS[usize::from(*key)];
+        match action {
+            Action::Bump(Direction::Incr, key) => format!("increment {}", name(key)),
+            Action::Bump(Direction::Decr, key) => format!("decrement {}", name(key)),
+            Action::Read(key) => format!("begin to read {}", name(key)),
+            Action::Query(QueryEnd::Cut(at)) => format!("query, cut after {at} entries"),
+            Action::Query(_) => "query".to_owned(),
+            Action::Close => "close".to_owned(),
+        }
+    }
+
+    fn displayed(&self, process: &Process) -> Value {
+        let disk = process.machine.store().disk();
+        let entries = merkle::totals(disk, |key| without_generation(key));
+        let values = KEYS
+            .into_iter()
+            .zip(process.counted)
+            .filter(|(_, bumps)| *bumps != (0, 0));
+        let values = values.map(|(key, bumps)| (key, difference(bumps).into()));
+        let reads = readable::of(&process.machine)["reads"].take();
+        let reads = reads.as_object().and_then(|reads| reads.values().next());
+        let read = process.reading.as_ref().map(|reading| {
+            readable::parts([
+                ("key", KEYS[usize::from(reading.key)].into()),
+                ("allowed results", reading.values.clone().into()),
+                (
+                    "increments seen",
+                    reads.map(|read| read["incr"].clone()).unwrap_or_default(),
+                ),
+            ])
+        });
+        readable::flagged(readable::parts([
+            ("entries", entries),
+            ("true value", readable::parts(values)),
+            ("read", read.unwrap_or_default()),
+            ("closed", process.machine.is_closed().into()),
+        ]))
+    }
+
+    fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+        vec![
+            ("bumps", Bound::number(&mut self.bumps)),
+            ("reads", Bound::number(&mut self.reads)),
+        ]
+    }
+
+    fn claims(&self) -> Vec<Claim> {
+        checker::claims(properties(self))
+    }
+}
+
+/// Returns the properties of `counter/reads`.
+pub(super) fn properties(_: &Reads) -> Vec<Stated<Reads>> {
+    vec![
+        Claim::always("read_is_difference", |_, process| !process.flags.wrong)
+            .stated(
+                "A read without concurrent activity returns the sum of the counter's increment \
+                 entries minus the sum of its decrement entries, clamped at zero.",
+            )
+            .explains_path(wrong_read)
+            .id("CTR-S8")
+            .witness("deficit"),
+        Claim::always("atomic_read", |_, process| !process.flags.torn)
+            .stated(
+                "A read returns a value that the counter had at some instant between its call and \
+                 its return.",
+            )
+            .explains_path(wrong_read)
+            .id("CTR-S9")
+            .witness("read_among_bumps"),
+        Claim::always("no_silent_truncation", |_, process| {
+            !process.flags.truncated
+        })
+        .stated("A read returns either a value computed from complete sums or an error.")
+        .explains_path(wrong_read)
+        .id("CTR-S10")
+        .witness("read_refused"),
+        Claim::always("key_isolation", |_, process| !process.flags.leaked)
+            .stated("Updates of one key never change the result of reading another key.")
+            .explains_path(wrong_read)
+            .id("CTR-S11")
+            .witness("deficit"),
+        Claim::sometimes("read_among_bumps", |_, process| process.flags.interleaved)
+            .stated("A read returned a value although an update occurred during it."),
+        Claim::sometimes("read_refused", |_, process| process.flags.refused)
+            .stated("A read was refused because the store was closed."),
+        Claim::sometimes("deficit", |_, process| {
+            process.counted.iter().any(|(up, down)| up < down)
+        })
+        .stated("A key was decremented more often than incremented."),
+    ]
+}
+
+/// Explains a wrong read by replaying the query that ended it.
+fn wrong_read(_: &Reads, states: &[Process], actions: &[Action]) -> String {
+    let (process, _) = last_step(states);
+    let (Some(reading), Some(&Action::Query(end))) = (&process.reading, actions.last()) else {
+        return String::new();
+    };
+    let result = match Reads::drive(
+        &mut State::clone(&process.machine),
+        Input::Queried { call: CALL, end },
+    ) {
+        Some(Ok(Some(value))) => format!("returned {value}"),
+        Some(Err(failure)) => format!("failed with {failure:?}"),
+        _ => "returned no value".to_owned(),
+    };
+    let key = KEYS[usize::from(reading.key)];
+    let allowed = joined(&reading.values, " or ");
+    let bumped = KEYS
+        .into_iter()
+        .zip(process.counted)
+        .filter(|(other, bumps)| *other != key && *bumps != (0, 0));
+    let bumped = Vec::from_iter(bumped.map(|(other, _)| other));
+    let context = if reading.cut || matches!(end, QueryEnd::Cut(_)) {
+        " or an error, because closing cut its query short".to_owned()
+    } else if reading.interleaved {
+        ", the only values that the counter had during the read".to_owned()
+    } else if !bumped.is_empty() {
+        format!("; the bumps of {} must not count", bumped.join(" and "))
+    } else {
+        let (up, down) = process.counted[usize::from(reading.key)];
+        format!(" (increments {up}, decrements {down})")
+    };
+    format!("the read of {key} {result}, expected {allowed}{context}")
+}
+
+/// Returns the model without defects.
+pub(super) fn correct(budget: Budget) -> Reads {
+    let (bumps, reads) = match budget {
+        Budget::Quick => (3, 1),
+        Budget::Full => (4, 2),
+    };
+    Reads {
+        strategies: Strategies::CORRECT,
+        bumps,
+        reads,
+        closes: true,
+    }
+}
+
+type Variant = VariantOf<Reads>;
+
+/// Returns the variants of `counter/reads`.
+pub(super) fn variants() -> Vec<Variant> {
+    use Status::{Fixed, Present};
+    const UPSTREAM: Strategies = Strategies::UPSTREAM;
+    vec![
+        Variant::upstream(
+            "upstream",
+            &["C-3", "C-6", "C-8"],
+            &["atomic_read", "no_silent_truncation", "key_isolation"],
+            Present,
+            "The counter with all upstream defects.",
+            |model| model.strategies = UPSTREAM,
+        ),
+        Variant::upstream(
+            "torn_read",
+            &["C-3"],
+            &["atomic_read"],
+            Present,
+            "A read takes the increments and the decrements from different snapshots.",
+            |model| model.strategies.snapshot = UPSTREAM.snapshot,
+        ),
+        Variant::upstream(
+            "nested_keys",
+            &["C-6"],
+            &["key_isolation"],
+            Present,
+            "A read sums every entry under its key prefix, including entries of other counters.",
+            |model| model.strategies.isolation = UPSTREAM.isolation,
+        ),
+        Variant::upstream(
+            "closed_read_truncated",
+            &["C-8"],
+            &["no_silent_truncation"],
+            Present,
+            "A query that is truncated by closing the store is treated as complete.",
+            |model| model.strategies.closed_reads = UPSTREAM.closed_reads,
+        ),
+        Variant::upstream(
+            "empty_read_fails",
+            &["C-H6"],
+            &["read_is_difference"],
+            Fixed,
+            "Reading a key without entries returns an error.",
+            |model| model.strategies.empty_read = EmptyRead::Error,
+        ),
+        Variant::mutant(
+            "difference_wraps",
+            &["read_is_difference"],
+            "A negative value wraps around to a huge number instead of being clamped at zero.",
+            |model| model.strategies.difference = Difference::Wrapping,
+        ),
+    ]
+}

@@ -1,0 +1,42 @@
+//! The definitions of the built-in models: their workloads, transitions, properties and variants.
+//!
+//! The systems' messages, states and transitions are defined in `concord-systems`. A model only instantiates them.
+//!
+//! This crate is optimized, so it compiles only the code that searches and replays run: it returns each model as a
+//! [`Precompiled`] value, and `concord-models` compiles the rest. Use the models through that crate.
+//!
+//! # A property that needs fairness
+//!
+//! If a liveness property holds only under fairness, its model has a variant named `unfair`, in which the property has
+//! `Fairness::default()`. A cycle must violate that variant, which shows that the fairness assumption is needed. On the
+//! correct model, the same cycle is unfair and therefore violates nothing.
+
+mod assumptions;
+pub mod broadcast;
+pub mod catalog;
+pub mod causal;
+pub mod counter;
+mod lockstep;
+mod merkle;
+mod mismatch;
+mod predicates;
+mod protobuf;
+pub mod pullsync;
+pub mod replay;
+pub mod stats;
+mod subset;
+mod violation;
+
+use concord_checker::registry::Precompiled;
+use concord_checker::{check, checker, cluster, crdt, processes, readable, registry};
+
+/// Names a model with documented properties. `build` returns the correct model of a budget.
+fn documented_model<M: checker::Checkable>(
+    name: &'static str,
+    build: fn(registry::Budget) -> M,
+    properties: fn(&M) -> Vec<checker::Stated<M>>,
+    variants: Vec<registry::VariantOf<M>>,
+) -> Precompiled<M> {
+    let check = move |budget| check::Check::precompiled(build(budget)).documented(properties);
+    Precompiled::new(name, check, variants)
+}

@@ -1,0 +1,248 @@
+//! Models that run real code in lockstep with a simple reference, over every action sequence up to a bound.
+//!
+//! The cluster models check protocol invariants on tiny data. These models check exact results, and start from data
+//! that is large enough for the fast paths.
+
+use std::fmt::Debug;
+use std::hash::Hash;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use stateright::Model;
+
+use crate::check::Check;
+use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind, Stated};
+use crate::mismatch::mismatch_text;
+use crate::predicates::last_step;
+use crate::registry::{Budget, Precompiled, VariantOf};
+
+pub(crate) use crate::mismatch::{Comparison, compare};
+
+/// An implementation paired with a simple reference, so that the checker can run both in lockstep and compare them.
+pub(crate) trait Pair:
+    Clone + Eq + Hash + Debug + Serialize + Send + Sync + 'static
+{
+    /// The strategies that a variant changes. The default is the correct code.
+    type Strategies: Copy + Default + Send + Sync;
+    type Action: Clone + Eq + Debug + Serialize + DeserializeOwned + Send + Sync;
+
+    const NAME: &'static str;
+    /// The statement of the property `matches_reference`.
+    const STATEMENT: &'static str;
+    /// The name and statement of the `sometimes` property that shows that the interesting case is reached.
+    const WITNESS: (&'static str, &'static str);
+    /// The name and description of the model's variant with a seeded bug.
+    const VARIANT: (&'static str, &'static str);
+    /// The names of the configurations that a run can start from.
+    const SETUPS: &'static [&'static str];
+    /// Every name that [`Pair::kind`] returns.
+    const KINDS: &'static [&'static str];
+    /// The maximum number of steps in the quick budget. The full budget has one more.
+    const STEPS: u8;
+    /// The simplifications of the environment, which are printed with the verdict.
+    const RESTRICTIONS: &'static [&'static str] = &[];
+
+    /// Changes `strategies` to introduce the variant's seeded bug.
+    fn seed_defect(strategies: &mut Self::Strategies);
+
+    /// Returns the model's variants besides [`Pair::VARIANT`].
+    fn other_variants() -> Vec<SeededBug<Self::Strategies>> {
+        Vec::new()
+    }
+
+    fn new(setup: &str, strategies: Self::Strategies) -> Self;
+
+    fn actions(&self) -> Vec<Self::Action>;
+
+    fn kind(action: &Self::Action) -> &'static str;
+
+    /// Applies an enabled action to the implementation and the reference, and compares their results.
+    fn step(&mut self, action: Self::Action) -> Comparison;
+
+    fn is_witness(&self) -> bool;
+
+    /// Returns the label of the first step, which chooses one of [`Pair::SETUPS`].
+    fn describe_setup(setup: &str) -> String {
+        format!("start {setup}")
+    }
+
+    /// Returns an action as counterexamples display it.
+    fn describe(action: &Self::Action) -> String;
+
+    /// Returns the states of the implementation and the reference as an object that counterexamples display.
+    fn displayed(&self) -> Value;
+}
+
+/// A variant of a lockstep model.
+pub(crate) struct SeededBug<S> {
+    pub(crate) name: &'static str,
+    pub(crate) statement: &'static str,
+    pub(crate) strategies: S,
+}
+
+/// Returns the registry entry of the lockstep model for `P`.
+pub(crate) fn model<P: Pair>() -> Precompiled<impl Checkable> {
+    let check = |budget| {
+        let model = Lockstep::<P> {
+            strategies: P::Strategies::default(),
+            steps: P::STEPS + u8::from(budget == Budget::Full),
+        };
+        Check::precompiled(model).documented(properties)
+    };
+    let (name, statement) = P::VARIANT;
+    let mut strategies = P::Strategies::default();
+    P::seed_defect(&mut strategies);
+    let first = SeededBug {
+        name,
+        statement,
+        strategies,
+    };
+    let mut variants = Vec::new();
+    for bug in std::iter::once(first).chain(P::other_variants()) {
+        let seed = move |model: &mut Lockstep<P>| model.strategies = bug.strategies;
+        let violates = &["matches_reference"];
+        variants.push(VariantOf::mutant(bug.name, violates, bug.statement, seed));
+    }
+    Precompiled::new(P::NAME, check, variants)
+}
+
+struct Lockstep<P: Pair> {
+    strategies: P::Strategies,
+    steps: u8,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+struct Run<P> {
+    pair: Option<P>,
+    steps: u8,
+    mismatch: Option<String>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Action<A> {
+    Start(String),
+    Step(A),
+}
+
+impl<P: Pair> Model for Lockstep<P> {
+    type State = Run<P>;
+    type Action = Action<P::Action>;
+
+    fn init_states(&self) -> Vec<Run<P>> {
+        vec![Run {
+            pair: None,
+            steps: 0,
+            mismatch: None,
+        }]
+    }
+
+    fn actions(&self, run: &Run<P>, actions: &mut Vec<Self::Action>) {
+        match &run.pair {
+            None => actions.extend(P::SETUPS.iter().map(|&setup| Action::Start(setup.into()))),
+            Some(pair) if run.steps < self.steps && run.mismatch.is_none() => {
+                actions.extend(pair.actions().into_iter().map(Action::Step));
+            }
+            Some(_) => {}
+        }
+    }
+
+    fn next_state(&self, last: &Run<P>, action: Self::Action) -> Option<Run<P>> {
+        let mut run = last.clone();
+        match action {
+            Action::Start(setup) => run.pair = Some(P::new(&setup, self.strategies)),
+            Action::Step(action) => {
+                let error = run.pair.as_mut()?.step(action).err();
+                run.mismatch = error.and_then(|error| error.lines().next().map(str::to_owned));
+                // A step without an effect is a self-loop, which keeps the space small.
+                run.steps += u8::from(run != *last);
+            }
+        }
+        Some(run)
+    }
+}
+
+impl<P: Pair> Checkable for Lockstep<P> {
+    fn bounds(&self) -> Bounds {
+        checker::bounds([("setups", P::SETUPS.len()), ("steps", self.steps.into())])
+    }
+
+    fn may_terminate(&self, run: &Run<P>) -> bool {
+        // The caller never waits, so it can only run out of steps or of inputs.
+        run.pair.is_some()
+    }
+
+    fn kinds(&self) -> Vec<&'static str> {
+        [&["start"], P::KINDS].concat()
+    }
+
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
+        P::RESTRICTIONS.iter().copied().map(str::to_owned).collect()
+    }
+
+    fn kind_of(&self, action: &Self::Action) -> &'static str {
+        match action {
+            Action::Start(_) => "start",
+            Action::Step(action) => P::kind(action),
+        }
+    }
+
+    fn describe(&self, action: &Self::Action) -> String {
+        match action {
+            Action::Start(setup) => P::describe_setup(setup),
+            Action::Step(action) => P::describe(action),
+        }
+    }
+
+    fn displayed(&self, run: &Run<P>) -> Value {
+        let empty = Value::Object(Default::default());
+        let mut parts = run.pair.as_ref().map_or(empty, P::displayed);
+        if run.mismatch.is_some() {
+            parts["mismatch"] = true.into();
+        }
+        parts
+    }
+
+    fn mark(&self, _: &Self::Action) -> Option<Mark> {
+        Some(Mark::new(MarkKind::Local, "caller".to_owned()))
+    }
+
+    fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+        vec![("steps", Bound::number(&mut self.steps))]
+    }
+
+    fn claims(&self) -> Vec<Claim<Self>> {
+        checker::claims(properties(self))
+    }
+}
+
+fn properties<P: Pair>(_: &Lockstep<P>) -> Vec<Stated<Lockstep<P>>> {
+    let (witness, statement) = P::WITNESS;
+    vec![
+        Claim::always("matches_reference", |_, run: &Run<P>| {
+            run.mismatch.is_none()
+        })
+        .stated(P::STATEMENT)
+        .explains_path(mismatch_cause)
+        .witness(witness),
+        Claim::sometimes(witness, |_, run: &Run<P>| {
+            run.pair.as_ref().is_some_and(P::is_witness)
+        })
+        .stated(statement),
+    ]
+}
+
+/// Explains a mismatch by replaying the last step, because the state does not record which values differ.
+fn mismatch_cause<P: Pair>(
+    _: &Lockstep<P>,
+    runs: &[Run<P>],
+    actions: &[Action<P::Action>],
+) -> String {
+    match (last_step(runs).0.pair.clone(), actions.last()) {
+        (Some(mut pair), Some(Action::Step(action))) => {
+            mismatch_text(&pair.step(action.clone()).err().unwrap_or_default())
+        }
+        _ => String::new(),
+    }
+}

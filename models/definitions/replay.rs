@@ -1,0 +1,37 @@
+//! The trace interpreter of each system. The interpreters are generic, and this crate instantiates them because it is
+//! optimized.
+
+use std::io;
+
+use concord_checker::registry::Source;
+use concord_systems::replay::Replayed;
+
+/// Replays a trace of `counter`.
+pub fn counter(source: &mut dyn Source) -> io::Result<Replayed> {
+    concord_systems::counter::trace::replay(source)
+}
+
+/// Replays a trace of `stats`.
+pub fn stats(source: &mut dyn Source) -> io::Result<Replayed> {
+    concord_systems::stats::trace::replay(source)
+}
+
+/// Replays a trace of `broadcast`.
+pub fn broadcast(source: &mut dyn Source) -> io::Result<Replayed> {
+    concord_systems::broadcast::trace::replay(source)
+}
+
+/// Replays a trace of `causal`.
+pub fn causal(source: &mut dyn Source) -> io::Result<Replayed> {
+    concord_systems::causal::trace::replay(source)
+}
+
+/// Replays a trace of `pullsync`.
+pub fn pullsync(source: &mut dyn Source) -> io::Result<Replayed> {
+    concord_systems::pullsync::trace::replay(source)
+}
+
+/// Replays a trace of `catalog`.
+pub fn catalog(source: &mut dyn Source) -> io::Result<Replayed> {
+    concord_systems::catalog::trace::replay(source)
+}

@@ -1,0 +1,116 @@
+//! Models of the tweet statistics: clusters in both key layouts, and the repositories of one node.
+//!
+//! With all fixes, the properties hold as long as no node loses its data. This design cannot tolerate that fault:
+//! `stats/documented@total_loss` allows it on the unchanged core (defect T-3). The counter survives the same workload.
+
+pub mod calls;
+mod causes;
+mod display;
+mod oracle;
+mod properties;
+mod protocol;
+pub mod repositories;
+mod variants;
+
+use concord_systems::stats::{Layout, Op, Strategies};
+
+use crate::check::Check;
+use crate::checker::{Checkable, claims};
+use crate::cluster::ClusterBounds;
+use crate::merkle::pair;
+use crate::registry::{Budget, Precompiled};
+
+use properties::Cluster;
+
+pub use protocol::{Call, Identities, Stats};
+
+/// Returns the models of the two key layouts.
+pub fn layouts() -> [Precompiled<impl Checkable>; 2] {
+    [
+        Precompiled::new("stats/documented", documented, variants::documented()),
+        Precompiled::new("stats/shipped", shipped, variants::shipped()),
+    ]
+}
+
+/// Returns the model `stats/failures`.
+pub fn store_failures() -> Precompiled<impl Checkable> {
+    Precompiled::new("stats/failures", failures, variants::failures())
+}
+
+/// The id of the tweet that most workloads use.
+const TWEET: u8 = 1;
+/// The id of a second tweet whose keys are nested under the key prefix for the likes of [`TWEET`].
+const NESTED: u8 = 0x21;
+
+fn correct(layout: Layout) -> Stats {
+    Stats {
+        layout,
+        strategies: Strategies::CORRECT,
+        identities: Identities::Own,
+        subscribed: true,
+        fair: true,
+    }
+}
+
+/// Returns a cluster without defects, with the given layout and bounds.
+fn cluster(layout: Layout, bounds: ClusterBounds<Stats>) -> Cluster {
+    Cluster::new(
+        correct(layout),
+        bounds,
+        match layout {
+            Layout::Documented => |cluster| claims(properties::documented(cluster)),
+            Layout::Shipped => |cluster| claims(properties::shipped(cluster)),
+        },
+    )
+}
+
+fn like(tweet: u8, user: u8) -> Call {
+    Call::Sound(Op::Like { tweet, user })
+}
+
+fn unlike(tweet: u8, user: u8) -> Call {
+    Call::Sound(Op::Unlike { tweet, user })
+}
+
+/// Returns the model of the documented key layout, with two clients on node a and one on node b.
+fn documented(budget: Budget) -> Check<Cluster> {
+    let second: &[Call] = match budget {
+        Budget::Quick => &[like(TWEET, 1)],
+        Budget::Full => &[like(TWEET, 1), unlike(TWEET, 1)],
+    };
+    let mut bounds = pair(&[(0, &[like(TWEET, 0)]), (0, second), (1, &[like(TWEET, 0)])]);
+    bounds.faults.crashes = 1;
+    Check::precompiled(cluster(Layout::Documented, bounds)).documented(properties::documented)
+}
+
+/// Returns the model of the key layout that upstream shipped. A client on node a may undo another client's like.
+fn shipped(budget: Budget) -> Check<Cluster> {
+    let first: &[Call] = match budget {
+        Budget::Quick => &[like(TWEET, 0)],
+        Budget::Full => &[like(TWEET, 0), like(TWEET, 1)],
+    };
+    let mut bounds = pair(&[(0, first), (0, &[unlike(TWEET, 0)]), (1, &[like(TWEET, 0)])]);
+    bounds.faults.crashes = 1;
+    bounds.faults.losses = 1;
+    Check::precompiled(cluster(Layout::Shipped, bounds)).documented(properties::shipped)
+}
+
+/// Returns the model with failures: on node a, a store write fails, a like is repeated and reads fail. Node b likes a
+/// tweet with a nested id.
+fn failures(budget: Budget) -> Check<Cluster> {
+    let op = |user| Op::Like { tweet: TWEET, user };
+    let mut bounds = pair(&[
+        (0, &[Call::Unwritable(op(0)), like(TWEET, 0)]),
+        (0, &[Call::Unreadable(op(1))]),
+        (1, &[like(NESTED, 0)]),
+    ]);
+    match budget {
+        Budget::Quick => bounds.never = &["give_up", "repair"],
+        Budget::Full => bounds.faults.crashes = 1,
+    }
+    let stats = correct(Layout::Documented);
+    let cluster = Cluster::new(stats, bounds, |cluster| {
+        claims(properties::failures(cluster))
+    });
+    Check::precompiled(cluster).documented(properties::failures)
+}

@@ -1,0 +1,16 @@
+//! Counterexamples: their file format, replay, text and diagrams.
+
+mod breach;
+mod cause;
+pub mod explanation;
+pub mod format;
+mod itf;
+mod matching;
+pub mod mermaid;
+pub mod path;
+pub mod rerun;
+pub mod sequence;
+#[cfg(test)]
+mod tests;
+pub mod text;
+pub mod walk;

@@ -1,0 +1,288 @@
+//! The trait for models that declare their bounds, action kinds and properties.
+
+use std::fmt::Debug;
+use std::hash::Hash;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use stateright::Model;
+
+use super::declared::SERIALIZABLE;
+use super::logged::{Candidates, Request};
+use super::mark::mark_of;
+use super::{Bound, Bounds, Claim, Deepening, Lane, Mark, Predicate, Restore, Tabling, Wanted};
+use crate::digest::to_json;
+use crate::identifier::Identifier;
+use crate::readable;
+
+/// The error for symmetry reduction on a model that declares no symmetry.
+pub const NO_SYMMETRY: &str = "it declares no interchangeable nodes";
+
+/// A [`Model`] that also declares liveness properties with fairness, its action kinds, and its bounds. Check it with
+/// `Check::declared`.
+///
+/// An action is enabled if `next_state` returns a state within the boundary. A self-loop is an ordinary step, and can
+/// repeat forever. A state without enabled actions is terminal: paths end there. The properties of one model can have
+/// at most 64 predicates.
+pub trait Checkable:
+    Model<
+        State: Clone + Eq + Hash + Debug + Serialize + Send + Sync,
+        Action: Clone + Eq + Debug + Serialize + DeserializeOwned + Send + Sync,
+    > + Send
+    + Sync
+    + Sized
+    + 'static
+{
+    /// Returns every bound of this model, under its name in reports.
+    fn bounds(&self) -> Bounds;
+
+    /// Returns the action kinds that this model declares under its bounds, in the order of reports.
+    fn kinds(&self) -> Vec<&'static str>;
+
+    /// Returns the kind of `action`, which must be one of [`Checkable::kinds`].
+    fn kind_of(&self, action: &Self::Action) -> &'static str;
+
+    /// Returns whether the model has actions of this kind under any bounds. A property may assume fairness for such a
+    /// kind even if it cannot occur under the current bounds.
+    fn knows(&self, kind: &str) -> bool {
+        self.kinds().contains(&kind)
+    }
+
+    /// Returns whether a declared action kind may go untaken without a warning or a failure. Reports omit it if it
+    /// does.
+    fn is_optional(&self, _kind: &str) -> bool {
+        false
+    }
+
+    /// Returns the key that distinguishes the fairness constraints within an action kind, so that delivering one
+    /// message does not satisfy fairness for another.
+    ///
+    /// By default, all actions of a kind are one instance, so taking any of them satisfies fairness.
+    fn instance_of(&self, _action: &Self::Action) -> u64 {
+        0
+    }
+
+    /// Returns the action's fairness key like [`Checkable::instance_of`], but may use `keys` to avoid hash collisions.
+    #[doc(hidden)]
+    fn exact_instance_of(&self, action: &Self::Action, _keys: &Identifier) -> u64 {
+        self.instance_of(action)
+    }
+
+    /// Returns whether the system may terminate in this state, which then does not count as a deadlock.
+    fn may_terminate(&self, _state: &Self::State) -> bool {
+        false
+    }
+
+    /// Returns a one-line description of an action, for example `deliver {B1} a->b`.
+    fn describe(&self, action: &Self::Action) -> String;
+
+    /// Returns the model's properties.
+    fn claims(&self) -> Vec<Claim<Self>>;
+
+    /// Returns a state as a [`readable`] value, from which the changes of each step are computed.
+    fn readable(&self, state: &Self::State) -> Value {
+        readable::of(state)
+    }
+
+    /// Returns a state as counterexamples display it. Override it to decode values without changing
+    /// [`Checkable::logged_state`].
+    fn displayed(&self, state: &Self::State) -> Value {
+        readable::lossless(|| self.readable(state))
+    }
+
+    /// Returns each replica's name with the value that its clients see. `concord explore` shows them side by side.
+    fn views(&self, _state: &Self::State) -> Vec<(String, String)> {
+        Vec::new()
+    }
+
+    /// Returns the form of a state that log lines are compared with. Equal states must return equal values.
+    fn logged_state(&self, state: &Self::State) -> Value {
+        self.readable(state)
+    }
+
+    /// Returns the kind and the arguments of an action, which log lines are compared with. By default, the arguments
+    /// are the action's JSON form without the variant name.
+    fn logged_action(&self, action: &Self::Action) -> (String, Value) {
+        let json = to_json(action).expect(SERIALIZABLE);
+        (self.kind_of(action).to_owned(), arguments(json))
+    }
+
+    /// Returns the names of the maps in [`Checkable::logged_state`] whose missing keys have the value 0.
+    fn logged_counters(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// Returns the actions that may explain a log line, or `None` to try those from [`Model::actions`].
+    #[doc(hidden)]
+    fn logged_actions(
+        &self,
+        _state: &Self::State,
+        _request: &Request<'_>,
+    ) -> Option<Candidates<Self::Action>> {
+        None
+    }
+
+    /// Applies an action like [`Model::next_state`], but also accepts those from [`Checkable::logged_actions`].
+    #[doc(hidden)]
+    fn logged_step(&self, state: &Self::State, action: Self::Action) -> Option<Self::State> {
+        self.next_state(state, action)
+    }
+
+    /// Returns whether [`Checkable::logged_actions`] can return actions that exceed the named bound.
+    #[doc(hidden)]
+    fn lifts(&self, _bound: &str) -> bool {
+        false
+    }
+
+    /// Returns whether [`Checkable::logged_action`] can return this kind.
+    fn may_log(&self, kind: &str) -> bool {
+        self.kinds().contains(&kind) || self.knows(kind)
+    }
+
+    /// Returns a state's label in drawings of the state space. With `None`, the label is the difference from the
+    /// initial state.
+    fn label(&self, _state: &Self::State) -> Option<String> {
+        None
+    }
+
+    /// Returns the participants of a sequence diagram, in order. Others are appended when they first act.
+    fn lanes(&self, _initial: &Self::State) -> Vec<Lane> {
+        Vec::new()
+    }
+
+    /// Returns the sequence diagram's event for an action. By default, it is inferred from fields such as `node` or
+    /// `from`.
+    fn mark(&self, action: &Self::Action) -> Option<Mark> {
+        mark_of(&readable::of(action), str::to_owned)
+    }
+
+    /// Returns the sequence diagram's events for each action of a path. The path has one more state than actions.
+    fn marks(&self, _states: &[Self::State], actions: &[Self::Action]) -> Vec<Vec<Mark>> {
+        let marks = actions.iter().map(|action| self.mark(action));
+        marks.map(Vec::from_iter).collect()
+    }
+
+    /// Returns lines that explain what is wrong at the end of a counterexample. They are shown and saved with it.
+    fn conclusion(&self, _states: &[Self::State], _actions: &[Self::Action]) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Returns the state's representative for symmetry reduction, which expands one state per equivalence class.
+    /// Transitions and properties must treat equivalent states alike, and liveness properties are not allowed.
+    fn representative(&self, _state: &Self::State) -> Option<Self::State> {
+        None
+    }
+
+    /// Enables symmetry reduction, after which [`Checkable::representative`] returns representatives.
+    ///
+    /// # Errors
+    ///
+    /// If the model has no interchangeable nodes. The error is the reason.
+    fn use_symmetry(&mut self) -> Result<(), String> {
+        Err(NO_SYMMETRY.to_owned())
+    }
+
+    /// Returns the bounds that can be set by name.
+    fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+        Vec::new()
+    }
+
+    /// Returns whether the `eventually` property at this index must hold forever from some point on (`<>[]p`).
+    #[doc(hidden)]
+    fn is_for_good(&self, _claim: usize) -> bool {
+        false
+    }
+
+    /// Returns a function that restores the model's current bounds and symmetry setting. With `None`, the checker
+    /// resets each changed bound by name.
+    #[doc(hidden)]
+    fn snapshot_bounds(&self) -> Option<Restore<Self>> {
+        None
+    }
+
+    /// Returns the size of a state's heap allocations in bytes.
+    #[deprecated(note = "the checker measures the process's memory instead")]
+    fn heap_bytes(&self, _state: &Self::State) -> usize {
+        0
+    }
+
+    /// Lists every action of a model whose [`Model::actions`] applies a partial-order reduction. Only searches use the
+    /// reduction; random walks, replay and log validation use this list.
+    #[doc(hidden)]
+    fn unreduced_actions(&self, state: &Self::State, actions: &mut Vec<Self::Action>) {
+        self.actions(state, actions);
+    }
+
+    /// Returns the individual steps of an action that partial-order reduction has merged, or an empty list for a single
+    /// step.
+    #[doc(hidden)]
+    fn split(&self, _action: &Self::Action) -> Vec<Self::Action> {
+        Vec::new()
+    }
+
+    /// Returns `action` with its references adjusted after counterexample shrinking has removed the earlier actions
+    /// `removed`.
+    #[doc(hidden)]
+    fn renumbered(&self, action: &Self::Action, _removed: &[Self::Action]) -> Self::Action {
+        action.clone()
+    }
+
+    /// Lets the model verify a counterexample before it is reported. An error makes the whole check invalid.
+    #[doc(hidden)]
+    fn confirm(&self, _last: &Self::State, _actions: &[Self::Action]) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Returns the restrictions to print with the verdict. `occurred` tells whether an action kind was taken.
+    #[doc(hidden)]
+    fn restrictions(&self, _occurred: &dyn Fn(&str) -> bool) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Returns the name of each nonzero fault bound, with the action kinds that inject the fault. A complete search
+    /// warns if it takes none of them.
+    #[doc(hidden)]
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        Vec::new()
+    }
+
+    /// Returns the model's own conditions for `Check::warn_unless`, with their warnings.
+    #[doc(hidden)]
+    fn premises(&self) -> Vec<(String, Predicate<Self>)> {
+        Vec::new()
+    }
+
+    /// Returns the larger bounds under which a passing search is repeated in part. The first that applies is used.
+    #[doc(hidden)]
+    fn deepening(&self) -> Vec<Deepening> {
+        Vec::new()
+    }
+
+    /// Returns why a fair cycle is unfair in the real system, if it relies on a restriction of the model.
+    #[doc(hidden)]
+    fn starvation(
+        &self,
+        _property: &str,
+        _states: &[Self::State],
+        _actions: &[Self::Action],
+    ) -> Option<String> {
+        None
+    }
+
+    /// Returns the memoized form of this model, if it has one.
+    #[doc(hidden)]
+    fn tabling<'a>(&'a self, _wanted: Wanted<'a, Self>) -> Option<Tabling<'a>> {
+        None
+    }
+}
+
+/// Strips the variant name from the JSON form of an action.
+fn arguments(action: Value) -> Value {
+    match action {
+        Value::Object(tagged) if tagged.len() == 1 => {
+            tagged.into_values().next().unwrap_or_default()
+        }
+        other => other,
+    }
+}

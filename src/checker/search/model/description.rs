@@ -1,0 +1,312 @@
+//! A type-erased model with its options and compiled properties, as the engine uses it.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+
+use super::action_numbers::ActionNumbers;
+use super::kinds::Kinds;
+use super::schema::{MAX_PREDICATES, Schema};
+use super::{
+    Checkable, Deepening, DynModel, DynSearch, FairKinds, Kind, PropertyInfo, Settings, Typed,
+};
+use crate::disk::{Reloading, Replayed};
+use crate::fairness::Strength;
+use crate::fingerprint::Hashing;
+use crate::frontier::{Detail, Frontier};
+use crate::identifier::Identifier;
+use crate::liveness::Liveness;
+use crate::lookahead::{Lookahead, Speculation};
+use crate::memo::Memoized;
+use crate::notes::SharedNotes;
+use crate::pool::ThreadPool;
+use crate::proof::Method;
+use crate::properties::{CompiledProperties, Expectation};
+use crate::signature::{Sampler, Signer};
+
+/// The name of the invariant that the model neither panics nor is nondeterministic.
+pub const COMPUTABLE: &str = "every step can be computed";
+
+/// The reason why a model with both symmetry reduction and liveness properties is rejected.
+pub const SYMMETRY_WITH_LIVENESS: &str = "symmetry cannot be used with liveness properties: a cycle \
+    of representatives does not show whether one node is starved or all take turns. Check these properties without it";
+
+/// How the engine guards against panics and nondeterminism in a model. Each mode is slower than the one before.
+#[derive(Clone, Copy, Default, PartialEq, PartialOrd)]
+pub enum Mode {
+    /// The model is not checked for determinism, and its panics propagate.
+    #[default]
+    Trusted,
+    /// The search recomputes a sample of transitions, and unwinds if one differs.
+    Audited,
+    /// A panic, or a recomputed sample that differs, violates the invariant [`COMPUTABLE`] and so gets a
+    /// counterexample.
+    Guarded,
+    /// Failures get a counterexample as in `Guarded`, and every transition is recomputed instead of a sample.
+    Diagnosing,
+}
+
+/// The options of a check that do not modify the model itself.
+#[derive(Clone, Copy, Default)]
+pub struct Options {
+    pub mode: Mode,
+    pub method: Method,
+    /// Whether every state has a stuttering step.
+    pub may_stop: bool,
+    pub safety_only: bool,
+    pub symmetry: bool,
+    pub beyond: BoundaryPolicy,
+    pub hashing: Hashing,
+    pub is_exact: bool,
+    /// Whether a checkpoint or another process relies on the fingerprints.
+    pub is_shared: bool,
+    /// Whether this is an exhaustive search, the only use in which the model's partial-order reduction applies.
+    pub is_search: bool,
+    /// Whether this is a search in memory, the only one that can omit covered states.
+    pub may_reduce: bool,
+    pub fails_fast: bool,
+    /// Whether the search may run purely depth first, so that a pass reports neither the exact depth nor example paths.
+    pub is_depth_first: bool,
+    /// Whether a warning fails the check.
+    pub denies_warnings: bool,
+}
+
+/// How a search treats the transitions that leave the model's boundary.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub enum BoundaryPolicy {
+    /// Transitions that leave the boundary are disabled.
+    #[default]
+    Cut,
+    /// Transitions that leave the boundary lead to a pseudo-state that meets no liveness goal, so a pass does not
+    /// depend on them.
+    Pessimistic,
+    /// Transitions that leave the boundary lead to a pseudo-state that meets every liveness goal, so a violation does
+    /// not depend on them.
+    Optimistic,
+}
+
+/// A model with its compiled properties, ready for one search or replay.
+pub struct Description<'a> {
+    pub model: Arc<dyn DynModel + 'a>,
+    /// A second handle of `model`. It is `None` only while [`Description::configure`] needs `model` to be unique.
+    search: Option<Arc<dyn DynSearch + 'a>>,
+    pub options: Options,
+    /// The properties to check, in the order of `compiled`.
+    pub properties: Vec<PropertyInfo>,
+    pub compiled: CompiledProperties,
+    /// The indices of the premises among the properties. Only a search has them, and reports omit them.
+    pub premises: Range<usize>,
+    /// The index of the invariant [`COMPUTABLE`] among the properties, in the modes that catch the model's panics.
+    pub guard: Option<usize>,
+    pub has_liveness: bool,
+    pub kinds: Kinds,
+    pub notes: SharedNotes,
+    pub states: Identifier,
+    /// The collision check for a memoized search's fingerprints. It is separate from `states`, so that each has its own
+    /// quota of `==` comparisons.
+    pub(super) rows: Identifier,
+    /// The table that assigns unique ids to the keys of fairness constraints.
+    pub(super) keys: Identifier,
+    pub(super) action_numbers: ActionNumbers,
+    /// The number of panic-guarded calls into the model so far, which selects the calls to repeat as a determinism
+    /// check.
+    pub(super) calls: AtomicUsize,
+}
+
+impl<'a> Description<'a> {
+    /// Describes a borrowed model with the default options.
+    pub fn of(model: &'a impl Checkable) -> Self {
+        Self::new(Typed::borrowed(model), Options::default())
+    }
+
+    /// Compiles the properties of a model under these options.
+    pub fn new(model: Arc<dyn DynModel + 'a>, options: Options) -> Self {
+        let (mut properties, mut expectations, mut bit) = (Vec::new(), Vec::new(), 0);
+        let schema = model.schema();
+        for property in schema
+            .properties
+            .iter()
+            .filter(|_| schema.mistake.is_none())
+        {
+            if !(options.safety_only && property.kind.is_liveness()) {
+                properties.push(*property);
+                expectations.push(match property.kind {
+                    Kind::Always => Expectation::Always(bit),
+                    Kind::Sometimes => Expectation::Sometimes(bit),
+                    Kind::Eventually if property.is_stable => Expectation::Stays(bit),
+                    Kind::Eventually => Expectation::LeadsTo(None, bit),
+                    Kind::LeadsTo => Expectation::LeadsTo(Some(bit), bit + 1),
+                });
+            }
+            bit += property.kind.predicates();
+        }
+        let first_premise = properties.len();
+        for _ in schema.premises.iter().filter(|_| schema.mistake.is_none()) {
+            if options.is_search {
+                properties.push(PropertyInfo::new("premise", Kind::Sometimes));
+                expectations.push(Expectation::Sometimes(bit));
+            }
+            bit += 1;
+        }
+        let premises = first_premise..properties.len();
+        // Without a spare bit, panics propagate.
+        let guard = (options.mode >= Mode::Guarded && bit < MAX_PREDICATES).then(|| {
+            properties.push(PropertyInfo::new(COMPUTABLE, Kind::Always));
+            expectations.push(Expectation::Always(bit));
+            properties.len() - 1
+        });
+        let kinds = Kinds::new(&*model, &properties);
+        let compiled = CompiledProperties::new(expectations, usize::from(kinds.pseudo()) + 1);
+        Description {
+            has_liveness: compiled.has_liveness(),
+            search: Some(Arc::clone(&model).into_search()),
+            model,
+            options,
+            properties,
+            compiled,
+            premises,
+            guard,
+            kinds,
+            notes: SharedNotes::default(),
+            states: Identifier::new(options.hashing, options.is_exact, options.is_shared),
+            rows: Identifier::new(options.hashing, options.is_exact, options.is_shared),
+            keys: Identifier::new(Hashing::default(), true, options.is_shared),
+            action_numbers: ActionNumbers::new(),
+            calls: AtomicUsize::new(0),
+        }
+    }
+
+    /// Returns a new description of the same model with changed options, and with empty caches and counters.
+    pub fn with(&self, change: impl FnOnce(&mut Options)) -> Self {
+        let mut options = self.options;
+        change(&mut options);
+        Self::new(Arc::clone(&self.model), options)
+    }
+
+    /// Returns the methods of the model that a search calls.
+    #[inline]
+    pub fn search(&self) -> &(dyn DynSearch + 'a) {
+        self.search
+            .as_deref()
+            .expect("`configure` restores the handle")
+    }
+
+    /// Applies settings to the model, but leaves the compiled properties as they are. Returns `None` if the model is
+    /// shared or rejects the settings.
+    pub fn configure(&mut self, settings: &Settings) -> Option<()> {
+        self.search = None;
+        let result = Arc::get_mut(&mut self.model).map(|model| model.configure(settings));
+        self.search = Some(Arc::clone(&self.model).into_search());
+        result?.ok()
+    }
+
+    /// Returns a description that turns the model's panics into counterexamples.
+    pub fn guarded(&self) -> Self {
+        self.with(|options| options.mode = Mode::Guarded)
+    }
+
+    /// Returns the reason why the model is invalid, such as a missing initial state, or `None` if it can be checked.
+    pub fn mistake(&self) -> Option<&str> {
+        let no_start = || {
+            self.initial()
+                .is_empty()
+                .then_some("the model has no initial state within its boundary")
+        };
+        self.schema().mistake.as_deref().or_else(no_start)
+    }
+
+    /// Returns the model's properties, bounds and other metadata.
+    pub fn schema(&self) -> &Schema {
+        self.model.schema()
+    }
+
+    /// Returns the larger bounds under which a passing search is repeated in part.
+    pub fn deepening(&self) -> Vec<Deepening> {
+        let declared = self.model.declared();
+        declared.map_or_else(Vec::new, |declared| declared.deepening())
+    }
+
+    /// Returns a property's fairness as reports print it, or `None` for a safety property.
+    pub fn fair_kinds(&self, property: &PropertyInfo) -> Option<FairKinds> {
+        let has_selectors = property.fairness.is_none() || self.schema().has_selectors;
+        let names = |declared: &[&str], selected| {
+            let names = declared.iter().copied();
+            let names = names.chain(has_selectors.then_some(selected));
+            names.map(str::to_owned).collect()
+        };
+        let declared = property.fairness.unwrap_or_default();
+        property.kind.is_liveness().then(|| FairKinds {
+            weak: names(declared.weak, "weakly fair action"),
+            strong: names(declared.strong, "strongly fair action"),
+        })
+    }
+
+    /// Returns the liveness question of the property at this index, with its fairness.
+    pub fn liveness(&self, property: usize) -> Liveness {
+        let fairness = self.properties[property].fairness.unwrap_or_default();
+        let strength = |kind| match (fairness.strong.contains(kind), fairness.weak.contains(kind)) {
+            (true, _) => Some(Strength::Strong),
+            (_, true) => Some(Strength::Weak),
+            _ => None,
+        };
+        Liveness {
+            compiled: self.compiled.claims[property],
+            by_kind: self.kinds.declared.iter().map(strength).collect(),
+        }
+    }
+
+    /// Returns the search frontier that uses memoized transitions, if the model and the options allow memoization.
+    pub fn memoized(&self, pool: ThreadPool, detail: Detail) -> Option<Memoized<'_>> {
+        (!self.has_pseudo_states()).then(|| self.search().memoized(self, pool, detail))?
+    }
+
+    /// Returns the unmemoized search frontier, which stores whole states.
+    pub fn values(&self, pool: ThreadPool, detail: Detail) -> Box<dyn Reloading + '_> {
+        if self.has_pseudo_states() {
+            return self.erased_values(pool, detail);
+        }
+        self.search().values(self, pool, detail)
+    }
+
+    pub(super) fn erased_values(
+        &self,
+        pool: ThreadPool,
+        detail: Detail,
+    ) -> Box<dyn Reloading + '_> {
+        Box::new(Replayed::new(self, pool, detail))
+    }
+
+    pub(super) fn erased_lookahead<'s>(
+        &'s self,
+        pool: ThreadPool,
+        speculation: &'s Speculation,
+    ) -> Box<dyn Frontier + 's> {
+        Box::new(Lookahead::new(self, &self.compiled, pool, speculation))
+    }
+
+    /// Returns a depth-first frontier for a search in memory, if that is faster than [`Description::values`].
+    pub fn lookahead<'s>(
+        &'s self,
+        pool: ThreadPool,
+        speculation: &'s Speculation,
+    ) -> Option<Box<dyn Frontier + 's>> {
+        if self.has_pseudo_states() || self.options.hashing.is_wide {
+            return None;
+        }
+        self.search().lookahead(self, pool, speculation)
+    }
+
+    /// Returns the calculator of the model's signature, which fingerprints states as the memoized search does if
+    /// `is_memoized`.
+    pub fn signer(&self, is_memoized: bool) -> Box<dyn Signer + '_> {
+        let (compiled, is_exact) = (&self.compiled, self.options.is_exact);
+        match is_memoized.then(|| self.memoized(ThreadPool::ALONE, Detail::NewStates)) {
+            Some(Some(rows)) => Box::new(Sampler::new(rows, compiled, is_exact)),
+            _ => Box::new(Sampler::new(self, compiled, is_exact)),
+        }
+    }
+
+    fn has_pseudo_states(&self) -> bool {
+        self.guard.is_some() || self.options.beyond != BoundaryPolicy::Cut
+    }
+}

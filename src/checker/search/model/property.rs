@@ -1,0 +1,234 @@
+//! Properties and fairness.
+
+use serde::{Deserialize, Serialize};
+use stateright::{Expectation, Model};
+
+use super::probe;
+
+/// A state predicate. It is a plain function, so it reads any parameters from the model.
+pub type Predicate<M> = fn(&M, &<M as Model>::State) -> bool;
+
+/// A named property of a model.
+pub struct Claim<M: Model> {
+    /// The property's name, in snake case and unique within the model.
+    pub name: &'static str,
+    /// The property's temporal operator and predicates.
+    pub goal: Goal<M>,
+    /// The fairness assumptions. Only liveness properties have any.
+    pub fairness: Fairness,
+}
+
+impl<M: Model> Claim<M> {
+    /// Creates an invariant: `predicate` holds in every reachable state.
+    pub fn always(name: &'static str, predicate: Predicate<M>) -> Self {
+        Claim {
+            name,
+            goal: Goal::Always(predicate),
+            fairness: Fairness::default(),
+        }
+    }
+
+    /// Creates a reachability property: `predicate` holds in some reachable state.
+    pub fn sometimes(name: &'static str, predicate: Predicate<M>) -> Self {
+        Claim {
+            name,
+            goal: Goal::Sometimes(predicate),
+            fairness: Fairness::default(),
+        }
+    }
+
+    /// Creates a liveness property: on every path that satisfies `fairness`, whenever `from` holds, `to` holds then or
+    /// later.
+    pub fn leads_to(
+        name: &'static str,
+        from: Predicate<M>,
+        to: Predicate<M>,
+        fairness: Fairness,
+    ) -> Self {
+        Claim {
+            name,
+            goal: Goal::LeadsTo(from, to),
+            fairness,
+        }
+    }
+}
+
+/// The temporal operator of a [`Claim`], with its predicates.
+pub enum Goal<M: Model> {
+    /// The predicate holds in every reachable state.
+    Always(Predicate<M>),
+    /// The predicate holds in some reachable state.
+    Sometimes(Predicate<M>),
+    /// On every fair path, the predicate eventually holds.
+    Eventually(Predicate<M>),
+    /// On every fair path, whenever the first predicate holds, the second holds then or later.
+    LeadsTo(Predicate<M>, Predicate<M>),
+}
+
+impl<M: Model> Goal<M> {
+    /// Returns the property's kind.
+    pub fn kind(&self) -> Kind {
+        match self {
+            Goal::Always(_) => Kind::Always,
+            Goal::Sometimes(_) => Kind::Sometimes,
+            Goal::Eventually(_) => Kind::Eventually,
+            Goal::LeadsTo(..) => Kind::LeadsTo,
+        }
+    }
+
+    /// Returns whether this is a liveness property, which is checked under fairness.
+    pub fn is_liveness(&self) -> bool {
+        self.kind().is_liveness()
+    }
+}
+
+/// Converts the safety properties to stateright's. Liveness properties are omitted, because stateright's `eventually`
+/// misses cycles.
+pub fn safety<M: Model>(claims: &[Claim<M>]) -> Vec<stateright::Property<M>> {
+    let of = |claim: &Claim<M>| {
+        let (expectation, condition) = match claim.goal {
+            Goal::Always(condition) => (stateright::Expectation::Always, condition),
+            Goal::Sometimes(condition) => (stateright::Expectation::Sometimes, condition),
+            Goal::Eventually(_) | Goal::LeadsTo(..) => {
+                probe::omit(PropertyInfo::new(claim.name, claim.goal.kind()));
+                return None;
+            }
+        };
+        Some(stateright::Property {
+            expectation,
+            name: claim.name,
+            condition,
+        })
+    };
+    claims.iter().filter_map(of).collect()
+}
+
+/// The action kinds for which fairness is assumed. Each instance of a kind, such as the delivery of one message, has
+/// its own constraint.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct Fairness {
+    /// The weakly fair kinds: an instance that stays enabled forever is eventually taken.
+    pub weak: &'static [&'static str],
+    /// The strongly fair kinds: an instance that is enabled infinitely often is eventually taken.
+    pub strong: &'static [&'static str],
+}
+
+/// The temporal operator of a property, without its predicates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Kind {
+    /// The predicate holds in every reachable state.
+    Always,
+    /// The predicate holds in some reachable state.
+    Sometimes,
+    /// On every fair path, the predicate eventually holds.
+    Eventually,
+    /// On every fair path, whenever the first predicate holds, the second holds then or later.
+    LeadsTo,
+}
+
+impl Kind {
+    /// Returns the number of predicates that a property of this kind has.
+    pub(super) fn predicates(self) -> u32 {
+        if self == Kind::LeadsTo { 2 } else { 1 }
+    }
+
+    /// Returns the kind's name in reports, such as `leads_to`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Kind::Always => "always",
+            Kind::Sometimes => "sometimes",
+            Kind::Eventually => "eventually",
+            Kind::LeadsTo => "leads_to",
+        }
+    }
+
+    /// Returns whether this is a kind of liveness property, which is checked under fairness.
+    pub fn is_liveness(self) -> bool {
+        matches!(self, Kind::Eventually | Kind::LeadsTo)
+    }
+}
+
+/// The fairness assumptions of a property, as reports list them.
+#[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct FairKinds {
+    /// The names of the weakly fair action kinds.
+    pub weak: Vec<String>,
+    /// The names of the strongly fair action kinds.
+    pub strong: Vec<String>,
+}
+
+/// The documentation of one property.
+#[derive(Clone, Copy, Debug)]
+pub struct Property {
+    /// The property's name.
+    pub name: &'static str,
+    /// The property's id in the specification, if any, such as `CTR-S3`.
+    pub id: Option<&'static str>,
+    /// A one-sentence description of the property.
+    pub statement: &'static str,
+    /// The `sometimes` property that shows that this property does not hold vacuously.
+    pub witness: Option<&'static str>,
+}
+
+/// A property's metadata, without its predicates.
+#[derive(Clone, Copy)]
+pub struct PropertyInfo {
+    pub doc: Property,
+    pub kind: Kind,
+    /// Whether an `eventually` property must hold forever from some point on (`<>[]p`).
+    pub is_stable: bool,
+    /// Whether this `always` is an action property. Its predicate is then false in the source state of a violating
+    /// transition.
+    pub is_transition: bool,
+    /// Whether the property is checked whenever any other is.
+    pub is_required: bool,
+    /// The action kinds that the property assumes to be fair, or `None` if it was not declared through `Checkable`.
+    pub fairness: Option<Fairness>,
+}
+
+impl PropertyInfo {
+    /// Converts a property of a stateright model.
+    pub fn of_stateright(name: &'static str, expectation: &Expectation) -> Self {
+        let kind = match expectation {
+            Expectation::Always => Kind::Always,
+            Expectation::Sometimes => Kind::Sometimes,
+            Expectation::Eventually => Kind::Eventually,
+        };
+        Self::new(name, kind)
+    }
+
+    /// Creates a property without documentation or fairness.
+    pub fn new(name: &'static str, kind: Kind) -> Self {
+        let doc = Property {
+            name,
+            id: None,
+            statement: "",
+            witness: None,
+        };
+        PropertyInfo {
+            doc,
+            kind,
+            is_stable: false,
+            is_transition: false,
+            is_required: false,
+            fairness: None,
+        }
+    }
+}
+
+/// The result of checking one property.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Verdict {
+    /// The property holds within the bounds.
+    Holds,
+    /// The property has a counterexample.
+    Violated,
+    /// A state that satisfies the `sometimes` property was found.
+    Reached,
+    /// No reachable state satisfies the `sometimes` property.
+    Unreached,
+    /// The run ended before the property was decided.
+    Unknown,
+}

@@ -1,0 +1,163 @@
+//! The non-generic metadata of a model: its name, properties and bounds.
+
+use std::collections::BTreeSet;
+use std::iter::repeat_n;
+use std::sync::Arc;
+
+use super::declared::Declared;
+use super::{Bounds, COMPUTABLE, Kind, NO_DEADLOCK, Property, PropertyInfo};
+use crate::diagnostics::Diagnostics;
+use crate::proof::Prover;
+use crate::simulator::Simulator;
+
+/// The maximum number of predicates in one check, because their values in a state are the bits of one `u64`.
+pub(super) const MAX_PREDICATES: u32 = u64::BITS;
+
+/// A model's name, property metadata and bounds, independent of its state and action types.
+#[derive(Default)]
+pub struct Schema {
+    /// Whether the model is an `ActorModel` that `Check::actors` would memoize, but was not created with it.
+    pub could_memoize: bool,
+    pub name: String,
+    /// The reason why the model is invalid, if it is.
+    pub mistake: Option<String>,
+    pub properties: Vec<PropertyInfo>,
+    /// The properties that `--property` or `Check::only` excludes from the check.
+    pub skipped: Vec<PropertyInfo>,
+    /// The warning of each premise. Their predicates follow those of the properties.
+    pub premises: Vec<String>,
+    /// The restrictions that were added through `Check`.
+    pub restrictions: Vec<String>,
+    pub(super) checks_deadlock: bool,
+    /// The documentation of the properties, as `concord list` shows it.
+    pub documented: Vec<Property>,
+    /// Liveness properties that the model is known to have, but that [`Model`] does not expose.
+    pub omitted: Vec<PropertyInfo>,
+    pub bounds: Bounds,
+    /// Whether the check declares fairness through closures, such as those of `Check::weakly_fair`.
+    pub has_selectors: bool,
+    /// Whether the model was passed as a `Checkable`. Every action kind must then occur, and logs use its declared
+    /// names.
+    pub is_strict: bool,
+    pub diagnostics: Option<Arc<dyn Diagnostics>>,
+    pub simulator: Option<Arc<dyn Simulator>>,
+    pub prover: Option<Arc<dyn Prover>>,
+}
+
+impl Schema {
+    /// Starts over with the model's name and declared bounds.
+    pub(super) fn reset(&mut self, name: &str, declared: Option<&dyn Declared>) {
+        *self = Schema {
+            name: name.to_owned(),
+            bounds: declared.map(Declared::bounds).unwrap_or_default(),
+            ..Schema::default()
+        };
+    }
+
+    pub(super) fn add_bound(&mut self, name: &str, value: Option<u64>) {
+        self.bounds.insert(name.to_owned(), value.into());
+    }
+
+    /// Adds a property of a `Checkable` model, and records an error if its fairness names an unknown action kind.
+    pub(super) fn add_claim(&mut self, property: PropertyInfo, model: &dyn Declared) {
+        let fairness = property.fairness.unwrap_or_default();
+        let mut fair = fairness.weak.iter().chain(fairness.strong);
+        if let Some(kind) = fair.find(|kind| !model.knows(kind)) {
+            let name = property.doc.name;
+            self.mistake = Some(format!(
+                "property `{name}` assumes fairness for `{kind}`, which is not an action kind"
+            ));
+        }
+        self.properties.push(property);
+    }
+
+    /// Attaches documentation to the model's own properties, and appends `added`.
+    pub(super) fn extend(
+        &mut self,
+        added: &[PropertyInfo],
+        docs: Option<Vec<Property>>,
+        last_own: Option<Property>,
+    ) {
+        for doc in docs.iter().flatten().chain(&last_own) {
+            if let Some(own) = self.properties.iter_mut().rfind(|p| p.doc.name == doc.name) {
+                own.doc = *doc;
+            }
+        }
+        self.documented = docs.unwrap_or_else(|| self.properties.iter().map(|p| p.doc).collect());
+        self.documented.extend(added.iter().map(|p| p.doc));
+        self.properties.extend(added);
+        let is_stated = |name| self.properties.iter().any(|p| p.doc.name == name);
+        self.omitted.retain(|omitted| !is_stated(omitted.doc.name));
+    }
+
+    /// Adds `no_deadlock`. If the command line asks for it, a selection of other properties keeps it.
+    pub(super) fn add_no_deadlock(&mut self, is_requested: bool) {
+        let mut property = PropertyInfo::new(NO_DEADLOCK, Kind::Always);
+        property.is_required = is_requested;
+        property.doc.statement =
+            "Every state has an enabled action, unless the system has terminated.";
+        self.documented.push(property.doc);
+        self.properties.push(property);
+        self.checks_deadlock = true;
+    }
+
+    /// Keeps the properties that both `Check::only` and `--property` select, and records an error for a duplicate or
+    /// unknown name. Returns for each predicate whether it is kept.
+    pub(super) fn select(&mut self, by_program: &[String], by_command: &[String]) -> Vec<bool> {
+        let names: Vec<_> = self.properties.iter().map(|p| p.doc.name).collect();
+        let mut seen = BTreeSet::from([COMPUTABLE]);
+        if let Some(name) = names.iter().find(|name| !seen.insert(name)) {
+            self.mistake = Some(format!("two properties are named `{name}`"));
+        } else if let Some(name) = by_program
+            .iter()
+            .find(|name| !names.contains(&name.as_str()))
+        {
+            self.mistake = Some(format!("there is no property `{name}`, only {names:?}"));
+        }
+        let is_named = |name| {
+            let selects = |only: &[String]| only.is_empty() || only.iter().any(|it| it == name);
+            selects(by_program) && selects(by_command)
+        };
+        let has_selection = names.iter().any(|name| is_named(*name));
+        let required = self.properties.iter().filter(|p| p.is_required);
+        let required: Vec<_> = required.map(|p| p.doc.name).collect();
+        let is_selected = |name| is_named(name) || has_selection && required.contains(&name);
+        let stays =
+            |p: &PropertyInfo| repeat_n(is_selected(p.doc.name), p.kind.predicates() as usize);
+        let stays: Vec<_> = self.properties.iter().flat_map(stays).collect();
+        (self.properties, self.skipped) = self
+            .properties
+            .iter()
+            .partition(|p| is_selected(p.doc.name));
+        self.documented.retain(|doc| is_selected(doc.name));
+        self.omitted.retain(|p| is_selected(p.doc.name));
+        stays
+    }
+
+    /// Adds a premise, unless its property is not selected. Returns whether it was added.
+    pub(super) fn add_premise(&mut self, property: Option<&str>, warning: &str) -> bool {
+        let is_needed = property.is_none_or(|name| self.bit(name).is_some());
+        self.premises.extend(is_needed.then(|| warning.to_owned()));
+        is_needed
+    }
+
+    /// Records an error if `count` predicates are too many.
+    pub(super) fn limit_predicates(&mut self, count: usize) {
+        if count > MAX_PREDICATES as usize {
+            self.mistake = Some(format!(
+                "one search checks at most {MAX_PREDICATES} predicates (two for each `leads_to`), got {count}; \
+                 select some with `--property` or `Check::only`"
+            ));
+        }
+    }
+
+    /// Returns the bit index of the named property's first predicate in a state's mask of predicate values.
+    pub(super) fn bit(&self, name: &str) -> Option<u32> {
+        let index = self.properties.iter().position(|p| p.doc.name == name)?;
+        let bit = self.properties[..index]
+            .iter()
+            .map(|p| p.kind.predicates())
+            .sum();
+        (bit < MAX_PREDICATES).then_some(bit)
+    }
+}

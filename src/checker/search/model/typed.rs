@@ -1,0 +1,775 @@
+//! The code that is monomorphized for each model: its interface to the search loop, and the erasure of its types.
+
+use std::any::Any;
+use std::mem::{discriminant, needs_drop};
+use std::rc::Rc;
+use std::sync::{Arc, OnceLock};
+
+use stateright::Model;
+
+use super::declared::{Declared, Diagram, cloned};
+use super::definition::TransitionFn;
+use super::erased::AnyValue;
+use super::kinds::variant_index;
+use super::logged::{self, CONSTRUCTED, Candidates, LogLine};
+use super::schema::Schema;
+use super::{
+    Action, Breach, Checkable, Condition, Definition, Description, DynModel, DynSearch, Mode,
+    NO_DEADLOCK, NO_SYMMETRY, Restore, SYMMETRY_WITH_LIVENESS, Searchable, Settings, State,
+    Tabling, Wanted, is_within,
+};
+use crate::disk::{Reloading, Replayed};
+use crate::fairness::{Constraint, Instance, Scope, Strength, UNDECLARED};
+use crate::fingerprint::{Fingerprint, Hashing};
+use crate::frontier::{Detail, Frontier, Listed, StateSpace};
+use crate::invalid::{in_model, refuse};
+use crate::lookahead::{Lookahead, Speculation};
+use crate::memo::{Inspector, Memoized};
+use crate::pool::ThreadPool;
+use crate::values::SMALL;
+
+/// A concretely typed model with its properties and settings. It implements [`DynModel`] and [`DynSearch`].
+pub struct Typed<'a, M: Model> {
+    model: ModelRef<'a, M>,
+    definition: Definition<M>,
+    schema: Schema,
+    conditions: Vec<Condition<M>>,
+    /// The action properties, each as its predicate bit index and its transition predicate.
+    transitions: Vec<(u32, TransitionFn<M>)>,
+    /// The initial states that violate an action property, each with that property's bit index. Computed on first use.
+    bad_starts: OnceLock<Vec<(u32, State)>>,
+    /// The earlier values of the bounds that `configure` changed.
+    undo: Vec<(String, u64)>,
+    restore: Option<Restore<M>>,
+    /// Whether `configure` ever called [`Checkable::use_symmetry`], which has no inverse.
+    was_reduced: bool,
+    code: SearchCode<M>,
+}
+
+/// The search methods of a model, behind function pointers.
+///
+/// Generic code is optimized at the level of the crate that instantiates it. The crate that creates this value compiles
+/// the search methods, and the one that passes it to [`Typed`] compiles the rest.
+pub struct SearchCode<M: Model> {
+    erase: for<'a> fn(Arc<Typed<'a, M>>) -> Arc<dyn DynSearch + 'a>,
+    /// `None` if the unmemoized search runs on type-erased states.
+    frontiers: Option<Frontiers<M>>,
+}
+
+/// The unmemoized search, compiled for a model's own state type.
+struct Frontiers<M: Model> {
+    values: for<'a> fn(Space<'a, M>, ThreadPool, Detail) -> Box<dyn Reloading + 'a>,
+    lookahead: for<'a> fn(Space<'a, M>, ThreadPool, &'a Speculation) -> Box<dyn Frontier + 'a>,
+}
+
+// A crate reuses a dependency's instance of a generic function only if the function is `inline(never)`.
+impl<M: Searchable> SearchCode<M> {
+    /// Compiles the model's steps and predicates, for the search on type-erased states.
+    #[inline(never)]
+    pub fn erased() -> Self {
+        SearchCode {
+            erase: |typed| typed,
+            frontiers: None,
+        }
+    }
+
+    /// Also compiles the search loop for the model's state type.
+    #[inline(never)]
+    pub fn typed() -> Self {
+        let frontiers = Frontiers {
+            values: |space, pool, detail| Box::new(Replayed::new(space, pool, detail)),
+            lookahead: |space, pool, speculation| {
+                Box::new(Lookahead::new(space, &space.of.compiled, pool, speculation))
+            },
+        };
+        SearchCode {
+            frontiers: Some(frontiers),
+            ..Self::erased()
+        }
+    }
+}
+
+enum ModelRef<'a, M> {
+    Owned(Arc<M>),
+    Borrowed(&'a M),
+}
+
+impl<M> ModelRef<'_, M> {
+    fn get(&self) -> &M {
+        match self {
+            ModelRef::Owned(model) => model,
+            ModelRef::Borrowed(model) => model,
+        }
+    }
+
+    fn get_mut(&mut self) -> Option<&mut M> {
+        match self {
+            ModelRef::Owned(model) => Arc::get_mut(model),
+            ModelRef::Borrowed(_) => None,
+        }
+    }
+}
+
+impl<'a, M: Searchable> Typed<'a, M> {
+    /// Erases the type of a model, and compiles the search loop for its states.
+    pub fn owned(model: M, definition: Definition<M>) -> Arc<dyn DynModel + 'a> {
+        Self::owned_with(model, definition, SearchCode::typed())
+    }
+
+    /// Erases the type of a model whose search methods are in `code`.
+    pub fn owned_with(
+        model: M,
+        definition: Definition<M>,
+        code: SearchCode<M>,
+    ) -> Arc<dyn DynModel + 'a> {
+        Self::erase(ModelRef::Owned(Arc::new(model)), definition, code)
+    }
+
+    pub(crate) fn borrowed(model: &'a M) -> Arc<dyn DynModel + 'a>
+    where
+        M: Checkable,
+    {
+        Self::erase(
+            ModelRef::Borrowed(model),
+            Definition::declared(),
+            SearchCode::typed(),
+        )
+    }
+
+    // Not inlined, so that crates share the instance for a model type that they have in common.
+    #[inline(never)]
+    fn erase(
+        model: ModelRef<'a, M>,
+        definition: Definition<M>,
+        code: SearchCode<M>,
+    ) -> Arc<dyn DynModel + 'a> {
+        let setup = definition.setup.as_ref();
+        let mut typed = Typed {
+            restore: setup.and_then(|setup| (setup.snapshot_bounds)(model.get())),
+            model,
+            definition,
+            schema: Schema::default(),
+            conditions: Vec::new(),
+            transitions: Vec::new(),
+            bad_starts: OnceLock::new(),
+            undo: Vec::new(),
+            was_reduced: false,
+            code,
+        };
+        typed.resolve(&Settings::default());
+        Arc::new(typed)
+    }
+
+    /// Recomputes the model's properties and bounds, which may depend on its parameters.
+    fn resolve(&mut self, settings: &Settings) {
+        self.conditions = self
+            .definition
+            .resolve(self.model.get(), settings, &mut self.schema);
+        self.bad_starts = OnceLock::new();
+        self.transitions.clear();
+        for (name, allows) in &self.definition.transitions {
+            self.transitions
+                .extend(self.schema.bit(name).map(|bit| (bit, Arc::clone(allows))));
+        }
+        for parameter in &self.definition.parameters {
+            let value = self.model.get_mut().map(&parameter.get);
+            self.schema.add_bound(parameter.name, value);
+        }
+    }
+
+    fn space<'s>(&'s self, of: &'s Description<'s>) -> Space<'s, M> {
+        Space {
+            model: self.model.get(),
+            typed: self,
+            of,
+        }
+    }
+
+    fn is_within(&self, state: &M::State) -> bool {
+        is_within(self.definition.boundary.as_ref(), self.model.get(), state)
+    }
+
+    /// Returns the initial states within the boundary.
+    fn initial_typed(&self) -> Vec<M::State> {
+        let mut states = self.model.get().init_states();
+        states.retain(|state| self.is_within(state));
+        states
+    }
+
+    fn evaluate_typed(&self, state: &M::State, mut open: u64) -> u64 {
+        let (model, mut bits) = (self.model.get(), 0);
+        let of_transitions = self
+            .transitions
+            .iter()
+            .fold(0, |all, (bit, _)| all | 1 << bit)
+            & open;
+        if of_transitions != 0 {
+            bits = self.evaluate_transitions(state, of_transitions);
+            open &= !of_transitions;
+        }
+        for (bit, condition) in (0..u64::BITS).zip(&self.conditions) {
+            if open >> bit & 1 == 1 {
+                bits |= u64::from(condition.holds(model, state)) << bit;
+            }
+        }
+        bits
+    }
+
+    /// Returns `bits` without the action properties that `state` violates, as an initial state or by an outgoing
+    /// transition.
+    #[inline(never)]
+    fn evaluate_transitions(&self, state: &M::State, mut bits: u64) -> u64 {
+        for (bit, start) in self.bad_starts.get_or_init(|| self.find_bad_starts()) {
+            if start.value().is_some_and(|start| start.equals(state)) {
+                bits &= !(1 << bit);
+            }
+        }
+        let (model, mut actions) = (self.model.get(), Vec::new());
+        model.actions(state, &mut actions);
+        for action in &actions {
+            let next = model.next_state(state, action.clone());
+            let Some(next) = next.filter(|next| self.is_within(next)) else {
+                continue;
+            };
+            for (bit, allows) in &self.transitions {
+                if bits >> bit & 1 == 1 && !allows(model, state, action, &next) {
+                    bits &= !(1 << bit);
+                }
+            }
+        }
+        bits
+    }
+
+    fn find_bad_starts(&self) -> Vec<(u32, State)> {
+        let mut bad = Vec::new();
+        for state in self.initial() {
+            for (bit, _) in &self.transitions {
+                if state
+                    .value()
+                    .is_some_and(|value| !self.allows(*bit, None, value))
+                {
+                    bad.push((*bit, state.clone()));
+                }
+            }
+        }
+        bad
+    }
+}
+
+impl<M: Searchable> DynModel for Typed<'_, M> {
+    fn schema(&self) -> &Schema {
+        &self.schema
+    }
+
+    fn declared(&self) -> Option<&dyn Declared> {
+        Some((self.definition.setup.as_ref()?.declared)(self.model.get()))
+    }
+
+    fn configure(&mut self, settings: &Settings) -> Result<(), String> {
+        const OWNED: &str = "the registry owns its models";
+        let model = self.model.get_mut().expect(OWNED);
+        while let Some((name, earlier)) = self.undo.pop() {
+            // A cluster without calls refuses to get them back; its snapshot restores them.
+            let _ = self.definition.set_bound(model, &name, earlier);
+        }
+        self.restore.iter().for_each(|restore| restore(model));
+        self.resolve(settings);
+
+        let (model, mut result) = (self.model.get_mut().expect(OWNED), Ok(()));
+        for (name, to) in &settings.bounds {
+            result = result.and(self.definition.set_bound(model, name, *to));
+            let earlier = self.schema.bounds.get(name).and_then(|n| n.as_u64());
+            self.undo.extend(earlier.map(|n| (name.clone(), n)));
+        }
+        if settings.symmetry {
+            self.was_reduced = true;
+            result = match (self.definition.representative, &self.definition.setup) {
+                (Some(_), _) => Ok(()),
+                (None, Some(setup)) => (setup.use_symmetry)(model),
+                (None, None) => Err(format!("{NO_SYMMETRY}; see `Check::representative`")),
+            };
+        }
+        self.resolve(settings);
+        result
+    }
+
+    fn memoizable_predicates(&self) -> u64 {
+        // Only `Check::actors` sets a diagram.
+        if !self.schema.could_memoize && self.definition.diagram.is_none() {
+            return 0;
+        }
+        let conditions = (0..u64::BITS).zip(&self.conditions);
+        let opaque = conditions.filter(|(_, it)| !matches!(it, Condition::Partial(..)));
+        opaque.map(|(bit, _)| 1 << bit).sum()
+    }
+
+    fn format_action(&self, action: &dyn AnyValue) -> String {
+        self.model.get().format_action(action.get())
+    }
+
+    fn label(&self, state: &dyn AnyValue) -> Option<String> {
+        match &self.definition.label {
+            Some(label) => Some(in_model("`label`", || label(self.model.get(), state.get()))),
+            None => self.declared()?.label(state),
+        }
+    }
+
+    fn cause(
+        &self,
+        property: &str,
+        states: &[&dyn AnyValue],
+        actions: &[&dyn AnyValue],
+    ) -> Option<String> {
+        let (states, actions) = (cloned(states), cloned(actions));
+        in_model("`explains`", || {
+            self.definition
+                .cause(self.model.get(), property, &states, &actions)
+        })
+    }
+
+    fn breaches(&self, property: &str, states: &[State], actions: &[Action]) -> Vec<Breach> {
+        in_model("`assumes`", || {
+            self.definition
+                .breaches(self.model.get(), property, states, actions)
+        })
+    }
+
+    fn line_actions(&self, state: &dyn AnyValue, line: &LogLine<'_>) -> Option<Candidates<Action>> {
+        let actions = self.definition.line_actions.as_ref()?(self.model.get(), state.get(), line)?;
+        let actions = actions.into_iter().map(|action| (action, None));
+        Some(logged::erase(actions.collect(), CONSTRUCTED))
+    }
+
+    fn line_holds(&self, line: &LogLine<'_>, before: &dyn AnyValue, after: &dyn AnyValue) -> bool {
+        let mut constraints = self.definition.line_constraints.iter();
+        constraints.all(|holds| holds(self.model.get(), line, before.get(), after.get()))
+    }
+
+    fn reads_lines(&self) -> bool {
+        self.definition.line_actions.is_some() || !self.definition.line_constraints.is_empty()
+    }
+
+    fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Option<Diagram> {
+        Some((self.definition.diagram?)(
+            self.model.get(),
+            &cloned(states),
+            &cloned(actions),
+        ))
+    }
+
+    fn into_search<'a>(self: Arc<Self>) -> Arc<dyn DynSearch + 'a>
+    where
+        Self: 'a,
+    {
+        (self.code.erase)(self)
+    }
+}
+
+impl<M: Searchable> DynSearch for Typed<'_, M> {
+    fn initial(&self) -> Vec<State> {
+        self.initial_typed().into_iter().map(State::new).collect()
+    }
+
+    fn actions(&self, of: &Description<'_>, state: &dyn AnyValue) -> Vec<Action> {
+        let list = match &self.definition.hooks {
+            Some(hooks) if !of.options.is_search => hooks.unreduced_actions,
+            _ => M::actions,
+        };
+        let mut actions = Vec::new();
+        list(self.model.get(), state.get(), &mut actions);
+        let erase = |(position, action)| Action::Listed(Rc::new(action), position);
+        (0..).zip(actions).map(erase).collect()
+    }
+
+    fn successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<State> {
+        let model = self.model.get();
+        let next = model.next_state(state.get(), action.get::<M::Action>().clone())?;
+        Some(match self.is_within(&next) {
+            true => State::new(next),
+            false => State::Beyond,
+        })
+    }
+
+    fn evaluate(&self, state: &dyn AnyValue, open: u64) -> u64 {
+        self.evaluate_typed(state.get(), open)
+    }
+
+    fn kind(&self, of: &Description<'_>, action: &dyn AnyValue) -> u16 {
+        self.space(of).kind(action.get())
+    }
+
+    fn instance(
+        &self,
+        of: &Description<'_>,
+        state: &dyn AnyValue,
+        action: &dyn AnyValue,
+        position: u32,
+    ) -> Option<Instance> {
+        self.space(of)
+            .classify(state.get(), Some((action.get(), position)))
+            .1
+    }
+
+    fn allows(
+        &self,
+        bit: u32,
+        step: Option<(&dyn AnyValue, &dyn AnyValue)>,
+        state: &dyn AnyValue,
+    ) -> bool {
+        let (model, state) = (self.model.get(), state.get());
+        let Some((source, action)) = step else {
+            return self.conditions[bit as usize].holds(model, state);
+        };
+        let mut own = self.transitions.iter().filter(|(own, _)| *own == bit);
+        own.all(|(_, allows)| allows(model, source.get(), action.get(), state))
+    }
+
+    fn representative(&self, of: &Description<'_>, state: &dyn AnyValue) -> Option<State> {
+        self.space(of).representative(state.get()).map(State::new)
+    }
+
+    fn fingerprint(
+        &self,
+        of: &Description<'_>,
+        state: &dyn AnyValue,
+        hash: Option<u64>,
+    ) -> Fingerprint {
+        let state = state.get();
+        let representative = self.space(of).searched_representative(state);
+        let hashing = of.options.hashing;
+        let state = representative.as_ref().unwrap_or(state);
+        let fingerprint = match (&representative, hash) {
+            (None, Some(low)) if hashing == Hashing::default() => Fingerprint { low, high: 0 },
+            _ => hashing.shared_fingerprint(state),
+        };
+        of.states.identify_hashed(fingerprint, state)
+    }
+
+    fn line_successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<(State, bool)> {
+        let step = self
+            .definition
+            .hooks
+            .as_ref()
+            .map(|hooks| hooks.logged_step);
+        let action = action.get::<M::Action>().clone();
+        let next = step.unwrap_or(M::next_state)(self.model.get(), state.get(), action)?;
+        let is_within = self.is_within(&next);
+        Some((State::new(next), is_within))
+    }
+
+    fn values<'a>(
+        &'a self,
+        of: &'a Description<'a>,
+        pool: ThreadPool,
+        detail: Detail,
+    ) -> Box<dyn Reloading + 'a> {
+        match &self.code.frontiers {
+            Some(frontiers) => (frontiers.values)(self.space(of), pool, detail),
+            None => of.erased_values(pool, detail),
+        }
+    }
+
+    fn memoized<'a>(
+        &'a self,
+        of: &'a Description<'a>,
+        pool: ThreadPool,
+        detail: Detail,
+    ) -> Option<Memoized<'a>> {
+        let space = self.space(of);
+        let Tabling(learner, machine) = space.memoized()?;
+        let (inspector, is_audited) = (Box::new(space), of.options.mode == Mode::Audited);
+        Some(Memoized::new(
+            learner, machine, inspector, &of.rows, pool, detail, is_audited,
+        ))
+    }
+
+    fn lookahead<'a>(
+        &'a self,
+        of: &'a Description<'a>,
+        pool: ThreadPool,
+        speculation: &'a Speculation,
+    ) -> Option<Box<dyn Frontier + 'a>> {
+        // A layer of small values is compact already.
+        if const { !needs_drop::<M::State>() && size_of::<M::State>() <= SMALL } {
+            return None;
+        }
+        (!of.is_symmetric()).then(|| match &self.code.frontiers {
+            Some(frontiers) => (frontiers.lookahead)(self.space(of), pool, speculation),
+            None => of.erased_lookahead(pool, speculation),
+        })
+    }
+
+    #[cfg(all(feature = "baseline", not(debug_assertions)))]
+    fn baseline(&self, traversal: super::baseline::Traversal) -> super::baseline::Peer {
+        let ModelRef::Owned(model) = &self.model else {
+            unreachable!("the registry owns its models");
+        };
+        super::baseline::Baseline::of(Arc::clone(model), &self.definition).search(traversal)
+    }
+}
+
+/// The statically typed model interface that the search loop calls. It does not catch panics; see [`Mode`].
+struct Space<'a, M: Model> {
+    model: &'a M,
+    typed: &'a Typed<'a, M>,
+    of: &'a Description<'a>,
+}
+
+impl<M: Model> Clone for Space<'_, M> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<M: Model> Copy for Space<'_, M> {}
+
+impl<'a, M: Searchable> Space<'a, M> {
+    /// Returns the memoized form of the model, if it has one.
+    fn memoized(self) -> Option<Tabling<'a>> {
+        let (typed, of) = (self.typed, self.of);
+        let wanted = Wanted {
+            conditions: &typed.conditions,
+            boundary: typed.definition.boundary.as_ref(),
+            classify: Box::new(move |action| self.kind_and_instance(None, action, 0)),
+        };
+        let mut tabling = match (&typed.definition.memoizer, &typed.definition.hooks) {
+            (Some(memoize), _) => memoize(self.model, wanted),
+            (None, hooks) => (hooks.as_ref()?.tabling)(self.model, wanted),
+        }?;
+        let machine = &mut tabling.1;
+        machine.stutter = of.options.may_stop.then(|| of.kinds.pseudo());
+        machine.is_symmetric = of.is_symmetric();
+        machine.is_reduced = of.options.may_reduce
+            && !machine.is_symmetric
+            && typed.definition.is_reducible(self.model, &typed.schema);
+        for (property, claim) in of.properties.iter().zip(&of.compiled.claims) {
+            if property.is_required {
+                machine.ends_covering |= claim.mask() & of.compiled.invariants;
+            }
+        }
+        // These predicates execute the steps out of a state.
+        let deadlock = typed
+            .schema
+            .bit(NO_DEADLOCK)
+            .filter(|_| typed.schema.checks_deadlock);
+        for bit in typed
+            .transitions
+            .iter()
+            .map(|(bit, _)| *bit)
+            .chain(deadlock)
+        {
+            machine.opaque |= 1 << bit;
+        }
+        Some(tabling)
+    }
+
+    #[inline]
+    fn is_within(self, state: &M::State) -> bool {
+        is_within(self.typed.definition.boundary.as_ref(), self.model, state)
+    }
+
+    #[inline(always)]
+    fn kind(self, action: &M::Action) -> u16 {
+        match &self.typed.definition.hooks {
+            Some(hooks) => self
+                .of
+                .declared_kind((hooks.kind_of)(self.model, action), action),
+            None => self
+                .of
+                .inferred_kind(variant_index(discriminant(action)), action),
+        }
+    }
+
+    #[inline(always)]
+    fn kind_and_instance(
+        self,
+        state: Option<&M::State>,
+        action: &M::Action,
+        position: u32,
+    ) -> (u16, Option<Instance>) {
+        let kind = self.kind(action);
+        if !self.of.has_liveness {
+            return (kind, None);
+        }
+        let selected = match self.typed.schema.has_selectors {
+            true => self.selected(state, action, position),
+            false => Vec::new(),
+        };
+        let (declared, number) = match &self.typed.definition.hooks {
+            Some(hooks) if self.of.kinds.is_fair(kind) => {
+                (kind, (hooks.instance_of)(self.model, action, &self.of.keys))
+            }
+            _ if selected.is_empty() => return (kind, None),
+            _ => (UNDECLARED, 0),
+        };
+        let instance = Instance {
+            kind: declared,
+            number,
+            selected,
+        };
+        (kind, Some(instance))
+    }
+
+    /// Returns the fairness constraints that the check's fairness closures put on an action.
+    #[inline(never)]
+    fn selected(
+        self,
+        state: Option<&M::State>,
+        action: &M::Action,
+        position: u32,
+    ) -> Vec<Constraint> {
+        let (definition, mut selected) = (&self.typed.definition, Vec::new());
+        let mut add = |scope, number, strength| {
+            selected.push(Constraint {
+                scope,
+                number,
+                strength,
+            })
+        };
+        let capture = || {
+            (
+                Action::Listed(Rc::new(action.clone()), position),
+                state.cloned().map(State::new),
+            )
+        };
+        let number = || self.of.action_number(action, &capture);
+        if definition.strong.iter().any(|selects| selects(action)) {
+            add(Scope::Action, number(), Strength::Strong);
+        } else if definition.weak.iter().any(|selects| selects(action)) {
+            add(Scope::Action, number(), Strength::Weak);
+        }
+        for (index, (strength, group)) in (0..).zip(&definition.groups) {
+            if let Some(number) = group(action, &self.of.keys) {
+                add(Scope::Group(index), number, *strength);
+            }
+        }
+        selected
+    }
+
+    #[inline]
+    fn representative(self, state: &M::State) -> Option<M::State> {
+        let (definition, is_on) = (&self.typed.definition, self.of.options.symmetry);
+        let representative = match (definition.representative, &definition.hooks) {
+            (Some(representative), _) if is_on => representative(state),
+            (_, Some(hooks)) if is_on || !self.typed.was_reduced => {
+                (hooks.representative)(self.model, state)?
+            }
+            _ => return None,
+        };
+        Some(representative)
+    }
+
+    /// Like [`Space::representative`], but aborts a search that has both symmetry and liveness properties.
+    #[inline(always)]
+    fn searched_representative(self, state: &M::State) -> Option<M::State> {
+        let representative = self.representative(state);
+        if representative.is_some() && self.of.has_liveness {
+            refuse(SYMMETRY_WITH_LIVENESS);
+        }
+        representative
+    }
+}
+
+impl<M: Searchable> StateSpace for Space<'_, M> {
+    type State = M::State;
+    type Action = M::Action;
+
+    fn initial(self) -> Vec<M::State> {
+        self.typed.initial_typed()
+    }
+
+    #[inline]
+    fn steps(
+        self,
+        state: &M::State,
+        buffer: &mut Vec<M::Action>,
+        mut each: impl FnMut(Listed<'_, M::Action>, M::State),
+    ) -> u64 {
+        let mut cut = 0;
+        buffer.clear();
+        self.model.actions(state, buffer);
+        // One call of `each` for both kinds of step lets the compiler inline it.
+        for position in 0..buffer.len() + usize::from(self.of.options.may_stop) {
+            let action = buffer.get(position);
+            let next = match action {
+                Some(action) => self.model.next_state(state, action.clone()),
+                None => Some(state.clone()),
+            };
+            match next {
+                Some(next) if self.is_within(&next) => {
+                    each(action.map(|action| (action, position as u32)), next);
+                    continue;
+                }
+                next => cut += u64::from(next.is_some()),
+            }
+            // This records an inferred kind, so that reports can say that it was never taken.
+            if let (Some(action), None) = (action, &self.typed.definition.hooks) {
+                self.kind(action);
+            }
+        }
+        cut
+    }
+
+    fn successor(
+        self,
+        state: &M::State,
+        buffer: &mut Vec<M::Action>,
+        position: u32,
+    ) -> Option<M::State> {
+        buffer.clear();
+        self.model.actions(state, buffer);
+        (self.model).next_state(state, buffer.get(position as usize)?.clone())
+    }
+
+    #[inline(always)]
+    fn classify(self, state: &M::State, action: Listed<'_, M::Action>) -> (u16, Option<Instance>) {
+        match action {
+            Some((action, position)) => self.kind_and_instance(Some(state), action, position),
+            None => (self.of.kinds.pseudo(), None),
+        }
+    }
+
+    #[inline(always)]
+    fn fingerprint(self, state: &M::State) -> Fingerprint {
+        let representative = self.searched_representative(state);
+        self.of
+            .states
+            .identify(representative.as_ref().unwrap_or(state))
+    }
+
+    #[inline(always)]
+    fn transient_fingerprint(self, state: &M::State) -> u64 {
+        let representative = self.searched_representative(state);
+        let state = representative.as_ref().unwrap_or(state);
+        let hash = self.of.options.hashing.transient(state);
+        self.of.states.identify_hashed(hash, state).low
+    }
+
+    fn evaluate(self, state: &M::State, open: u64) -> u64 {
+        self.typed.evaluate_typed(state, open)
+    }
+
+    fn audit(self, state: &M::State, repeats: usize) {
+        self.of.audit_state(state, repeats);
+    }
+}
+
+impl<M: Searchable> Inspector for Space<'_, M> {
+    fn is_within_boundary(&self, state: &dyn Any) -> bool {
+        self.is_within(decoded(state))
+    }
+
+    fn predicates(&self, state: &dyn Any, open: u64) -> u64 {
+        self.typed.evaluate_typed(decoded(state), open)
+    }
+
+    fn representative_fingerprint(&self, state: &dyn Any) -> Fingerprint {
+        self.typed
+            .fingerprint(self.of, decoded::<M::State>(state), None)
+    }
+}
+
+fn decoded<S: 'static>(state: &dyn Any) -> &S {
+    let state = state.downcast_ref();
+    state.expect("a decoder returns the states of its model")
+}

@@ -1,0 +1,330 @@
+//! Shrinks the script of a failure: its operations, faults and nodes.
+//!
+//! Delta debugging (Zeller and Hildebrandt, 2002) removes events. It stalls when later operations refer to positions
+//! that a removal shifts, so seeded random mutations follow. Invariant: the current script shows a failure of the same
+//! cause.
+
+use std::iter::successors;
+
+use rand::{RngExt as _, SeedableRng as _};
+
+use super::run::{End, Script, System, Witness};
+use super::{Cause, Effect, Event, EventKind, Matching, Random};
+
+/// The maximum number of steps that the attempts for one failure take together.
+const MAX_STEPS: usize = 500_000;
+/// The maximum number of fair steps of an attempt. The result is then checked against the whole limit.
+const SHORT_SETTLE: usize = 200;
+/// The maximum number of mutations in a row that remove nothing.
+const MAX_MUTATIONS: usize = 600;
+/// The number of fair steps that the counterexample of a livelock shows.
+const SHOWN_STEPS: usize = 16;
+
+/// An event of the current script as an attempt takes it, or `None` if the attempt omits it.
+type Edit = Option<(Event, i8)>;
+
+/// Returns a small script with the failure of a witness, or `None` if that does not recur. A script that ends in a
+/// suspected livelock has a last event [`EventKind::Settle`].
+pub fn shrink(
+    system: &System<'_>,
+    walk: &Script,
+    witness: &Witness,
+    is_interrupted: &dyn Fn() -> bool,
+) -> Option<Script> {
+    let last_call = walk.events.iter().rposition(is_call);
+    let calls_end = last_call
+        .filter(|_| witness.is_liveness)
+        .map_or(0, |index| index + 1);
+    let original = walk.with_events(&walk.events[..witness.steps.max(calls_end)]);
+    let full = system.profile.settle_steps;
+    let mut shrinker = Shrinker {
+        system,
+        cause: &witness.failure.cause,
+        script: original.clone(),
+        settle_steps: None,
+        is_liveness: witness.is_liveness,
+        hidden_calls: usize::MAX,
+        steps: 0,
+        is_interrupted,
+    };
+    // A system that merely settles slowly looks like a livelock under a short limit.
+    let limits = successors(Some(SHORT_SETTLE), |limit| limit.checked_mul(8));
+    let limits = limits.take_while(|limit| *limit < full).chain([full]);
+    let (mut script, end) = limits.into_iter().find_map(|limit| {
+        shrinker.script = original.clone();
+        shrinker.settle_steps = Some(limit);
+        shrinker.minimize();
+        shrinker.settle_steps = Some(full);
+        let replay = shrinker.replay(shrinker.script.nodes, &shrinker.edits())?;
+        Some((replay.whole, replay.end))
+    })?;
+    if !witness.is_liveness {
+        shrinker.script = script;
+        shrinker.settle_steps = None;
+        shrinker.steps = 0;
+        shrinker.remove_events();
+        shrinker.simplify();
+        shrinker.remove_events();
+        shrinker.remove_nodes();
+        return Some(shrinker.script);
+    }
+    if matches!(end, End::CutOff(_)) {
+        script
+            .events
+            .truncate(shrinker.script.events.len() + SHOWN_STEPS);
+        let short = std::mem::replace(&mut shrinker.script, script);
+        let replay = shrinker.replay(short.nodes, &shrinker.edits());
+        script = replay.map_or(short, |_| shrinker.script);
+        script.events.push(Event::new(EventKind::Settle, 0));
+    }
+    Some(script)
+}
+
+struct Shrinker<'a> {
+    system: &'a System<'a>,
+    cause: &'a Cause,
+    script: Script,
+    /// The maximum number of fair steps after the script, or `None` if it must fail without them.
+    settle_steps: Option<usize>,
+    is_liveness: bool,
+    /// The number of calls among the fair steps of a livelock. It must not grow, because a report omits most of those.
+    hidden_calls: usize,
+    /// The number of steps of all attempts so far.
+    steps: usize,
+    is_interrupted: &'a dyn Fn() -> bool,
+}
+
+/// An attempt that has shown the failure.
+struct Replay {
+    /// The events that were taken, including the fair ones.
+    whole: Script,
+    /// The number of events before the fair ones.
+    scripted: usize,
+    end: End,
+}
+
+impl Shrinker<'_> {
+    fn minimize(&mut self) {
+        self.hidden_calls = usize::MAX;
+        self.attempt(self.script.nodes, &self.edits());
+        self.remove_events();
+        self.remove_nodes();
+        self.mutate();
+        self.remove_events();
+        self.remove_nodes();
+        self.simplify();
+    }
+
+    fn edits(&self) -> Vec<Edit> {
+        let events = self.script.events.iter();
+        events.map(|event| Some((event.clone(), 0))).collect()
+    }
+
+    /// Takes the events that are still enabled, until the failure shows.
+    fn replay(&mut self, nodes: u8, edits: &[Edit]) -> Option<Replay> {
+        let empty = Script {
+            nodes,
+            ..self.script.with_events(&[])
+        };
+        let mut run = self.system.start(&empty, false);
+        // The new number of each step of the current script.
+        let mut numbers = vec![Some(0)];
+        for edit in edits {
+            let log = run.execution.log();
+            if log.has_ended || log.has(self.cause) {
+                break;
+            }
+            let effect = edit.clone().map(|(mut event, shift)| {
+                let had_messages = !event.messages.is_empty();
+                event.messages.retain_mut(|message| {
+                    let number = numbers.get(message.step as usize).copied().flatten();
+                    number.map(|number| message.step = number).is_some()
+                });
+                if had_messages && event.messages.is_empty() {
+                    return Effect::Disabled;
+                }
+                run.take(event, Matching::Nearest(shift))
+            });
+            let is_taken = effect.is_some_and(|effect| effect != Effect::Disabled);
+            numbers.push(is_taken.then_some(run.script.events.len() as u32));
+        }
+        let scripted = run.script.events.len();
+        run.execution.check(true);
+        let mut end = End::Abandoned;
+        if let Some(limit) = self.settle_steps {
+            end = run.settle(limit, &mut |run| !run.execution.log().has(self.cause));
+            run.execution.check(true);
+        }
+        if self.is_liveness {
+            run.check_liveness(end);
+        }
+        self.steps += run.script.events.len() + 1;
+        run.execution.log().has(self.cause).then_some(Replay {
+            whole: run.script,
+            scripted,
+            end,
+        })
+    }
+
+    /// Makes the result of an attempt the current script, if it shows the failure.
+    fn attempt(&mut self, nodes: u8, edits: &[Edit]) -> bool {
+        if self.steps > MAX_STEPS || (self.is_interrupted)() {
+            return false;
+        }
+        let Some(mut replay) = self.replay(nodes, edits) else {
+            return false;
+        };
+        let fair = replay.whole.events.split_off(replay.scripted);
+        if self.is_liveness && matches!(replay.end, End::CutOff(_)) {
+            let calls = fair.iter().filter(|event| is_call(event)).count();
+            if calls > self.hidden_calls {
+                return false;
+            }
+            self.hidden_calls = calls;
+        }
+        self.script = replay.whole;
+        true
+    }
+
+    /// Removes the events that `selects` accepts, if that keeps the failure.
+    fn remove(&mut self, selects: impl Fn(usize, &Event) -> bool) -> bool {
+        let events = self.script.events.iter().enumerate();
+        let kept =
+            events.map(|(index, event)| (!selects(index, event)).then(|| (event.clone(), 0)));
+        let edits = Vec::from_iter(kept);
+        edits.contains(&None) && self.attempt(self.script.nodes, &edits)
+    }
+
+    /// Removes events until no single one can be removed.
+    fn remove_events(&mut self) {
+        let mut kinds = Vec::from_iter(self.script.events.iter().map(|event| event.kind));
+        kinds.sort_unstable_by_key(|kind| *kind as usize);
+        kinds.dedup();
+        for kind in kinds {
+            self.remove(|_, event| event.kind == kind);
+        }
+        loop {
+            let before = self.script.events.len();
+            let sizes = successors(Some(before.div_ceil(2)), |size| Some(size / 2));
+            for size in sizes.take_while(|size| *size > 2).chain([2, 1]) {
+                let stride = if size > 2 { size } else { 1 };
+                let mut end = self.script.events.len();
+                while end > 0 {
+                    let gap = end.saturating_sub(size)..end;
+                    let is_removed = self.remove(|index, _| gap.contains(&index));
+                    let next = if is_removed {
+                        gap.start
+                    } else {
+                        end.saturating_sub(stride)
+                    };
+                    end = next.min(self.script.events.len());
+                }
+            }
+            if self.script.events.len() == before {
+                return;
+            }
+        }
+    }
+
+    /// Removes each node that the failure does not need, and renumbers the later ones.
+    fn remove_nodes(&mut self) {
+        for node in (0..self.script.nodes).rev() {
+            if self.script.nodes > self.system.profile.min_nodes {
+                let events = self.script.events.iter();
+                let edits = Vec::from_iter(events.map(|event| Some((without(event, node)?, 0))));
+                self.attempt(self.script.nodes - 1, &edits);
+            }
+        }
+    }
+
+    /// Removes operations while it changes the arguments or the authors of others.
+    fn mutate(&mut self) {
+        let mut random = Random::seed_from_u64(0);
+        let mut failures = 0;
+        loop {
+            let operations = operations(&self.script);
+            if failures >= MAX_MUTATIONS.min(3 * operations.len().pow(2)) {
+                return;
+            }
+            let mut edits = self.edits();
+            let mut pick = || operations[random.random_range(0..operations.len())];
+            let picked = [pick(), pick(), pick()];
+            let removed = [0, 1, 1, 1, 2, 2, 3][random.random_range(0..7)];
+            for index in &operations {
+                if let Some((event, shift)) = &mut edits[*index] {
+                    if *index >= picked[0] && random.random_ratio(1, 6) {
+                        *shift = [-1, -1, 1][random.random_range(0..3)];
+                    }
+                    if random.random_ratio(1, 8 * operations.len() as u32) {
+                        event.node = random.random_range(0..self.script.nodes);
+                    }
+                }
+            }
+            picked[..removed]
+                .iter()
+                .for_each(|index| edits[*index] = None);
+            let is_accepted = self.attempt(self.script.nodes, &edits);
+            failures = if is_accepted && removed > 0 {
+                0
+            } else {
+                failures + 1
+            };
+        }
+    }
+
+    /// Restores the reads, and removes the delays and random seeds, that the failure does not depend on.
+    fn simplify(&mut self) {
+        let simplifications: [fn(&mut Event); 3] = [
+            |event| event.is_unread = false,
+            |event| event.time = 0,
+            |event| event.seed = 0,
+        ];
+        for simplify in simplifications {
+            let mut apply = |selects: &dyn Fn(usize) -> bool| {
+                let mut edits = self.edits();
+                for (index, edit) in edits.iter_mut().enumerate() {
+                    edit.iter_mut()
+                        .filter(|_| selects(index))
+                        .for_each(|(event, _)| simplify(event));
+                }
+                let is_done = edits == self.edits() || self.attempt(self.script.nodes, &edits);
+                (is_done, edits.len())
+            };
+            if let (false, count) = apply(&|_| true) {
+                (0..count).for_each(|only| _ = apply(&|index| index == only));
+            }
+        }
+    }
+}
+
+fn is_call(event: &Event) -> bool {
+    event.kind == EventKind::Call
+}
+
+/// Returns the indices of the events that select one of several operations.
+fn operations(script: &Script) -> Vec<usize> {
+    let is_operation = |event: &Event| {
+        matches!(event.kind, EventKind::Apply | EventKind::Call) && event.name.is_some()
+    };
+    let indices = 0..script.events.len();
+    indices
+        .filter(|index| is_operation(&script.events[*index]))
+        .collect()
+}
+
+/// Returns an event in a cluster that lacks a node, or `None` if it needs that node.
+fn without(event: &Event, node: u8) -> Option<Event> {
+    use EventKind::{Heal, Partition, SendDelta, Session};
+    let has_node = !matches!(event.kind, Partition | Heal);
+    let has_peer = !event.messages.is_empty() || matches!(event.kind, SendDelta | Session);
+    if has_node && event.node == node || has_peer && event.peer == node {
+        return None;
+    }
+    let lower = (1 << node) - 1;
+    Some(Event {
+        node: event.node - u8::from(event.node > node),
+        peer: event.peer - u8::from(event.peer > node),
+        group: event.group & lower | event.group >> 1 & !lower,
+        ..event.clone()
+    })
+}
