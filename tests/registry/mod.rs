@@ -6,10 +6,18 @@
 mod broadcast_cases;
 mod causal_bounds;
 mod changed_bounds;
+mod listing;
+// The models compile only once, so their unit tests run here.
+#[path = "../../models/definitions/mismatch.rs"]
+#[allow(unused, reason = "the tests use only a part")]
+mod mismatch;
 mod parallel;
 mod repeated_calls;
 mod reports;
 mod scale;
+#[path = "../../models/definitions/violation.rs"]
+#[allow(unused, reason = "the test uses only a part")]
+mod violation;
 mod workloads;
 
 use std::cell::RefCell;
@@ -96,13 +104,23 @@ fn correct() -> impl Iterator<Item = &'static Checked> {
     checked().iter().filter(|checked| checked.variant.is_none())
 }
 
-/// Returns the runs of at most `max_states` states, or all runs in a soak. Tests repeat them with other searches.
-fn up_to(max_states: usize) -> Vec<&'static Checked> {
-    let max_states = common::soak(max_states, usize::MAX);
-    let is_small = |checked: &&Checked| checked.outcome.run.states <= max_states;
-    let small: Vec<_> = checked().iter().filter(is_small).collect();
-    assert!(small.len() > 50, "{} runs", small.len());
-    small
+/// Returns the runs that tests repeat with other searches: one for each model, or all runs in a soak.
+///
+/// The searches are shared by all models, so a second variant of a model reaches no further code. The chosen run is the
+/// model's largest with at most `max_states` states or, if it has none, its smallest.
+fn samples(max_states: usize) -> Vec<&'static Checked> {
+    if common::soak(false, true) {
+        return checked().iter().collect();
+    }
+    let states = |run: &&Checked| run.outcome.run.states;
+    let models = checked().chunk_by(|one, other| one.subject.name() == other.subject.name());
+    let samples = models.filter_map(|runs| {
+        let small = runs.iter().filter(|run| states(run) <= max_states);
+        small.max_by_key(states).or(runs.iter().min_by_key(states))
+    });
+    let samples: Vec<_> = samples.collect();
+    assert_eq!(samples.len(), correct().count());
+    samples
 }
 
 fn counterexamples() -> impl Iterator<Item = (&'static Checked, &'static Counterexample)> {
@@ -320,13 +338,6 @@ fn counterexamples_match_snapshots() {
 }
 
 #[test]
-fn model_list_matches_snapshot() {
-    insta::with_settings!({ snapshot_path => "../snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
-        insta::assert_json_snapshot!("list", Listing::of(SYSTEMS));
-    });
-}
-
-#[test]
 fn every_property_is_checked_documented_and_falsifiable() {
     for system in Listing::of(SYSTEMS).systems {
         for model in system.models {
@@ -434,8 +445,9 @@ fn every_defect_of_the_specs_is_accounted_for() {
 
 #[test]
 fn stateright_finds_the_same_states_and_verdicts() {
-    let runs = up_to(20_000).into_iter();
-    let correct = Vec::from_iter(runs.filter(|checked| checked.variant.is_none()));
+    let max_states = common::soak(20_000, usize::MAX);
+    let is_small = |checked: &&Checked| checked.outcome.run.states <= max_states;
+    let correct: Vec<_> = correct().filter(is_small).collect();
     assert!(correct.len() > 20, "{} models", correct.len());
     for Checked {
         subject, outcome, ..
@@ -474,7 +486,7 @@ fn results_are_independent_of_thread_count() {
         variant,
         outcome,
         ..
-    } in up_to(10_000)
+    } in samples(10_000)
     {
         let alone = subject.check(*variant, Budget::Quick, &limits(1), &());
         assert_eq!(fixed(&alone.run), fixed(&outcome.run));
@@ -494,7 +506,7 @@ fn disk_search_matches_in_memory_search() {
         variant,
         outcome,
         ..
-    } in up_to(3_000)
+    } in samples(3_000)
     {
         let disk = Disk::temporary().spill_at(outcome.run.states / 20);
         let spilled = subject.check_on_disk(*variant, Budget::Quick, &limits, &disk, &());
@@ -515,7 +527,7 @@ fn distributed_search_matches_single_process_search() {
                     variant,
                     outcome,
                     ..
-                } in up_to(3_000)
+                } in samples(3_000)
                 {
                     let shared = subject.check_distributed(
                         *variant,

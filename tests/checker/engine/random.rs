@@ -85,8 +85,16 @@ fn cases(cases: u32) -> ProptestConfig {
 }
 
 proptest! {
-    // Starting the workers takes far longer than these searches.
-    #![proptest_config(cases(soak(300, 3000)))]
+    // Starting the workers and creating the files takes far longer than these searches.
+    #![proptest_config(cases(soak(120, 3000)))]
+
+    #[test]
+    fn parallel_and_disk_searches_find_the_same_lassos(graph in graphs()) {
+        let expected = stable(&run(&graph, &threads(1)));
+        prop_assert_eq!(&stable(&run(&graph, &threads(2))), &expected);
+        let spilled = on_disk(&graph, &threads(1), &Disk::temporary().spill_at(2));
+        prop_assert_eq!(&stable(&spilled), &expected);
+    }
 
     #[test]
     fn distributed_search_finds_the_same_lassos(graph in graphs(), count in 2_usize..4, table in 0_usize..8) {
@@ -121,9 +129,6 @@ proptest! {
                 prop_assert_eq!(trial(&graph, &found.actions()), Trial::Executed { violated });
             }
         }
-        prop_assert_eq!(stable(&outcome), stable(&run(&graph, &threads(2))));
-        let spilled = on_disk(&graph, &threads(1), &Disk::temporary().spill_at(2));
-        prop_assert_eq!(stable(&outcome), stable(&spilled));
     }
 
     #[test]
