@@ -24,7 +24,7 @@ pub(crate) trait Pair:
     Clone + Eq + Hash + Debug + Serialize + Send + Sync + 'static
 {
     /// The strategies that a variant changes. The default is the correct code.
-    type Strategies: Copy + Default + Send + Sync;
+    type Strategies: Copy + Default + Send + Sync + 'static;
     type Action: Clone + Eq + Debug + Serialize + DeserializeOwned + Send + Sync;
 
     const NAME: &'static str;
@@ -32,8 +32,8 @@ pub(crate) trait Pair:
     const STATEMENT: &'static str;
     /// The name and statement of the `sometimes` property that shows that the interesting case is reached.
     const WITNESS: (&'static str, &'static str);
-    /// The name and description of the model's variant with a seeded bug.
-    const VARIANT: (&'static str, &'static str);
+    /// The model's variants, each of which must violate `matches_reference`.
+    const VARIANTS: &'static [SeededBug<Self::Strategies>];
     /// The names of the configurations that a run can start from.
     const SETUPS: &'static [&'static str];
     /// Every name that [`Pair::kind`] returns.
@@ -42,14 +42,6 @@ pub(crate) trait Pair:
     const STEPS: u8;
     /// The simplifications of the environment, which are printed with the verdict.
     const RESTRICTIONS: &'static [&'static str] = &[];
-
-    /// Changes `strategies` to introduce the variant's seeded bug.
-    fn seed_defect(strategies: &mut Self::Strategies);
-
-    /// Returns the model's variants besides [`Pair::VARIANT`].
-    fn other_variants() -> Vec<SeededBug<Self::Strategies>> {
-        Vec::new()
-    }
 
     fn new(setup: &str, strategies: Self::Strategies) -> Self;
 
@@ -78,7 +70,8 @@ pub(crate) trait Pair:
 pub(crate) struct SeededBug<S> {
     pub(crate) name: &'static str,
     pub(crate) statement: &'static str,
-    pub(crate) strategies: S,
+    /// Introduces the bug into the correct strategies.
+    pub(crate) seed: fn(&mut S),
 }
 
 /// Returns the registry entry of the lockstep model for `P`.
@@ -90,17 +83,9 @@ pub(crate) fn model<P: Pair>() -> Precompiled<impl Checkable> {
         };
         Check::precompiled(model).documented(properties)
     };
-    let (name, statement) = P::VARIANT;
-    let mut strategies = P::Strategies::default();
-    P::seed_defect(&mut strategies);
-    let first = SeededBug {
-        name,
-        statement,
-        strategies,
-    };
     let mut variants = Vec::new();
-    for bug in std::iter::once(first).chain(P::other_variants()) {
-        let seed = move |model: &mut Lockstep<P>| model.strategies = bug.strategies;
+    for bug in P::VARIANTS {
+        let seed = |model: &mut Lockstep<P>| (bug.seed)(&mut model.strategies);
         let violates = &["matches_reference"];
         variants.push(VariantOf::mutant(bug.name, violates, bug.statement, seed));
     }

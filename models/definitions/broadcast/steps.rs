@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::checker::Checkable;
-use crate::lockstep::{Comparison, Pair, compare};
+use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::readable;
 use crate::registry::Precompiled;
 
@@ -301,10 +301,11 @@ impl Pair for Steps {
         "rejected_after_close",
         "The queue is closed and a message was rejected.",
     );
-    const VARIANT: (&str, &str) = (
-        "losses_unreported",
-        "A consumer does not learn of dropped messages.",
-    );
+    const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
+        name: "losses_unreported",
+        statement: "A consumer does not learn of dropped messages.",
+        seed: |strategies| strategies.losses = Losses::Silent,
+    }];
     const SETUPS: &[&str] = &["empty", "overflowed"];
     const KINDS: &[&str] = &[
         "call",
@@ -315,10 +316,6 @@ impl Pair for Steps {
         "cancel",
     ];
     const STEPS: u8 = 12;
-
-    fn seed_defect(strategies: &mut Strategies) {
-        strategies.losses = Losses::Silent;
-    }
 
     fn new(setup: &str, strategies: Strategies) -> Self {
         let core = State::new(NonZeroU64::MIN, strategies);

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::display;
 use crate::checker::Checkable;
-use crate::lockstep::{Comparison, Pair, compare};
+use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::registry::Precompiled;
 
 /// Returns the model `catalog/large_store`.
@@ -348,17 +348,14 @@ impl Pair for LargeStore {
         "splits_summarized",
         "The store's route summary lists several splits.",
     );
-    const VARIANT: (&str, &str) = (
-        "children_lose_state",
-        "The children of a split do not inherit the parent route's state.",
-    );
+    const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
+        name: "children_lose_state",
+        statement: "The children of a split do not inherit the parent route's state.",
+        seed: |strategies| strategies.children = Children::Active,
+    }];
     const SETUPS: &[&str] = &["level_1", "level_2"];
     const KINDS: &[&str] = &["split", "foreign_write", "access", "register"];
     const STEPS: u8 = 2;
-
-    fn seed_defect(strategies: &mut Strategies) {
-        strategies.children = Children::Active;
-    }
 
     fn new(setup: &str, strategies: Strategies) -> Self {
         let level = if setup == "level_1" {

@@ -8,7 +8,7 @@ use concord_systems::pullsync::{IntervalSet, Strategies};
 use serde::{Deserialize, Serialize};
 
 use crate::checker::Checkable;
-use crate::lockstep::{Comparison, Pair, compare};
+use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::pullsync::display::{range, ranges};
 use crate::registry::Precompiled;
 
@@ -146,17 +146,14 @@ impl Pair for LargeSet {
         list, answers queries at every range boundary correctly, and equals the result of \
         parsing its text encoding.";
     const WITNESS: (&str, &str) = ("many_blocks", "A set has more than 256 ranges.");
-    const VARIANT: (&str, &str) = (
-        "nested_range_kept",
-        "A range that is strictly inside another is kept as a separate entry.",
-    );
+    const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
+        name: "nested_range_kept",
+        statement: "A range that is strictly inside another is kept as a separate entry.",
+        seed: |strategies| strategies.intervals.inside = Inside::Kept,
+    }];
     const SETUPS: &[&str] = &["flat", "bits", "bits_after_prefix", "blocks"];
     const KINDS: &[&str] = &["add", "scatter", "merge"];
     const STEPS: u8 = 2;
-
-    fn seed_defect(strategies: &mut Strategies) {
-        strategies.intervals.inside = Inside::Kept;
-    }
 
     fn new(setup: &str, strategies: Strategies) -> Self {
         Self::build(setup, strategies.intervals)

@@ -9,7 +9,7 @@ use concord_systems::pullsync::wire::{
 use serde::Serialize;
 
 use crate::checker::Checkable;
-use crate::lockstep::{Comparison, Pair, compare};
+use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::protobuf::{self, Field, Value, delimited, varint};
 use crate::readable;
 use crate::registry::Precompiled;
@@ -179,10 +179,11 @@ impl Pair for Wire {
         fails at its first malformed field. The reader waits for the rest of an incomplete \
         frame. Messages are encoded canonically.";
     const WITNESS: (&str, &str) = ("late_error", "A malformed field follows a well-formed one.");
-    const VARIANT: (&str, &str) = (
-        "partial_body_decoded",
-        "The reader decodes a body before all of it has arrived.",
-    );
+    const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
+        name: "partial_body_decoded",
+        statement: "The reader decodes a body before all of it has arrived.",
+        seed: |strategies| strategies.body = Body::OneRead,
+    }];
     /// One setup per message kind, in the order of [`Kind::ALL`].
     const SETUPS: &[&str] = &[
         "syn",
@@ -196,10 +197,6 @@ impl Pair for Wire {
     ];
     const KINDS: &[&str] = &["append"];
     const STEPS: u8 = 2;
-
-    fn seed_defect(strategies: &mut Strategies) {
-        strategies.body = Body::OneRead;
-    }
 
     fn new(setup: &str, strategies: Strategies) -> Self {
         let at = Self::SETUPS.iter().position(|name| *name == setup);

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::checker::Checkable;
-use crate::lockstep::{Comparison, Pair, compare};
+use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::merkle::count_text;
 use crate::readable;
 use crate::registry::Precompiled;
@@ -276,17 +276,14 @@ impl Pair for Calls {
     const STATEMENT: &str = "Calls and queries return in order, each with the error or count that \
         follows from the history. Every change is synced in the step that makes it.";
     const WITNESS: (&str, &str) = ("calls_wait", "A call and a query wait for a store write.");
-    const VARIANT: (&str, &str) = (
-        "repeats_raise_counts",
-        "A repeated retweet or reply is counted again.",
-    );
+    const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
+        name: "repeats_raise_counts",
+        statement: "A repeated retweet or reply is counted again.",
+        seed: |strategies| strategies.repeats = Repeats::Counted,
+    }];
     const SETUPS: &[&str] = &["documented", "shipped", "without_store"];
     const KINDS: &[&str] = &["call", "invalid_call", "put", "query", "finish"];
     const STEPS: u8 = 4;
-
-    fn seed_defect(strategies: &mut Strategies) {
-        strategies.repeats = Repeats::Counted;
-    }
 
     fn new(setup: &str, strategies: Strategies) -> Self {
         let layout = if setup == "shipped" {

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use super::protocol::id_text;
 use crate::causal::group;
 use crate::checker::Checkable;
-use crate::lockstep::{Comparison, Pair, compare};
+use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::registry::Precompiled;
 use crate::violation::braced;
 
@@ -320,10 +320,11 @@ impl Pair for Damage {
         "gap_filled",
         "A peer supplied a damaged message, and the intact later ones were delivered.",
     );
-    const VARIANT: (&str, &str) = (
-        "damage_as_torn_tail",
-        "Recovery takes the first invalid entry for a torn tail, and drops all later entries.",
-    );
+    const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
+        name: "damage_as_torn_tail",
+        statement: "Recovery takes the first invalid entry for a torn tail, and drops all later entries.",
+        seed: |defect| *defect = Some(Defect::DamageAsTornTail),
+    }];
     const SETUPS: &[&str] = &["new", "replicated"];
     const KINDS: &[&str] = &["submit", "exchange", "tear", "damage"];
     const STEPS: u8 = 4;
@@ -332,10 +333,6 @@ impl Pair for Damage {
         "only the first node's journal is damaged",
         "each exchange is one step",
     ];
-
-    fn seed_defect(defect: &mut Option<Defect>) {
-        *defect = Some(Defect::DamageAsTornTail);
-    }
 
     fn new(setup: &str, defect: Option<Defect>) -> Self {
         let settings = group(Profile::Framed, 2, 0).settings;

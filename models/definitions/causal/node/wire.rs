@@ -11,7 +11,7 @@ use concord_systems::causal::framed::{
 use serde::Serialize;
 
 use crate::checker::Checkable;
-use crate::lockstep::{Comparison, Pair, compare};
+use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::protobuf::{self, Field, MAX_NUMBER, Value, delimited};
 use crate::readable::{self, counted};
 use crate::registry::Precompiled;
@@ -183,17 +183,14 @@ impl Pair for Wire {
         message that its fields encode, or fails with the reason and offset of its first \
         malformed field. Encoding and decoding a message returns it unchanged.";
     const WITNESS: (&str, &str) = ("late_error", "A malformed field follows a well-formed one.");
-    const VARIANT: (&str, &str) = (
-        "torn_frame_sent",
-        "A transfer starts with the first byte of a torn frame, followed by the complete frames.",
-    );
+    const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
+        name: "torn_frame_sent",
+        statement: "A transfer starts with the first byte of a torn frame, followed by the complete frames.",
+        seed: |torn| *torn = "1",
+    }];
     const SETUPS: &[&str] = &["empty"];
     const KINDS: &[&str] = &["append"];
     const STEPS: u8 = 2;
-
-    fn seed_defect(torn: &mut &'static str) {
-        *torn = "1";
-    }
 
     fn new(_: &str, torn: &'static str) -> Self {
         Self {

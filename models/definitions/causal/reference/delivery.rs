@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::checker::Checkable;
 use crate::cluster::letter;
-use crate::lockstep::{Comparison, Pair, compare};
+use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::readable;
 use crate::registry::Precompiled;
 use crate::violation::braced;
@@ -186,10 +186,11 @@ impl Pair for Delivery {
         "burst_delivered",
         "More than 64 messages of one sender were delivered.",
     );
-    const VARIANT: (&str, &str) = (
-        "fifo_only",
-        "A message waits only for earlier messages of its own sender.",
-    );
+    const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
+        name: "fifo_only",
+        statement: "A message waits only for earlier messages of its own sender.",
+        seed: |strategies| strategies.dependencies = Dependencies::OwnOnly,
+    }];
     const SETUPS: &[&str] = &[
         "3_restart",
         "3_sweep",
@@ -198,10 +199,6 @@ impl Pair for Delivery {
     ];
     const KINDS: &[&str] = &["receive"];
     const STEPS: u8 = 4;
-
-    fn seed_defect(strategies: &mut Strategies) {
-        strategies.dependencies = Dependencies::OwnOnly;
-    }
 
     fn new(setup: &str, strategies: Strategies) -> Self {
         let (members, scan, retries) = parameters(setup);

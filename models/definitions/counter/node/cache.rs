@@ -234,10 +234,19 @@ impl Pair for Cached {
         direct commits, even if its own entries return from a snapshot, and its log records restore every committed \
         entry.";
     const WITNESS: (&str, &str) = ("evicted", "A counter with committed counts is evicted.");
-    const VARIANT: (&str, &str) = (
-        "evicted_total_forgotten",
-        "A counter that was evicted counts from zero again.",
-    );
+    const VARIANTS: &[SeededBug<Self::Strategies>] = &[
+        SeededBug {
+            name: "evicted_total_forgotten",
+            statement: "A counter that was evicted counts from zero again.",
+            seed: |defect| *defect = Some(Defect::EvictedTotalForgotten),
+        },
+        SeededBug {
+            name: "merge_before_publication",
+            statement: "A node merges its own unpublished counts, which return from a snapshot of its store, as \
+                those of another process.",
+            seed: |defect| *defect = Some(Defect::MergeBeforePublication),
+        },
+    ];
     const SETUPS: &[&str] = &["empty", "stored", "resumed"];
     const KINDS: &[&str] = &[
         "add",
@@ -249,19 +258,6 @@ impl Pair for Cached {
     ];
     const STEPS: u8 = 4;
     const RESTRICTIONS: &[&str] = &["the cache has room for one counter"];
-
-    fn seed_defect(defect: &mut Option<Defect>) {
-        *defect = Some(Defect::EvictedTotalForgotten);
-    }
-
-    fn other_variants() -> Vec<SeededBug<Option<Defect>>> {
-        vec![SeededBug {
-            name: "merge_before_publication",
-            statement: "A node merges its own unpublished counts, which return from a snapshot of its store, as \
-                those of another process.",
-            strategies: Some(Defect::MergeBeforePublication),
-        }]
-    }
 
     fn new(setup: &str, defect: Option<Defect>) -> Self {
         let mut config = Config::new("a", generation(1));

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::checker::Checkable;
-use crate::lockstep::{Comparison, Pair, compare};
+use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::registry::Precompiled;
 use crate::{merkle::totals, readable};
 
@@ -323,17 +323,14 @@ impl Pair for Calls {
         reference queue of writes. Totals are stored under the keys of CTR-3, in the format of \
         CTR-6.";
     const WITNESS: (&str, &str) = ("flush_waits", "A flush waits behind another write.");
-    const VARIANT: (&str, &str) = (
-        "flush_writes_difference",
-        "A flush writes the change since the last flush instead of the total.",
-    );
+    const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
+        name: "flush_writes_difference",
+        statement: "A flush writes the change since the last flush instead of the total.",
+        seed: |strategies| strategies.flushed = FlushedTotal::Difference,
+    }];
     const SETUPS: &[&str] = &["each_bump", "grouped", "deferred_and_resumed"];
     const KINDS: &[&str] = &["write", "flush", "read", "stored", "published", "close"];
     const STEPS: u8 = 5;
-
-    fn seed_defect(strategies: &mut Strategies) {
-        strategies.flushed = FlushedTotal::Difference;
-    }
 
     fn new(setup: &str, mut strategies: Strategies) -> Self {
         let (grouped, resumes, key, normal) = match setup {

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::checker::Checkable;
-use crate::lockstep::{Comparison, Pair, compare};
+use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::readable;
 use crate::registry::Precompiled;
 
@@ -375,17 +375,14 @@ impl Pair for Replica {
         "blocks_released",
         "The replica merged every remote block and keeps only its head in memory.",
     );
-    const VARIANT: (&str, &str) = (
-        "heads_accumulate",
-        "A DAG walk keeps the old heads that it reaches instead of replacing them.",
-    );
+    const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
+        name: "heads_accumulate",
+        statement: "A DAG walk keeps the old heads that it reaches instead of replacing them.",
+        seed: |strategies| strategies.walk_root = WalkRoot::BesideHeads,
+    }];
     const SETUPS: &[&str] = &["empty"];
     const KINDS: &[&str] = &["announce", "repair", "put", "reannounce", "restart"];
     const STEPS: u8 = 3;
-
-    fn seed_defect(strategies: &mut Strategies) {
-        strategies.walk_root = WalkRoot::BesideHeads;
-    }
 
     fn new(_: &str, strategies: Strategies) -> Self {
         let dag = REMOTE.map(|(height, parents, key, value)| {

@@ -636,7 +636,7 @@ fn only(cluster: &mut Cluster, clients: &[(usize, &[Call])]) {
 
 /// Allows one forged message and no other fault.
 fn forged(cluster: &mut Cluster, kinds: &'static [Forgery]) {
-    debug_assert!(kinds.iter().all(|kind| FORGERIES.contains(kind)));
+    assert!(kinds.iter().all(|kind| FORGERIES.contains(kind)));
     only(cluster, &[]);
     cluster.bounds.faults.damages = 1;
     cluster.protocol.forgeries = kinds;
