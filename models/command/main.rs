@@ -60,7 +60,7 @@ fn main() -> ExitCode {
             return exit::USAGE;
         }
         execute(
-            parser(),
+            Command::command(),
             concord_models::SYSTEMS,
             vec![],
             arguments,
@@ -79,17 +79,6 @@ fn first_unavailable(arguments: &[OsString]) -> Option<&str> {
     }
     let mut names = words.filter_map(|word| word.split('=').next());
     names.find(|name| FULL_FLAGS.contains(name))
-}
-
-/// Returns the parser, whose help omits the flags of the distributed search.
-fn parser() -> clap::Command {
-    Command::command().mut_subcommands(|subcommand| {
-        let is_check = subcommand.get_name() == "check";
-        subcommand.mut_args(|flag| match flag.get_id().as_str() {
-            "hosts" | "process" | "workers" if is_check => flag.hide(true),
-            _ => flag,
-        })
-    })
 }
 
 fn dispatch(command: Command, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {

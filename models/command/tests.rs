@@ -1,9 +1,12 @@
 //! Tests of the command behind `cargo concord`. Its subcommands are those of `concord`, which `tests/cli` covers.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+use std::io;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use concord::cli::Console;
+use concord::models::SYSTEMS;
 use serde_json::Value;
 
 const VARIANT: &str = "counter/crdt@state_overwrites";
@@ -61,6 +64,18 @@ fn saved_counterexample_is_replayed_and_drawn() {
 }
 
 #[test]
+fn hints_quote_paths() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let checked = expect(folder, 0, &["check", VARIANT, "--out", "my files"]);
+    assert!(checked.contains(" rerun 'my files/counter-"), "{checked}");
+
+    expect(folder, 0, &["check", VARIANT, "--checkpoint", "my search"]);
+    let refused = expect(folder, 2, &["check", "stats", "--checkpoint", "my search"]);
+    assert!(refused.contains("`resume 'my search'`"), "{refused}");
+}
+
+#[test]
 fn limited_search_is_inconclusive() {
     let arguments = ["check", "counter/replicated@correct", "--max-states", "10"];
     assert!(expect(Path::new("."), 3, &arguments).contains("inconclusive"));
@@ -88,12 +103,35 @@ fn parts_of_the_full_command_say_how_to_get_it() {
 }
 
 #[test]
-fn help_omits_the_distributed_search() {
-    let text = expect(Path::new("."), 0, &["check", "-h"]);
-    assert!(
-        text.contains("--checkpoint <") && !text.contains("--workers <"),
-        "{text}"
-    );
+fn every_subcommand_of_the_full_command_runs_or_says_how_to_get_it() {
+    let mut help = Vec::new();
+    let mut console = Console {
+        input: &mut io::empty(),
+        output: &mut help,
+        errors: &mut io::sink(),
+        width: None,
+        interrupt: Default::default(),
+        owns_process: false,
+    };
+    concord::cli::run(SYSTEMS, ["concord".into(), "-h".into()], &mut console);
+    let help = String::from_utf8(help).unwrap();
+    let (_, rest) = help.split_once("Commands:\n").unwrap();
+    let (commands, _) = rest.split_once("\n\n").unwrap();
+    // The continuation lines of a description are indented further.
+    let names: Vec<_> = commands
+        .lines()
+        .filter_map(|line| line.strip_prefix("  ")?.split(' ').next())
+        .filter(|name| !["", "help"].contains(name))
+        .collect();
+    assert!(names.contains(&"check") && names.contains(&"prove"));
+    for name in names {
+        let output = run(Path::new("."), &[name, "-h"]);
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert!(
+            output.status.success() || error.contains("cargo install"),
+            "{name}: {error}"
+        );
+    }
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! Formats numbers, bounds and counterexamples for the terminal.
 
+use std::borrow::Cow;
 use std::fmt::Write as _;
+use std::path::Path;
 
 use anstyle::{AnsiColor, Style};
 use concord_checker::checker::{
@@ -33,6 +35,13 @@ pub(crate) const MAX_NAMES: usize = 6;
 
 /// The `expect` message for formatting into a `String`, which cannot fail.
 pub const WRITABLE: &str = "a string can be written to";
+
+/// Formats a path as one word of a shell command.
+pub(crate) fn shell_word(path: &Path) -> String {
+    let path = path.to_string_lossy();
+    // Only a NUL byte cannot be quoted, and no file has one in its name.
+    shlex::try_quote(&path).map_or_else(|_| path.to_string(), Cow::into_owned)
+}
 
 /// Formats a number with thousands separators: `12,345`.
 pub fn grouped(number: u64) -> String {

@@ -193,7 +193,7 @@ pub(crate) fn violation(
     let violates = Some(&*found.property);
     text += &explained(found, explanation, layout, violates);
     if let Some(file) = file {
-        writeln!(text, "  execute:    {rerun} {}", file.display()).expect(WRITABLE);
+        writeln!(text, "  execute:    {rerun} {}", text::shell_word(&file)).expect(WRITABLE);
     }
     text
 }

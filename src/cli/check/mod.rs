@@ -37,7 +37,7 @@ use crate::options::{
     parse_seconds, parse_size,
 };
 use crate::registry::{Registry, Selected, Which, open, set_options};
-use crate::text::counted;
+use crate::text::{counted, shell_word};
 use crate::{Console, exit, files};
 
 pub(crate) use backend::Backend;
@@ -127,16 +127,19 @@ pub struct Check {
         requires = "process",
         conflicts_with = "max_states"
     )]
+    #[arg(hide = !cfg!(feature = "distributed"))]
     hosts: Option<PathBuf>,
 
     /// The index of this process in --hosts, counted from 0.
     #[arg(long, value_name = "I", requires = "hosts")]
     #[serde(skip)]
+    #[arg(hide = !cfg!(feature = "distributed"))]
     process: Option<usize>,
 
     /// Run the distributed search with N in-process workers.
     #[arg(long, value_name = "N", conflicts_with_all = ["max_states", "hosts"])]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=MAX_WORKERS))]
+    #[arg(hide = !cfg!(feature = "distributed"))]
     workers: Option<u16>,
 
     /// Method by which nodes are checked (default: auto).
@@ -661,7 +664,7 @@ impl Check {
             "{} resume{} {}{}",
             self.program,
             self.flags,
-            self.checkpoint.as_ref()?.display(),
+            shell_word(self.checkpoint.as_ref()?),
             process.unwrap_or_default()
         ))
     }

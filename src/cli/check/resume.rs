@@ -90,8 +90,9 @@ pub(super) fn prepare(directory: &Path, check: &Check) -> Result<()> {
         ensure!(
             runs(&earlier) == runs(check),
             "{0} is the checkpoint of a check with other names or bounds, or other search options; nothing was \
-             changed. Continue with `resume {0}`, or use another directory",
-            directory.display()
+             changed. Continue with `resume {1}`, or use another directory",
+            directory.display(),
+            crate::text::shell_word(directory)
         );
     }
     saved::create(directory)?;
