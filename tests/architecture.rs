@@ -238,6 +238,24 @@ fn checker_folders_import_only_from_lower_layers() {
     }
 }
 
+/// A search sees a model only as a `Frontier`, and the simulator sees neither a model nor its types.
+#[test]
+fn searches_and_simulator_do_not_import_the_model() {
+    // These adapt a model, or take one as an argument.
+    const ABOVE: [&str; 3] = ["model", "breadth_first.rs", "diagnostics.rs"];
+    let folder = root("src/checker/search");
+    for (path, text) in sources(&folder) {
+        let file = path.strip_prefix(&folder).expect("it is below");
+        if ABOVE.iter().any(|above| file.starts_with(above)) {
+            continue;
+        }
+        for line in text.lines().filter(|line| !line.trim().starts_with("//")) {
+            let is_import = line.contains("crate::model") || line.contains("super::model");
+            assert!(!is_import, "{}: {line}", path.display());
+        }
+    }
+}
+
 #[test]
 fn checker_packages_depend_on_no_system() {
     for package in [
