@@ -21,7 +21,7 @@ const LINTS: &str = "#![allow(warnings, arithmetic_overflow, unconditional_panic
 const FEATURES: &str = "concord/cli,concord/nodes,concord/distributed";
 
 /// The key in [`Built::tests`] of the cores' unit tests.
-pub(crate) const UNIT_TESTS: &str = "concord_systems";
+pub(crate) const UNIT_TESTS: &str = "systems_unit";
 
 /// The directories of a mutation run.
 #[derive(Debug)]
@@ -60,7 +60,6 @@ struct Line {
 #[derive(Deserialize)]
 struct Target {
     name: String,
-    kind: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -85,16 +84,9 @@ pub(crate) fn build(
     judges: &BTreeSet<&str>,
 ) -> Result<Built> {
     let mut arguments = vec!["test", "--no-run"];
-    arguments.extend([
-        "-p",
-        "concord",
-        "-p",
-        "concord-systems",
-        "-p",
-        "concord-systems-tests",
-    ]);
+    arguments.extend(["-p", "concord", "-p", "concord-systems-tests"]);
     // Cargo builds the command for any integration test of its package.
-    arguments.extend(["--lib", "--test", "architecture"]);
+    arguments.extend(["--test", "architecture", "--test", UNIT_TESTS]);
     arguments.extend(judges.iter().flat_map(|judge| ["--test", judge]));
     // The proofs include the text of some cores, and cannot be built with switches in it.
     arguments.extend(["--no-default-features", "--features", FEATURES]);
@@ -197,12 +189,10 @@ fn blame(error: &Message, written: &BTreeMap<PathBuf, Written>) -> Option<usize>
 
 /// Returns the executables that cargo built, by target name.
 fn programs(lines: Vec<Line>) -> BTreeMap<String, PathBuf> {
-    let programs = lines.into_iter().filter_map(|line| {
-        let Target { name, kind } = line.target?;
-        // The root library's unit tests have the same name as the command.
-        (kind != ["lib"] || name == UNIT_TESTS).then_some((name, line.executable?))
-    });
-    programs.collect()
+    lines
+        .into_iter()
+        .filter_map(|line| Some((line.target?.name, line.executable?)))
+        .collect()
 }
 
 fn cargo(folders: &Folders, arguments: &[&str]) -> Result<(bool, Vec<Line>)> {
