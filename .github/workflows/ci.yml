@@ -22,7 +22,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [lints, systems, checker, prove, models, starters, tools]
+        job: [lints, features, systems, checker, prove, models, starters, tools]
     steps:
       - uses: actions/checkout@v4
         with:
