@@ -18,10 +18,13 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+import value_cases
+
 DEEP_FIXTURES = Path(__file__).parent / "deep"
 FIXTURES = Path(__file__).parent / "fixture"
 LIVE_FIXTURES = Path(__file__).parent / "live"
 TIMED_FIXTURES = Path(__file__).parent / "timed"
+VALUE_FIXTURES = Path(__file__).parent / "values"
 STRIP_INSTANCE = Path(__file__).parent / "strip_instance.py"
 TWIN = Path(__file__).parent / "twin"
 # The results of the twin in Rust, which its own test keeps up to date.
@@ -340,6 +343,12 @@ def check_pipelined_requests(project: Project) -> None:
         project.require(matches, f"{request}: expected {expected}", line)
 
 
+def check_values(project: Project) -> None:
+    shutil.copy(VALUE_FIXTURES / project.language.source, project.folder)
+    failures = value_cases.failures(project.language.name, project.language.command, project.folder)
+    project.require(not failures, "the library mishandles values or verdicts", "\n".join(failures))
+
+
 def check_twin(project: Project) -> None:
     """Checks that a protocol in Python has the counts and verdicts of its twin in Rust."""
     shutil.copy(TWIN / "node.py", project.folder)
@@ -398,6 +407,7 @@ def check_language(concord: Path, language: Language) -> Counts:
         check_pipelined_requests(deep)
         check_time(deep)
         check_deep_bug(deep)
+        check_values(project)
         if language.name == "python":
             check_twin(project)
         return counts

@@ -7,6 +7,7 @@
 package main
 
 import (
+	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,11 +15,14 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"reflect"
+	"regexp"
 	"runtime"
 	"sort"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // Only answers may reach standard output, so prints go to standard error.
@@ -170,7 +174,10 @@ func (n *Node[D, V]) Handle(bodyType string, handler func(Message) error) {
 func (n *Node[D, V]) OnStart(hook func() error) { n.start = hook }
 
 // OnTimer registers a one-shot timer, which fires once after SetTimer.
-func (n *Node[D, V]) OnTimer(name string, hook func() error) { n.timerHandlers[name] = hook }
+func (n *Node[D, V]) OnTimer(name string, hook func() error) {
+	marshalExactly(name, "the name of a timer", sent)
+	n.timerHandlers[name] = hook
+}
 
 // Every registers a periodic timer, which is set at each start and fires until CancelTimer.
 func (n *Node[D, V]) Every(name string, hook func() error, period ...time.Duration) {
@@ -208,7 +215,7 @@ func (n *Node[D, V]) NodeIDs() []string { return append([]string{}, n.ids...) }
 func (n *Node[D, V]) Send(dest string, body any) error {
 	for index, id := range n.ids {
 		if id == dest {
-			n.sends = append(n.sends, [2]any{index, mustMarshal(body)})
+			n.sends = append(n.sends, [2]any{index, marshalExactly(body, "body", sent)})
 			return nil
 		}
 	}
@@ -216,14 +223,14 @@ func (n *Node[D, V]) Send(dest string, body any) error {
 	if err != nil || !strings.HasPrefix(dest, "c") {
 		panic(fmt.Errorf("unknown recipient %q", dest))
 	}
-	n.replies = append(n.replies, [2]any{call, mustMarshal(body)})
+	n.replies = append(n.replies, [2]any{call, marshalExactly(body, "body", sent)})
 	return nil
 }
 
 // Reply replies to msg. To reply in a later step, store msg.Src and Send to it.
 func (n *Node[D, V]) Reply(msg Message, body any) error {
 	if id, ok := mustUnmarshal[map[string]json.RawMessage](msg.Body)["msg_id"]; ok {
-		fields := mustUnmarshal[map[string]json.RawMessage](mustMarshal(body))
+		fields := mustUnmarshal[map[string]json.RawMessage](marshalExactly(body, "body", sent))
 		fields["in_reply_to"] = id
 		body = fields
 	}
@@ -297,14 +304,40 @@ func (n *Node[D, V]) Run() error {
 		for index := 0; index < request.Nodes; index++ {
 			n.ids = append(n.ids, fmt.Sprint("n", index))
 		}
-		respond := n.answer
-		if request.Invariant != nil {
-			respond = n.check
-		}
-		if err := encoder.Encode(respond(request)); err != nil {
+		if err := encoder.Encode(n.respond(request)); err != nil {
 			return err
 		}
 	}
+}
+
+// respond answers a request, also if the node's code panics.
+func (n *Node[D, V]) respond(request nodeRequest) (answer Body) {
+	defer func() {
+		switch cause := recover().(type) {
+		case choiceNeeded:
+			answer = Body{"choose": cause}
+		case timeNeeded:
+			answer = Body{"needs_time": true}
+		case failedAssertion:
+			answer = Body{"assertion": string(cause) + shortTrace()}
+		default:
+			// The cause is nil both after a return and after panic(nil).
+			if answer == nil {
+				answer = Body{"error": fmt.Sprint("panic: ", cause, shortTrace())}
+			}
+		}
+		if request.Invariant != nil && (answer["choose"] != nil || answer["needs_time"] != nil) {
+			answer = Body{"error": "an invariant cannot use a choice or the time"}
+		}
+		if len(n.drawn) > 0 {
+			answer["choices"] = n.drawn
+		}
+	}()
+	n.choices, n.drawn, n.seed, n.time = nil, nil, nil, nil
+	if request.Invariant != nil {
+		return n.check(request)
+	}
+	return n.answer(request)
 }
 
 func (n *Node[D, V]) check(request nodeRequest) Body {
@@ -320,25 +353,9 @@ func (n *Node[D, V]) check(request nodeRequest) Body {
 	return Body{"holds": true}
 }
 
-func (n *Node[D, V]) answer(request nodeRequest) (answer Body) {
-	defer func() {
-		switch cause := recover().(type) {
-		case nil:
-		case choiceNeeded:
-			answer = Body{"choose": cause}
-		case timeNeeded:
-			answer = Body{"needs_time": true}
-		case failedAssertion:
-			answer = Body{"assertion": string(cause) + shortTrace()}
-		default:
-			answer = Body{"error": fmt.Sprint("panic: ", cause, shortTrace())}
-		}
-		if len(n.drawn) > 0 {
-			answer["choices"] = n.drawn
-		}
-	}()
+func (n *Node[D, V]) answer(request nodeRequest) Body {
 	n.id = n.ids[request.Node]
-	n.sends, n.replies, n.resets, n.drawn, n.seed = nil, nil, nil, nil, nil
+	n.sends, n.replies, n.resets = nil, nil, nil
 	isLive := request.Instance != nil
 	// The audit relies on these steps running on live objects, with no copy between them.
 	for _, input := range append(n.load(request), request.Inputs...) {
@@ -349,7 +366,7 @@ func (n *Node[D, V]) answer(request nodeRequest) (answer Body) {
 			return Body{"error": err.Error()}
 		}
 	}
-	answer = Body{
+	answer := Body{
 		"timers":     n.timers,
 		"sends":      append([][2]any{}, n.sends...),
 		"replies":    append([][2]any{}, n.replies...),
@@ -366,12 +383,12 @@ func (n *Node[D, V]) answer(request nodeRequest) (answer Body) {
 		skips[field] = isLive
 	}
 	if !skips["state"] {
-		answer["state"] = mustMarshal(n.snapshot())
+		answer["state"] = marshalExactly(n.snapshot(), "state", restored)
 		answer["durable"] = mustMarshal(durableState[D]{n.Durable})
 	}
 	for _, field := range sortedKeys(n.observers) {
 		if !skips[field] {
-			answer[field] = mustMarshal(n.observers[field]())
+			answer[field] = marshalExactly(n.observers[field](), field, sent)
 		}
 	}
 	if isLive {
@@ -452,6 +469,173 @@ func millisOr(duration []time.Duration, fallback *float64) *float64 {
 	}
 	millis := float64(duration[0]) / float64(time.Millisecond)
 	return &millis
+}
+
+// The way in which the JSON of a value is decoded.
+type valueDecoding int
+
+const (
+	// The recipient chooses the types.
+	sent valueDecoding = iota
+	// The library restores the value into its own type.
+	restored
+	// The library restores the value into an interface, where each number becomes a float64.
+	restoredUntyped
+)
+
+// marshalExactly returns the JSON of a value. It panics if encoding/json would silently lose a part.
+func marshalExactly(value any, name string, decoding valueDecoding) json.RawMessage {
+	// Marshaling comes first, because it rejects cycles, which findLoss would follow forever.
+	data := mustMarshal(value)
+	if loss := findLoss(reflect.ValueOf(value), decoding); loss != "" {
+		panic("not JSON data: " + name + loss)
+	}
+	return data
+}
+
+// findLoss returns the path and the description of a part that JSON would lose, or "".
+func findLoss(value reflect.Value, decoding valueDecoding) (loss string) {
+	if !value.IsValid() {
+		return ""
+	}
+	if value.Kind() == reflect.Interface {
+		if decoding == restored {
+			decoding = restoredUntyped
+		}
+		return findLoss(value.Elem(), decoding)
+	}
+	if marshalsItself(value) || value.CanInt() || value.CanUint() {
+		if decoding == restoredUntyped {
+			return findRounded(value)
+		}
+		return ""
+	}
+	switch value.Kind() {
+	case reflect.String:
+		if !utf8.ValidString(value.String()) {
+			return fmt.Sprintf(" is the invalid UTF-8 string %q", value.String())
+		}
+	case reflect.Pointer:
+		return findLoss(value.Elem(), decoding)
+	case reflect.Slice, reflect.Array:
+		for index := 0; index < value.Len(); index++ {
+			if loss := findLoss(value.Index(index), decoding); loss != "" {
+				return fmt.Sprintf("[%d]%s", index, loss)
+			}
+		}
+	case reflect.Map:
+		for entry := value.MapRange(); entry.Next(); {
+			key := entry.Key()
+			found := findLoss(key, sent) + findLoss(entry.Value(), decoding)
+			if found == "" {
+				continue
+			}
+			// The least one is reported, because the order of a map differs between processes.
+			if found = fmt.Sprintf("[%#v]%s", key, found); loss == "" || found < loss {
+				loss = found
+			}
+		}
+	case reflect.Struct:
+		for _, field := range fieldsOf(value.Type()) {
+			// An error means that the field is behind an embedded pointer that is nil.
+			item, err := value.FieldByIndexErr(field.Index)
+			if err != nil || item.IsZero() {
+				continue
+			}
+			if field.omission != "" {
+				return fmt.Sprintf(".%s is %s of %s", field.Name, field.omission, value.Type())
+			}
+			if loss := findLoss(item, decoding); loss != "" {
+				return "." + field.Name + loss
+			}
+		}
+	}
+	return loss
+}
+
+// marshalsItself returns whether a value defines its own JSON, as time.Time does.
+func marshalsItself(value reflect.Value) bool {
+	if value.CanAddr() && value.Kind() != reflect.Pointer {
+		value = value.Addr()
+	}
+	if value.Type().NumMethod() == 0 || !value.CanInterface() {
+		return false
+	}
+	switch value.Interface().(type) {
+	case json.Marshaler, encoding.TextMarshaler, json.Number, *json.Number:
+		return true
+	}
+	return false
+}
+
+// Strings are matched too, so that the digits in them are skipped.
+var stringOrNumber = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|[\d.eE+-]+`)
+
+// findRounded describes an integer in the JSON of a value that a float64 would change, or returns "".
+func findRounded(value reflect.Value) string {
+	if value.CanInt() && math.Abs(float64(value.Int())) < 1<<53 || value.CanUint() && value.Uint() < 1<<53 {
+		return ""
+	}
+	for _, token := range stringOrNumber.FindAllString(string(mustMarshal(value.Interface())), -1) {
+		number, _ := strconv.ParseFloat(token, 64)
+		if !strings.ContainsAny(token, `".eE`) && strconv.FormatFloat(number, 'f', -1, 64) != token {
+			return fmt.Sprintf(" has the integer %s inside an interface, which restores it as a float64", token)
+		}
+	}
+	return ""
+}
+
+// A field of a struct, or of a struct that it embeds.
+type jsonField struct {
+	reflect.StructField
+	key string
+	// The reason why encoding/json omits the field, or "".
+	omission string
+}
+
+var knownFields = map[reflect.Type][]jsonField{}
+
+// fieldsOf returns the fields of a struct, except those with the tag `json:"-"`.
+func fieldsOf(structType reflect.Type) []jsonField {
+	fields, isKnown := knownFields[structType]
+	if isKnown {
+		return fields
+	}
+	// An empty entry ends the recursion for a struct that embeds a pointer to itself.
+	knownFields[structType] = nil
+	for index := 0; index < structType.NumField(); index++ {
+		field := structType.Field(index)
+		key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		target := field.Type
+		if target.Kind() == reflect.Pointer {
+			target = target.Elem()
+		}
+		isEmbedded := field.Anonymous && target.Kind() == reflect.Struct
+		switch {
+		case field.Tag.Get("json") == "-":
+		case isEmbedded && key == "":
+			for _, inner := range fieldsOf(target) {
+				inner.Index = append([]int{index}, inner.Index...)
+				fields = append(fields, inner)
+			}
+		case !isEmbedded && !field.IsExported():
+			fields = append(fields, jsonField{field, "", "an unexported field"})
+		case key == "":
+			fields = append(fields, jsonField{field, field.Name, ""})
+		default:
+			fields = append(fields, jsonField{field, key, ""})
+		}
+	}
+	// Among the fields with one key, encoding/json keeps at most the outermost.
+	for index, field := range fields {
+		for other, rival := range fields {
+			if other != index && field.key != "" && rival.key == field.key && len(rival.Index) <= len(field.Index) {
+				fields[index].omission = "a field that has the JSON key of another field"
+			}
+		}
+	}
+	knownFields[structType] = fields
+	return fields
 }
 
 func mustMarshal(value any) json.RawMessage {

@@ -10,6 +10,7 @@
 const { AssertionError } = require("node:assert");
 const path = require("node:path");
 const readline = require("node:readline");
+const { inspect, types } = require("node:util");
 
 /** @typedef {Record<string, any>} Body */
 /**
@@ -94,6 +95,7 @@ class Node {
    * @param {() => void} hook
    */
   onTimer(name, hook) {
+    if (typeof name !== "string") throw new TypeError(`the name of a timer must be a string, not ${show(name)}`);
     this.#timerHandlers.set(name, synchronous(hook));
   }
 
@@ -148,8 +150,8 @@ class Node {
    * @param {Body} body
    */
   send(dest, body) {
-    if (this.nodeIds.includes(dest)) this.#sends.push([this.nodeIds.indexOf(dest), copy(body)]);
-    else if (/^c\d+$/.test(dest)) this.#replies.push([Number(dest.slice(1)), copy(body)]);
+    if (this.nodeIds.includes(dest)) this.#sends.push([this.nodeIds.indexOf(dest), copy(body, ["body"])]);
+    else if (/^c\d+$/.test(dest)) this.#replies.push([Number(dest.slice(1)), copy(body, ["body"])]);
     else throw new Error(`unknown recipient ${JSON.stringify(dest)}`);
   }
 
@@ -159,7 +161,12 @@ class Node {
    * @param {Body} body
    */
   reply(msg, body) {
-    this.send(msg.src, "msg_id" in msg.body ? { ...body, in_reply_to: msg.body.msg_id } : body);
+    if ("msg_id" in msg.body) {
+      // Spreading would turn any other value, such as a Map, into an object.
+      if (!isPlainObject(body)) throw new TypeError(`the reply to a msg_id must be a plain object, not ${show(body)}`);
+      body = { ...body, in_reply_to: msg.body.msg_id };
+    }
+    this.send(msg.src, body);
   }
 
   /**
@@ -187,9 +194,10 @@ class Node {
    * @returns {number}
    */
   choose(count) {
+    if (!Number.isInteger(count)) throw new TypeError(`the number of choices must be an integer, not ${show(count)}`);
     const choice = this.#choices.shift();
     if (choice !== undefined) return choice;
-    if (this.#seed === undefined || !Number.isInteger(count) || count < 1 || count > 100) this.#need({ choose: count });
+    if (this.#seed === undefined || count < 1 || count > 100) this.#need({ choose: count });
     const drawn = random(this.#seed, this.#drawn.length) % count;
     this.#drawn.push(drawn);
     return drawn;
@@ -219,39 +227,57 @@ class Node {
       const request = JSON.parse(line);
       if (request.protocol !== 1) throw new Error(`unsupported protocol version ${request.protocol}`);
       this.nodeIds = Array.from({ length: request.nodes }, (_, index) => `n${index}`);
-      this.#needed = this.#seed = undefined;
-      this.#drawn = [];
-      const answer = "invariant" in request ? this.#check(request) : this.#answer(request);
+      this.#needed = this.#seed = this.#time = undefined;
+      [this.#choices, this.#drawn] = [[], []];
+      const answer = typeof request.invariant === "string" ? this.#check(request, line) : this.#answer(request, line);
       const choices = this.#drawn.length > 0 ? this.#drawn : undefined;
       writeAnswer(`${JSON.stringify(this.#needed ?? { ...answer, choices })}\n`);
     });
   }
 
-  /** @param {Body} request */
-  #check(request) {
-    const { invariant, calls, views } = request;
-    const result = calls ? this.#historyInvariants.get(invariant)?.(calls, views) : this.#invariants.get(invariant)?.(views);
-    return typeof result === "string" ? { holds: false, why: result } : { holds: Boolean(result) };
+  /**
+   * @param {Body} request
+   * @param {string} line The text of the request.
+   */
+  #check({ invariant, calls, views }, line) {
+    try {
+      requireExactIntegers(line);
+      const result = calls ? this.#historyInvariants.get(invariant)?.(calls, views) : this.#invariants.get(invariant)?.(views);
+      if (typeof result === "string") return { holds: false, why: result };
+      if (typeof result === "boolean") return { holds: result };
+      ignoreRejection(result);
+      return { error: `the invariant returned ${show(result)}, not true, false or a reason` };
+    } catch (error) {
+      if (!this.#needed) return failure(error);
+      this.#needed = undefined;
+      return { error: "an invariant cannot use a choice or the time" };
+    }
   }
 
-  /** @param {Body} request */
-  #answer(request) {
+  /**
+   * @param {Body} request
+   * @param {string} line The text of the request.
+   */
+  #answer(request, line) {
     this.nodeId = this.nodeIds[request.node];
-    const { instance } = request;
+    const instance = request.instance ?? undefined;
     const isLive = instance !== undefined;
     const skip = (isLive && request.skip) || [];
     [this.#sends, this.#replies, this.#resets] = [[], [], new Set()];
     try {
+      const start = this.#load(request);
+      // This follows the load, so that a failure also discards the instance.
+      requireExactIntegers(line);
       // The audit relies on these steps running on live objects, with no copy between them.
-      for (const input of [...this.#load(request), ...request.inputs]) {
-        this.#seed = isLive ? input.seed : undefined;
+      for (const input of [...start, ...request.inputs]) {
+        this.#seed = isLive ? (input.seed ?? undefined) : undefined;
         this.#apply(input);
       }
       const state = skip.includes("state") ? undefined : this.#snapshot();
-      const timers = copy(this.#listedTimers());
+      const timers = copy(this.#listedTimers(), ["timers"]);
       const reset = [...this.#resets].filter((name) => typeof this.#timers.get(name) === "number").sort();
       const observers = [...this.#observers].filter(([field]) => !skip.includes(field));
-      const observed = Object.fromEntries(observers.map(([field, observe]) => [field, copy(observe() ?? null)]));
+      const observed = Object.fromEntries(observers.map(([field, observe]) => [field, copy(observe() ?? null, [field])]));
       if (isLive) this.#instances.set(instance, [this.durable, this.volatile, this.#timers, this.#time]);
       return {
         ...observed,
@@ -267,7 +293,7 @@ class Node {
         ...(this.#historyInvariants.size > 0 && { history_invariants: [...this.#historyInvariants.keys()].sort() }),
       };
     } catch (error) {
-      return { [error instanceof AssertionError ? "assertion" : "error"]: describe(error) };
+      return failure(error);
     }
   }
 
@@ -282,7 +308,7 @@ class Node {
     if (resume) {
       if (!kept) throw new Error("an earlier step of this instance has failed");
       [this.durable, this.volatile, this.#timers, this.#time] = kept;
-    } else if (state !== null) {
+    } else if (state) {
       this.#restore(state);
     } else if (inputs[0]?.durable === undefined) {
       return [{ type: "restart", durable: {}, time: 0, choices, seed }];
@@ -297,16 +323,19 @@ class Node {
     this.#drawn = [];
     this.#time = input.time;
     if (input.type === "restart") {
-      [this.durable, this.volatile] = [input.durable ?? this.durable, {}];
+      // Null is a value of `durable`. Without it, the state of the previous request's node would remain.
+      if (input.durable !== undefined) this.durable = input.durable;
+      this.volatile = {};
       this.#timers = new Map(this.#periodic);
-      this.#start();
+      requireFinished(this.#start());
     } else if (input.type === "timer") {
       if (!this.#periodic.has(input.name)) this.cancelTimer(input.name);
-      this.#timerHandlers.get(input.name)?.();
+      requireFinished(this.#timerHandlers.get(input.name)?.());
     } else {
       const handler = this.#handlers.get(input.body?.type);
       if (!handler) throw new Error(`no handler for ${JSON.stringify(input.body)}`);
-      handler({ src: input.type === "call" ? `c${input.id}` : `n${input.from}`, dest: this.nodeId, body: input.body });
+      const src = input.type === "call" ? `c${input.id}` : `n${input.from}`;
+      requireFinished(handler({ src, dest: this.nodeId, body: input.body }));
     }
   }
 
@@ -320,7 +349,7 @@ class Node {
   #snapshot() {
     const state = { durable: this.durable, volatile: this.volatile, timers: this.#listedTimers() };
     const shared = findShared(state, [], new Map());
-    return copy(shared.length > 0 ? { ...state, $shared: shared } : state);
+    return copy(shared.length > 0 ? { ...state, $shared: shared } : state, ["state"]);
   }
 
   /** @param {Snapshot} state */
@@ -371,18 +400,97 @@ function synchronous(handler) {
 }
 
 /**
+ * Rejects the result of a handler whose work is still to be done, since the step would end without it.
+ * @param {any} result
+ */
+function requireFinished(result) {
+  if (typeof result?.then !== "function" && !types.isGeneratorObject(result)) return;
+  ignoreRejection(result);
+  throw new TypeError(`a handler cannot be async or a generator: it returned ${show(result)}`);
+}
+
+/**
+ * Keeps a promise that has been refused from ending the process if it is rejected later.
+ * @param {unknown} value
+ */
+function ignoreRejection(value) {
+  if (types.isPromise(value)) value.catch(() => {});
+}
+
+/**
+ * Rejects JSON text with an integer that `JSON.parse` rounds.
+ * @param {string} text
+ */
+function requireExactIntegers(text) {
+  // Integers with fewer digits are below 2^53.
+  if (!/\d{16}/.test(text)) return;
+  // Strings are matched too, so that the digits in them are skipped.
+  for (const [token] of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[\d.eE+-]+/g)) {
+    if (/^-?\d{16,}$/.test(token) && String(Number(token)) !== token) {
+      throw new RangeError(`JavaScript would round the integer ${token}; send it as a string`);
+    }
+  }
+}
+
+/**
  * Returns a deep copy. Rejects values such as a Set or NaN, which JSON would lose silently.
  * @param {any} value
+ * @param {(string | number)[]} keys The path of `value`. It is a stack, which saves an array for each item.
  * @returns {any}
  */
-function copy(value) {
-  if (value === null || ["string", "boolean"].includes(typeof value) || Number.isFinite(value)) return value;
-  if (Array.isArray(value)) return Array.from(value, copy);
-  if (typeof value !== "object" || ![Object.prototype, null].includes(Object.getPrototypeOf(value))) {
-    throw new TypeError(`not JSON data: ${typeof value === "object" ? value.constructor.name : String(value)}`);
+function copy(value, keys) {
+  if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value)) return value;
+  // concord accepts far fewer levels, so this refuses no valid value.
+  if (keys.length > 500) throw new TypeError(`not JSON data: ${keys.slice(0, 5).join(".")} has a cycle or is too deep`);
+  /** @type {(problem: string) => TypeError} */
+  const invalid = (problem) => new TypeError(`not JSON data: ${keys.join(".")} ${problem}`);
+  /** @type {(item: unknown, key: string | number) => any} */
+  const copyItem = (item, key) => {
+    keys.push(key);
+    const copied = copy(item, keys);
+    keys.pop();
+    return copied;
+  };
+  if (Array.isArray(value)) {
+    // `Array.from` visits the holes of a sparse array, and `map` does not.
+    const items = Array.from(value, copyItem);
+    if (Object.values(value).length > items.length) throw invalid(`is an array with the property ${Object.keys(value).at(-1)}`);
+    return items;
   }
-  const keys = Object.keys(value).filter((key) => value[key] !== undefined);
-  return Object.fromEntries(keys.map((key) => [key, copy(value[key])]));
+  if (!isPlainObject(value)) {
+    ignoreRejection(value);
+    throw invalid(`is ${show(value)}`);
+  }
+  const symbol = Object.getOwnPropertySymbols(value).find((key) => Object.prototype.propertyIsEnumerable.call(value, key));
+  if (symbol) throw invalid(`has the key ${String(symbol)}`);
+  /** @type {Body} */
+  let copied = {};
+  for (const key of Object.keys(value)) {
+    if (value[key] === undefined) continue;
+    // Assignment is faster, but for this key it would set the prototype.
+    if (key === "__proto__") copied = { ...copied, [key]: copyItem(value[key], key) };
+    else copied[key] = copyItem(value[key], key);
+  }
+  return copied;
+}
+
+/** @param {unknown} value */
+function isPlainObject(value) {
+  return typeof value === "object" && value !== null && [Object.prototype, null].includes(Object.getPrototypeOf(value));
+}
+
+/**
+ * Names a primitive value, or the type of any other.
+ * @param {any} value
+ */
+function show(value) {
+  if (Object(value) !== value) return inspect(value);
+  return `a value of type ${value.constructor?.name || value[Symbol.toStringTag] || "Object"}`;
+}
+
+/** @param {unknown} error */
+function failure(error) {
+  return { [error instanceof AssertionError ? "assertion" : "error"]: describe(error) };
 }
 
 /**
@@ -390,7 +498,7 @@ function copy(value) {
  * @param {unknown} error
  */
 function describe(error) {
-  if (!(error instanceof Error)) return String(error);
+  if (!(error instanceof Error)) return typeof error === "string" ? error : inspect(error);
   const frames = (error.stack ?? "")
     .split("\n")
     .filter((line) => /^\s+at .*:\d+\)?$/.test(line) && !line.includes(__filename) && !/[ (]node:/.test(line))

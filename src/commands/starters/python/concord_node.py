@@ -10,10 +10,11 @@ from __future__ import annotations
 
 import inspect
 import json
+import math
 import os
 import sys
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterator
 from dataclasses import dataclass
 from functools import reduce
 from operator import getitem
@@ -126,9 +127,9 @@ class Node:
     def send(self, dest: str, body: Body) -> None:
         """Sends a copy of `body` to a node, or to a client as the reply to its call."""
         if dest in self.node_ids:
-            self._sends.append((self.node_ids.index(dest), _copy(body)))
+            self._sends.append((self.node_ids.index(dest), _copy(body, "body")))
         elif dest[:1] == "c" and dest[1:].isdecimal():
-            self._replies.append((int(dest[1:]), _copy(body)))
+            self._replies.append((int(dest[1:]), _copy(body, "body")))
         else:
             raise ValueError(f"unknown recipient {dest!r}")
 
@@ -154,6 +155,8 @@ class Node:
 
     def choose(self, count: int) -> int:
         """Returns a number below `count`, which is at most 100. A search tries each one."""
+        if not isinstance(count, int):
+            raise TypeError(f"the number of choices must be an integer, not {count!r}")
         if self._choices:
             return self._choices.pop(0)
         if self._seed is None or not 1 <= count <= 100:
@@ -174,25 +177,35 @@ class Node:
             if request["protocol"] != 1:
                 sys.exit(f"unsupported protocol version {request['protocol']}")
             self.node_ids = [f"n{index}" for index in range(request["nodes"])]
-            self._seed, self._drawn = None, []
-            answer = self._check(request) if "invariant" in request else self._answer(request)
+            self._seed, self._time, self._choices, self._drawn = None, None, [], []
+            is_step = request.get("invariant") is None
+            answer = self._answer(request) if is_step else self._check(request)
             if self._drawn:
                 answer["choices"] = self._drawn
             self._output.write(_encode(answer) + "\n")
             self._output.flush()
 
     def _check(self, request: Body) -> Body:
-        if "calls" in request:
-            predicate = self._history_invariants[request["invariant"]]
-            result = predicate(request["calls"], request["views"])
-        else:
-            result = self._invariants[request["invariant"]](request["views"])
-        return {"holds": False, "why": result} if isinstance(result, str) else {"holds": result}
+        name, calls, views = request["invariant"], request.get("calls"), request["views"]
+        try:
+            if calls is None:
+                result = self._invariants[name](views)
+            else:
+                result = self._history_invariants[name](calls, views)
+        except _Needed:
+            return {"error": "an invariant cannot use a choice or the time"}
+        except Exception as error:
+            return _failure(error)
+        if isinstance(result, str):
+            return {"holds": False, "why": result}
+        if isinstance(result, bool):
+            return {"holds": result}
+        return {"error": f"the invariant returned {_show(result)}, not True, False or a reason"}
 
     def _answer(self, request: Body) -> Body:
         self.node_id = self.node_ids[request["node"]]
-        is_live = "instance" in request
-        skip = request.get("skip", []) if is_live else []
+        is_live = request.get("instance") is not None
+        skip = (request.get("skip") or []) if is_live else []
         self._sends, self._replies, self._resets = [], [], set()
         try:
             # The audit relies on these steps running on live objects, with no copy between them.
@@ -200,12 +213,12 @@ class Node:
                 self._seed = step.get("seed") if is_live else None
                 self._apply(step)
             state = None if "state" in skip else self._snapshot()
-            timers = state["timers"] if state else _copy(self._listed_timers())
-            observed = {k: _copy(read()) for k, read in self._observers.items() if k not in skip}
+            timers = state["timers"] if state else _copy(self._listed_timers(), "timers")
+            observed = {k: _copy(get(), k) for k, get in self._observers.items() if k not in skip}
         except _Needed as needed:
             return dict(needed.args[0])
         except Exception as error:
-            return {"assertion" if isinstance(error, AssertionError) else "error": _describe(error)}
+            return _failure(error)
         if is_live:
             observed["instance"] = instance = request["instance"]
             self._instances[instance] = (self.durable, self.volatile, self._timers, self._time)
@@ -233,30 +246,30 @@ class Node:
             if instance is None:
                 raise LookupError("an earlier step of this instance has failed")
             self.durable, self.volatile, self._timers, self._time = instance
-        elif request["state"] is not None:
+        elif request.get("state") is not None:
             self._restore(request["state"])
         elif not (inputs and "durable" in inputs[0]):
-            random = {"choices": request.get("choices", []), "seed": request.get("seed")}
+            random = {"choices": request.get("choices"), "seed": request.get("seed")}
             return [{"type": "restart", "durable": {}, "time": 0.0, **random}]
         return []
 
     def _apply(self, step: Body) -> None:
-        self._sends, self._replies, self._choices = [], [], list(step.get("choices", []))
+        self._sends, self._replies, self._choices = [], [], list(step.get("choices") or [])
         self._resets, self._drawn, self._time = set(), [], step.get("time")
         if step["type"] == "restart":
             self.durable, self.volatile = step.get("durable", self.durable), {}
             self._timers = dict(self._periodic)
-            self._start()
+            _require_finished(self._start())
         elif step["type"] == "timer":
             if step["name"] not in self._periodic:
                 self.cancel_timer(step["name"])
-            self._timer_handlers[step["name"]]()
+            _require_finished(self._timer_handlers[step["name"]]())
         else:
             src = f"c{step['id']}" if step["type"] == "call" else f"n{step['from']}"
             body = step["body"]
             if not isinstance(body, dict) or body.get("type") not in self._handlers:
                 raise LookupError(f"no handler for {json.dumps(body)}")
-            self._handlers[body["type"]](Message(src, self.node_id, body))
+            _require_finished(self._handlers[body["type"]](Message(src, self.node_id, body)))
 
     def _listed_timers(self) -> Any:
         if any(ms is not None for ms in self._timers.values()):
@@ -266,9 +279,10 @@ class Node:
     def _snapshot(self) -> Any:
         timers = self._listed_timers()
         state = {"durable": self.durable, "volatile": self.volatile, "timers": timers}
-        snapshot = _copy(state)
+        # A tuple may leave the node as a list, but a restored node must equal the original.
+        snapshot = _copy(state, "state", lists=(list,))
         if snapshot != state:
-            raise TypeError("the state is not JSON data: use lists, and strings as keys")
+            raise TypeError("not JSON data: the state differs from its copy")
         if _has_shared(state):
             snapshot["$shared"] = list(_find_shared(state, [], {}))
         return snapshot
@@ -321,8 +335,57 @@ def _register(table: dict[str, _Function], name: str, function: _Function) -> _F
     return function
 
 
-def _copy(value: Any) -> Any:
-    return _decode(_encode(value))[0]
+def _require_finished(result: object) -> None:
+    """Rejects the result of a handler whose work is still to be done, since nothing would do it."""
+    if result is not None and isinstance(result, Awaitable | Generator | AsyncGenerator):
+        raise TypeError(f"a handler cannot be async or a generator: it returned {_show(result)}")
+
+
+def _copy(value: Any, name: str, lists: tuple[type, ...] = (list, tuple)) -> Any:
+    """Returns a deep copy. Rejects values that JSON would change, such as the key 1."""
+    try:
+        copy = _decode(_encode(value))[0]
+    except (TypeError, ValueError):
+        _require_json(value, name, lists)
+        raise
+    # The comparison is much faster than the search for the cause of a difference.
+    if copy != value:
+        _require_json(value, name, lists)
+    return copy
+
+
+def _require_json(value: Any, path: str, lists: tuple[type, ...], *parents: int) -> None:
+    """Raises an error with the path of the first part of `value` that JSON cannot carry."""
+    if id(value) in parents:
+        raise TypeError(f"not JSON data: {path} contains itself")
+    if isinstance(value, dict):
+        for key, item in value.items():
+            if not _is_text(key):
+                raise TypeError(f"not JSON data: a key of {path} is {_show(key)}")
+            _require_json(item, f"{path}[{key!r}]", lists, *parents, id(value))
+    elif isinstance(value, list | tuple) and isinstance(value, lists):
+        for index, item in enumerate(value):
+            _require_json(item, f"{path}[{index}]", lists, *parents, id(value))
+    else:
+        is_number = isinstance(value, int) or isinstance(value, float) and math.isfinite(value)
+        if not (value is None or is_number or _is_text(value)):
+            raise TypeError(f"not JSON data: {path} is {_show(value)}")
+
+
+def _is_text(value: object) -> bool:
+    """Returns whether `value` is a string without surrogates, which JSON would join in pairs."""
+    return isinstance(value, str) and value.encode(errors="ignore").decode() == value
+
+
+def _show(value: object) -> str:
+    """Names a value without its address, which would differ between processes."""
+    if value is None or isinstance(value, int | float | str):
+        return ascii(value)
+    return f"a value of type {type(value).__name__}"
+
+
+def _failure(error: Exception) -> Body:
+    return {"assertion" if isinstance(error, AssertionError) else "error": _describe(error)}
 
 
 def _describe(error: Exception) -> str:
