@@ -114,7 +114,7 @@ fn every_subcommand_of_the_full_command_runs_or_says_how_to_get_it() {
         owns_process: false,
     };
     concord::cli::run(SYSTEMS, ["concord".into(), "-h".into()], &mut console);
-    let help = String::from_utf8(help).unwrap();
+    let help = anstream::adapter::strip_str(str::from_utf8(&help).unwrap()).to_string();
     let (_, rest) = help.split_once("Commands:\n").unwrap();
     let (commands, _) = rest.split_once("\n\n").unwrap();
     // The continuation lines of a description are indented further.
