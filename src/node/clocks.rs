@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::cluster::Message;
 use crate::json::Json;
 use crate::step::Timer;
 use crate::zone::{Initial, Zone};
@@ -30,11 +31,27 @@ impl Timing {
         let error = (nanos * u128::from(self.drift_ppm)).div_ceil(MILLION.into());
         [nanos - error, nanos + error].map(|bound| bound as i64)
     }
+
+    /// Returns the greatest age of a clock, in nanoseconds.
+    pub(crate) fn deadline(self, clock: &Clock) -> i64 {
+        match clock {
+            Clock::Timer { duration, .. } => self.expiry(*duration)[1],
+            Clock::Message { .. } => self.max_delay.unwrap_or_default().as_nanos() as i64,
+        }
+    }
+
+    /// Returns the least age at which a timer fires or a message arrives, in nanoseconds.
+    pub(crate) fn earliest(self, clock: &Clock) -> i64 {
+        match clock {
+            Clock::Timer { duration, .. } => self.expiry(*duration)[0],
+            Clock::Message { .. } => 0,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
-enum Clock {
+pub(crate) enum Clock {
     Timer {
         node: u8,
         name: Option<String>,
@@ -45,6 +62,24 @@ enum Clock {
         to: u8,
         body: Json,
     },
+}
+
+impl Clock {
+    pub(crate) fn message(from: u8, to: u8, message: &Message) -> Self {
+        let body = message.body.clone();
+        Clock::Message { from, to, body }
+    }
+
+    /// Returns the node whose step has started the clock.
+    pub(crate) fn owner(&self) -> u8 {
+        match self {
+            Clock::Timer { node, .. } | Clock::Message { from: node, .. } => *node,
+        }
+    }
+
+    pub(crate) fn is_timer(&self, owner: u8, timer: &Option<String>) -> bool {
+        matches!(self, Clock::Timer { node, name, .. } if *node == owner && name == timer)
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
@@ -59,17 +94,17 @@ impl Clocks {
         self.clocks.is_empty()
     }
 
+    pub(crate) fn all(&self) -> &[Clock] {
+        &self.clocks
+    }
+
     /// Returns the index of a timer's clock and its earliest expiry, if it has a duration.
     fn find(&self, timing: Timing, owner: u8, timer: &Option<String>) -> Option<(usize, i64)> {
-        let mut clocks = self.clocks.iter().enumerate();
-        clocks.find_map(|(index, clock)| match clock {
-            Clock::Timer {
-                node,
-                name,
-                duration,
-            } if *node == owner && name == timer => Some((index, timing.expiry(*duration)[0])),
-            _ => None,
-        })
+        let index = self
+            .clocks
+            .iter()
+            .position(|clock| clock.is_timer(owner, timer))?;
+        Some((index, timing.earliest(&self.clocks[index])))
     }
 
     /// Returns whether a timer can expire before any deadline passes.
@@ -129,9 +164,8 @@ impl Clocks {
     }
 
     /// Records that a message has left the network. `copy` is its index among the equal ones, oldest first.
-    pub(crate) fn remove_message(&mut self, from: u8, to: u8, body: Json, copy: u8) {
-        let clock = Clock::Message { from, to, body };
-        let first = self.clocks.partition_point(|other| *other < clock);
+    pub(crate) fn remove_message(&mut self, clock: &Clock, copy: u8) {
+        let first = self.clocks.partition_point(|other| other < clock);
         self.remove(first + usize::from(copy));
     }
 
@@ -142,11 +176,11 @@ impl Clocks {
 
     /// Lets time pass, up to the next deadline.
     pub(crate) fn elapse(&mut self, timing: Timing) {
-        let deadline = |clock: &Clock| match clock {
-            Clock::Timer { duration, .. } => timing.expiry(*duration)[1],
-            Clock::Message { .. } => timing.max_delay.unwrap_or_default().as_nanos() as i64,
-        };
-        let deadlines = Vec::from_iter(self.clocks.iter().map(deadline));
+        let deadlines: Vec<_> = self
+            .clocks
+            .iter()
+            .map(|clock| timing.deadline(clock))
+            .collect();
         self.zone.elapse(&deadlines);
     }
 }

@@ -5,22 +5,24 @@
 
 use std::fmt::{self, Debug};
 use std::sync::Arc;
+use std::time::Duration;
 
 use concord_checker::cluster::{
-    self, Cause, Effect, Packet, Protocol, Seen, State, call_of, letter,
+    self, Action, Cause, Effect, Packet, Protocol, Seen, State, call_of,
 };
 use concord_checker::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::Scenario;
-use crate::clocks::{Clocks, MILLION};
+use crate::clocks::{Clock, Clocks, MILLION};
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
-use crate::properties::{CLOCK_DRIFT, QUIESCES};
+use crate::properties::CLOCK_DRIFT;
 use crate::scenario::stem;
 use crate::step::{Event, Failure, Input, Status, Timer};
 use crate::table::{NodeState, Step, Table, inputs};
+use crate::timer_coverage::TimerCoverage;
+use crate::{Model, Scenario, paths};
 
 /// The maximum number of consecutive firings of a timer at a node that reports neither `state` nor `key`.
 const MAX_FIRINGS: usize = 50;
@@ -45,6 +47,9 @@ pub struct Adapter {
     pub(crate) records_sessions: bool,
     /// Whether a property reads [`Ghost::has_unknown_outcome`].
     pub(crate) records_unknown_outcomes: bool,
+    /// Whether retransmissions are merged. Only the confirmation of a counterexample keeps them apart.
+    pub(crate) merges: bool,
+    pub(crate) timer_coverage: Arc<TimerCoverage>,
 }
 
 /// A running node.
@@ -72,6 +77,8 @@ pub enum Disk {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub(crate) enum Phase {
     Idle,
+    /// The node is about to take its first start, as a step that a crash can cut short.
+    Starting,
     /// The node waits for the checker to pick one of its `ops` as the client call with this id.
     Offering(u32),
     /// The node waits for a random choice. Holds the input being handled, the number of options, and whether the input
@@ -88,7 +95,7 @@ pub struct Message {
     by_timer: bool,
     /// Whether the message can be sent any number of times: by a timer, or in response to such a message, in a step
     /// that leaves the sender unchanged. It is set only where such messages are merged.
-    is_repeated: bool,
+    pub(crate) is_repeated: bool,
 }
 
 impl Message {
@@ -123,7 +130,7 @@ pub enum Tick {
         body: Json,
     },
     /// Resolves a random choice: holds the pending input with the choice appended. Fairness is per input, so one
-    /// handler's choice cannot stand in for another's.
+    /// handler's choice cannot stand in for another's. An input without choices ends [`Phase::Starting`].
     Choice(Input),
 }
 
@@ -224,7 +231,7 @@ impl Adapter {
     }
 
     /// Returns whether a timer has fired as often as the scenario allows.
-    fn is_exhausted(&self, machine: &Machine, timer: &Timer) -> bool {
+    pub(crate) fn is_exhausted(&self, machine: &Machine, timer: &Timer) -> bool {
         let max = self.scenario.max_firings(machine.node, &timer.name);
         max.is_some_and(|max| {
             let firings = machine.firings.iter();
@@ -272,6 +279,21 @@ impl Adapter {
         });
         clocks.update(node, timers, resets, sends, is_start && seen.life == 0);
         clocks.elapse(timing);
+    }
+
+    fn cover_timers(&self, seen: &Seen<'_, Self>) {
+        if let Cause::Event(cluster::Event::Tick(Tick::Timer(name) | Tick::Timeout(name))) =
+            seen.cause
+        {
+            self.timer_coverage.fire(name);
+        }
+        // A node that has failed takes no more steps, whatever the bounds are.
+        if let Some(machine) = seen.after.filter(|after| after.phase == Phase::Idle) {
+            for timer in machine.state.iter().flat_map(|state| &state.timers) {
+                self.timer_coverage
+                    .set(timer, self.is_exhausted(machine, timer));
+            }
+        }
     }
 
     /// Aborts the check if a timer stays set forever at a node without `state` or `key`, because each firing then
@@ -370,6 +392,16 @@ pub(crate) fn displayed_status(status: &Status) -> Value {
 }
 
 impl Machine {
+    fn starting(node: usize, disk: Disk) -> Self {
+        Machine {
+            node: node as u8,
+            state: None,
+            disk,
+            phase: Phase::Starting,
+            firings: Vec::new(),
+        }
+    }
+
     fn has_failed(&self) -> bool {
         matches!(self.phase, Phase::Failed(_))
     }
@@ -405,15 +437,15 @@ impl Protocol for Adapter {
             },
             Disk::Whole(_) => Event::Restart { durable: None },
         };
-        let mut machine = Machine {
-            node: node as u8,
-            state: None,
-            disk: disk.clone(),
-            phase: Phase::Idle,
-            firings: Vec::new(),
-        };
+        let mut machine = Machine::starting(node, disk.clone());
         self.handle(&mut machine, event.into(), false, effects);
         machine
+    }
+
+    fn before_first_start(&self, node: usize) -> Option<Machine> {
+        // A start without messages has the outcomes of a crash right after it, and one with choices is a step already.
+        let start = self.table.react(&Step::start(node as u8, self.count));
+        (!start.answer.sends.is_empty()).then(|| Machine::starting(node, Disk::Blank))
     }
 
     fn disk<'a>(&self, machine: &'a Machine) -> &'a Disk {
@@ -465,7 +497,7 @@ impl Protocol for Adapter {
     }
 
     fn coalesces(&self, message: &Message) -> bool {
-        message.is_repeated
+        self.merges && message.is_repeated
     }
 
     fn always_coalesces(&self) -> bool {
@@ -490,22 +522,23 @@ impl Protocol for Adapter {
         is_default.then_some((CLOCK_DRIFT, MILLION / 100, 200_000, "timeout"))
     }
 
-    fn starvation(&self, property: &str, cycle: &[State<Self>]) -> Option<String> {
-        let mut machines = cycle.iter().flat_map(State::machines);
-        let starved = machines.find_map(|(_, machine)| {
-            let mut timers = machine.state.as_ref()?.timers.iter();
-            let timer = timers.find(|timer| self.is_exhausted(machine, timer))?;
-            Some((
-                self.tick_text(&Tick::Timer(timer.name.clone())),
-                machine.node,
-            ))
-        });
-        // That property is about the time after the last firing.
-        let (timer, node) = starved.filter(|_| property != QUIESCES)?;
-        Some(format!(
-            "at the end of this path the bound `timer_firings` keeps {timer} at {} from firing",
-            letter(node)
-        ))
+    fn warnings(&self) -> Vec<String> {
+        self.timer_coverage
+            .warnings(self.scenario.delays_timeouts())
+    }
+
+    fn times(model: &Model, states: &[State<Self>], actions: &[Action<Self>]) -> Vec<Duration> {
+        paths::times(model, states, actions)
+    }
+
+    fn spurious(
+        model: &Model,
+        property: &str,
+        states: &[State<Self>],
+        actions: &[Action<Self>],
+        cycle_start: Option<usize>,
+    ) -> Option<String> {
+        paths::spurious(model, property, states, actions, cycle_start)
     }
 
     fn faulty_nodes(&self) -> u8 {
@@ -532,10 +565,8 @@ impl Protocol for Adapter {
         copy: u8,
         is_delivery: bool,
     ) {
-        let body = packet.message.body.clone();
-        ghost
-            .clocks
-            .remove_message(packet.from, packet.to, body, copy);
+        let clock = Clock::message(packet.from, packet.to, &packet.message);
+        ghost.clocks.remove_message(&clock, copy);
         if !is_delivery {
             ghost.clocks.elapse(self.scenario.timing());
         }
@@ -559,7 +590,10 @@ impl Protocol for Adapter {
     }
 
     fn is_busy(&self, machine: &Machine) -> bool {
-        matches!(machine.phase, Phase::Offering(_) | Phase::Choosing(..))
+        matches!(
+            machine.phase,
+            Phase::Starting | Phase::Offering(_) | Phase::Choosing(..)
+        )
     }
 
     fn ticks(&self, machine: &Machine) -> Vec<Tick> {
@@ -575,6 +609,7 @@ impl Protocol for Adapter {
                     .map(tick)
                     .collect()
             }
+            (Phase::Starting, _) => vec![Tick::Choice(Event::Start.into())],
             (&Phase::Offering(id), Some(state)) => {
                 let bodies = state.ops.iter().map(|body| with_fresh(body, id));
                 bodies.map(|body| Tick::Operation { id, body }).collect()
@@ -606,6 +641,7 @@ impl Protocol for Adapter {
 
     fn observe(&self, ghost: &mut Ghost, seen: &Seen<'_, Self>) {
         self.advance(&mut ghost.clocks, seen);
+        self.cover_timers(seen);
         ghost.has_failed |= self.scenario.quiesces && seen.after.is_some_and(Machine::has_failed);
         if self.records_unknown_outcomes {
             let is_unknown = |id: &u32| !(self.is_simplified && self.would_reply(seen, *id));
@@ -650,6 +686,7 @@ impl Protocol for Adapter {
             Tick::Timer(_) => "timer",
             Tick::Timeout(_) => "timeout",
             Tick::Operation { .. } => "operation",
+            Tick::Choice(input) if input.choices.is_empty() => "start",
             Tick::Choice(_) => "choose",
         }
     }
@@ -725,7 +762,10 @@ impl Protocol for Adapter {
                 Input::from(Event::Timer { name: name.clone() }).to_string()
             }
             Tick::Operation { body, .. } => format!("call {body}"),
-            Tick::Choice(input) => format!("choose {}", input.choices.last().unwrap_or(&0)),
+            Tick::Choice(input) => match input.choices.last() {
+                Some(choice) => format!("choose {choice}"),
+                None => "first start".to_owned(),
+            },
         }
     }
 }

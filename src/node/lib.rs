@@ -62,12 +62,14 @@ mod nodes;
 mod operations;
 mod ordered;
 mod pairs;
+mod paths;
 mod properties;
 mod scenario;
 mod simulation;
 mod snapshots;
 mod step;
 mod table;
+mod timer_coverage;
 mod zone;
 
 pub use concord_checker::checker::{Method, Walks};

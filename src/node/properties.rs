@@ -11,10 +11,11 @@ use concord_checker::cluster::{
 };
 
 use crate::clocks::MILLION;
-use crate::cluster::{Adapter, Call, Phase};
+use crate::cluster::{Adapter, Call, Phase, Tick};
 use crate::consistency::{Consistency, Level, successful};
 use crate::executor::Evaluation;
 use crate::json::Json;
+use crate::paths::ended_timers;
 use crate::scenario::MAX_CALLS;
 use crate::step::Failure;
 use crate::table::{Step, Table};
@@ -106,10 +107,17 @@ pub fn check(
         .may_stop()
         .weakly_fair(|action| matches!(action, ActionOf::Start { .. } | ActionOf::Heal { .. }))
         .strongly_fair(move |action| match action {
-            ActionOf::Call { .. } | ActionOf::Deliver { .. } | ActionOf::Tick { .. } => true,
+            // A timer with a duration need not fire if it is restarted or cancelled instead.
+            ActionOf::Tick { tick, .. } => !matches!(tick, Tick::Timeout(_)),
+            ActionOf::Call { .. } | ActionOf::Deliver { .. } => true,
             // Another node's random choice disables these for a moment.
             ActionOf::Start { .. } | ActionOf::Heal { .. } => !is_simplified,
             _ => false,
+        })
+        .strongly_fair_transitions(|model, state, action| match action {
+            // No fault has to occur, not even to end a timer.
+            ActionOf::Duplicate { .. } => Vec::new(),
+            _ => ended_timers(model, state, action),
         })
         .always(NO_EXCEPTION, |_, state| exception(state).is_none())
         .stated("No handler raises an exception.")
@@ -353,6 +361,8 @@ fn model(
             || (scenario.consistencies())
                 .any(|consistency| consistency.level != Level::Linearizable),
         records_unknown_outcomes: scenario.expect.is_some(),
+        merges: true,
+        timer_coverage: Arc::default(),
     };
     let clients = match listed {
         Some(lists) => clients(

@@ -141,7 +141,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         machine: &mut Machine,
     ) -> Option<Entry> {
         // This also names the kind of a disabled action, so that reports can say that it was never taken.
-        let (kind, instance) = (self.wanted.classify)(action);
+        let (kind, instance) = (self.wanted.classify)(None, action);
         let parts = &mut self.parts;
         let reaction = react(
             &self.model.actors[actor],
@@ -254,7 +254,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
             (self.parts.actors() + owner) as u8,
             NewValue::Answer(question),
         );
-        let class = self.wanted.kind_and_label(&action, machine);
+        let class = self.wanted.kind_and_label(None, &action, machine);
         let entry = self.add_move(&action, class, &[change], machine);
         *self.drops.entry(envelope).or_insert(entry)
     }
@@ -443,7 +443,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> Learner for ActorLearner<'_, A
         }
         sample.step_difference(model.next_steps(state), |action, next, row| {
             (*self.scratch.load(&self.parts, row) == next)
-                .then(|| wanted.kind_and_label(action, machine))
+                .then(|| wanted.kind_and_label(None, action, machine))
         })
     }
 

@@ -166,6 +166,12 @@ impl<P: Protocol> Cluster<P> {
         let may_merge = is_simplified
             && bounds.order == Order::Unordered
             && self.protocol.retransmissions().is_none();
+        // A start that sends nothing has the outcomes of a crash right after it.
+        let has_atomic_start = self.is_real()
+            && self.initial().network.packets().iter().any(|packet| {
+                let sender = usize::from(packet.from);
+                self.may_crash_at_first_start(sender) && self.before_first_start(sender).is_none()
+            });
         let restrictions = [
             (has_timers && max > 0, &*throttled),
             (
@@ -201,6 +207,7 @@ impl<P: Protocol> Cluster<P> {
                 self.is_real() && crashes,
                 "a step's writes precede its crash",
             ),
+            (has_atomic_start, "no crash during a first start"),
         ];
         let applying = restrictions.iter().filter(|(applies, _)| *applies);
         applying.map(|(_, text)| (*text).to_owned()).collect()

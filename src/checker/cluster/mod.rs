@@ -19,6 +19,7 @@
 //! That network is simplified, and a pass lists its restrictions. [`Cluster::with_real_network`] lifts them.
 
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use concord_search::identifier::Identifier;
 use concord_search::memo::Machine;
@@ -168,7 +169,7 @@ impl<P: Protocol> Model for Cluster<P> {
     type Action = Action<P>;
 
     fn init_states(&self) -> Vec<State<P>> {
-        vec![self.initial()]
+        self.initial_states()
     }
 
     fn actions(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {
@@ -347,14 +348,24 @@ impl<P: Protocol> Checkable for Cluster<P> {
         self.deepenings()
     }
 
-    fn starvation(
+    fn warnings(&self) -> Vec<String> {
+        self.protocol.warnings()
+    }
+
+    fn times(&self, states: &[State<P>], actions: &[Action<P>]) -> Vec<Duration> {
+        P::times(self, states, actions)
+    }
+
+    fn spurious(
         &self,
         property: &str,
         states: &[State<P>],
         actions: &[Action<P>],
+        cycle_start: Option<usize>,
     ) -> Option<String> {
-        let starved = self.starved_timer(states, actions);
-        starved.or_else(|| self.protocol.starvation(property, states))
+        cycle_start
+            .and_then(|start| self.starved_timer(&states[start..], &actions[start..]))
+            .or_else(|| P::spurious(self, property, states, actions, cycle_start))
     }
 
     fn use_symmetry(&mut self) -> Result<(), String> {

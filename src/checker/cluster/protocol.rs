@@ -3,12 +3,15 @@
 use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::sync::Arc;
+use std::time::Duration;
 
 use concord_search::readable;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use super::Cluster;
+use super::actions::Action;
 use super::bounds::Faults;
 use super::network::Packet;
 use super::state::{Host, State};
@@ -312,9 +315,39 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         None
     }
 
-    /// Returns why a cycle refutes a liveness property only because of one of the protocol's bounds.
+    /// Returns a node that is about to take its first start as an [unfinished step](Protocol::is_busy), so that a crash
+    /// can cut it short. Returns `None` if such a crash would add nothing.
     #[doc(hidden)]
-    fn starvation(&self, _property: &str, _cycle: &[State<Self>]) -> Option<String> {
+    fn before_first_start(&self, _node: usize) -> Option<Self::Machine> {
+        None
+    }
+
+    /// Returns the protocol's own warnings for a complete search.
+    #[doc(hidden)]
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Returns the time of each step of a path, or nothing if the path does not depend on time.
+    #[doc(hidden)]
+    fn times(
+        _cluster: &Cluster<Self>,
+        _states: &[State<Self>],
+        _actions: &[Action<Self>],
+    ) -> Vec<Duration> {
+        Vec::new()
+    }
+
+    /// Returns why a path is a counterexample only because of one of the protocol's restrictions. The arguments are
+    /// those of [`Checkable::spurious`](concord_search::model::Checkable::spurious).
+    #[doc(hidden)]
+    fn spurious(
+        _cluster: &Cluster<Self>,
+        _property: &str,
+        _states: &[State<Self>],
+        _actions: &[Action<Self>],
+        _cycle_start: Option<usize>,
+    ) -> Option<String> {
         None
     }
 

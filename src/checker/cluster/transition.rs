@@ -51,8 +51,39 @@ pub(super) struct Observation<'a, P: Protocol> {
 }
 
 impl<P: Protocol> Cluster<P> {
-    /// Returns the initial state.
+    /// Returns the state in which all nodes have started. If a crash can cut a first start short, a state before those
+    /// starts follows. Its paths are longer, so a shortest counterexample begins there only if it needs such a crash.
+    pub(super) fn initial_states(&self) -> Vec<State<P>> {
+        let mut states = vec![self.initial()];
+        if (0..self.bounds.replicas).any(|node| self.before_first_start(node).is_some()) {
+            states.push(self.start_nodes(true));
+        }
+        states
+    }
+
+    /// Returns whether a crash or a data loss could strike a node during the start that precedes the initial state.
+    pub(super) fn may_crash_at_first_start(&self, node: usize) -> bool {
+        let faults = self.bounds.faults;
+        self.is_real()
+            && self.bounds.started
+            && self.is_faulty(1 << node)
+            && (faults.crashes > 0 || faults.data_losses > 0)
+    }
+
+    pub(super) fn before_first_start(&self, node: usize) -> Option<P::Machine> {
+        if !self.may_crash_at_first_start(node) {
+            return None;
+        }
+        self.protocol.before_first_start(node)
+    }
+
+    /// Returns the first initial state.
     pub(super) fn initial(&self) -> State<P> {
+        self.start_nodes(false)
+    }
+
+    /// Returns an initial state. With `postpones`, the starts that a crash can cut short are yet to happen.
+    fn start_nodes(&self, postpones: bool) -> State<P> {
         let blank = |node| Arc::new(Host::blank(&self.protocol, node));
         let mut state = State {
             hosts: (0..self.bounds.replicas).map(blank).collect(),
@@ -67,6 +98,10 @@ impl<P: Protocol> Cluster<P> {
             for node in 0..self.bounds.replicas {
                 let action = ActionOf::Start { node: node as u8 };
                 let mut step = self.step(&state, &action).expect("the node is stopped");
+                if postpones && let Some(machine) = self.before_first_start(node) {
+                    step.machine = machine;
+                    step.effects.clear();
+                }
                 step.effects.push(Effect::Sync);
                 let change = self.whole(&state.hosts[node], &action, &step);
                 let next = self.apply(&state, change, Some(&step.cause), &step.effects);

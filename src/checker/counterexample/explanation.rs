@@ -51,15 +51,27 @@ pub struct Explained {
     nulls: Vec<Vec<String>>,
     /// The step's arrows and symbols in a sequence diagram.
     pub marks: Vec<Mark>,
+    /// The time of the step in nanoseconds since the first node has started, if the path depends on time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time: Option<u64>,
     /// The model's current text for the step's action, if it differs from the saved text.
     #[serde(skip)]
     pub(crate) new_text: Option<String>,
 }
 
 impl Explained {
+    /// Returns the words that follow the step's text to give its time, or nothing if it has none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn time_suffix(&self) -> String {
+        let suffix = |nanos| format!(" (at {:?})", std::time::Duration::from_nanos(nanos));
+        self.time.map(suffix).unwrap_or_default()
+    }
+
     pub(super) fn new(before: &Value, after: &Value, marks: Vec<Mark>) -> Self {
         let change = readable::patch(before, after);
         Explained {
+            time: None,
             nulls: readable::nulls(&change, after),
             change,
             marks,

@@ -133,10 +133,12 @@ pub fn tell_path(
             lines.push(Line::Then(heading));
         }
         let is_last = at + 1 == found.steps.len() && !found.kind.is_liveness();
-        let executed = explanation.and_then(|it| it.steps.get(at)?.new_text.as_ref());
+        let explained = explanation.and_then(|it| it.steps.get(at));
+        let executed = explained.and_then(|it| it.new_text.as_ref());
+        let time = explained.map(|it| it.time_suffix()).unwrap_or_default();
         lines.push(Line::Step {
             number: at + 1,
-            text: readable::visible(executed.unwrap_or(&step.text)),
+            text: readable::visible(executed.unwrap_or(&step.text)) + &time,
             violates: violates.filter(|_| is_last).map(str::to_owned),
         });
         lines.extend(state_at(at + 1));

@@ -83,6 +83,14 @@ pub fn explain(model: &Description<'_>, path: &Path) -> Explanation {
     }
     let pairs = states.windows(2).zip(marks);
     let steps = pairs.map(|(pair, marks)| Explained::new(&pair[0], &pair[1], marks));
+    let mut steps: Vec<_> = steps.collect();
+    let timed = steps
+        .iter_mut()
+        .zip(&path.actions)
+        .filter(|(_, action)| action.value().is_some());
+    for ((step, _), time) in timed.zip(model.times(&path.states, &path.actions)) {
+        step.time = time.as_nanos().try_into().ok();
+    }
     let mut views = Vec::from_iter(path.states.iter().map(|state| model.views(state)));
     if views.iter().all(Vec::is_empty) {
         views.clear();
@@ -90,7 +98,7 @@ pub fn explain(model: &Description<'_>, path: &Path) -> Explanation {
     Explanation {
         lanes,
         views,
-        steps: steps.collect(),
+        steps,
         start: states.into_iter().next().unwrap_or_default(),
         conclusion: model.conclusion(&path.states, &path.actions),
         ..Explanation::default()

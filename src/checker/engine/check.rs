@@ -582,7 +582,34 @@ impl<M: Model + 'static> Check<M> {
         let groups = &mut self.definition.groups;
         groups.push((
             strength,
-            Box::new(move |action, keys| Some(keys.number(&key(action)?))),
+            Box::new(move |_, _, action, keys, add| {
+                if let Some(key) = key(action) {
+                    add(keys.number(&key));
+                }
+            }),
+        ));
+        self
+    }
+
+    /// Assumes strong fairness for groups of a cluster's transitions, where the source state decides which groups a
+    /// transition is in. `groups` may read only the acting node and its client, because transitions are memoized.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn strongly_fair_transitions<K>(
+        mut self,
+        groups: impl Fn(&M, &M::State, &M::Action) -> Vec<K> + Send + Sync + 'static,
+    ) -> Self
+    where
+        K: Clone + Eq + Hash + Debug + Send + Sync + 'static,
+    {
+        self.definition.groups.push((
+            Strength::Strong,
+            Box::new(move |model, state, action, keys, add| {
+                let state = state.expect("a cluster passes the source state");
+                for key in groups(model, state, action) {
+                    add(keys.number(&key));
+                }
+            }),
         ));
         self
     }

@@ -15,7 +15,7 @@ use concord_search::limits::{Clock, Limits, Notice, Observer, Stop};
 use concord_search::liveness::{Answer, Lasso};
 use concord_search::lookahead::Speculation;
 use concord_search::model::{
-    Action, BoundaryPolicy, Description, Kind, Mode, PropertyInfo, State, Verdict,
+    BoundaryPolicy, Description, Kind, Mode, PropertyInfo, State, Verdict,
 };
 use concord_search::pool::ThreadPool;
 use concord_search::readable;
@@ -482,10 +482,7 @@ impl Phases<'_> {
                 finding(if_found)
             }
             Some(path) if path.objection(model, index, cycle_start).is_none() => {
-                // A path that violates liveness without a cycle stays in its last state.
-                let start = cycle_start.unwrap_or(path.actions.len());
-                let starved = || starvation(model, property.doc.name, path, start);
-                match property.kind.is_liveness().then(starved).flatten() {
+                match model.spurious(&property, &path.states, &path.actions, cycle_start) {
                     Some(why) => finding(Verdict::Unknown).because(why),
                     None => finding(if_found),
                 }
@@ -502,19 +499,6 @@ impl Phases<'_> {
     }
 }
 
-/// Returns why the cycle of a path is unfair in the real system, if the model says so.
-fn starvation(
-    model: &Description<'_>,
-    property: &str,
-    path: &Path,
-    cycle_start: usize,
-) -> Option<String> {
-    let states = path.states[cycle_start..].iter().filter_map(State::value);
-    let actions = path.actions[cycle_start..].iter().filter_map(Action::value);
-    let declared = model.model.declared()?;
-    declared.starvation(property, &Vec::from_iter(states), &Vec::from_iter(actions))
-}
-
 /// Replays a spanning tree path on the model, to get the states and actions that decide the property at `index`.
 fn execute(model: &Description<'_>, index: usize, stem: &[(u32, u32)]) -> Option<Path> {
     let steps: Vec<_> = stem.iter().map(|(step, _)| *step).collect();
@@ -528,6 +512,9 @@ fn announce(model: &Description<'_>, explored: &Explored, index: usize, observer
     if let (Kind::Always, Some(id)) = (property.kind, explored.found[index])
         && let Some(path) = execute(model, index, &explored.ancestry.path_to(id))
         && path.objection(model, index, None).is_none()
+        && model
+            .spurious(property, &path.states, &path.actions, None)
+            .is_none()
     {
         let text = |action| readable::visible(&model.describe(action));
         observer.violated(

@@ -66,6 +66,12 @@ pub(super) fn warnings(model: &Description<'_>, explored: &Explored, run: &Run) 
         let is_ahead = explored.ahead.reached & model.compiled.claims[index].mask() != 0;
         explored.found[index].is_none() && !is_ahead
     }));
+    warnings.extend(
+        model
+            .model
+            .declared()
+            .map_or_else(Vec::new, |it| it.warnings()),
+    );
     warnings
 }
 

@@ -86,7 +86,7 @@ impl<M: Processes> ProcessLearner<'_, M> {
                 recording.forget_copies();
                 if self.infers_kinds {
                     // Lets reports name a kind that was never taken.
-                    (self.wanted.classify)(&action);
+                    (self.wanted.classify)(None, &action);
                 }
                 continue;
             };
@@ -96,7 +96,7 @@ impl<M: Processes> ProcessLearner<'_, M> {
             self.rows.changes(next, &recording, |part, value| {
                 changes.push((part, NewValue::Value(value)));
             });
-            let (kind, label) = self.wanted.kind_and_label(&action, machine);
+            let (kind, label) = self.wanted.kind_and_label(None, &action, machine);
             steps.push((kind, label, changes));
         }
         let list = self.lists.entry(steps);
@@ -175,7 +175,7 @@ impl<M: Processes> Learner for ProcessLearner<'_, M> {
         difference.or_else(|| {
             sample.step_difference(steps, |action, next, row| {
                 self.rows.load(row);
-                (next == *self.rows.state()).then(|| wanted.kind_and_label(action, machine))
+                (next == *self.rows.state()).then(|| wanted.kind_and_label(None, action, machine))
             })
         })
     }

@@ -103,6 +103,7 @@ fn path(
                         @let starts_cycle = found.and_then(|found| found.cycle_start) == Some(at);
                         li data-step=(at + 1) data-action=[action(step)] {
                             button type="button" { (visible(&step.text)) }
+                            @if let Some(explained) = explanation.steps.get(at) { (explained.time_suffix()) }
                             @if starts_cycle { " " span .bad { "↻ the cycle starts here" } }
                             @if let Some(end) = end(found, at, steps.len()) { " " span .bad { (end) } }
                             ul {

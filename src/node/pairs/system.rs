@@ -290,7 +290,7 @@ impl System {
                     return Err(format!("{node} may fail on `{input}`"));
                 }
                 Phase::Choosing(_, options, _) => partial.options.push(*options),
-                Phase::Offering(_) => {}
+                Phase::Starting | Phase::Offering(_) => {}
             }
             if finished.len() > MAX_FACTS {
                 return Err("a step has too many outcomes".to_owned());

@@ -223,7 +223,7 @@ impl Cluster {
     /// Returns whether a crash of the sender may have kept a message from leaving.
     pub(super) fn may_be_unsent(&self, from: u8, packet: &Packet) -> bool {
         let sender = self.host(from);
-        !sender.is_running && packet.id.step == sender.last_step && packet.id.step > 0
+        !sender.is_running && packet.id.step == sender.last_step
     }
 
     /// Returns the earliest deadline of any timer or message.

@@ -342,7 +342,9 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             changes.push((self.parts.ghost(), NewValue::Answer(question)));
         }
         self.events.push(event);
-        let (kind, label) = self.wanted.kind_and_label(action, machine);
+        let (kind, label) = self
+            .wanted
+            .kind_and_label(Some(&self.loaded.state), action, machine);
         machine.add_move(&Move {
             kind,
             label,
@@ -450,8 +452,11 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
     }
 
     fn initial(&mut self, machine: &mut Machine) -> Vec<u32> {
-        let (protocol, state) = (&self.cluster.protocol, self.cluster.initial());
-        self.parts.row(protocol, &state, machine)
+        let mut rows = Vec::new();
+        for state in self.cluster.initial_states() {
+            rows.extend(self.parts.row(&self.cluster.protocol, &state, machine));
+        }
+        rows
     }
 
     fn narrow(&mut self, open: u64, machine: &mut Machine) {
@@ -624,7 +629,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
         difference.or_else(|| {
             sample.step_difference(steps, |action, next, row| {
                 (self.parts.row(&cluster.protocol, &next, machine) == row)
-                    .then(|| wanted.kind_and_label(action, machine))
+                    .then(|| wanted.kind_and_label(Some(&state), action, machine))
             })
         })
     }

@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 use std::hash::Hash;
+use std::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -259,13 +260,28 @@ pub trait Checkable:
         Vec::new()
     }
 
-    /// Returns why a fair cycle is unfair in the real system, if it relies on a restriction of the model.
+    /// Returns the warnings for a complete search that only the model can know.
     #[doc(hidden)]
-    fn starvation(
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Returns the time of each step of a path, or nothing if the path does not depend on time.
+    #[doc(hidden)]
+    fn times(&self, _states: &[Self::State], _actions: &[Self::Action]) -> Vec<Duration> {
+        Vec::new()
+    }
+
+    /// Returns why a counterexample is no execution of the real system, if it relies on a restriction of the model.
+    ///
+    /// A counterexample to liveness has a `cycle_start`. The cycle has no actions if the path stays in its last state.
+    #[doc(hidden)]
+    fn spurious(
         &self,
         _property: &str,
         _states: &[Self::State],
         _actions: &[Self::Action],
+        _cycle_start: Option<usize>,
     ) -> Option<String> {
         None
     }

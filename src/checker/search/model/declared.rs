@@ -1,6 +1,7 @@
 //! Adapts [`Checkable`] for code that only knows `M: Model`.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -22,18 +23,23 @@ pub type Restore<M> = Box<dyn Fn(&mut M) + Send + Sync>;
 pub struct Wanted<'a, M: Model> {
     pub conditions: &'a [Condition<M>],
     pub boundary: Option<&'a Condition<M>>,
-    pub classify: Classifier<'a, M::Action>,
+    pub classify: Classifier<'a, M::State, M::Action>,
 }
 
 impl<M: Model> Wanted<'_, M> {
     /// Returns an action's kind, and its fairness label as interned in the memoization tables.
-    pub fn kind_and_label(&self, action: &M::Action, machine: &mut Machine) -> (u16, u32) {
-        let (kind, instance) = (self.classify)(action);
+    pub fn kind_and_label(
+        &self,
+        source: Option<&M::State>,
+        action: &M::Action,
+        machine: &mut Machine,
+    ) -> (u16, u32) {
+        let (kind, instance) = (self.classify)(source, action);
         (kind, machine.labels.label(instance))
     }
 }
 
-type Classifier<'a, A> = Box<dyn Fn(&A) -> (u16, Option<Instance>) + 'a>;
+type Classifier<'a, S, A> = Box<dyn Fn(Option<&S>, &A) -> (u16, Option<Instance>) + 'a>;
 
 /// The memoized form of a model: its memoization tables, and the adapter that fills them.
 #[doc(hidden)]
@@ -129,11 +135,14 @@ pub trait Declared {
     fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String>;
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)>;
     fn deepening(&self) -> Vec<Deepening>;
-    fn starvation(
+    fn warnings(&self) -> Vec<String>;
+    fn times(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Vec<Duration>;
+    fn spurious(
         &self,
         property: &str,
         states: &[&dyn AnyValue],
         actions: &[&dyn AnyValue],
+        cycle_start: Option<usize>,
     ) -> Option<String>;
 }
 
@@ -258,13 +267,28 @@ impl<M: Checkable> Declared for M {
         Checkable::deepening(self)
     }
 
-    fn starvation(
+    fn warnings(&self) -> Vec<String> {
+        Checkable::warnings(self)
+    }
+
+    fn times(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Vec<Duration> {
+        Checkable::times(self, &cloned(states), &cloned(actions))
+    }
+
+    fn spurious(
         &self,
         property: &str,
         states: &[&dyn AnyValue],
         actions: &[&dyn AnyValue],
+        cycle_start: Option<usize>,
     ) -> Option<String> {
-        Checkable::starvation(self, property, &cloned(states), &cloned(actions))
+        Checkable::spurious(
+            self,
+            property,
+            &cloned(states),
+            &cloned(actions),
+            cycle_start,
+        )
     }
 }
 

@@ -26,7 +26,10 @@ const UNREGISTERED: &str = "a check from `Check::precompiled` runs only as part 
 
 type StateFn<M, T> = Arc<dyn Fn(&M, &<M as Model>::State) -> T + Send + Sync>;
 type Selector<M> = Box<dyn Fn(&<M as Model>::Action) -> bool + Send + Sync>;
-type Grouping<A> = Box<dyn Fn(&A, &Identifier) -> Option<u64> + Send + Sync>;
+/// Passes the number of each fairness group of an action to the last argument. The memoized forms of actors and
+/// processes have no source state.
+type Grouping<M, S = <M as Model>::State, A = <M as Model>::Action> =
+    Box<dyn Fn(&M, Option<&S>, &A, &Identifier, &mut dyn FnMut(u64)) + Send + Sync>;
 pub(super) type TransitionFn<M, S = <M as Model>::State> =
     Arc<dyn Fn(&M, &S, &<M as Model>::Action, &S) -> bool + Send + Sync>;
 type Representative<S> = fn(&S) -> S;
@@ -146,7 +149,7 @@ pub struct Definition<M: Model> {
     pub assumptions: Vec<(Option<&'static str>, Assumption<M>)>,
     pub weak: Vec<Selector<M>>,
     pub strong: Vec<Selector<M>>,
-    pub groups: Vec<(Strength, Grouping<M::Action>)>,
+    pub groups: Vec<(Strength, Grouping<M>)>,
     pub label: Option<StateFn<M, String>>,
     pub representative: Option<Representative<M::State>>,
     pub parameters: Vec<Parameter<M>>,

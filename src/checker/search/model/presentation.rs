@@ -1,10 +1,13 @@
 //! Formats states and actions for display and for saved files. The default is their `Debug` text.
 
+use std::time::Duration;
+
 use std::rc::Rc;
 
 use serde::Deserialize as _;
 use serde_json::Value;
 
+use super::PropertyInfo;
 use super::declared::{Declared, Diagram, SERIALIZABLE};
 use super::erased::AnyValue;
 use super::logged::CONSTRUCTED;
@@ -142,6 +145,30 @@ impl Description<'_> {
         path.map_or_else(Vec::new, |(model, states, actions)| {
             in_model("`conclusion`", || model.conclusion(&states, &actions))
         })
+    }
+
+    /// Returns the time of each step of a path other than stuttering, or nothing if the path does not depend on time.
+    pub fn times(&self, states: &[State], actions: &[Action]) -> Vec<Duration> {
+        let path = self.declared_path(states, actions);
+        path.map_or_else(Vec::new, |(model, states, actions)| {
+            model.times(&states, &actions)
+        })
+    }
+
+    /// Returns why a counterexample is no execution of the real system, if the model says so.
+    pub fn spurious(
+        &self,
+        property: &PropertyInfo,
+        states: &[State],
+        actions: &[Action],
+        cycle_start: Option<usize>,
+    ) -> Option<String> {
+        // A path that violates liveness without a cycle stays in its last state.
+        let stem = &actions[..cycle_start.unwrap_or(actions.len())];
+        let stem_length = stem.iter().filter_map(Action::value).count();
+        let cycle_start = property.kind.is_liveness().then_some(stem_length);
+        let (model, states, actions) = self.declared_path(states, actions)?;
+        model.spurious(property.doc.name, &states, &actions, cycle_start)
     }
 
     /// Lets the model verify a counterexample, and aborts the check if the model rejects it.

@@ -530,7 +530,7 @@ impl<'a, M: Searchable> Space<'a, M> {
         let wanted = Wanted {
             conditions: &typed.conditions,
             boundary: typed.definition.boundary.as_ref(),
-            classify: Box::new(move |action| self.kind_and_instance(None, action, 0)),
+            classify: Box::new(move |state, action| self.kind_and_instance(state, action, None)),
         };
         let mut tabling = match (&typed.definition.memoizer, &typed.definition.hooks) {
             (Some(memoize), _) => memoize(self.model, wanted),
@@ -585,7 +585,7 @@ impl<'a, M: Searchable> Space<'a, M> {
         self,
         state: Option<&M::State>,
         action: &M::Action,
-        position: u32,
+        position: Option<u32>,
     ) -> (u16, Option<Instance>) {
         let kind = self.kind(action);
         if !self.of.has_liveness {
@@ -610,13 +610,14 @@ impl<'a, M: Searchable> Space<'a, M> {
         (kind, Some(instance))
     }
 
-    /// Returns the fairness constraints that the check's fairness closures put on an action.
+    /// Returns the fairness constraints that the check's fairness closures put on an action. A memoized action has no
+    /// `position`, and its `state` may be incomplete.
     #[inline(never)]
     fn selected(
         self,
         state: Option<&M::State>,
         action: &M::Action,
-        position: u32,
+        position: Option<u32>,
     ) -> Vec<Constraint> {
         let (definition, mut selected) = (&self.typed.definition, Vec::new());
         let mut add = |scope, number, strength| {
@@ -628,8 +629,8 @@ impl<'a, M: Searchable> Space<'a, M> {
         };
         let capture = || {
             (
-                Action::Listed(Rc::new(action.clone()), position),
-                state.cloned().map(State::new),
+                Action::Listed(Rc::new(action.clone()), position.unwrap_or(0)),
+                position.and(state).cloned().map(State::new),
             )
         };
         let number = || self.of.action_number(action, &capture);
@@ -639,9 +640,9 @@ impl<'a, M: Searchable> Space<'a, M> {
             add(Scope::Action, number(), Strength::Weak);
         }
         for (index, (strength, group)) in (0..).zip(&definition.groups) {
-            if let Some(number) = group(action, &self.of.keys) {
+            group(self.model, state, action, &self.of.keys, &mut |number| {
                 add(Scope::Group(index), number, *strength);
-            }
+            });
         }
         selected
     }
@@ -724,7 +725,7 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
     #[inline(always)]
     fn classify(self, state: &M::State, action: Listed<'_, M::Action>) -> (u16, Option<Instance>) {
         match action {
-            Some((action, position)) => self.kind_and_instance(Some(state), action, position),
+            Some((action, position)) => self.kind_and_instance(Some(state), action, Some(position)),
             None => (self.of.kinds.pseudo(), None),
         }
     }

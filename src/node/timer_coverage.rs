@@ -1,0 +1,76 @@
+//! Finds the timers that only a bound of the search keeps from firing.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use crate::json::excerpt;
+use crate::scenario::stem;
+use crate::step::Timer;
+
+/// The timers in the transitions of a search so far.
+#[derive(Default)]
+pub(crate) struct TimerCoverage(Mutex<Timers>);
+
+#[derive(Default)]
+struct Timers {
+    /// The timers that were set and allowed to fire, by the stem of their names.
+    usage: BTreeMap<String, Usage>,
+    /// Whether a timer with a duration has used up its firings. The time cannot pass its next deadline.
+    has_stopped_time: bool,
+}
+
+#[derive(Default)]
+struct Usage {
+    has_duration: bool,
+    has_fired: bool,
+}
+
+impl TimerCoverage {
+    fn timers(&self) -> MutexGuard<'_, Timers> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records that a timer is set, and whether it has used up its firings.
+    pub(crate) fn set(&self, timer: &Timer, is_exhausted: bool) {
+        let mut timers = self.timers();
+        if is_exhausted {
+            timers.has_stopped_time |= timer.duration.is_some();
+        } else {
+            let usage = timers
+                .usage
+                .entry(stem(&timer.name).to_owned())
+                .or_default();
+            usage.has_duration |= timer.duration.is_some();
+        }
+    }
+
+    pub(crate) fn fire(&self, name: &Option<String>) {
+        self.timers()
+            .usage
+            .entry(stem(name).to_owned())
+            .or_default()
+            .has_fired = true;
+    }
+
+    /// Returns a warning for each timer that a bound has kept from firing. `delays_timeouts` tells whether timers with a
+    /// duration wait for messages.
+    pub(crate) fn warnings(&self, delays_timeouts: bool) -> Vec<String> {
+        let timers = self.timers();
+        let mut warnings = Vec::new();
+        for (name, usage) in timers.usage.iter().filter(|(_, usage)| !usage.has_fired) {
+            let cause = if usage.has_duration && timers.has_stopped_time {
+                "`timer_firings` stops the time before it expires"
+            } else if !usage.has_duration || delays_timeouts {
+                "it waits for messages"
+            } else {
+                // Time passes freely, so the nodes always restart or cancel this timer in time.
+                continue;
+            };
+            warnings.push(format!(
+                "timer never fires: {}, because {cause}",
+                excerpt(name)
+            ));
+        }
+        warnings
+    }
+}
