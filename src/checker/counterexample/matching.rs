@@ -87,7 +87,7 @@ impl Matcher<'_> {
             // Only a liveness violation depends on how a state was reached.
             let is_new = self.recorded.kind.is_liveness() || seen.insert((at, path.last().clone()));
             if at < self.actions.len() && is_new {
-                let steps = self.candidates(path.last(), at, weakest).into_iter();
+                let steps = self.candidates(&path, weakest).into_iter();
                 pending.extend(steps.rev().map(|step| (at, step)));
             }
             if pending.len() == before {
@@ -108,8 +108,9 @@ impl Matcher<'_> {
         Reading::Ambiguous
     }
 
-    /// Returns the transitions that may be the saved step with this index, most plausible first.
-    fn candidates(&self, state: &State, at: usize, weakest: Evidence) -> Vec<(Action, State)> {
+    /// Returns the transitions that may be the next saved step after a path, most plausible first.
+    fn candidates(&self, path: &Path, weakest: Evidence) -> Vec<(Action, State)> {
+        let (state, at) = (path.last(), path.actions.len());
         let (model, saved, steps) = (self.model, &self.actions[at], &self.recorded.steps);
         let listed = model.listed(state);
         let texts: Vec<_> = listed
@@ -117,7 +118,12 @@ impl Matcher<'_> {
             .map(|it| self.new_text(it, at).is_none())
             .collect();
         let is_position = matches!(saved, RecordedAction::Position(_));
-        let may_be_renamed = is_position && !texts.contains(&true);
+        // An action that the path has taken under the saved text still has that text, and is merely disabled here.
+        let was_taken = |earlier: usize| {
+            steps[earlier].text == steps[at].text
+                && self.new_text(&path.actions[earlier], earlier).is_none()
+        };
+        let may_be_renamed = is_position && !texts.contains(&true) && !(0..at).any(was_taken);
         let source = at
             .checked_sub(1)
             .map_or(&self.recorded.init, |at| &steps[at].state);
@@ -135,8 +141,9 @@ impl Matcher<'_> {
             let Some(next) = next.flatten() else {
                 continue;
             };
+            // Digests would take most of the time of guessing, and only change the order of the guesses.
             let has_identity =
-                has_value || is_position && model.has_digest(&next, &steps[at].state);
+                has_value || is_position && !may_guess && model.has_digest(&next, &steps[at].state);
             let evidence = match (has_text, has_identity) {
                 (true, true) => Evidence::TextAndIdentity,
                 (true, false) => Evidence::Text,
