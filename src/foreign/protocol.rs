@@ -476,9 +476,10 @@ impl<'a> Fields<'a> {
         sends.into_iter().flatten().map(send).collect()
     }
 
-    /// Fails on an unknown field, which is a typo or a sign of debug output.
+    /// Fails on an unknown field, which is a typo or a sign of debug output. Null counts as absent.
     fn finish(&self) -> Result<(), String> {
-        self.0.keys().next().map_or(Ok(()), |name| {
+        let unknown = self.0.iter().find(|(_, value)| !value.is_null());
+        unknown.map_or(Ok(()), |(name, _)| {
             let name = excerpt(name);
             Err(self.invalid(format_args!(
                 "it has the unknown field `{name}`. If this is debug output, write it to standard error"
