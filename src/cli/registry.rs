@@ -186,6 +186,17 @@ impl Registry {
         Ok((target.subject, target.variants[0]))
     }
 
+    /// Resolves `name` like [`Registry::select_one`], except that the empty name selects every model of a node. They
+    /// make up one check, so the first may not stand for the others.
+    pub(crate) fn select_check(&self, name: &str) -> Result<Vec<Selected>> {
+        if name.is_empty() && self.has_node() {
+            return self.select(&[], Which::CorrectOnly);
+        }
+        let (subject, variant) = self.select_one(name)?;
+        let variants = vec![variant];
+        Ok(vec![Selected { subject, variants }])
+    }
+
     fn ensure_models(&self) -> Result<()> {
         if let Some(hint) = self.install_hint {
             let program = &self.program;

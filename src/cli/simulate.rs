@@ -1,16 +1,17 @@
 //! `concord simulate`: random walks through a model that is too large to search.
 
 use std::cell::RefCell;
-use std::path::PathBuf;
-use std::time::Duration;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, value_parser};
 use concord_checker::checker::{
-    Coverage, Kind, Limits, Notice, Observer, Progress, Report, Run, Sampling, Simulated, Stop,
-    Verdict, Walks,
+    AuditReport, Coverage, Kind, Limits, Notice, Observer, Outcome, Progress, Report, Run,
+    Sampling, Saved, Simulated, Stop, Verdict, Walks,
 };
 use concord_checker::registry::CheckOptions;
+use serde_json::Value;
 
 use crate::check::{Bar, saved, summary, violation};
 use crate::options::{
@@ -88,25 +89,109 @@ pub struct RandomWalks {
     out: Option<PathBuf>,
 }
 
+/// The result of one model's walks.
+struct Finished {
+    outcome: Outcome,
+    coverage: Coverage,
+    sampled: Option<Sampling>,
+    findings: Vec<Saved>,
+    /// The file name of each finding, if they were saved.
+    files: Vec<String>,
+    audit: Option<AuditReport>,
+}
+
+impl Finished {
+    fn is_interrupted(&self) -> bool {
+        self.outcome.stop == Some(Stop::Interrupt)
+    }
+}
+
 impl RandomWalks {
     /// Runs the subcommand.
     pub fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-        let (mut subject, variant) = registry.select_one(&self.name)?;
-        BoundChange::apply(&self.bound, &mut *subject)?;
-        let mut options = CheckOptions::default();
-        options.only.clone_from(&self.property);
-        options.no_deadlock = self.deadlock;
-        let variants = vec![variant];
-        let mut selected = [Selected { subject, variants }];
-        set_options(&mut selected, &options, self.budget.budget())?;
-        let [Selected { subject, .. }] = selected;
+        let selected = self.select(registry)?;
         if let Some(directory) = &self.out {
             saved::create(directory)?;
         }
         console.catch_signals()?;
+
+        let started = Instant::now();
+        let mut done = Vec::new();
+        for (index, model) in selected.iter().enumerate() {
+            let remaining = (selected.len() - index) as u32;
+            let timeout = self
+                .timeout
+                .map(|timeout| timeout.saturating_sub(started.elapsed()) / remaining);
+            let finished = self.simulate(model, timeout, console)?;
+            let is_last =
+                finished.is_interrupted() || !finished.findings.is_empty() && !self.keep_going;
+            done.push(finished);
+            if is_last {
+                break;
+            }
+        }
+
+        let runs: Vec<_> = done.iter().map(|it| it.outcome.run.clone()).collect();
+        let seconds = runs.iter().map(|run| run.seconds).sum();
+        let report = Report::new(runs, seconds);
+        match self.format {
+            Format::Json => console.print_document(&self.document(&report, &done)?)?,
+            Format::Human => {
+                for finished in &done {
+                    self.print(finished, registry, console)?;
+                }
+                let findings = done.iter().flat_map(|finished| &finished.findings);
+                self.filter
+                    .warn_unmatched(findings.filter_map(|it| it.explanation.as_ref()), console);
+                console.print(summary::text(&report, done.len()))?;
+            }
+        }
+        if done.iter().any(Finished::is_interrupted) {
+            return Ok(exit::INTERRUPTED);
+        }
+        Ok(report.exit_code())
+    }
+
+    /// Returns the models to simulate, with their bounds and options set.
+    fn select(&self, registry: &Registry) -> Result<Vec<Selected>> {
+        let mut selected = registry.select_check(&self.name)?;
+        for change in self.bound.chunks(1) {
+            // As in `check`, a bound changes the models that have it.
+            let results: Vec<_> = selected
+                .iter_mut()
+                .map(|model| BoundChange::apply(change, &mut *model.subject))
+                .collect();
+            if results.iter().all(Result::is_err) {
+                results.into_iter().collect::<Result<()>>()?;
+            }
+        }
+        let mut options = CheckOptions::default();
+        options.only.clone_from(&self.property);
+        options.no_deadlock = self.deadlock;
+        let budget = self.budget.budget();
+        set_options(&mut selected, &options, budget)?;
+        if !self.property.is_empty() {
+            selected.retain(|model| {
+                let claims = model.subject.claims(model.variants[0], budget);
+                claims
+                    .iter()
+                    .any(|claim| self.property.iter().any(|name| name == claim.name))
+            });
+        }
+        Ok(selected)
+    }
+
+    /// Takes the walks of one model, and saves their counterexamples.
+    fn simulate(
+        &self,
+        model: &Selected,
+        timeout: Option<Duration>,
+        console: &mut Console<'_>,
+    ) -> Result<Finished> {
+        let subject = &*model.subject;
         let limits = Limits {
             threads: self.threads.map_or_else(cores, usize::from),
-            timeout: self.timeout,
+            timeout,
             interrupt: Some(console.interrupt.clone()),
             ..Limits::default()
         };
@@ -115,16 +200,23 @@ impl RandomWalks {
             None => Walks::mixed(self.seed, self.walks),
         };
         let walks = walks.keep_going(self.keep_going);
-        let notices = RefCell::default();
+        let watcher = Watcher {
+            bar: Bar::start(console),
+            out: self.out.as_deref(),
+            notices: RefCell::default(),
+            console: RefCell::new(console),
+        };
         let simulated = subject.simulate(
-            variant,
+            model.variants[0],
             self.budget.budget(),
             walks,
             &limits,
-            &Watcher(Bar::start(console), &notices, RefCell::new(console)),
+            &watcher,
         );
+        let notices = watcher.notices.take();
+        drop(watcher);
         let mut audit = None;
-        for notice in notices.take() {
+        for notice in notices {
             match notice {
                 Notice::Invalid(why) => bail!("{}: {why}", subject.name()),
                 Notice::Audit(report) => audit = Some(report),
@@ -135,78 +227,99 @@ impl RandomWalks {
             mut outcome,
             coverage,
             sampled,
-            findings,
+            mut findings,
             ..
         } = simulated.with_context(|| format!("{} cannot be simulated", subject.name()))?;
-
-        let findings = match sampled {
-            Some(_) => findings,
-            None => saved::of(&outcome, &saved::explain(&*subject, &outcome)),
+        // The findings of live replicas come first, in the order of `sampled`.
+        for found in outcome
+            .counterexamples
+            .iter()
+            .filter(|found| !found.is_simulated())
+        {
+            findings.push(Saved {
+                counterexample: found.clone(),
+                explanation: subject.explain(found),
+            });
+        }
+        let files = match &self.out {
+            Some(directory) => saved::save_all(directory, &mut outcome, &findings)?,
+            None => Vec::new(),
         };
-        let files = self
-            .out
-            .as_deref()
-            .map(|directory| saved::save_all(directory, &mut outcome, &findings));
-        let files = files.transpose()?.unwrap_or_default();
-        let report = Report::new(vec![outcome.run.clone()], outcome.run.seconds);
-        match self.format {
-            Format::Json => {
-                let mut document = serde_json::to_value(&report)?;
-                document["simulation"] = serde_json::to_value(coverage)?;
-                document["simulation"]["seed"] = self.seed.into();
-                if let Some(sampled) = &sampled {
-                    let mut sampled = serde_json::to_value(sampled)?;
-                    for (index, finding) in findings.iter().enumerate() {
-                        let steps = finding.counterexample.steps.iter();
-                        let group = &mut sampled["findings"][index];
-                        group["steps"] = steps.map(|step| step.text.as_str()).collect();
-                        group["file"] = files.get(index).cloned().into();
-                    }
-                    document["simulation"]["sampled"] = sampled;
-                    // Earlier releases have this field. A walk instead drops messages after a crash.
-                    if outcome.run.actions.contains_key("crash") {
-                        document["runs"][0]["actions"]["crash_write"] = 0.into();
-                    }
-                }
-                if let Some(audit) = audit {
-                    document["audit"] = audit.json;
-                }
-                console.print_document(&document)?;
-            }
-            Format::Human => {
-                console.print(self.covered(
-                    &outcome.run,
-                    coverage,
-                    sampled.as_ref(),
-                    console.width,
-                ))?;
-                for (index, finding) in findings.iter().enumerate() {
-                    let file = self.out.as_ref().zip(files.get(index));
-                    let output = violation(
-                        &registry.rerun_command(),
-                        &finding.counterexample,
-                        finding.explanation.as_ref(),
-                        Layout {
-                            states: self.states.states(),
-                            filter: &self.filter,
-                            terminal: console.width,
-                        },
-                        file.map(|(directory, name)| directory.join(name)),
-                    );
-                    console.print(format_args!("\n{output}"))?;
-                }
-                let explanations = findings.iter().filter_map(|it| it.explanation.as_ref());
-                self.filter.warn_unmatched(explanations, console);
-                let audit = audit
-                    .map(|audit| summary::audit(&audit.text))
-                    .unwrap_or_default();
-                console.print(format_args!("\n{audit}{}", summary::text(&report, 1)))?;
+        Ok(Finished {
+            outcome,
+            coverage,
+            sampled,
+            findings,
+            files,
+            audit,
+        })
+    }
+
+    /// Returns the JSON document. Its fields `simulation` and `audit` describe the first run that has a finding, or else
+    /// the first run.
+    fn document(&self, report: &Report, done: &[Finished]) -> Result<Value> {
+        let mut document = serde_json::to_value(report)?;
+        for (index, finished) in done.iter().enumerate() {
+            // Earlier releases have this field. A walk instead drops messages after a crash.
+            if finished.sampled.is_some() && finished.outcome.run.actions.contains_key("crash") {
+                document["runs"][index]["actions"]["crash_write"] = 0.into();
             }
         }
-        Ok(match outcome.stop {
-            Some(Stop::Interrupt) => exit::INTERRUPTED,
-            _ => report.exit_code(),
-        })
+        let shown = done
+            .iter()
+            .find(|it| !it.findings.is_empty())
+            .unwrap_or(&done[0]);
+        document["simulation"] = serde_json::to_value(shown.coverage)?;
+        document["simulation"]["seed"] = self.seed.into();
+        if let Some(sampled) = &shown.sampled {
+            let mut value = serde_json::to_value(sampled)?;
+            for (index, finding) in shown.findings[..sampled.findings.len()].iter().enumerate() {
+                let steps = finding.counterexample.steps.iter();
+                let group = &mut value["findings"][index];
+                group["steps"] = steps.map(|step| step.text.as_str()).collect();
+                group["file"] = shown.files.get(index).cloned().into();
+            }
+            document["simulation"]["sampled"] = value;
+        }
+        if let Some(audit) = &shown.audit {
+            document["audit"] = audit.json.clone();
+        }
+        Ok(document)
+    }
+
+    /// Prints the coverage, the counterexamples and the audit of one run.
+    fn print(
+        &self,
+        finished: &Finished,
+        registry: &Registry,
+        console: &mut Console<'_>,
+    ) -> Result<()> {
+        console.print(self.covered(
+            &finished.outcome.run,
+            finished.coverage,
+            finished.sampled.as_ref(),
+            console.width,
+        ))?;
+        for (index, finding) in finished.findings.iter().enumerate() {
+            let file = self.out.as_ref().zip(finished.files.get(index));
+            let output = violation(
+                &registry.rerun_command(),
+                &finding.counterexample,
+                finding.explanation.as_ref(),
+                Layout {
+                    states: self.states.states(),
+                    filter: &self.filter,
+                    terminal: console.width,
+                },
+                file.map(|(directory, name)| directory.join(name)),
+            );
+            console.print(format_args!("\n{output}"))?;
+        }
+        let audit = finished
+            .audit
+            .as_ref()
+            .map(|audit| summary::audit(&audit.text));
+        Ok(console.print(format_args!("\n{}", audit.unwrap_or_default()))?)
     }
 
     /// Renders the coverage of the walks.
@@ -268,20 +381,27 @@ impl RandomWalks {
     }
 }
 
-struct Watcher<'a, 'c>(Bar, &'a RefCell<Vec<Notice>>, RefCell<&'a mut Console<'c>>);
+/// Shows the progress and the findings of running walks, and keeps the other notices for their end.
+struct Watcher<'a, 'c> {
+    bar: Bar,
+    /// The directory in which counterexamples are saved while they are being shrunk.
+    out: Option<&'a Path>,
+    notices: RefCell<Vec<Notice>>,
+    console: RefCell<&'a mut Console<'c>>,
+}
 
 impl Observer for Watcher<'_, '_> {
     fn notice(&self, notice: &Notice) {
-        if let Notice::Found(_) = notice {
-            self.0.0.suspend(|| self.2.borrow_mut().note(notice));
+        if let Notice::Found(_) | Notice::Shrinking(_) = notice {
+            let note = saved::note(notice, self.out);
+            self.bar.0.suspend(|| self.console.borrow_mut().note(note));
         } else {
-            self.1.borrow_mut().push(notice.clone());
+            self.notices.borrow_mut().push(notice.clone());
         }
     }
 
     fn progress(&self, progress: &Progress) {
-        let Watcher(Bar(bar), ..) = self;
-        bar.set_message(format!(
+        self.bar.0.set_message(format!(
             "{} steps, {} states, {} walks to go",
             grouped(progress.transitions),
             grouped(progress.states as u64),

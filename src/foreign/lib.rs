@@ -14,7 +14,7 @@ mod session;
 mod side_messages;
 mod specifications;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -68,14 +68,7 @@ impl ForeignNode {
             stderr: Default::default(),
             replays: Default::default(),
         });
-        let second = move || {
-            let mut program = program.clone();
-            // After an interrupt of the search, a counterexample still needs its audit, and the report its hint.
-            if program.interrupt.load(Ordering::Relaxed) {
-                program.interrupt = Arc::default();
-            }
-            Ok(new_table(Connection::new(program.start()?)))
-        };
+        let second = move || Ok(new_table(Connection::new(program.start()?)));
         Ok(ForeignNode {
             interrupt,
             diagnostics: Diagnostics::new(&table, &scenario, Language::Any, second),

@@ -81,6 +81,13 @@ impl Program {
                 tail.drain(..excess);
             }
         });
+        // After an interrupt, a counterexample still needs its recording and its audit, and the report its hint. A
+        // second interrupt ends concord at once.
+        let interrupt = if self.interrupt.load(Ordering::Relaxed) {
+            Arc::default()
+        } else {
+            Arc::clone(&self.interrupt)
+        };
         Ok(Process {
             child,
             group,
@@ -88,7 +95,7 @@ impl Program {
             stderr,
             stderr_reader,
             timeout: self.timeout,
-            interrupt: Arc::clone(&self.interrupt),
+            interrupt,
         })
     }
 }

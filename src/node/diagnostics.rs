@@ -1,6 +1,7 @@
 //! Connects the audit and the analysis of growth to the checks of one node.
 
 use std::panic::AssertUnwindSafe;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -14,6 +15,8 @@ use crate::{Error, Scenario};
 
 /// The time after which a search without limits is probed for growth.
 const LONG_SEARCH: Duration = Duration::from_secs(5);
+/// The time limit of the audit during a search. The first steps of a node show most causes of nondeterminism.
+const EARLY_AUDIT_TIME: Duration = Duration::from_millis(200);
 
 /// The kind of node that a message addresses.
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -36,6 +39,7 @@ pub struct Diagnostics {
     /// The maximum number of steps, and of evaluations, that an audit repeats.
     pub(crate) max_audited: usize,
     audits: Mutex<Audits>,
+    has_audited_early: AtomicBool,
     /// The last hint, with the bounds that it is for.
     hint: Mutex<Option<(Bounds, Option<Hint>)>>,
 }
@@ -62,6 +66,7 @@ impl Diagnostics {
             new_table: AssertUnwindSafe(Arc::new(new_table)),
             max_audited: audit::MAX_STEPS,
             audits: Mutex::default(),
+            has_audited_early: AtomicBool::new(false),
             hint: Mutex::default(),
         })
     }
@@ -75,6 +80,7 @@ impl Diagnostics {
             new_table: AssertUnwindSafe(Arc::clone(&self.new_table)),
             max_audited,
             audits: Mutex::default(),
+            has_audited_early: AtomicBool::new(false),
             hint: Mutex::default(),
         }
     }
@@ -117,6 +123,18 @@ impl checker::Diagnostics for Diagnostics {
             text: audit.to_string(),
             json: json!(audit),
         })
+    }
+
+    fn audit_early(&self) {
+        if self.has_audited_early.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let limits = Limits {
+            timeout: Some(EARLY_AUDIT_TIME),
+            ..Limits::default()
+        };
+        // The table keeps an error.
+        let _ = self.run_audit(&limits);
     }
 
     fn growth(&self, bounds: &Bounds) -> Option<String> {

@@ -184,6 +184,7 @@ impl<'a> Run<'a> {
             walks: Walks::mixed(self.plan.seed, count).keep_going(self.plan.keeps_going),
             selected: &[],
             fixed: Vec::new(),
+            timeout: self.plan.limits.timeout.and(self.remaining(1.0)),
         };
         let limits = Limits {
             threads: self.limits.threads,

@@ -41,6 +41,7 @@ pub struct Check<M: Model> {
     options: Options,
     limits: Limits,
     max_depth: Option<usize>,
+    seed: u64,
     observer: Box<dyn Observer + Send + Sync>,
 }
 
@@ -88,6 +89,7 @@ impl<M: Model + 'static> Check<M> {
             },
             limits: Limits::default(),
             max_depth: None,
+            seed: 0,
             observer: Box::new(()),
         }
     }
@@ -695,6 +697,13 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
+    /// Sets the seed of the random walks with which [`Check::run`] follows the search of a CRDT or of nodes. The default is 0.
+    #[must_use]
+    pub fn seed(mut self, seed: u64) -> Self {
+        self.seed = seed;
+        self
+    }
+
     /// Sets a callback that receives the search's progress about ten times a second.
     #[must_use]
     pub fn progress(mut self, tell: impl Fn(&Progress) + Send + Sync + 'static) -> Self {
@@ -822,7 +831,7 @@ impl<M: Searchable> Check<M> {
         search.may_prove = matches!(backend, Backend::Memory) && !is_bounded;
         search.open = search.may_prove.then_some(OpenCheck {
             budget: self.limits.timeout,
-            seed: 0,
+            seed: self.seed,
         });
         let describe = &mut |bounds: &[_]| describe(&mut model, self.options, bounds);
         let (model, findings) = search.diagnosed(backend, describe, run)?;

@@ -33,7 +33,7 @@ pub(super) fn search<'m>(
     let mut first = run(search, &model)?;
     let deepening = model.deepening().into_iter().find(|deepening| {
         let is_bounded = deepening.kinds.iter().any(|kind| first.run.has_taken(kind));
-        is_bounded && first.run.complete && !has_violation(&first)
+        search.deepens && is_bounded && first.run.complete && !has_violation(&first)
     });
     let Some(deepening) = deepening else {
         return Ok((model, first));

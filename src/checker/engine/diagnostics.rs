@@ -1,21 +1,28 @@
-//! Applies a model's [`Diagnostics`] to a run.
+//! Applies a model's [`Diagnostics`](concord_search::diagnostics::Diagnostics) to a run.
 
 use std::cell::Cell;
 use std::io::{self, Write as _};
+use std::time::Duration;
 
 use concord_counterexample::path::Path;
-use concord_search::diagnostics::{Diagnosis, Diagnostics};
+use concord_search::diagnostics::Diagnosis;
 use concord_search::error::SearchError;
 use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Limits, Notice, Observer, Progress};
-use concord_search::model::{Bounds, Description, Verdict};
+use concord_search::model::{Description, Schema, Verdict};
 use concord_search::progress::Estimate;
 
 use super::backend::Backend;
 use super::findings::{Findings, Job};
+use super::run::Search;
 
 /// The number of steps for which an audit follows the cycle of a counterexample.
 const CYCLE_STEPS: usize = 256;
+/// The duration after which a search is audited before it goes on. A shorter one reaches its final audit soon enough.
+const EARLY_AUDIT: Duration = Duration::from_secs(1);
+/// The duration after which a search without a limit reports its progress, and the interval of further reports.
+const FIRST_REPORT: Duration = Duration::from_secs(30);
+const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Adds the notices of a diagnosis to the findings, or replaces them after a failed audit, unless the observer takes that over.
 pub(super) fn apply_diagnosis(
@@ -73,34 +80,68 @@ fn retake(model: &Description<'_>, path: &Path, cycle_start: Option<usize>) {
     }
 }
 
-/// An observer that also gives the hint of [`Diagnostics::early_growth`], once.
-pub(super) struct GrowthWatch<'a> {
-    pub(super) observer: &'a dyn Observer,
-    pub(super) bounds: &'a Bounds,
-    /// `None` if no hint is wanted any more.
-    pub(super) diagnostics: Cell<Option<&'a dyn Diagnostics>>,
-    /// Whether the hint goes to standard error, because the caller would never get a result to read it in.
-    pub(super) prints: bool,
+/// An observer that audits a long search early. If the search has no limit, it also reports its progress, and says once
+/// if it seems endless.
+pub(super) struct LongSearchWatch<'a> {
+    observer: &'a dyn Observer,
+    schema: &'a Schema,
+    /// Whether an early audit may end the search. The processes of a distributed search must agree on an error.
+    may_audit: bool,
+    /// Whether the notices also go to standard error, because the caller may never get a result to read them in.
+    prints: bool,
+    wants_hint: Cell<bool>,
+    /// The time of the next report of progress, or `None` if the search has a limit.
+    next_report: Cell<Option<Duration>>,
 }
 
-impl GrowthWatch<'_> {
+impl<'a> LongSearchWatch<'a> {
+    pub(super) fn new(search: &Search<'a>, model: &'a Description<'_>, backend: &Backend) -> Self {
+        let limits = search.limits;
+        let is_limited =
+            limits.max_states.is_some() || limits.timeout.is_some() || search.max_depth.is_some();
+        LongSearchWatch {
+            observer: search.observer,
+            schema: model.schema(),
+            may_audit: matches!(backend, Backend::Memory | Backend::Disk(_)),
+            prints: search.prints_hint && limits.memory.is_none(),
+            wants_hint: Cell::new(!is_limited),
+            next_report: Cell::new((!is_limited).then_some(FIRST_REPORT)),
+        }
+    }
+
     fn watch(&self, progress: &Progress) {
-        let diagnostics = self.diagnostics.get();
-        let Some(hint) = diagnostics.and_then(|source| source.early_growth(self.bounds, progress))
-        else {
-            return;
-        };
-        self.diagnostics.set(None);
-        let notice = Notice::Hint(hint);
+        if let Some(diagnostics) = &self.schema.diagnostics {
+            if self.may_audit && progress.elapsed >= EARLY_AUDIT {
+                diagnostics.audit_early();
+            }
+            if self.wants_hint.get()
+                && let Some(hint) = diagnostics.early_growth(&self.schema.bounds, progress)
+            {
+                self.wants_hint.set(false);
+                self.report(&Notice::Hint(hint));
+            }
+        }
+        if self
+            .next_report
+            .get()
+            .is_some_and(|due| progress.elapsed >= due)
+        {
+            self.next_report
+                .set(Some(progress.elapsed + REPORT_INTERVAL));
+            self.report(&Notice::Running(*progress));
+        }
+    }
+
+    fn report(&self, notice: &Notice) {
         if self.prints {
             // A test harness would hold back the output of `eprintln` until the test ends.
             let _ = writeln!(io::stderr(), "{notice}");
         }
-        self.observer.notice(&notice);
+        self.observer.notice(notice);
     }
 }
 
-impl Observer for GrowthWatch<'_> {
+impl Observer for LongSearchWatch<'_> {
     fn progress(&self, progress: &Progress) {
         self.observer.progress(progress);
         self.watch(progress);

@@ -135,6 +135,7 @@ pub(super) fn search<'m>(
         walks: Walks::mixed(open.seed, DEFAULT_WALKS),
         selected: &[],
         fixed: Vec::new(),
+        timeout: timeout.map(|timeout| timeout.saturating_sub(started.elapsed())),
     };
     let sample = match catch_mistake(|| campaign.run(&limits, search.observer)) {
         Ok(sample) => sample,

@@ -22,7 +22,7 @@ use concord_search::readable;
 
 use super::backend::Backend;
 use super::deepening::{Describe, RunSearch};
-use super::diagnostics::{GrowthWatch, apply_diagnosis};
+use super::diagnostics::{LongSearchWatch, apply_diagnosis};
 use super::exploration::explore;
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::open_bound::{self, OpenCheck};
@@ -55,12 +55,14 @@ pub(crate) struct Search<'a> {
     pub(crate) stops_at_once: bool,
     /// Whether to compute an example path for each `sometimes` property that is reached.
     pub(crate) wants_examples: bool,
-    /// Whether a search that has no limit and seems endless says so on standard error.
+    /// Whether a search that has no limit and takes long says so on standard error.
     pub(super) prints_hint: bool,
     /// The settings for a model with an open bound, unless the caller bounds the check itself.
     pub(crate) open: Option<OpenCheck>,
     /// Whether a proof may replace the search, because the caller neither bounds it nor chooses its backend.
     pub(crate) may_prove: bool,
+    /// Whether a passing search is repeated in part under the larger bound that the model names.
+    pub(super) deepens: bool,
     /// The proof attempt that shares the search's time.
     pub(super) pacer: Option<&'a Pacer<'a>>,
 }
@@ -78,6 +80,7 @@ impl<'a> Search<'a> {
             prints_hint: false,
             open: None,
             may_prove: false,
+            deepens: true,
             pacer: None,
         }
     }
@@ -131,6 +134,23 @@ impl<'a> Search<'a> {
         Ok(findings.outcome(&model, self.job, self.observer))
     }
 
+    /// Decides the properties of a model under its own bounds, by a proof or else by a search in memory.
+    #[cfg(feature = "registry")]
+    pub(crate) fn decide(mut self, model: &Description<'_>) -> Outcome {
+        self.may_prove = true;
+        self.deepens = false;
+        let run: &RunSearch<'_> = &|search, model| Ok(search.run_in_memory(model));
+        let result = super::proving::search(
+            &self,
+            &mut |_| model.with(|_| ()),
+            run,
+            &mut Diagnosis::default(),
+        );
+        let (model, findings) =
+            result.expect("errors of a search in memory are part of its result");
+        findings.outcome(&model, self.job, self.observer)
+    }
+
     pub(crate) fn outcome(
         &self,
         model: &Description<'_>,
@@ -167,15 +187,7 @@ impl<'a> Search<'a> {
             let default = || Limits::default_memory(Disk::DEFAULT_MEMORY);
             limits.memory.get_or_insert_with(default);
         }
-        let schema = model.schema();
-        let is_limited =
-            limits.max_states.is_some() || limits.timeout.is_some() || self.max_depth.is_some();
-        let observer = &GrowthWatch {
-            observer: self.observer,
-            bounds: &schema.bounds,
-            diagnostics: Cell::new(schema.diagnostics.as_deref().filter(|_| !is_limited)),
-            prints: self.prints_hint && self.limits.memory.is_none(),
-        };
+        let observer = &LongSearchWatch::new(self, model, backend);
         let phases = Phases {
             search: Search {
                 observer,

@@ -333,7 +333,7 @@ impl Named {
         let model = models.find(|model| explain_found(model, recorded).is_some())?;
         let (model, _) = decode(&model, &recorded.actions(), false).ok()?;
         let model = model.with(|options| options.fails_fast = false);
-        let outcome = Search::new(self.job(None), limits, &()).outcome_in_memory(&model);
+        let outcome = Search::new(self.job(None), limits, &()).decide(&model);
         if let Err(error) = Diagnosis::of([&model]).audit(limits) {
             refuse(error);
         }

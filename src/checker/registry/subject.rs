@@ -138,7 +138,7 @@ impl<T: Registered> Subject for T {
     ) -> Option<Simulated> {
         let named = self.named();
         let mut model = named.describe(variant, budget);
-        if simulation::simulator(&model).is_none() {
+        if simulation::needs_model_walks(&model) {
             // A walk costs no more under the larger bounds.
             let deepenings = model.deepening();
             let bounds = Vec::from_iter(deepenings.iter().map(|larger| (larger.bound, larger.to)));

@@ -23,6 +23,10 @@ pub trait Diagnostics: Send + Sync {
     /// If a step gives another result, or the code has failed before.
     fn audit(&self, limits: &Limits) -> Result<AuditReport, String>;
 
+    /// Repeats some of the steps so far while a search is running. If one gives another result, the search ends with
+    /// that error at its next new step.
+    fn audit_early(&self);
+
     /// Returns a hint for a search under these bounds that a limit has ended.
     fn growth(&self, bounds: &Bounds) -> Option<String>;
 

@@ -104,6 +104,23 @@ pub enum Notice {
     Growth(String),
     /// A simulation has found a violation with a new cause, and continues.
     Found(FindingGroup),
+    /// A simulation has confirmed a violation, and takes a while to shrink it.
+    #[doc(hidden)]
+    Shrinking(Unshrunk),
+    /// A search without a limit has been running for long.
+    Running(Progress),
+}
+
+/// A confirmed counterexample that is still being shrunk.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unshrunk {
+    /// The violation in one sentence.
+    pub summary: String,
+    /// The number of the simulation's earlier counterexamples to the same property.
+    pub earlier: usize,
+    /// The content of the counterexample's file.
+    pub saved: serde_json::Value,
 }
 
 impl fmt::Display for Notice {
@@ -125,6 +142,15 @@ impl fmt::Display for Notice {
             ),
             Notice::Hint(advice) | Notice::Growth(advice) => write!(f, "hint: {advice}"),
             Notice::Found(group) => write!(f, "{group}; the simulation continues"),
+            Notice::Shrinking(found) => write!(f, "{}; shrinking it", found.summary),
+            Notice::Running(progress) => write!(
+                f,
+                "still searching after {} s: {} states, depth {}, queue {}",
+                progress.elapsed.as_secs(),
+                progress.states,
+                progress.depth,
+                progress.queue
+            ),
             Notice::Audit(audit) => f.write_str(&audit.text),
             Notice::Invalid(why) => write!(f, "error: {why}"),
             Notice::Reason { property, why } => write!(f, "{property}: {why}"),

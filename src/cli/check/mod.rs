@@ -440,6 +440,7 @@ impl Check {
         );
         // The processes of a distributed search must agree on the result of the audit.
         runner.defers_diagnoses = !self.is_distributed();
+        runner.out = self.out.as_deref();
         let verbosity = match self.format {
             Format::Human => self.verbosity(console),
             Format::Json => Verbosity::Verdict,

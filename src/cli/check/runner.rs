@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
@@ -17,6 +18,7 @@ use concord_checker::registry::Budget;
 
 use super::backend::Backend;
 use super::bar::Bar;
+use super::saved;
 use crate::Console;
 use crate::registry::Selected;
 use crate::text::counted;
@@ -43,6 +45,8 @@ pub(crate) struct Runner<'a> {
     waiting: Mutex<BTreeMap<(usize, usize), Option<Assured>>>,
     /// Whether the caller completes each run's diagnosis, so that it takes no time from the searches and their rounds.
     pub(super) defers_diagnoses: bool,
+    /// The directory in which counterexamples are saved while they are being shrunk.
+    pub(super) out: Option<&'a Path>,
     /// For each run, the deferred diagnosis of its last round, or else the notices of the completed one.
     diagnoses: Mutex<BTreeMap<usize, (Diagnosis, Vec<Notice>)>>,
 }
@@ -107,6 +111,7 @@ impl<'a> Runner<'a> {
             waiting: Mutex::new((0..runs.len()).map(|at| ((first, at), None)).collect()),
             runs,
             defers_diagnoses: false,
+            out: None,
             diagnoses: Mutex::default(),
         }
     }
@@ -244,6 +249,7 @@ impl<'a> Runner<'a> {
             name,
             bar,
             events,
+            out: self.out,
             paths: RefCell::default(),
             mistake: RefCell::default(),
             assurance: RefCell::default(),
@@ -282,6 +288,7 @@ struct Watcher<'a> {
     name: String,
     bar: &'a Bar,
     events: &'a mpsc::Sender<Event>,
+    out: Option<&'a Path>,
     /// The steps of violations that are not shown yet.
     paths: RefCell<Vec<String>>,
     mistake: RefCell<Option<String>>,
@@ -320,7 +327,9 @@ impl Observer for Watcher<'_> {
         match notice {
             Notice::Invalid(why) => *self.mistake.borrow_mut() = Some(why.clone()),
             Notice::Audit(_) | Notice::Growth(_) => self.notices.borrow_mut().push(notice.clone()),
-            notice => self.note(&notice.to_string()),
+            // A terminal has the progress line.
+            Notice::Running(_) if !self.bar.0.is_hidden() => {}
+            notice => self.note(&saved::note(notice, self.out)),
         }
     }
 

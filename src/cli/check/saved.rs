@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use concord_checker::checker::{Explanation, Outcome, Saved};
+use concord_checker::checker::{Counterexample, Explanation, Notice, Outcome, Saved};
 use concord_checker::registry::Subject;
 
 use crate::files;
@@ -48,14 +48,7 @@ pub(crate) fn save_all(
         let earlier = all[..index]
             .iter()
             .filter(|it| it.counterexample.property == found.property);
-        let name = match earlier.count() {
-            0 => found.file_name(),
-            count => format!(
-                "{}-{}.json",
-                found.file_name().trim_end_matches(".json"),
-                count + 1
-            ),
-        };
+        let name = file_name(found, earlier.count());
         write(&directory.join(&name), saved)?;
         let mut properties = outcome.run.properties.iter_mut();
         let property = properties.find(|property| property.name == found.property);
@@ -65,6 +58,32 @@ pub(crate) fn save_all(
         names.push(name);
     }
     Ok(names)
+}
+
+/// Returns the name of a counterexample's file, given the number of earlier ones to the same property.
+fn file_name(found: &Counterexample, earlier: usize) -> String {
+    let name = found.file_name();
+    match earlier {
+        0 => name,
+        _ => format!("{}-{}.json", name.trim_end_matches(".json"), earlier + 1),
+    }
+}
+
+/// Returns the note for a notice. Saves a counterexample that is still being shrunk in `directory`, under the name with
+/// which the shrunk one will replace it.
+pub(crate) fn note(notice: &Notice, directory: Option<&Path>) -> String {
+    let (Notice::Shrinking(found), Some(directory)) = (notice, directory) else {
+        return notice.to_string();
+    };
+    let save = || {
+        let saved: Saved = serde_json::from_value(found.saved.clone())?;
+        let file = directory.join(file_name(&saved.counterexample, found.earlier));
+        write(&file, &saved).map(|()| file)
+    };
+    match save() {
+        Ok(file) => format!("{notice}, and saved it in {} meanwhile", file.display()),
+        Err(error) => format!("{notice}; {error:#}"),
+    }
 }
 
 pub(crate) fn write(file: &Path, saved: &Saved) -> Result<()> {

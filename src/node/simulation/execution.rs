@@ -130,6 +130,33 @@ impl Host {
         }
     }
 
+    /// Returns the timer that an event fires. Names often count a node's timers, and shrinking shifts those numbers.
+    fn find_timer(&self, event: &Event, matching: Matching) -> Option<&Timer> {
+        let name = event.name.as_deref();
+        let exact = self
+            .timers()
+            .iter()
+            .find(|timer| timer.name.as_deref() == name);
+        if exact.is_some() || matching == Matching::Exact || event.kind != EventKind::Timeout {
+            return exact;
+        }
+        let name = name.map(str::to_owned);
+        let alike = self
+            .deadlines
+            .iter()
+            .filter(|(timer, _)| stem(&timer.name) == stem(&name));
+        alike
+            .min_by_key(|(_, deadline)| *deadline)
+            .map(|(timer, _)| timer)
+    }
+
+    fn deadline_of(&self, timer: &Timer) -> Option<u64> {
+        let mut deadlines = self.deadlines.iter();
+        deadlines
+            .find(|(set, _)| set == timer)
+            .map(|(_, deadline)| *deadline)
+    }
+
     pub(super) fn timers(&self) -> &[Timer] {
         if self.is_running {
             &self.answer.status.timers
@@ -242,9 +269,8 @@ impl Cluster {
 
     /// Returns whether a timer that is set can fire now, given the earliest [deadline](Cluster::deadline).
     pub(super) fn can_fire(&self, node: u8, timer: &Timer, earliest: Option<u64>) -> bool {
-        let mut deadlines = self.host(node).deadlines.iter();
-        let deadline = deadlines.find(|(set, _)| set == timer);
-        deadline.is_none_or(|(_, deadline)| Some(*deadline) == earliest && *deadline <= MAX_TIME)
+        let deadline = self.host(node).deadline_of(timer);
+        deadline.is_none_or(|deadline| Some(deadline) == earliest && deadline <= MAX_TIME)
             && !self.is_exhausted(node, timer)
             && (!self.plan.scenario.slow_timers || self.is_quiet())
     }
@@ -379,12 +405,23 @@ impl Cluster {
         }
     }
 
+    /// Returns the index of a node's client in the search, where only nodes with calls have one.
+    fn client(&self, node: u8) -> usize {
+        match &self.plan.workload {
+            Workload::Listed(lists) => lists[..node.into()]
+                .iter()
+                .filter(|calls| !calls.is_empty())
+                .count(),
+            Workload::Free(..) => node.into(),
+        }
+    }
+
     /// Returns the body of the call that an event makes, and updates the event's text.
     fn call_body(&self, event: &mut Event, matching: Matching) -> Option<Json> {
         let body = match self.next_call(event.node)? {
             // An expected view may name the letters that the search gives to listed calls.
             Call::Body(body) if matches!(self.plan.workload, Workload::Listed(_)) => {
-                let id = token(event.node.into(), self.host(event.node).calls);
+                let id = token(self.client(event.node), self.host(event.node).calls);
                 return Some(with_fresh(body, id));
             }
             Call::Body(body) => body,
@@ -406,9 +443,10 @@ impl Cluster {
 
     fn call(&mut self, event: &Event, body: Json) -> bool {
         let node = event.node;
+        let client = self.client(node);
         let host = self.host_mut(node);
         // The first 256 ids of a node are those of the search.
-        let id = token(node.into(), host.calls % 256) | ((host.calls / 256) << 16) as u32;
+        let id = token(client, host.calls % 256) | ((host.calls / 256) << 16) as u32;
         host.calls += 1;
         host.open_call = Some((id, body.clone()));
         self.log.operations += 1;
@@ -535,12 +573,12 @@ impl Cluster {
                 return Some((Some(body), false));
             }
             EventKind::Timer | EventKind::Timeout => {
-                let mut timers = host.timers().iter();
-                let timer = timers.find(|timer| timer.name.as_deref() == event.name.as_deref());
                 let earliest = self.deadline();
-                let timer = timer
+                let timer = host
+                    .find_timer(event, matching)
                     .filter(|timer| self.can_fire(node, timer, earliest))?
                     .clone();
+                event.name = timer.name.as_deref().map(Into::into);
                 if timer.duration.is_some() {
                     event.time = u64::MAX;
                 }
@@ -632,6 +670,40 @@ impl Execution for Cluster {
         } else {
             Effect::Invisible
         }
+    }
+
+    fn overdue(&self, event: &Event) -> Option<Event> {
+        if event.kind != EventKind::Timeout {
+            return None;
+        }
+        let host = self.hosts.get(usize::from(event.node))?;
+        let wanted = host.deadline_of(host.find_timer(event, Matching::Nearest(0))?)?;
+        let earliest = self.deadline().filter(|earliest| *earliest < wanted)?;
+        for (node, host) in (0..).zip(&self.hosts) {
+            if let Some((timer, _)) = host
+                .deadlines
+                .iter()
+                .find(|(_, deadline)| *deadline == earliest)
+            {
+                return Some(Event {
+                    name: timer.name.as_deref().map(Into::into),
+                    ..Event::new(EventKind::Timeout, node)
+                });
+            }
+            for from in 0..self.count() {
+                if let Some(packet) = self.link(from, node).front()
+                    && packet.deadline == Some(earliest)
+                {
+                    return Some(Event::with_message(
+                        EventKind::Deliver,
+                        node,
+                        from,
+                        packet.id,
+                    ));
+                }
+            }
+        }
+        None
     }
 
     fn backlog(&self) -> usize {

@@ -5,11 +5,13 @@
 mod audit;
 #[path = "../command/console.rs"]
 mod console;
+mod findings;
 mod growth;
 mod handlers;
 mod lease;
 mod pairs;
 mod reduction;
+mod restrictions;
 mod ticks;
 mod twin;
 mod walks;

@@ -113,6 +113,8 @@ impl Diagnostics for NoDiagnostics {
         })
     }
 
+    fn audit_early(&self) {}
+
     fn growth(&self, _: &Bounds) -> Option<String> {
         None
     }

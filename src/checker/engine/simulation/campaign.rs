@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::{self, Scope as ThreadScope, ScopedJoinHandle};
@@ -17,14 +18,15 @@ use concord_search::limits::{Clock, Limits, Notice, Observer, Progress, Stop};
 use concord_search::model::{Description, Kind};
 use concord_search::readable::counted;
 use concord_search::sampling::Sampling;
-use concord_search::simulator::run::{Script, System, Walk, Walker, Witness};
-use concord_search::simulator::shrink::shrink;
+use concord_search::simulator::run::{System, Walk, Walker, Witness};
 use concord_search::simulator::{EventKind, Scope, Simulator};
 use serde_json::json;
 
 use super::coverage::WalkCoverage;
+use super::shrinking::Shrinking;
 use super::{Walks, recording};
 use crate::engine::findings::Job;
+use crate::engine::open_bound::share;
 
 /// The maximum number of groups of findings for one property. Further causes count as the last one.
 const MAX_GROUPS: usize = 8;
@@ -32,6 +34,10 @@ const MAX_GROUPS: usize = 8;
 const AUDITED_WALKS: usize = 4;
 /// The stack of a thread that runs nodes. A node may need as much as a main thread has.
 const STACK_BYTES: usize = 16 << 20;
+/// The time for shrinking all findings, unless the user has set a timeout.
+const DEFAULT_SHRINK_TIME: Duration = Duration::from_secs(30);
+/// The share of the user's timeout after which the walks leave the rest to the shrinking of their findings.
+const WALK_SHARE: f64 = 0.75;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) const NONDETERMINISM: &str = "look for an iteration over a hash table, a random generator, a clock, or state that replicas share";
@@ -46,6 +52,9 @@ pub(crate) struct Campaign<'a> {
     pub(crate) selected: &'a [String],
     /// The bounds that the command line has set.
     pub(crate) fixed: Vec<String>,
+    /// The time that remains of the user's timeout, which also ends the shrinking. The limits may instead hold a default
+    /// budget, which ends only the walks.
+    pub(crate) timeout: Option<Duration>,
 }
 
 /// The result of a [`Campaign`].
@@ -62,9 +71,9 @@ pub(crate) struct Sample {
 }
 
 /// A walk that has shown a failure first.
-struct FirstFailure {
-    walk: Walk,
-    witness: Witness,
+pub(super) struct FirstFailure {
+    pub(super) walk: Walk,
+    pub(super) witness: Witness,
 }
 
 /// The results of the walks so far.
@@ -90,7 +99,7 @@ pub(crate) fn isolated<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     thread::scope(|threads| join(spawn(threads, work)))
 }
 
-fn spawn<'s, T: Send + 's>(
+pub(super) fn spawn<'s, T: Send + 's>(
     threads: &'s ThreadScope<'s, '_>,
     work: impl FnOnce() -> T + Send + 's,
 ) -> ScopedJoinHandle<'s, T> {
@@ -99,43 +108,73 @@ fn spawn<'s, T: Send + 's>(
     thread.unwrap_or_else(|error| refuse(format_args!("cannot start a thread: {error}")))
 }
 
-fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+pub(super) fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|panic| resume_unwind(panic))
 }
 
 impl Campaign<'_> {
-    /// Runs the walks. Unwinds if the system cannot be checked. The timeout does not interrupt shrinking.
+    /// Runs the walks, and shrinks their failures. Unwinds if the system cannot be checked.
     pub(crate) fn run(&self, limits: &Limits, observer: &dyn Observer) -> Sample {
         let mut scope = scope(self.model, self.simulator);
         scope.fixed.clone_from(&self.fixed);
         let system = &System::new(self.simulator, scope);
         let clock = &Clock::start(limits);
-        let is_interrupted = &|| clock.stop() == Some(Stop::Interrupt);
+        let is_interrupted = || clock.stop() == Some(Stop::Interrupt);
+        // An interrupt also ends the wait for a child process, which then looks like an error.
+        let unless_interrupted = |error| {
+            if !is_interrupted() {
+                refuse(error);
+            }
+        };
+
         let mut tally = Tally::new(system, self.walks.seed);
-        let result = catch_mistake(|| {
+        let walked = catch_mistake(|| {
             self.walk(system, limits.threads, clock, observer, &mut tally);
             if system.profile.is_audited && !is_interrupted() {
                 let failed = tally.failures.iter().map(|failure| &failure.walk);
-                let walks = Vec::from_iter(tally.passed.iter().chain(failed));
+                let walks: Vec<_> = tally.passed.iter().chain(failed).collect();
                 tally.sample.audit = Some(isolated(|| audit(system, &walks)));
             }
-            for failure in &tally.failures {
-                let script = isolated(|| minimize(system, failure, is_interrupted));
-                let cause = &failure.witness.failure.cause;
-                let saved = recording::save(self.model, system, self.job, &script, cause.property);
-                tally.sample.findings.push(saved);
-            }
         });
+        walked.unwrap_or_else(unless_interrupted);
+
         let mut sample = tally.sample;
-        // An interrupt also ends the wait for a child process.
-        match result {
-            _ if is_interrupted() => sample.stop = Some(Stop::Interrupt),
-            Err(error) => refuse(error),
-            Ok(()) => {}
+        let end = self
+            .timeout
+            .unwrap_or(clock.elapsed() + DEFAULT_SHRINK_TIME);
+        for (index, failure) in tally.failures.iter().enumerate() {
+            let remaining = (tally.failures.len() - index) as u32;
+            let now = clock.elapsed();
+            let property = failure.witness.failure.cause.property;
+            let earlier = sample
+                .findings
+                .iter()
+                .filter(|saved| saved.counterexample.property == property);
+            let shrinking = Shrinking {
+                model: self.model,
+                job: self.job,
+                system,
+                failure,
+                earlier: earlier.count(),
+                clock,
+                deadline: now.saturating_add(end.saturating_sub(now) / remaining),
+                best: Mutex::default(),
+            };
+            match catch_mistake(|| shrinking.run(observer)) {
+                Ok(saved) => sample.findings.push(saved),
+                Err(error) => {
+                    unless_interrupted(error);
+                    break;
+                }
+            }
+        }
+        if is_interrupted() {
+            sample.stop = Some(Stop::Interrupt);
         }
         for group in sample.sampling.findings.drain(sample.findings.len()..) {
-            let hint =
-                format!("{group}, but the interrupt came before its counterexample was ready");
+            let hint = format!(
+                "{group}, but its counterexample could not be recorded after the interrupt"
+            );
             observer.notice(&Notice::Hint(hint));
         }
         sample
@@ -197,6 +236,10 @@ impl Campaign<'_> {
                         Err(RecvTimeoutError::Timeout) => {}
                         Err(RecvTimeoutError::Disconnected) => break,
                     },
+                }
+                let is_late = |timeout| clock.elapsed() >= share(timeout, WALK_SHARE);
+                if !tally.failures.is_empty() && self.timeout.is_some_and(is_late) {
+                    clock.expire();
                 }
                 if clock.elapsed() >= shown + PROGRESS_INTERVAL {
                     shown = clock.elapsed();
@@ -346,21 +389,4 @@ fn repeat(system: &System<'_>, walk: &Walk) {
             "no verdict: the code is not deterministic: {text} gave other outputs when its walk was repeated\n  {NONDETERMINISM}"
         ));
     }
-}
-
-fn minimize(
-    system: &System<'_>,
-    failure: &FirstFailure,
-    is_interrupted: &dyn Fn() -> bool,
-) -> Script {
-    let script = shrink(
-        system,
-        &failure.walk.script,
-        &failure.witness,
-        is_interrupted,
-    );
-    let script =
-        script.unwrap_or_else(|| recording::refuse_unrepeatable(&failure.witness.failure.text));
-    system.confirm(&script);
-    script
 }

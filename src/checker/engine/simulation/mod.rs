@@ -1,6 +1,7 @@
 //! Random walks, for state spaces too large to search. They find violations, but prove nothing.
 //!
-//! A CRDT or a node runs on live replicas, in a [`campaign`]. Any other model is [walked](model_walks) state by state.
+//! A CRDT or a node runs on live replicas, in a [`campaign`]. Any other model is [walked](model_walks) state by state, and
+//! so are the safety properties that live replicas cannot evaluate.
 
 pub(crate) mod campaign;
 mod coverage;
@@ -8,18 +9,20 @@ mod model_walks;
 mod random_walk;
 pub(crate) mod recording;
 pub(crate) mod shrink;
+mod shrinking;
 pub(super) mod witnesses;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use concord_counterexample::explanation::Saved;
 use concord_search::error::SearchError;
-use concord_search::limits::{Clock, Limits, Notice, Observer};
+use concord_search::limits::{Clock, Limits, Notice, Observer, Stop};
 use concord_search::model::{Description, Verdict};
 use concord_search::sampling::Sampling;
 use concord_search::simulator::Simulator;
 use serde::Serialize;
 
+use super::deepening::has_violation;
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::report::Run;
 use super::vacuity;
@@ -28,6 +31,9 @@ use coverage::WalkCoverage;
 
 /// The [`Run::strategy`] of random walks.
 pub(super) const SIMULATION: &str = "simulation";
+/// The reason for the verdict on a liveness property that live replicas cannot evaluate.
+const UNCHECKED: &str =
+    "it is not checked: only a search checks the liveness properties that are added to a `Check`";
 /// The depth of [`Walks::mixed`] on a model that has no live replicas.
 const DEFAULT_DEPTH: usize = 100;
 
@@ -115,12 +121,13 @@ pub(crate) struct Simulation<'a> {
     pub(crate) fixed: Vec<String>,
 }
 
-/// Returns the model's simulator, unless it cannot check a safety property that was added to the model.
-pub(crate) fn simulator<'m>(model: &'m Description<'_>) -> Option<&'m dyn Simulator> {
-    let simulator = model.schema().simulator.as_deref()?;
+/// Returns whether the model has no live replicas, or a safety property that they cannot evaluate.
+pub(crate) fn needs_model_walks(model: &Description<'_>) -> bool {
+    let Some(simulator) = &model.schema().simulator else {
+        return true;
+    };
     let mut properties = model.schema().properties.iter();
-    let checks_all = properties.all(|it| it.kind.is_liveness() || simulator.checks(it.doc.name));
-    checks_all.then_some(simulator)
+    properties.any(|it| !it.kind.is_liveness() && !simulator.checks(it.doc.name))
 }
 
 impl Simulation<'_> {
@@ -138,7 +145,8 @@ impl Simulation<'_> {
     pub(super) fn run(&self, model: &Description<'_>) -> (Findings, Coverage) {
         let run = || {
             vacuity::validate(model, self.job);
-            match simulator(model) {
+            match model.schema().simulator.as_deref() {
+                Some(simulator) if needs_model_walks(model) => self.run_both(model, simulator),
                 Some(simulator) => self.run_live(model, simulator),
                 None => model_walks::run(self, model),
             }
@@ -150,6 +158,56 @@ impl Simulation<'_> {
         })
     }
 
+    /// Walks through the model's states, and then runs live replicas, which also check liveness.
+    fn run_both(&self, model: &Description<'_>, simulator: &dyn Simulator) -> (Findings, Coverage) {
+        let clock = Clock::start(self.limits);
+        let within = |timeout| Limits {
+            timeout,
+            ..self.limits.clone()
+        };
+        let simulation = |limits| Simulation {
+            limits,
+            fixed: self.fixed.clone(),
+            ..*self
+        };
+
+        let half = within(self.limits.timeout.map(|timeout| timeout / 2));
+        let (walked, coverage) = model_walks::run(&simulation(&half), model);
+        let is_invalid = matches!(walked.notices.last(), Some(Notice::Invalid(_)));
+        if is_invalid
+            || walked.stop == Some(Stop::Interrupt)
+            || has_violation(&walked) && !self.walks.keeps_going
+        {
+            return (walked, coverage);
+        }
+
+        let rest = within(
+            self.limits
+                .timeout
+                .map(|timeout| timeout.saturating_sub(clock.elapsed())),
+        );
+        let (mut findings, coverage) = simulation(&rest).run_live(model, simulator);
+        for decided in walked
+            .properties
+            .into_iter()
+            .filter(|it| it.verdict != Verdict::Unknown)
+        {
+            let name = decided.property.doc.name;
+            match findings
+                .properties
+                .iter_mut()
+                .find(|it| it.property.doc.name == name)
+            {
+                Some(live) if live.verdict == Verdict::Unknown => *live = decided,
+                Some(_) => {}
+                None => findings.properties.push(decided),
+            }
+        }
+        findings.stop = findings.stop.or(walked.stop);
+        findings.run.seconds = clock.elapsed().as_secs_f64();
+        (findings, coverage)
+    }
+
     fn run_live(&self, model: &Description<'_>, simulator: &dyn Simulator) -> (Findings, Coverage) {
         let clock = Clock::start(self.limits);
         let campaign = Campaign {
@@ -159,6 +217,7 @@ impl Simulation<'_> {
             walks: self.walks,
             selected: self.selected,
             fixed: self.fixed.clone(),
+            timeout: self.limits.timeout,
         };
         let sample = campaign.run(self.limits, self.observer);
         let mut findings = self.findings(
@@ -172,6 +231,11 @@ impl Simulation<'_> {
         findings.properties = properties
             .map(|(_, it)| Finding::new(*it, Verdict::Unknown))
             .collect();
+        for finding in &mut findings.properties {
+            if finding.property.kind.is_liveness() && !simulator.checks(finding.property.doc.name) {
+                finding.why = Some(UNCHECKED.to_owned());
+            }
+        }
         findings.add(&sample);
         findings.stop = sample.stop;
         findings.run.transitions = sample.sampling.steps;

@@ -43,5 +43,6 @@ pub use mark::{Lane, Mark, MarkKind};
 pub use presentation::RecordedAction;
 pub use property::PropertyInfo;
 pub use property::{Claim, FairKinds, Fairness, Goal, Kind, Predicate, Property, Verdict, safety};
+pub use schema::Schema;
 pub use stated::{Stated, claims};
 pub use typed::{SearchCode, Typed};

@@ -110,6 +110,11 @@ pub trait Execution {
     /// Takes an event, and updates it to what has happened.
     fn take(&mut self, event: &mut Event, matching: Matching) -> Effect;
 
+    /// Returns an event that must come first, because its deadline precedes the time at which `event` can happen.
+    fn overdue(&self, _event: &Event) -> Option<Event> {
+        None
+    }
+
     /// Returns the number of events that a fair schedule needs to deliver the pending messages.
     fn backlog(&self) -> usize;
 
@@ -137,7 +142,8 @@ pub trait Execution {
 pub enum Matching {
     /// The operation must have the event's text.
     Exact,
-    /// The operation of the same [`Shape`] with the nearest numbers, and then this many places further in the list.
+    /// The operation of the same [`Shape`] with the nearest numbers, and then this many places further in the list. A
+    /// timer that is not set stands for the next one whose name begins with the same word.
     Nearest(i8),
 }
 

@@ -23,13 +23,54 @@ const SHOWN_STEPS: usize = 16;
 /// An event of the current script as an attempt takes it, or `None` if the attempt omits it.
 type Edit = Option<(Event, i8)>;
 
+/// The caller's control of a shrinking that may take long.
+pub trait Supervisor {
+    /// Returns whether to make no more attempts.
+    fn should_stop(&self) -> bool;
+
+    /// Receives each script that is better than the earlier ones. [`complete`] turns it into a result.
+    fn improved(&self, _script: &Script) {}
+}
+
+/// A supervisor that allows no attempt.
+struct Stopped;
+
+impl Supervisor for Stopped {
+    fn should_stop(&self) -> bool {
+        true
+    }
+}
+
+/// Returns the result of [`shrink`] without further attempts. `best` is the last script that its supervisor has received.
+pub fn complete(
+    system: &System<'_>,
+    walk: &Script,
+    witness: &Witness,
+    best: Option<&Script>,
+) -> Option<Script> {
+    let completed = best.and_then(|best| {
+        let steps = best.events.len();
+        shrink(
+            system,
+            best,
+            &Witness {
+                steps,
+                ..witness.clone()
+            },
+            &Stopped,
+        )
+    });
+    // The attempts settle only briefly, so the livelock of `best` may be none.
+    completed.or_else(|| shrink(system, walk, witness, &Stopped))
+}
+
 /// Returns a small script with the failure of a witness, or `None` if that does not recur. A script that ends in a
 /// suspected livelock has a last event [`EventKind::Settle`].
 pub fn shrink(
     system: &System<'_>,
     walk: &Script,
     witness: &Witness,
-    is_interrupted: &dyn Fn() -> bool,
+    supervisor: &dyn Supervisor,
 ) -> Option<Script> {
     let last_call = walk.events.iter().rposition(is_call);
     let calls_end = last_call
@@ -41,11 +82,12 @@ pub fn shrink(
         system,
         cause: &witness.failure.cause,
         script: original.clone(),
+        shortest: original.clone(),
         settle_steps: None,
         is_liveness: witness.is_liveness,
         hidden_calls: usize::MAX,
         steps: 0,
-        is_interrupted,
+        supervisor,
     };
     // A system that merely settles slowly looks like a livelock under a short limit.
     let limits = successors(Some(SHORT_SETTLE), |limit| limit.checked_mul(8));
@@ -59,6 +101,10 @@ pub fn shrink(
         Some((replay.whole, replay.end))
     })?;
     if !witness.is_liveness {
+        // The fair steps have lengthened the script, and only further attempts could make up for that.
+        if supervisor.should_stop() && shrinker.shortest.events.len() < script.events.len() {
+            script = shrinker.shortest.clone();
+        }
         shrinker.script = script;
         shrinker.settle_steps = None;
         shrinker.steps = 0;
@@ -84,6 +130,8 @@ struct Shrinker<'a> {
     system: &'a System<'a>,
     cause: &'a Cause,
     script: Script,
+    /// The shortest script so far that violates an invariant without further fair steps.
+    shortest: Script,
     /// The maximum number of fair steps after the script, or `None` if it must fail without them.
     settle_steps: Option<usize>,
     is_liveness: bool,
@@ -91,7 +139,7 @@ struct Shrinker<'a> {
     hidden_calls: usize,
     /// The number of steps of all attempts so far.
     steps: usize,
-    is_interrupted: &'a dyn Fn() -> bool,
+    supervisor: &'a dyn Supervisor,
 }
 
 /// An attempt that has shown the failure.
@@ -138,10 +186,22 @@ impl Shrinker<'_> {
                 let had_messages = !event.messages.is_empty();
                 event.messages.retain_mut(|message| {
                     let number = numbers.get(message.step as usize).copied().flatten();
-                    number.map(|number| message.step = number).is_some()
+                    let Some(number) = number else {
+                        return false;
+                    };
+                    message.step = number;
+                    true
                 });
                 if had_messages && event.messages.is_empty() {
                     return Effect::Disabled;
+                }
+                // Time cannot pass a deadline, so the removal of one firing would otherwise disable all later ones.
+                while run.script.events.len() < edits.len()
+                    && let Some(overdue) = run.execution.overdue(&event)
+                {
+                    if run.take(overdue, Matching::Exact) == Effect::Disabled {
+                        break;
+                    }
                 }
                 run.take(event, Matching::Nearest(shift))
             });
@@ -168,12 +228,20 @@ impl Shrinker<'_> {
 
     /// Makes the result of an attempt the current script, if it shows the failure.
     fn attempt(&mut self, nodes: u8, edits: &[Edit]) -> bool {
-        if self.steps > MAX_STEPS || (self.is_interrupted)() {
+        if self.steps > MAX_STEPS || self.supervisor.should_stop() {
             return false;
         }
         let Some(mut replay) = self.replay(nodes, edits) else {
             return false;
         };
+        // Overdue events can make an attempt longer than its edits.
+        if replay.scripted > self.script.events.len() {
+            return false;
+        }
+        if !self.is_liveness && replay.whole.events.len() < self.shortest.events.len() {
+            self.shortest = replay.whole.clone();
+            self.supervisor.improved(&self.shortest);
+        }
         let fair = replay.whole.events.split_off(replay.scripted);
         if self.is_liveness && matches!(replay.end, End::CutOff(_)) {
             let calls = fair.iter().filter(|event| is_call(event)).count();
@@ -183,6 +251,9 @@ impl Shrinker<'_> {
             self.hidden_calls = calls;
         }
         self.script = replay.whole;
+        if self.is_liveness {
+            self.supervisor.improved(&self.script);
+        }
         true
     }
 

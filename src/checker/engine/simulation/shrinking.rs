@@ -1,0 +1,121 @@
+//! Turns the failure of a live walk into a counterexample, which no timeout and no interrupt may lose.
+
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::Duration;
+
+use concord_counterexample::explanation::Saved;
+use concord_search::invalid::{catch_mistake, refuse};
+use concord_search::limits::{Clock, Notice, Observer, Stop, Unshrunk};
+use concord_search::model::Description;
+use concord_search::readable::{counted, visible};
+use concord_search::simulator::run::{Script, System};
+use concord_search::simulator::shrink::{Supervisor, complete, shrink};
+
+use super::campaign::{FirstFailure, isolated, join, spawn};
+use super::recording;
+use crate::engine::findings::Job;
+
+/// The time after which the best script so far is reported. Most shrinking ends sooner, and recording a long script
+/// would then cost more than the shrinking.
+const REPORT_DELAY: Duration = Duration::from_secs(1);
+
+/// The shrinking of one failure.
+pub(super) struct Shrinking<'a> {
+    pub(super) model: &'a Description<'a>,
+    pub(super) job: Job<'a>,
+    pub(super) system: &'a System<'a>,
+    pub(super) failure: &'a FirstFailure,
+    /// The number of earlier counterexamples to the same property.
+    pub(super) earlier: usize,
+    pub(super) clock: &'a Clock<'a>,
+    /// The time on `clock` at which the attempts end.
+    pub(super) deadline: Duration,
+    pub(super) best: Mutex<Option<Script>>,
+}
+
+impl Shrinking<'_> {
+    /// Returns the counterexample. Unwinds if the failure does not recur.
+    pub(super) fn run(&self, observer: &dyn Observer) -> Saved {
+        let FirstFailure { walk, witness } = self.failure;
+        let (running, ended) = mpsc::channel::<()>();
+        let shrunk = thread::scope(|scope| {
+            let shrinker = spawn(scope, move || {
+                let _running = running;
+                self.confirmed(shrink(self.system, &walk.script, witness, self))
+            });
+            // The shrinker meets any error of this report too.
+            if ended.recv_timeout(REPORT_DELAY) == Err(RecvTimeoutError::Timeout)
+                && !self.should_stop()
+                && let Ok(saved) = catch_mistake(|| self.save(&self.best_so_far()))
+            {
+                observer.notice(&self.notice(&saved));
+            }
+            catch_mistake(|| join(shrinker))
+        });
+        match shrunk {
+            Ok(script) => self.save(&script),
+            // The interrupt has ended the shrinker's wait for a child process. A new thread gets a new one.
+            Err(_) if self.is_interrupted() => self.save(&self.best_so_far()),
+            Err(error) => refuse(error),
+        }
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.clock.stop() == Some(Stop::Interrupt)
+    }
+
+    fn best(&self) -> MutexGuard<'_, Option<Script>> {
+        self.best.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn best_so_far(&self) -> Script {
+        let FirstFailure { walk, witness } = self.failure;
+        let best = self.best().clone();
+        isolated(|| self.confirmed(complete(self.system, &walk.script, witness, best.as_ref())))
+    }
+
+    fn confirmed(&self, script: Option<Script>) -> Script {
+        let script = script
+            .unwrap_or_else(|| recording::refuse_unrepeatable(&self.failure.witness.failure.text));
+        self.system.confirm(&script);
+        script
+    }
+
+    fn save(&self, script: &Script) -> Saved {
+        let property = self.failure.witness.failure.cause.property;
+        recording::save(self.model, self.system, self.job, script, property)
+    }
+
+    fn notice(&self, saved: &Saved) -> Notice {
+        let found = &saved.counterexample;
+        let mut summary = format!(
+            "{} is violated in {}",
+            found.property,
+            counted(found.steps.len(), "step")
+        );
+        if let Some(cause) = saved
+            .explanation
+            .as_ref()
+            .and_then(|it| it.cause.lines().next())
+        {
+            summary += &format!(" ({})", visible(cause));
+        }
+        Notice::Shrinking(Unshrunk {
+            summary,
+            earlier: self.earlier,
+            saved: serde_json::to_value(saved).expect("a counterexample has a JSON form"),
+        })
+    }
+}
+
+impl Supervisor for Shrinking<'_> {
+    fn should_stop(&self) -> bool {
+        self.is_interrupted() || self.clock.elapsed() >= self.deadline
+    }
+
+    fn improved(&self, script: &Script) {
+        *self.best() = Some(script.clone());
+    }
+}
