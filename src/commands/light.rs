@@ -88,7 +88,9 @@ pub(super) fn adapt(command: Command) -> Command {
         "rerun" => for_nodes(subcommand, RERUN),
         "explore" => for_nodes(subcommand, EXPLORE),
         "graph" => for_nodes(subcommand, GRAPH).mut_arg("name", |name| {
-            name.help("The node's model, or a file that `concord check --out` wrote")
+            name.help(
+                "The node's model (default: its first), or a file that `concord check --out` wrote",
+            )
         }),
         name if super::missing_feature(name).is_some() => subcommand.hide(true),
         _ => subcommand,
@@ -101,7 +103,7 @@ fn for_nodes(subcommand: Command, examples: &'static str) -> Command {
         "names" => arg.help("The node's models: `node/cluster` or `node/crdt` (default: all)"),
         // Without --node, the error must ask for that flag and not for a name.
         "name" => arg
-            .help("The node's model: `node/cluster` or `node/crdt` (default: its first)")
+            .help("The node's model: `node/cluster` or `node/crdt` (default: all)")
             .required_unless_present(Resettable::Reset)
             .default_value("")
             .hide_default_value(true),

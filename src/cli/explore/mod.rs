@@ -12,7 +12,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use concord_checker::checker::{
-    Assurance, CORRECT, Diagnosis, Kind, Limits, Notice, Observer, Progress, Run, Verdict,
+    Assurance, CORRECT, Diagnosis, Judgement, Kind, Limits, Notice, Observer, Progress, Run,
+    Verdict,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -56,6 +57,10 @@ pub struct Explore {
     #[arg(long, value_name = "N", default_value_t = 2_000_000)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     max_states: u32,
+
+    /// Seed of the random walks that follow the search of a CRDT or a node without explicit bounds.
+    #[arg(long, value_name = "S", default_value_t)]
+    seed: u64,
 }
 
 /// The number of request threads. Requests for `/report` and `/.status` block one until all checks finish.
@@ -66,6 +71,9 @@ const MAX_REQUEST_BYTES: u64 = 4 << 20;
 /// The state of the server.
 struct Explorer<'a> {
     program: &'a str,
+    /// The models to check. Only a node can have several.
+    models: &'a [Selected],
+    /// The first of them, which manual walks use.
     selected: &'a Selected,
     budget: BudgetName,
     /// The variant named on the command line, or `None` for the correct model.
@@ -93,7 +101,7 @@ struct PartialResults {
 #[derive(Default)]
 struct Checked {
     page: String,
-    /// The run of the variant named on the command line.
+    /// The run of the variant named on the command line. Of several models, that of the first one that does not pass.
     run: Option<Run>,
     /// The reports of the audits, and hints.
     notices: Vec<Notice>,
@@ -114,11 +122,13 @@ struct WalkRequest {
 
 impl Explore {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-        let (subject, variant) = registry.select_one(&self.name)?;
-        let faults = subject.faults().iter().map(|fault| Some(fault.name));
-        let variants = [None].into_iter().chain(faults).collect();
-        let mut selected = Selected { subject, variants };
-        open(std::slice::from_mut(&mut selected), None, 0);
+        let mut models = registry.select_check(&self.name)?;
+        let variant = models[0].variants[0];
+        for model in &mut models {
+            let faults = model.subject.faults().iter().map(|fault| Some(fault.name));
+            model.variants = [None].into_iter().chain(faults).collect();
+        }
+        open(&mut models, None, self.seed);
         let context = || format!("cannot listen at {}", self.addr);
         let listener = TcpListener::bind(&self.addr).with_context(context)?;
         let address = listener.local_addr().with_context(context)?;
@@ -129,7 +139,8 @@ impl Explore {
         console.print(format_args!("{BOLD}http://{address}/{BOLD:#}\n"))?;
         let explorer = Explorer {
             program: &registry.program,
-            selected: &selected,
+            selected: &models[0],
+            models: &models,
             budget: self.budget,
             variant,
             partial: Mutex::default(),
@@ -167,17 +178,17 @@ impl Explore {
 
     /// Checks every variant, the requested one first, and publishes the results after each.
     fn check(&self, explorer: &Explorer<'_>) -> Result<Checked> {
-        let (selected, requested) = (explorer.selected, explorer.variant);
-        let mut model = ModelView::new(selected);
-        let render = |model: &ModelView<'_>, is_running| {
+        let requested = explorer.variant;
+        let mut views: Vec<_> = explorer.models.iter().map(ModelView::new).collect();
+        let render = |views: &[ModelView<'_>], is_running| {
             let mode = Mode {
                 is_served: true,
                 is_running,
                 variant: requested,
             };
-            page::fragment(explorer.program, model, mode)
+            page::fragment(explorer.program, views, mode)
         };
-        let mut run = None;
+        let mut run: Option<Run> = None;
         let mut notices = Vec::new();
         let limits = Limits {
             threads: cores(),
@@ -185,11 +196,15 @@ impl Explore {
             max_states: Some(self.max_states as usize),
             ..Limits::default()
         };
-        let mut variants = selected.variants.clone();
-        variants.sort_by_key(|variant| *variant != requested);
-        for (finished, variant) in variants.into_iter().enumerate() {
+        let mut runs = Vec::new();
+        for (index, model) in explorer.models.iter().enumerate() {
+            runs.extend(model.variants.iter().map(|variant| (index, *variant)));
+        }
+        runs.sort_by_key(|(_, variant)| *variant != requested);
+        for (finished, (index, variant)) in runs.into_iter().enumerate() {
+            let selected = &explorer.models[index];
             *explorer.partial() = PartialResults {
-                page: render(&model, true),
+                page: render(&views, true),
                 finished,
                 variant: variant.unwrap_or("the correct model"),
                 states: 0,
@@ -207,13 +222,17 @@ impl Explore {
             let diagnosis = std::mem::take(&mut explorer.partial().diagnosis);
             notices.extend(diagnosis.audit(&limits)?);
             notices.extend(diagnosis.growth());
-            if variant == requested {
+            if variant == requested
+                && run
+                    .as_ref()
+                    .is_none_or(|run| run.judgement() == Judgement::Pass)
+            {
                 run = Some(outcome.run.clone());
             }
             let assurance = explorer.partial().assurance.take();
-            model.add(variant, outcome, assurance.as_ref());
+            views[index].add(variant, outcome, assurance.as_ref());
         }
-        let page = render(&model, false);
+        let page = render(&views, false);
         Ok(Checked { page, run, notices })
     }
 }
@@ -240,7 +259,7 @@ impl Explorer<'_> {
     fn route(&self, method: Method, path: &str, body: &mut dyn Read) -> Reply {
         match (method, path) {
             (Method::Get, "/") => match self.walk(&WalkRequest::empty(self.variant)) {
-                Ok(walk) => Reply::ok(HTML, page::explorer(self.program, self.selected, &walk)),
+                Ok(walk) => Reply::ok(HTML, page::explorer(self.program, self.models, &walk)),
                 Err(why) => Reply::error(500, why),
             },
             (Method::Get, "/report") => Reply::ok(HTML, self.checked.wait().page.clone()),

@@ -45,6 +45,13 @@ pub(crate) struct Mode<'a> {
     pub(crate) variant: Option<&'a str>,
 }
 
+impl Mode<'_> {
+    /// Returns whether a model's counterexamples can be continued by hand. The server walks only the first model.
+    fn can_walk(self, model: &ModelView<'_>, models: &[ModelView<'_>]) -> bool {
+        self.is_served && model.is_of(models[0].selected)
+    }
+}
+
 /// A model with its finished runs.
 pub(crate) struct ModelView<'a> {
     selected: &'a Selected,
@@ -142,20 +149,20 @@ pub(crate) fn report(program: &str, models: &[ModelView<'_>]) -> String {
 }
 
 /// Returns the page of `explore` before any check has finished. The script replaces its results with [`fragment`].
-pub(crate) fn explorer(program: &str, selected: &Selected, walk: &Markup) -> String {
+pub(crate) fn explorer(program: &str, selected: &[Selected], walk: &Markup) -> String {
     let mode = Mode {
         is_served: true,
         is_running: true,
         variant: None,
     };
-    let content =
-        html! { div #report { (models::models(program, &[ModelView::new(selected)], mode)) } };
-    page(program, selected.subject.name(), &content, Some(walk)).into_string()
+    let views: Vec<_> = selected.iter().map(ModelView::new).collect();
+    let content = html! { div #report { (models::models(program, &views, mode)) } };
+    page(program, selected[0].subject.name(), &content, Some(walk)).into_string()
 }
 
-/// Returns the navigation and the views of a model, without the enclosing page.
-pub(crate) fn fragment(program: &str, model: &ModelView<'_>, mode: Mode<'_>) -> String {
-    models::models(program, std::slice::from_ref(model), mode).into_string()
+/// Returns the navigation and the views of models, without the enclosing page.
+pub(crate) fn fragment(program: &str, views: &[ModelView<'_>], mode: Mode<'_>) -> String {
+    models::models(program, views, mode).into_string()
 }
 
 fn page(program: &str, title: &str, content: &Markup, walk: Option<&Markup>) -> Markup {

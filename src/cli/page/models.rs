@@ -30,7 +30,7 @@ pub(super) fn models(program: &str, models: &[ModelView<'_>], mode: Mode<'_>) ->
                         section .view id=(id_of(found)) {
                             h2 { (title(found)) }
                             (model.defect(run))
-                            (counterexample(found, run.explanations.get(&found.property), mode.is_served))
+                            (counterexample(found, run.explanations.get(&found.property), mode.can_walk(model, models)))
                         }
                     }
                 }

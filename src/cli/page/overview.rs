@@ -31,7 +31,7 @@ pub(super) fn overview(models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
             @if let Some((model, run, found)) = first_counterexample(models, mode) {
                 h3 { "First counterexample: " a href={ "#" (id_of(found)) } { (title(found)) } }
                 (model.defect(run))
-                (counterexample(found, run.explanations.get(&found.property), mode.is_served))
+                (counterexample(found, run.explanations.get(&found.property), mode.can_walk(model, models)))
             } @else {
                 p { @if mode.is_running { "No counterexample so far." } @else { "No counterexample was found." } }
                 @if mode.is_served { p { a href="#by-hand" { "Step through the model manually" } } }

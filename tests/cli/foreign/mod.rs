@@ -11,13 +11,15 @@ mod store;
 mod time;
 
 use std::collections::BTreeSet;
-use std::process::Command;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
 use std::{env, fs, thread};
 
 use concord::node::{Method, Scenario};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::explore::ask;
 use crate::schemas::{assert_valid, schema};
 use crate::support::{Ran, command};
 
@@ -48,6 +50,25 @@ impl Project {
 
     fn run(&self, arguments: &str, variant: Option<&str>) -> Ran {
         ran(&mut self.command(arguments, variant))
+    }
+
+    /// Returns the page with the results of `explore`.
+    fn explore(&self, variant: &str) -> String {
+        let arguments = "explore --scenario scenario --addr 127.0.0.1:0";
+        let mut command = self.command(arguments, Some(variant));
+        command.stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut explorer = command.spawn().unwrap();
+        let mut url = String::new();
+        let mut output = BufReader::new(explorer.stdout.take().unwrap());
+        output.read_line(&mut url).unwrap();
+        let address = url
+            .trim()
+            .trim_start_matches("http://")
+            .trim_end_matches('/');
+        let report = ask(address, "GET /report HTTP/1.0\r\n\r\n");
+        explorer.kill().unwrap();
+        explorer.wait().unwrap();
+        report
     }
 
     fn check(&self, variant: &str, flags: &str) -> Ran {
@@ -217,6 +238,54 @@ fn a_misbehaving_node_gets_a_clear_error() {
         assert_ran(&project.run(&arguments, Some("exit")), 2, &["out of luck"]);
     }
     assert_ran(&project.run("check --node no-such-node", None), 2, &["`no-such-node`: it is not in PATH"]);
+}
+
+#[test]
+fn every_subcommand_reports_a_violation_of_the_second_model() {
+    let crdt = "[crdt]\noperations = 2\nmerges = 2\nspecification = 'counter'";
+    let project = Project::new(format!("calls = [[2], []]\n{crdt}"));
+    let run = |arguments: &str| {
+        project.run(
+            &format!("{arguments} --scenario scenario"),
+            Some("by_value"),
+        )
+    };
+    assert_ran(&run("check node/cluster"), 0, &[]);
+    assert_ran(&run("check"), 1, &["node/crdt"]);
+
+    assert_ran(
+        &run("simulate --walks 50"),
+        1,
+        &["node/cluster", "node/crdt", "counter is violated"],
+    );
+    assert_ran(&run("simulate --walks 50 node/cluster"), 3, &["1 run"]);
+    assert_ran(
+        &run("simulate --walks 50 --property counter"),
+        1,
+        &["1 run"],
+    );
+    assert_ran(&run("simulate --walks 50 --bound merges=3"), 1, &["2 runs"]);
+    let document: Value =
+        serde_json::from_str(&run("simulate --walks 50 --format json").output).unwrap();
+    assert_valid(&document);
+    assert_eq!(document["runs"][1]["model"], "node/crdt");
+    assert_eq!(
+        document["simulation"]["sampled"]["findings"][0]["property"],
+        "converges"
+    );
+
+    let report = project.explore("by_value");
+    assert!(
+        report.contains("First counterexample") && report.contains("node/crdt"),
+        "{report}"
+    );
+}
+
+#[test]
+fn null_fields_count_as_absent() {
+    let ran =
+        check_positional_node(r#""ordered":true,"instance":null,"choices":null,"holds":null,"#);
+    assert_ran(&ran, 0, &[]);
 }
 
 /// Checks a node that keeps the number of its calls in the first field of its snapshot, whose keys are not sorted.

@@ -1,14 +1,11 @@
 //! Timers with durations, and invariants that read the calls.
 
 use std::fs;
-use std::io::{BufRead as _, BufReader};
-use std::process::Stdio;
 
 use serde_json::{Value, json};
 
 use super::node::inputs;
 use super::{Project, assert_ran, ran};
-use crate::explore::ask;
 use crate::schemas::{assert_valid, schema};
 use crate::support::Ran;
 
@@ -110,21 +107,11 @@ fn timed_counterexample_is_saved_rerun_simulated_and_drawn() {
 #[test]
 fn explorer_reports_a_timed_counterexample() {
     let project = Project::new(ONE_CALL);
-    let arguments = "explore --scenario scenario --addr 127.0.0.1:0";
-    let mut command = project.command(arguments, Some("time-resets"));
-    command.stdout(Stdio::piped()).stderr(Stdio::null());
-    let mut explorer = command.spawn().unwrap();
-    let mut url = String::new();
-    let mut output = BufReader::new(explorer.stdout.take().unwrap());
-    output.read_line(&mut url).unwrap();
-    let address = url
-        .trim()
-        .trim_start_matches("http://")
-        .trim_end_matches('/');
-    let report = ask(address, "GET /report HTTP/1.0\r\n\r\n");
-    explorer.kill().unwrap();
-    explorer.wait().unwrap();
-    assert!(report.contains("timer slow"), "{report}");
+    let report = project.explore("time-resets");
+    assert!(
+        report.contains("timer slow at a</button> (at 150.5ms)"),
+        "{report}"
+    );
 }
 
 #[test]
