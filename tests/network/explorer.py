@@ -2,19 +2,23 @@
 
 It is the oracle for concord's cluster model, so it must not follow that code. Nodes are live
 objects, and each step runs on a deep copy. Every outcome of a step is one transition.
+
+Time passes in ticks of one millisecond. That is exact if all deadlines are whole milliseconds,
+because they are closed bounds (Henzinger, Manna and Pnueli, "What good are digital clocks?"). The
+explorer never merges messages.
 """
 
 import copy
 import itertools
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from typing import NamedTuple
 
 import register
-from fairness import Graph, fair_states
+from fairness import Constraint, State, StateGraph
 from node import ChoiceNeeded, Node, Step, Value
-from scenario import Case, Result, Verdict
+from scenario import Case, Result, Scenario, Verdict
 
 
 class Weakening(Enum):
@@ -23,6 +27,7 @@ class Weakening(Enum):
     MERGE_EQUAL = "1: equal messages merge"
     TIMERS_IN_ORDER = "2: the messages of timers never reorder"
     ATOMIC_SENDS = "3: a step sends all its messages or none"
+    ATOMIC_FIRST_START = "3: a first start never crashes"
     LOSSLESS_PARTITIONS = "4: a partition drops nothing"
     LOSSLESS_CRASHES = "4: a crash drops nothing"
     TIMER_WAITS_FOR_NODE = "5: a timer waits for all messages of its node's timers"
@@ -37,11 +42,24 @@ class TooManyStates(Exception):
 Timer = tuple[int, str]
 Link = tuple[int, int]
 
+# The action that lets a millisecond pass. Every fair execution takes it infinitely often.
+TICK = "tick"
+
 
 class Message(NamedTuple):
     link: Link
     body: Value
     owner: Timer | None
+    # The milliseconds in flight, which are counted only under `max_delay`.
+    age: int = 0
+
+
+class Clock(NamedTuple):
+    """A running timer that has a duration."""
+
+    timer: Timer
+    duration: int
+    age: int
 
 
 @dataclass(eq=False)
@@ -57,6 +75,9 @@ class World(NamedTuple):
     processes: tuple[Process, ...]
     # Of the messages on one link, the older comes first wherever that matters.
     messages: tuple[Message, ...]
+    clocks: tuple[Clock, ...]
+    # Each firing since its node's start, which is recorded only under `timer_firings`.
+    firings: tuple[Timer, ...]
     cut: frozenset[Link]
     calls_made: tuple[int, ...]
     open_calls: tuple[int | None, ...]
@@ -84,10 +105,26 @@ class Outcome(NamedTuple):
     step: Step
 
 
+class Move(NamedTuple):
+    """Describes a transition as the step of a counterexample does."""
+
+    verb: str
+    # An `Event`, a node, the links of a partition, or a message's link and body.
+    subject: Value = None
+    choices: tuple[int, ...] = ()
+    # The fault that cuts the step short, and the outputs that have not left by then. These are
+    # numbered from 0, with the messages before the replies.
+    fault: str | None = None
+    unsent: tuple[int, ...] = ()
+
+    def kind(self) -> str:
+        return f"{self.fault} during {self.verb}" if self.fault else self.verb
+
+
 class Transition(NamedTuple):
-    kind: str
-    # The fairness constraints that the transition serves. A fault has none.
-    fair: tuple[Hashable, ...]
+    move: Move
+    # None for a fault, which never has to occur.
+    fair: Constraint | None
     world: World
 
 
@@ -101,7 +138,9 @@ def subsets(count: int) -> Iterator[tuple[int, ...]]:
 
 
 class Explorer:
-    def __init__(self, case: Case, weakening: Weakening | None = None) -> None:
+    def __init__(self, case: Case, weakening: Weakening | None = None, default_k: int = 2) -> None:
+        """`default_k` is the K with which the default search of rule 5 has ended."""
+        self.default_k = default_k
         self.case = case
         self.scenario = case.scenario
         self.weakening = weakening
@@ -135,62 +174,65 @@ class Explorer:
                 self.steps[key].append(Outcome(choices, self.process(node, up=True), step))
         return self.steps[key]
 
-    def initial(self) -> list[World]:
+    def before_starts(self) -> World:
         scenario = self.scenario
-        worlds = [
-            World(
-                processes=tuple(self.blank(me) for me in self.nodes),
-                messages=(),
-                cut=frozenset(),
-                calls_made=(0,) * scenario.nodes,
-                open_calls=(None,) * scenario.nodes,
-                unknown_outcome=False,
-                history=register.EMPTY,
-                crashes=scenario.crashes,
-                data_losses=scenario.data_losses,
-                duplicates=scenario.duplicates,
-                losses=scenario.losses,
-                partitions=scenario.partitions,
-            )
-        ]
-        for me in self.nodes:
-            worlds = [
-                self.apply(world, me, process, step.sends, step.replies, None)
-                for world in worlds
-                for _, process, step in self.outcomes(self.blank(me), Event(me, "start"))
-            ]
-        return worlds
+        return World(
+            processes=tuple(self.blank(me) for me in self.nodes),
+            messages=(),
+            clocks=(),
+            firings=(),
+            cut=frozenset(),
+            calls_made=(0,) * scenario.nodes,
+            open_calls=(None,) * scenario.nodes,
+            unknown_outcome=False,
+            history=register.EMPTY,
+            crashes=scenario.crashes,
+            data_losses=scenario.data_losses,
+            duplicates=scenario.duplicates,
+            losses=scenario.losses,
+            partitions=scenario.partitions,
+        )
+
+    def first_starts(self, world: World, me: int) -> Iterator[Transition]:
+        for start in self.run(world, Event(me, "start"), None, "first start", None):
+            if not (start.move.fault and self.weakening == Weakening.ATOMIC_FIRST_START):
+                yield start
 
     def transitions(self, world: World) -> Iterator[Transition]:
         yield from self.message_transitions(world)
         yield from self.partition_transitions(world)
         for me, process in enumerate(world.processes):
-            yield from self.crash(world, me, "")
+            for fault, after in self.crashes(world, me):
+                yield Transition(Move(fault, me), None, after)
             if process.up:
                 yield from self.call_transitions(world, me)
             else:
                 event = Event(me, "start" if process.erased else "recover")
-                yield from self.run(world, event, None, "restart", ("restart", me))
-        for timer in self.set_timers(world):
-            if not self.waits(world, timer):
-                me, name = timer
-                yield from self.run(world, Event(me, "timeout", (name,)), timer, "timer", timer)
+                yield from self.run(world, event, None, "restart", Constraint(("restart", me)))
+        yield from self.timer_transitions(world)
+        later = self.aged(world, self.nodes)
+        if later is not None:
+            yield Transition(Move(TICK), Constraint(TICK), later)
 
     def run(
-        self, world: World, event: Event, owner: Timer | None, kind: str, fair: Hashable | None
+        self, world: World, event: Event, owner: Timer | None, verb: str, fair: Constraint | None
     ) -> Iterator[Transition]:
         """Yields each way in which a step completes, or is cut short by a crash."""
         me = event.me
         for choices, process, step in self.outcomes(world.processes[me], event):
-            constraints = () if fair is None else (fair, (fair, choices))
-            after = self.apply(world, me, process, step.sends, step.replies, owner)
-            yield Transition(kind, constraints, after)
-            if (world.crashes or world.data_losses) and self.weakening != Weakening.ATOMIC_SENDS:
-                for sends in self.partial_sends(step.sends):
-                    for indices in subsets(len(step.replies)):
-                        replies = [step.replies[index] for index in indices]
-                        after = self.apply(world, me, process, sends, replies, owner)
-                        yield from self.crash(after, me, f" during {kind}")
+            timed = self.with_clocks(world, process.node, step.resets)
+            after = self.apply(timed, me, process, step.sends, step.replies, owner)
+            constraint = fair._replace(choices=choices) if fair and choices else fair
+            yield Transition(Move(verb, event, choices), constraint, after)
+            if not (world.crashes or world.data_losses) or self.weakening == Weakening.ATOMIC_SENDS:
+                continue
+            for unsent in self.unsent_outputs(step):
+                sends = [send for index, send in enumerate(step.sends) if index not in unsent]
+                numbered = enumerate(step.replies, len(step.sends))
+                replies = [reply for index, reply in numbered if index not in unsent]
+                after = self.apply(world, me, process, sends, replies, owner)
+                for fault, crashed in self.crashes(after, me):
+                    yield Transition(Move(verb, event, choices, fault, unsent), None, crashed)
 
     def apply(
         self,
@@ -228,18 +270,20 @@ class Explorer:
             sender, recipient = message.link
             older = world.messages[:index]
             removed = world._replace(messages=older + world.messages[index + 1 :])
+            subject = (message.link, message.body)
             if world.losses:
-                yield Transition("loss", (), removed._replace(losses=world.losses - 1))
+                after = removed._replace(losses=world.losses - 1)
+                yield Transition(Move("loss", subject), None, after)
             cut = message.link in world.cut
             down = not world.processes[recipient].up
             if cut and self.weakening != Weakening.LOSSLESS_PARTITIONS:
-                yield Transition("drop on a cut link", (), removed)
+                yield Transition(Move("drop on a cut link", subject), None, removed)
             if down and self.weakening != Weakening.LOSSLESS_CRASHES:
-                yield Transition("drop at a down node", (), removed)
+                yield Transition(Move("drop at a down node", subject), None, removed)
             if cut or down or any(self.precedes(other, message) for other in older):
                 continue
             event = Event(recipient, "receive", (sender, message.body))
-            yield from self.run(removed, event, message.owner, "delivery", event)
+            yield from self.run(removed, event, message.owner, "delivery", Constraint(event))
             if world.duplicates:
                 kept = world._replace(duplicates=world.duplicates - 1)
                 yield from self.run(kept, event, message.owner, "duplicate", None)
@@ -254,38 +298,40 @@ class Explorer:
 
     # Rule 3.
 
-    def crash(self, world: World, me: int, when: str) -> Iterator[Transition]:
+    def crashes(self, world: World, me: int) -> Iterator[tuple[str, World]]:
+        """Yields each fault that can stop a node, with the world after it."""
         if not (world.crashes or world.data_losses):
             return
         process = world.processes[me]
         world = world._replace(
+            clocks=tuple(clock for clock in world.clocks if clock.timer[0] != me),
+            firings=tuple(timer for timer in world.firings if timer[0] != me),
             open_calls=replaced(world.open_calls, me, None),
             unknown_outcome=world.unknown_outcome or world.open_calls[me] is not None,
         )
         if world.crashes and process.up:
             down = replaced(world.processes, me, self.process(process.node.crashed(), up=False))
-            after = world._replace(processes=down, crashes=world.crashes - 1)
-            yield Transition(f"crash{when}", (), after)
+            yield "crash", world._replace(processes=down, crashes=world.crashes - 1)
         if world.data_losses:
             down = replaced(world.processes, me, self.blank(me))
-            after = world._replace(processes=down, data_losses=world.data_losses - 1)
-            yield Transition(f"data loss{when}", (), after)
+            yield "data loss", world._replace(processes=down, data_losses=world.data_losses - 1)
 
-    def partial_sends(self, sends: list[tuple[int, Value]]) -> Iterator[list[tuple[int, Value]]]:
-        for left in subsets(len(sends)):
+    def unsent_outputs(self, step: Step) -> Iterator[tuple[int, ...]]:
+        sends = step.sends
+        for unsent in subsets(len(sends) + len(step.replies)):
             has_gap = any(
-                earlier not in left and sends[earlier][0] == sends[index][0]
-                for index in left
-                for earlier in range(index)
+                later not in unsent and sends[later][0] == sends[index][0]
+                for index in unsent
+                for later in range(index + 1, len(sends))
             )
             if not (self.fifo and has_gap):
-                yield [sends[index] for index in left]
+                yield unsent
 
     # Rule 4.
 
     def partition_transitions(self, world: World) -> Iterator[Transition]:
         if world.cut:
-            yield Transition("heal", ("heal",), world._replace(cut=frozenset()))
+            yield Transition(Move("heal"), Constraint("heal"), world._replace(cut=frozenset()))
         if not world.partitions:
             return
         for group in subsets(len(self.nodes)):
@@ -293,7 +339,7 @@ class Explorer:
             for links in (one_way, one_way | {(b, a) for a, b in one_way}):
                 if not links <= world.cut:
                     after = world._replace(cut=world.cut | links, partitions=world.partitions - 1)
-                    yield Transition("partition", (), after)
+                    yield Transition(Move("partition", frozenset(links)), None, after)
 
     # Rule 5.
 
@@ -301,16 +347,35 @@ class Explorer:
         running = (process.node for process in world.processes if process.up)
         return [(node.me, name) for node in running for name in node.timers()]
 
-    def waits(self, world: World, timer: Timer) -> bool:
-        if self.scenario.slow_timers:
+    def timer_transitions(self, world: World) -> Iterator[Transition]:
+        max_firings = self.scenario.timer_firings
+        for timer in self.set_timers(world):
+            clock = next((clock for clock in world.clocks if clock.timer == timer), None)
+            if clock and clock.age < clock.duration - self.drift(clock):
+                continue
+            if world.firings.count(timer) == max_firings or self.waits(world, timer, bool(clock)):
+                continue
+            fired = world._replace(clocks=tuple(it for it in world.clocks if it != clock))
+            if max_firings is not None:
+                fired = fired._replace(firings=tuple(sorted((*world.firings, timer))))
+            # A timer with a duration needs no fairness: it fires because time passes.
+            fair = Constraint(timer, is_required=clock is None)
+            me, name = timer
+            yield from self.run(fired, Event(me, "timeout", (name,)), timer, "timer", fair)
+
+    def waits(self, world: World, timer: Timer, has_duration: bool) -> bool:
+        scenario = self.scenario
+        if scenario.slow_timers:
             return bool(world.messages)
+        is_exempt = has_duration or scenario.fast_timers or scenario.timer_firings is not None
+        if is_exempt and scenario.timer_messages is None:
+            return False
         if self.weakening == Weakening.TIMER_WAITS_FOR_NODE:
-            return any(owner and owner[0] == timer[0] for _, _, owner in world.messages)
-        # The default search ends with K = 2.
-        maximum = self.scenario.timer_messages or 2
+            return any(owner and owner[0] == timer[0] for _, _, owner, _ in world.messages)
+        maximum = scenario.timer_messages or self.default_k
         if self.weakening == Weakening.ONE_TIMER_MESSAGE:
             maximum = 1
-        links = [link for link, _, owner in world.messages if owner == timer]
+        links = [message.link for message in world.messages if message.owner == timer]
         return any(links.count(link) >= maximum for link in links)
 
     # Rule 6.
@@ -328,7 +393,7 @@ class Explorer:
             if self.scenario.linearizable:
                 called = called._replace(history=register.invoke(world.history, call, body))
             event = Event(me, "call", (call, body))
-            yield from self.run(called, event, None, "call", ("call", me, repr(body)))
+            yield from self.run(called, event, None, "call", Constraint(("call", me, repr(body))))
 
     def next_calls(self, world: World, me: int) -> list[Value]:
         calls = self.scenario.calls
@@ -340,26 +405,91 @@ class Explorer:
             return []
         return list(world.processes[me].node.ops())
 
+    # Rule 8.
+
+    def drift(self, clock: Clock) -> int:
+        """Returns the milliseconds by which a timer can fire early or late."""
+        drift = clock.duration * (self.scenario.clock_drift or 0.0)
+        assert drift.is_integer(), "integer time is exact only for whole deadlines"
+        return int(drift)
+
+    def with_clocks(self, world: World, node: Node, resets: set[str]) -> World:
+        """Starts, restarts and cancels the clocks of a node that has taken a step."""
+        ages = {(clock.timer, clock.duration): clock.age for clock in world.clocks}
+        clocks = [clock for clock in world.clocks if clock.timer[0] != node.me]
+        for name in node.timers():
+            duration = node.duration(name)
+            if duration is not None:
+                timer = (node.me, name)
+                age = 0 if name in resets else ages.get((timer, duration), 0)
+                clocks.append(Clock(timer, duration, age))
+        return world._replace(clocks=tuple(sorted(clocks))) if clocks or ages else world
+
+    def aged(self, world: World, nodes: Sequence[int]) -> World | None:
+        """Ages the timers and sent messages of `nodes` by a tick, unless that misses a deadline."""
+        clocks = tuple(
+            clock._replace(age=clock.age + (clock.timer[0] in nodes)) for clock in world.clocks
+        )
+        if any(clock.age > clock.duration + self.drift(clock) for clock in clocks):
+            return None
+        messages = world.messages
+        if self.scenario.max_delay is not None:
+            messages = tuple(it._replace(age=it.age + (it.link[0] in nodes)) for it in messages)
+            if any(message.age > self.scenario.max_delay for message in messages):
+                return None
+        return world._replace(clocks=clocks, messages=messages)
+
+    def start_ages(self, world: World, me: int) -> list[World]:
+        """Returns the worlds in which the first start of a node was 0, 1, 2 or more ticks ago."""
+        worlds = [world]
+        while True:
+            older = self.aged(worlds[-1], [me])
+            if older is None or older == worlds[-1]:
+                return worlds
+            worlds.append(older)
+
+    def require_progress(self, graph: StateGraph[State], state: State, world: World) -> None:
+        """Requires that time passes and that timers fire, even where a bound holds them back."""
+        timed = {clock.timer for clock in world.clocks}
+        graph.require(state, TICK, *(set(self.set_timers(world)) - timed))
+
 
 def views_of(world: World) -> tuple[Value, ...]:
     return tuple(process.node.view() if process.up else None for process in world.processes)
 
 
-def explore(case: Case, weakening: Weakening | None = None, max_states: int = 200_000) -> Result:
-    explorer = Explorer(case, weakening)
-    worlds = list(dict.fromkeys(explorer.initial()))
-    numbers = {world: number for number, world in enumerate(worlds)}
-    graph: Graph = []
+def has_equal_retransmissions(world: World) -> bool:
+    """Returns whether a search that merges messages may lack this world."""
+    owned = [message[:2] for message in world.messages if message.owner]
+    return len(set(owned)) < len(owned)
+
+
+def explore(
+    case: Case,
+    weakening: Weakening | None = None,
+    max_states: int = 200_000,
+    default_k: int = 2,
+    forbids_equal_retransmissions: bool = False,
+) -> Result:
+    explorer = Explorer(case, weakening, default_k)
     actions = set()
+    initial = [explorer.before_starts()]
+    for me in explorer.nodes:
+        starts = [start for world in initial for start in explorer.first_starts(world, me)]
+        # A start that has sent everything has the outcomes of a crash right after it.
+        actions |= {move.kind() for move, _, _ in starts if move.unsent}
+        initial = [aged for start in starts for aged in explorer.start_ages(start.world, me)]
+
+    graph: StateGraph[World] = StateGraph()
+    for world in initial:
+        graph.add_state(world)
+    worlds = graph.states
     for world in worlds:
-        graph.append([])
-        for kind, constraints, after in explorer.transitions(world):
-            actions.add(kind)
-            number = numbers.setdefault(after, len(worlds))
-            if number == len(worlds):
-                worlds.append(after)
-            # Faults are finite, so no cycle has one.
-            graph[-1].extend((constraint, number) for constraint in constraints)
+        source = graph.numbers[world]
+        for move, fair, after in explorer.transitions(world):
+            actions.add(move.kind())
+            is_forbidden = forbids_equal_retransmissions and has_equal_retransmissions(after)
+            graph.add_transition(source, fair, None if is_forbidden else after)
         if len(worlds) > max_states:
             raise TooManyStates
 
@@ -369,15 +499,14 @@ def explore(case: Case, weakening: Weakening | None = None, max_states: int = 20
     safety |= {"no_exception": True, "assertions": True}
     if case.scenario.linearizable:
         safety["linearizable"] = all(world.history for world in worlds)
-    verdicts = liveness_verdicts(explorer, worlds, graph)
+    verdicts = liveness_verdicts(explorer, graph)
     for name, held in safety.items():
         verdicts[name] = "holds" if held else "violated"
     return Result(verdicts, views, actions, len(worlds))
 
 
-def liveness_verdicts(explorer: Explorer, worlds: list[World], graph: Graph) -> dict[str, Verdict]:
-    """Checks rule 7. Each goal must hold in every state that a fair execution visits forever."""
-    scenario = explorer.scenario
+def liveness_goals(scenario: Scenario) -> dict[str, Callable[[World], bool]]:
+    """Returns the predicates that must hold in each state that a fair execution visits forever."""
     goals: dict[str, Callable[[World], bool]] = {
         "calls_return": lambda world: set(world.open_calls) == {None}
     }
@@ -387,20 +516,23 @@ def liveness_verdicts(explorer: Explorer, worlds: list[World], graph: Graph) -> 
         goals["expected_value"] = lambda world: (
             world.unknown_outcome or set(views_of(world)) == {scenario.expect}
         )
+    if scenario.quiesces:
+        goals["quiesces"] = lambda world: not world.messages
+    return goals
 
-    enabled = [{constraint for constraint, _ in edges} for edges in graph]
-    fair_within_bound = fair_states(graph, enabled)
-    # Without the bound, a timer that waits would be possible too.
-    if not scenario.slow_timers:
-        for constraints, world in zip(enabled, worlds, strict=True):
-            constraints.update(explorer.set_timers(world))
-    fair = fair_states(graph, enabled)
+
+def liveness_verdicts(explorer: Explorer, graph: StateGraph[World]) -> dict[str, Verdict]:
+    """Checks rule 7."""
+    fair_within_bound = graph.recurring_states()
+    for world in graph.states:
+        explorer.require_progress(graph, world, world)
+    fair = graph.recurring_states()
 
     verdicts: dict[str, Verdict] = {}
-    for name, goal in goals.items():
-        if not all(goal(worlds[number]) for number in fair):
+    for name, goal in liveness_goals(explorer.scenario).items():
+        if not all(map(goal, fair)):
             verdicts[name] = "violated"
-        elif not all(goal(worlds[number]) for number in fair_within_bound):
+        elif not all(map(goal, fair_within_bound)):
             verdicts[name] = "inconclusive"
         else:
             verdicts[name] = "holds"

@@ -24,6 +24,8 @@ class Step:
         self.choices = list(choices)
         self.sends: list[tuple[int, Value]] = []
         self.replies: list[tuple[int, Value]] = []
+        # The timers whose durations start again.
+        self.resets: set[str] = set()
         # A call whose handler neither replies nor defers returns at once.
         self.deferred = False
 
@@ -52,6 +54,8 @@ class Node:
 
     # The fields that survive a crash.
     DURABLE: ClassVar[tuple[str, ...]] = ()
+    # Whether the server may identify the node by `key` instead of `state`.
+    MAY_USE_KEY: ClassVar[bool] = True
 
     me: int
     size: int
@@ -78,6 +82,10 @@ class Node:
 
     def timers(self) -> Sequence[str]:
         return ()
+
+    def duration(self, timer: str) -> int | None:
+        """Returns the milliseconds of a named timer, or None if it can fire at any time."""
+        return None
 
     def ops(self) -> Sequence[Value]:
         return ()

@@ -59,6 +59,13 @@ PAIRS = [
         (Weakening.ATOMIC_SENDS,),
     ),
     Pair(
+        broadcasts.RepeatedAnnouncement,
+        broadcasts.SingleAnnouncement,
+        "converges",
+        Scenario(2, [[], []], crashes=1),
+        (Weakening.ATOMIC_FIRST_START,),
+    ),
+    Pair(
         broadcasts.FifoBroadcast,
         broadcasts.UnorderedBroadcast,
         "fifo_order",

@@ -24,6 +24,7 @@ SOAK = os.environ.get("CONCORD_SOAK") == "1"
 CASES = 5000 if SOAK else 200
 MAX_STATES = 20_000 if SOAK else 2000
 
+STEPS = ("first start", "call", "delivery", "timer", "restart")
 # The explorer's actions and the verdicts that the random cases must reach.
 REQUIRED = {
     "loss",
@@ -34,7 +35,7 @@ REQUIRED = {
     *(
         f"{fault}{when}"
         for fault in ("crash", "data loss")
-        for when in ("", " during call", " during delivery", " during timer", " during restart")
+        for when in ("", *(f" during {step}" for step in STEPS))
     ),
     *(
         f"{name} {verdict}"

@@ -22,9 +22,15 @@ class Scenario:
     partitions: int = 0
     timer_messages: int | None = 1
     slow_timers: bool | None = None
+    fast_timers: bool | None = None
+    timer_firings: int | None = None
+    clock_drift: float | None = None
+    max_delay: int | None = None
     converges: bool = True
+    quiesces: bool | None = None
     expect: Value = None
     linearizable: Literal["register"] | None = None
+    settle_steps: int | None = None
 
 
 @dataclass(frozen=True)

@@ -1,6 +1,9 @@
 """Serves a test node on the protocol of docs/use/protocol.md.
 
-Usage: server.py MODULE CLASS SEED LOG. The views of every state are appended to the file LOG.
+Usage: server.py MODULE CLASS SEED LOG [OBSERVER]
+
+OBSERVER is the field that lists an invariant which always holds: `invariants` (the default),
+`history_invariants`, or `none`. The invariant appends the views of each state to the file LOG.
 """
 
 import importlib
@@ -26,13 +29,14 @@ def with_tuples(value: Any) -> Value:
 
 
 class Server:
-    def __init__(self, program: type[Node], seed: str, log: TextIO) -> None:
+    def __init__(self, program: type[Node], seed: str, log: TextIO, observer: str) -> None:
         self.program = program
         self.seed = seed
         self.log = log
+        self.observer = observer
         # Generated nodes vary in the protocol's options, which must not change any result.
         options = zlib.crc32(seed.encode())
-        self.uses_key = bool(options & 1)
+        self.uses_key = program.MAY_USE_KEY and bool(options & 1)
         self.omits_durable = bool(options & 2)
 
     def answer(self, request: Json) -> Json:
@@ -70,15 +74,19 @@ class Server:
         return node, step
 
     def describe(self, node: Node, step: Step) -> Json:
-        answer = {
+        durations = {name: node.duration(name) for name in node.timers() if name}
+        answer: Json = {
             "key" if self.uses_key else "state": vars(node),
             "view": node.view(),
             "sends": step.sends,
             "timer": "" in node.timers(),
-            "timers": [name for name in node.timers() if name],
+            "timers": durations if any(durations.values()) else list(durations),
+            "reset": [name for name in durations if name in step.resets],
             "ops": node.ops(),
-            "invariants": [OBSERVER, *node.invariants()],
+            "invariants": list(node.invariants()),
         }
+        if self.observer != "none":
+            answer.setdefault(self.observer, []).append(OBSERVER)
         if not self.omits_durable:
             answer["durable"] = node.durable()
         if not step.returns_at_once():
@@ -87,9 +95,10 @@ class Server:
 
 
 def main() -> None:
-    module, name, seed, path = sys.argv[1:]
+    module, name, seed, path = sys.argv[1:5]
+    observer = sys.argv[5] if sys.argv[5:] else "invariants"
     with open(path, "a") as log:
-        server = Server(getattr(importlib.import_module(module), name), seed, log)
+        server = Server(getattr(importlib.import_module(module), name), seed, log, observer)
         for line in sys.stdin:
             print(json.dumps(server.answer(with_tuples(json.loads(line)))), flush=True)
 

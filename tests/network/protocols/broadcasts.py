@@ -205,3 +205,40 @@ class AntiEntropy(DirectMail):
 
     def timeout(self, step: Step, name: str) -> None:
         step.send(self.peers()[step.choose(self.size - 1)], self.value)
+
+
+@dataclass
+class SingleAnnouncement(Node):
+    """The first node announces a value at its first start. A node that recovers asks for it."""
+
+    QUESTION = 0
+
+    value: int = 0
+
+    def start(self, step: Step) -> None:
+        if self.me == 0:
+            self.value = 1
+            step.broadcast(self.peers(), self.value)
+
+    def recover(self, step: Step) -> None:
+        if self.me == 0:
+            self.value = 1
+        else:
+            step.send(0, self.QUESTION)
+
+    def receive(self, step: Step, sender: int, body: Value) -> None:
+        if body == self.QUESTION:
+            step.send(sender, self.value)
+        else:
+            self.value = body
+
+    def view(self) -> Value:
+        return self.value
+
+
+class RepeatedAnnouncement(SingleAnnouncement):
+    """Announces the value again after a crash, which may have cut the first start short."""
+
+    def recover(self, step: Step) -> None:
+        super().recover(step)
+        self.start(step)

@@ -1,0 +1,310 @@
+#!/usr/bin/env python3
+"""Checks laws that relate concord's verdicts to each other and to the documented network.
+
+CONCORD_SEED selects the random nodes, and CONCORD_SOAK=1 runs 5,000 of them.
+"""
+
+import argparse
+import os
+import re
+import sys
+from collections import Counter
+from concurrent.futures import ProcessPoolExecutor
+from dataclasses import dataclass, field, replace
+from enum import Enum
+from functools import partial
+from pathlib import Path
+from random import Random
+
+import command
+from command import Report
+from counterexample import parse
+from explorer import Explorer, TooManyStates, explore
+from protocols import broadcasts, timeouts
+from replay import Replay, unrestricted
+from scenario import Case, Result, Scenario, Verdict
+from timed import gentler, harsher, timed_case
+
+NODES = 5000 if os.environ.get("CONCORD_SOAK") == "1" else 30
+# No limit is a time, so that the results do not depend on the machine.
+SEARCH = ("check", "--max-states", "2000")
+WALKS = ("simulate", "node/cluster", "--threads", "1", "--walks", "10", "--depth", "20")
+MAX_EXPLORER_STATES = 2000
+
+MERGED = "equal messages merged"
+
+
+class Law(Enum):
+    AGREEMENT = "a search has the views and verdicts of the explorer"
+    MONOTONY = "a violation is no pass under a harsher scenario"
+    REPLAY = "a counterexample is a fair execution without restrictions"
+    INVARIANT = "a true invariant changes no verdict"
+    THREADS = "the number of threads changes no verdict"
+    RERUN = "`rerun` confirms a counterexample"
+    WALKS = "a violation in a walk is no pass in a search"
+
+
+@dataclass(frozen=True)
+class FixedCase:
+    """A case that random nodes seldom reach, with the verdict of one of its properties."""
+
+    case: Case
+    property: str
+    verdict: Verdict
+
+
+QUIET = Scenario(2, [[], []], timer_messages=None, clock_drift=0, settle_steps=40)
+TICKS = replace(QUIET, order="fifo", converges=False)
+FIXED_CASES = [
+    FixedCase(Case(timeouts.LongPoll, QUIET), "converges", "violated"),
+    FixedCase(Case(timeouts.LongPoll, replace(QUIET, max_delay=1)), "converges", "violated"),
+    FixedCase(
+        Case(broadcasts.SingleAnnouncement, replace(QUIET, crashes=1)), "converges", "violated"
+    ),
+    FixedCase(Case(timeouts.CountedTicks, TICKS), "no_tick_is_lost", "inconclusive"),
+    FixedCase(Case(timeouts.CountedTicks, replace(TICKS, max_delay=5)), "no_tick_is_lost", "holds"),
+    FixedCase(Case(timeouts.IdempotentTicks, TICKS), "no_tick_is_lost", "violated"),
+]
+
+
+@dataclass
+class Tally:
+    # The comparisons that each law has decided, and those that it had to leave open.
+    decided: Counter[Law] = field(default_factory=Counter)
+    undecided: Counter[Law] = field(default_factory=Counter)
+    errors: list[str] = field(default_factory=list)
+
+    def add(self, other: "Tally") -> None:
+        self.decided += other.decided
+        self.undecided += other.undecided
+        self.errors += other.errors
+
+
+def is_merged(report: Report) -> bool:
+    return any(MERGED in restriction for restriction in report.restrictions)
+
+
+def timer_restrictions(report: Report) -> set[str]:
+    """Returns the printed restrictions that hold a timer back."""
+    return {text for text in report.restrictions if re.search("of a timer|wait|firings", text)}
+
+
+def explore_within_restrictions(report: Report) -> Result | None:
+    """Explores the executions that a search claims to cover, if there are few enough."""
+    if not report.is_complete:
+        return None
+    try:
+        return explore(
+            report.case,
+            max_states=MAX_EXPLORER_STATES,
+            default_k=report.timer_messages,
+            forbids_equal_retransmissions=is_merged(report),
+        )
+    except TooManyStates:
+        return None
+
+
+class Laws:
+    """Checks the laws on one node. The counterexamples of every search are replayed."""
+
+    def __init__(self, concord: Path, case: Case) -> None:
+        self.concord = concord
+        self.case = case
+        self.tally = Tally()
+
+    def decide(self, law: Law, failure: str | None, *reports: Report) -> None:
+        self.tally.decided[law] += 1
+        if failure:
+            subject = f"{self.case.program.__name__} {self.case.seed}".strip()
+            lines = [f"{law.name.lower()}: {subject}: {failure}"]
+            self.tally.errors.append("\n  ".join(lines + [it.command() for it in reports]))
+
+    def search(self, scenario: Scenario, threads: int = 1, observer: str = "invariants") -> Report:
+        case = replace(self.case, scenario=scenario)
+        arguments = (*SEARCH, "--threads", str(threads))
+        report = command.report(self.concord, case, *arguments, observer=observer)
+        for name in report.counterexamples:
+            self.check_replay(report, name)
+        return report
+
+    def check_replay(self, report: Report, name: str) -> None:
+        explorer = Explorer(unrestricted(report.case))
+        replay = Replay(explorer, parse(report.counterexamples[name]), is_merged(report))
+        try:
+            reason = replay.rejection()
+        except TooManyStates:
+            self.tally.undecided[Law.REPLAY] += 1
+            return
+        self.decide(Law.REPLAY, reason and f"{name}: {reason}", report)
+
+    def check_agreement(self, report: Report) -> None:
+        expected = explore_within_restrictions(report)
+        if expected is None:
+            self.tally.undecided[Law.AGREEMENT] += 1
+            return
+        actual = report.result
+        contradictions = [("violated", "holds")]
+        views = expected.views - actual.views
+        # After a merge, the search covers more executions than the explorer has taken.
+        if not is_merged(report):
+            contradictions.append(("holds", "violated"))
+            views |= actual.views - expected.views
+        differences = [
+            f"{name} is {actual.verdicts[name]} in concord, {verdict} in the explorer"
+            for name, verdict in expected.verdicts.items()
+            if (verdict, actual.verdicts[name]) in contradictions
+        ]
+        if views:
+            view = min(views, key=str)
+            checker = "concord" if view in actual.views else "the explorer"
+            differences.append(f"only {checker} reaches the views {view}")
+        self.decide(Law.AGREEMENT, "; ".join(differences), report)
+
+    def check_inclusion(self, law: Law, narrow: Report, wide: Report) -> None:
+        """Checks that `wide` passes no property that `narrow` violates."""
+        for name in narrow.counterexamples:
+            verdict = wide.result.verdicts[name]
+            if verdict == "violated":
+                self.decide(law, None)
+            elif verdict == "inconclusive" or is_excused(name, narrow, wide):
+                self.tally.undecided[law] += 1
+            else:
+                self.decide(law, f"{name} is violated first, and then holds", narrow, wide)
+
+    def check_equivalence(self, law: Law, first: Report, second: Report) -> None:
+        self.check_inclusion(law, first, second)
+        added = {
+            name: file
+            for name, file in second.counterexamples.items()
+            if name not in first.counterexamples
+        }
+        self.check_inclusion(law, replace(second, counterexamples=added), first)
+
+    def check_rerun(self, report: Report) -> None:
+        if not report.counterexamples:
+            return
+        verdicts = command.rerun(self.concord, report.case, report.counterexamples)
+        for name in report.counterexamples:
+            failure = None if verdicts[name] == "confirmed" else f"{name} is {verdicts[name]}"
+            self.decide(Law.RERUN, failure, report)
+
+    def check_walks(self, search: Report) -> None:
+        # Only a pass can contradict a walk, and shrinking a livelock takes many seconds.
+        invariants = self.case.new_node(0).invariants()
+        verdicts = search.result.verdicts
+        names = [name for name in verdicts if verdicts[name] == "holds" or name in invariants]
+        selection = [word for name in names for word in ("--property", name)]
+        walks = command.report(self.concord, self.case, *WALKS, *selection)
+        self.check_rerun(walks)
+        # A walk that has not settled in time proves nothing.
+        certain = {
+            name: file
+            for name, file in walks.counterexamples.items()
+            if "suspected" not in file["explanation"].get("cause", "")
+        }
+        self.check_inclusion(Law.WALKS, replace(walks, counterexamples=certain), search)
+        if "holds" in verdicts.values() and not walks.counterexamples:
+            self.decide(Law.WALKS, None)
+
+    def check_all(self, is_thorough: bool) -> Report:
+        """Checks the laws, and returns the case's own search.
+
+        Unless `is_thorough`, it takes a random sample of the variations, which leaves time for more
+        nodes.
+        """
+        random = Random(f"{self.case.seed} laws")
+        scenario = self.case.scenario
+        base = self.search(scenario)
+        self.check_agreement(base)
+
+        gentle = list(gentler(scenario))
+        harsh = list(harsher(scenario, random))
+        if not is_thorough:
+            gentle = random.sample(gentle, min(1, len(gentle)))
+            # Only a violation can contradict a harsher scenario.
+            harsh = random.sample(harsh, 1 if base.counterexamples else 0)
+        for other in gentle + harsh:
+            varied = self.search(other)
+            self.check_agreement(varied)
+            narrow, wide = (varied, base) if other in gentle else (base, varied)
+            self.check_inclusion(Law.MONOTONY, narrow, wide)
+
+        laws = [Law.INVARIANT, Law.THREADS, Law.RERUN, Law.WALKS]
+        for law in laws if is_thorough else [random.choice(laws)]:
+            if law == Law.INVARIANT:
+                observer = random.choice(["none", "history_invariants"])
+                self.check_equivalence(law, base, self.search(scenario, observer=observer))
+            elif law == Law.THREADS:
+                self.check_equivalence(law, base, self.search(scenario, threads=3))
+            elif law == Law.RERUN:
+                self.check_rerun(base)
+            else:
+                self.check_walks(base)
+        return base
+
+
+def is_excused(name: str, narrow: Report, wide: Report) -> bool:
+    """Returns whether a restriction that only `wide` prints excludes `narrow`'s counterexample."""
+    merges = is_merged(wide) and not is_merged(narrow)
+    waits = bool(timer_restrictions(wide) - timer_restrictions(narrow))
+    if not (merges or waits):
+        return False
+    counterexample = parse(narrow.counterexamples[name])
+    free = Explorer(unrestricted(wide.case))
+    bounded = Explorer(wide.case, default_k=wide.timer_messages) if waits else free
+    try:
+        is_real = Replay(free, counterexample, is_merged(narrow)).rejection() is None
+        return is_real and bool(
+            Replay(bounded, counterexample, is_merged(narrow), merges).rejection()
+        )
+    except TooManyStates:
+        return True
+
+
+def check_fixed_case(concord: Path, fixed: FixedCase) -> Tally:
+    laws = Laws(concord, fixed.case)
+    report = laws.check_all(is_thorough=True)
+    verdict = report.result.verdicts[fixed.property]
+    if verdict != fixed.verdict:
+        laws.tally.errors.append(
+            f"{fixed.case.program.__name__}: {fixed.property} is {verdict}, not {fixed.verdict}"
+            f"\n  {report.command()}"
+        )
+    return laws.tally
+
+
+def check_random_node(concord: Path, seed: str) -> Tally:
+    laws = Laws(concord, timed_case(seed))
+    laws.check_all(is_thorough=False)
+    return laws.tally
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("concord", type=Path, help="the binary to test")
+    parser.add_argument("--nodes", type=int, default=NODES, help="the number of random nodes")
+    parser.add_argument("--jobs", type=int, help="the number of processes (default: one per core)")
+    options = parser.parse_args()
+    concord = options.concord.resolve()
+    seed = os.environ.get("CONCORD_SEED", "1")
+    print(f"CONCORD_SEED={seed}", flush=True)
+
+    total = Tally()
+    seeds = [f"{seed}.{number}" for number in range(options.nodes)]
+    with ProcessPoolExecutor(options.jobs) as pool:
+        for tally in pool.map(partial(check_fixed_case, concord), FIXED_CASES):
+            total.add(tally)
+        for tally in pool.map(partial(check_random_node, concord), seeds):
+            total.add(tally)
+    total.errors += [f"no case decides that {law.value}" for law in Law if not total.decided[law]]
+
+    for error in total.errors:
+        print(f"error: {error}", file=sys.stderr)
+    for law in Law:
+        print(f"{total.decided[law]:6} decided, {total.undecided[law]:5} open: {law.value}")
+    print(f"{len(FIXED_CASES)} fixed cases, {len(seeds)} random nodes: {len(total.errors)} errors")
+    return 1 if total.errors else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
