@@ -31,7 +31,7 @@ pub struct Schema {
     pub(super) checks_deadlock: bool,
     /// The documentation of the properties, as `concord list` shows it.
     pub documented: Vec<Property>,
-    /// Liveness properties that the model is known to have, but that [`Model`] does not expose.
+    /// Liveness properties that the model is known to have, but that [`Model`](stateright::Model) does not expose.
     pub omitted: Vec<PropertyInfo>,
     pub bounds: Bounds,
     /// Whether the check declares fairness through closures, such as those of `Check::weakly_fair`.
