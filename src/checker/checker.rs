@@ -42,6 +42,8 @@ pub use concord_search::disk::Disk;
 pub use concord_search::error::SearchError;
 pub use concord_search::invalid::abort_check;
 pub use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
+#[doc(hidden)]
+pub use concord_search::model::Deepening;
 pub use concord_search::model::baseline::{Peer, explore, peer, peer_depth_first, peer_with};
 pub use concord_search::model::{
     Assumption, Bound, Bounds, Checkable, Claim, FairKinds, Fairness, Goal, Kind, Lane, Mark,

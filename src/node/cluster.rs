@@ -7,6 +7,7 @@ use std::fmt::{self, Debug};
 use std::sync::Arc;
 use std::time::Duration;
 
+use concord_checker::checker::Deepening;
 use concord_checker::cluster::{
     self, Action, Cause, Effect, Packet, Protocol, Seen, State, call_of,
 };
@@ -17,7 +18,7 @@ use serde_json::Value;
 use crate::clocks::{Clock, Clocks, MILLION};
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
-use crate::properties::CLOCK_DRIFT;
+use crate::properties::{CLOCK_DRIFT, UNMERGED};
 use crate::scenario::stem;
 use crate::step::{Event, Failure, Input, Status, Timer};
 use crate::table::{NodeState, Step, Table, inputs};
@@ -26,6 +27,8 @@ use crate::{Model, Scenario, paths};
 
 /// The maximum number of consecutive firings of a timer at a node that reports neither `state` nor `key`.
 const MAX_FIRINGS: usize = 50;
+/// The maximum number of states of a search with drift or without merges that follows the first one.
+const MAX_PARTIAL_STATES: usize = 200_000;
 /// The name of the only crash point within a step: after the state is saved, and before any message is sent.
 const CRASH_POINT: &str = "crash_write";
 
@@ -47,7 +50,7 @@ pub struct Adapter {
     pub(crate) records_sessions: bool,
     /// Whether a property reads [`Ghost::has_unknown_outcome`].
     pub(crate) records_unknown_outcomes: bool,
-    /// Whether retransmissions are merged. Only the confirmation of a counterexample keeps them apart.
+    /// Whether retransmissions are merged.
     pub(crate) merges: bool,
     pub(crate) timer_coverage: Arc<TimerCoverage>,
 }
@@ -516,10 +519,34 @@ impl Protocol for Adapter {
         self.scenario.restrictions(self.table.has_durations())
     }
 
-    /// Drift multiplies the zones of periodic timers, so the default search with it is partial.
-    fn deepening(&self) -> Option<(&'static str, u64, usize, &'static str)> {
-        let is_default = self.scenario.clock_drift.is_none() && !self.is_simplified;
-        is_default.then_some((CLOCK_DRIFT, MILLION / 100, 200_000, "timeout"))
+    fn deepenings(&self) -> Vec<Deepening> {
+        if self.is_simplified {
+            return Vec::new();
+        }
+        // Without merges, the messages of a periodic timer can pile up forever.
+        let unmerged = Deepening {
+            bound: UNMERGED,
+            to: 1,
+            max_states: MAX_PARTIAL_STATES,
+            kinds: vec!["timer", "timeout"],
+            is_refinement: true,
+        };
+        // Drift multiplies the zones of periodic timers.
+        let drift = Deepening {
+            bound: CLOCK_DRIFT,
+            to: MILLION / 100,
+            max_states: MAX_PARTIAL_STATES,
+            kinds: vec!["timeout"],
+            is_refinement: false,
+        };
+        let mut deepenings = Vec::new();
+        if self.merges && self.scenario.may_merge() {
+            deepenings.push(unmerged);
+        }
+        if self.scenario.clock_drift.is_none() {
+            deepenings.push(drift);
+        }
+        deepenings
     }
 
     fn warnings(&self) -> Vec<String> {

@@ -23,6 +23,8 @@ use crate::{Error, Model, Scenario};
 
 /// The name of the bound on clock drift, in parts per million.
 pub(crate) const CLOCK_DRIFT: &str = "clock_drift_ppm";
+/// The name of the bound that keeps retransmissions apart if it is 1.
+pub(crate) const UNMERGED: &str = "unmerged";
 pub(crate) const NO_EXCEPTION: &str = "no_exception";
 pub(crate) const ASSERTIONS: &str = "assertions";
 pub(crate) const CONVERGES: &str = "converges";
@@ -141,6 +143,14 @@ pub fn check(
             }
             let drift = (is_explicit || ppm > 0).then_some(ppm as f64 / MILLION as f64);
             model.protocol.scenario.clock_drift = drift;
+            Ok(())
+        });
+        let get = |model: &Model| u64::from(!model.protocol.merges);
+        check = check.parameter_fn(UNMERGED, get, |model, value| {
+            if value > 1 {
+                return Err("at most 1".to_owned());
+            }
+            model.protocol.merges = value == 0;
             Ok(())
         });
     }

@@ -61,7 +61,7 @@ FIXED_CASES = [
     FixedCase(
         Case(broadcasts.SingleAnnouncement, replace(QUIET, crashes=1)), "converges", "violated"
     ),
-    FixedCase(Case(timeouts.CountedTicks, TICKS), "no_tick_is_lost", "inconclusive"),
+    FixedCase(Case(timeouts.CountedTicks, TICKS), "no_tick_is_lost", "holds"),
     FixedCase(Case(timeouts.CountedTicks, replace(TICKS, max_delay=5)), "no_tick_is_lost", "holds"),
     FixedCase(Case(timeouts.IdempotentTicks, TICKS), "no_tick_is_lost", "violated"),
 ]

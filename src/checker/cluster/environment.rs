@@ -108,18 +108,13 @@ impl<P: Protocol> Cluster<P> {
     }
 
     pub(super) fn deepenings(&self) -> Vec<Deepening> {
-        let own = self.protocol.deepening();
-        let own = own.map(|(bound, to, max_states, kind)| Deepening {
-            bound,
-            to,
-            max_states,
-            kinds: vec![kind],
-        });
+        let own = self.protocol.deepenings();
         let timers = self.environment.deepens.then(|| Deepening {
             bound: TIMER_MESSAGES,
             to: u64::from(self.environment.timer_messages) + 1,
             max_states: 1_000_000,
             kinds: self.protocol.timer_names(),
+            is_refinement: false,
         });
         own.into_iter().chain(timers).collect()
     }

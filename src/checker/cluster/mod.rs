@@ -394,7 +394,9 @@ impl<P: Protocol> Checkable for Cluster<P> {
                 cluster.environment,
                 cluster.identical_calls,
                 cluster.has_changed_bounds,
-            ) = saved.clone()
+            ) = saved.clone();
+            // The next search may merge nothing.
+            *cluster.has_merged.get_mut() = false;
         }))
     }
 

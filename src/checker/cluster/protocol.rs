@@ -5,6 +5,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
 
+use concord_search::model::Deepening;
 use concord_search::readable;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -308,11 +309,10 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         Vec::new()
     }
 
-    /// Returns a bound, its value and the maximum number of states for the search that follows a passing one, if an action
-    /// of the last kind has occurred. It takes the place of the search with more messages of each timer.
+    /// Returns the searches that may follow the first one. They take precedence over that with more messages of each timer.
     #[doc(hidden)]
-    fn deepening(&self) -> Option<(&'static str, u64, usize, &'static str)> {
-        None
+    fn deepenings(&self) -> Vec<Deepening> {
+        Vec::new()
     }
 
     /// Returns a node that is about to take its first start as an [unfinished step](Protocol::is_busy), so that a crash

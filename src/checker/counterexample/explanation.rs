@@ -118,6 +118,7 @@ impl Explanation {
         let states = Vec::from_iter(states.iter().map(select));
         let steps = self.steps.iter().zip(states.windows(2));
         let steps = steps.map(|(step, pair)| Explained {
+            time: step.time,
             new_text: step.new_text.clone(),
             ..Explained::new(&pair[0], &pair[1], step.marks.clone())
         });

@@ -1,4 +1,4 @@
-//! Follows a complete search with a partial one under a larger bound.
+//! Follows a search with a partial one under a larger bound.
 
 use std::time::Duration;
 
@@ -18,8 +18,8 @@ pub(crate) type Describe<'f, 'm> = dyn FnMut(&[(&'static str, u64)]) -> Descript
 pub(crate) type RunSearch<'f> =
     dyn Fn(&Search<'_>, &Description<'_>) -> Result<Findings, SearchError> + 'f;
 
-/// Runs a search. If it completes without a violation and the model has a [`Deepening`], searches again in memory
-/// under the larger bound. Returns the second result if that completes or finds a violation, otherwise the first.
+/// Runs a search. If it ends without a violation and within its limits, and the model has a [`Deepening`], searches again
+/// in memory under the larger bound. Returns the second result if that completes or finds a violation, otherwise the first.
 ///
 /// [`Deepening`]: concord_search::model::Deepening
 pub(super) fn search<'m>(
@@ -33,7 +33,13 @@ pub(super) fn search<'m>(
     let mut first = run(search, &model)?;
     let deepening = model.deepening().into_iter().find(|deepening| {
         let is_bounded = deepening.kinds.iter().any(|kind| first.run.has_taken(kind));
-        search.deepens && is_bounded && first.run.complete && !has_violation(&first)
+        // A search that fails fast ends at a spurious counterexample, and so is not complete.
+        let is_due = if deepening.is_refinement {
+            has_spurious_path(&first) && first.stop.is_none()
+        } else {
+            first.run.complete
+        };
+        search.deepens && is_bounded && is_due && !has_violation(&first)
     });
     let Some(deepening) = deepening else {
         return Ok((model, first));
@@ -73,6 +79,11 @@ pub(super) fn search<'m>(
         ));
     }
     Ok((describe(&[]), first))
+}
+
+fn has_spurious_path(findings: &Findings) -> bool {
+    let mut properties = findings.properties.iter();
+    properties.any(|it| it.verdict == Verdict::Unknown && it.path.is_some())
 }
 
 pub(super) fn has_violation(findings: &Findings) -> bool {

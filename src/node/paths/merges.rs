@@ -24,7 +24,10 @@ pub(super) fn reliance(
     cycle_start: Option<usize>,
 ) -> Option<String> {
     let mut packets = states.iter().flat_map(|state| state.network.packets());
-    if model.protocol.is_simplified || !packets.any(|packet| packet.message.is_repeated) {
+    if model.protocol.is_simplified
+        || !model.protocol.merges
+        || !packets.any(|packet| packet.message.is_repeated)
+    {
         return None;
     }
     let mut replay = Replay {
@@ -64,8 +67,8 @@ fn explanation(model: &Model, copy: Option<&Packet<Message>>) -> String {
         },
     );
     format!(
-        "this path exists only because the search has merged copies of {subject}; bound their timer with \
-         `timer_firings` instead"
+        "this path exists only because the search has merged copies of {subject}, and a real one may remain; bound \
+         their timer with `timer_firings` instead"
     )
 }
 

@@ -155,6 +155,12 @@ impl Scenario {
         self.timer_firings.0.contains_key(OTHERS)
     }
 
+    /// Returns whether the retransmissions of some timer may be merged, because nothing else bounds them.
+    pub(crate) fn may_merge(&self) -> bool {
+        self.fast_timers
+            || !self.delays_timeouts() && self.max_delay.is_none() && !self.bounds_all_timers()
+    }
+
     /// Returns whether timers with a duration wait for messages, as the others do by default.
     pub(crate) fn delays_timeouts(&self) -> bool {
         self.slow_timers || self.timer_messages.is_some()

@@ -20,7 +20,7 @@ use self::execution::Cluster;
 use crate::Scenario;
 use crate::clocks::MILLION;
 use crate::cluster::Call;
-use crate::properties::{CLOCK_DRIFT, Features, bounded_model};
+use crate::properties::{CLOCK_DRIFT, Features, UNMERGED, bounded_model};
 use crate::scenario::MAX_CALLS;
 use crate::table::Table;
 
@@ -190,7 +190,7 @@ impl Simulator for NodeSimulator {
         kinds.extend((nodes > 1).then_some(EventKind::Deliver));
         let unlimited = faults.clone().filter(|budget| budget.2.is_none());
         let mut lifted = Vec::from_iter(unlimited.map(|(_, name, _)| name));
-        lifted.extend([CLOCK_DRIFT, "timer_messages"]);
+        lifted.extend([CLOCK_DRIFT, UNMERGED, "timer_messages"]);
         let mut limits =
             Vec::from_iter(faults.filter_map(|(_, name, max)| Some(format!("{name}={}", max?))));
         match plan.workload {

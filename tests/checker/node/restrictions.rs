@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use concord_checker::checker::{RerunVerdict, Walks};
-use concord_checker::{Checked, Verdict};
+use concord_checker::{Check, Checked, Verdict};
 use concord_node::{Context, Method, Model, Node, Nodes, Scenario};
 
 const fn millis(count: u64) -> Duration {
@@ -244,6 +244,8 @@ fn announcement_at_every_start_survives_a_crash_during_the_first() {
 enum Units {
     /// The receiver counts them.
     Counted,
+    /// The receiver counts them, and sends heartbeats forever, which have no effect.
+    CountedWithHeartbeats,
     /// The receiver notes only that it has got one.
     Noted,
 }
@@ -263,7 +265,10 @@ impl Node for Meter {
     type Timer = &'static str;
     type View = (u8, bool);
 
-    fn start(_: &mut Context<Self>) -> Self {
+    fn start(context: &mut Context<Self>) -> Self {
+        if context.node() == 1 && context.config::<Units>() == &Units::CountedWithHeartbeats {
+            context.set_timer("beat", millis(400));
+        }
         Meter::default()
     }
 
@@ -275,13 +280,19 @@ impl Node for Meter {
 
     fn receive(&mut self, _: usize, is_last: bool, context: &mut Context<Self>) {
         match context.config() {
+            _ if context.node() == 0 => {}
             _ if is_last => self.has_stopped = true,
-            Units::Counted => self.units += 1,
+            Units::Counted | Units::CountedWithHeartbeats => self.units += 1,
             Units::Noted => self.units = 1,
         }
     }
 
     fn timer(&mut self, timer: &'static str, context: &mut Context<Self>) {
+        if timer == "beat" {
+            context.send(0, false);
+            context.set_timer("beat", millis(400));
+            return;
+        }
         context.send(1, timer == "stop");
         if timer == "unit" {
             context.set_timer("unit", millis(100));
@@ -297,14 +308,48 @@ impl Node for Meter {
     }
 }
 
-fn meters(units: Units, scenario: Scenario) -> Checked<Model> {
+fn meter_check(units: Units, scenario: Scenario) -> Check<Model> {
     let nodes = Nodes::<Meter>::cloned(scenario).config(units);
-    search(nodes.invariant("complete", |views| !matches!(views[1], Some((..3, true)))))
+    nodes
+        .invariant("complete", |views| !matches!(views[1], Some((..3, true))))
+        .check()
+        .max_states(3_000)
+}
+
+fn meters(units: Units, scenario: Scenario) -> Checked<Model> {
+    meter_check(units, scenario).run()
 }
 
 #[test]
-fn violation_that_needs_a_merged_message_is_inconclusive() {
-    let checked = meters(Units::Counted, one_call().fifo(true));
+fn violation_that_needs_a_merged_message_starts_a_search_without_merges() {
+    let check = || meter_check(Units::Counted, one_call().fifo(true));
+    for checked in [check().run(), check().fail_fast().run()] {
+        checked.assert_holds();
+        assert!(!checked.to_string().contains("merged"), "{checked}");
+    }
+}
+
+#[test]
+fn search_without_merges_finds_the_real_counterexample() {
+    let check = || {
+        let nodes = Nodes::<Meter>::cloned(one_call().fifo(true)).config(Units::Counted);
+        nodes
+            .invariant("four_units", |views| !matches!(views[1], Some((..4, true))))
+            .check()
+    };
+    let checked = check().run();
+    let found = checked.counterexample("four_units").unwrap();
+    let deliveries = found
+        .steps
+        .iter()
+        .filter(|step| step.text.starts_with("deliver false"));
+    assert_eq!(deliveries.count(), 3, "{checked}");
+    assert_eq!(check().rerun(found).verdict, RerunVerdict::Confirmed);
+}
+
+#[test]
+fn violation_that_needs_a_merged_message_is_inconclusive_if_messages_pile_up() {
+    let checked = meters(Units::CountedWithHeartbeats, one_call().fifo(true));
     for property in ["complete", "converges"] {
         assert_verdict(
             &checked,
@@ -313,11 +358,6 @@ fn violation_that_needs_a_merged_message_is_inconclusive() {
             "has merged copies of false a -> b",
         );
     }
-    meters(
-        Units::Counted,
-        one_call().fifo(true).timer_firings_of("unit", &[4]),
-    )
-    .assert_holds();
 }
 
 #[test]

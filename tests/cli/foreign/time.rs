@@ -93,6 +93,11 @@ fn timed_counterexample_is_saved_rerun_simulated_and_drawn() {
     let saved = fs::read_to_string(project.0.path().join(file)).unwrap();
     assert_valid(&serde_json::from_str(&saved).unwrap());
     assert_ran(&run("rerun found", "time-resets"), 0, &["confirmed"]);
+    assert_ran(
+        &run("rerun found", "time-resets"),
+        0,
+        &["timer slow at a (at 150.5ms)"],
+    );
     let repaired = run("rerun found --expect holds", "time-keeps");
     assert_ran(&repaired, 0, &["no longer"]);
     assert_ran(&run("simulate --walks 50", "time-resets"), 1, &[step]);

@@ -27,6 +27,8 @@ pub struct Deepening {
     pub max_states: usize,
     /// The action kinds that the bound restricts. If none occurs, a larger bound changes nothing.
     pub kinds: Vec<&'static str>,
+    /// Whether the search follows a spurious counterexample, instead of a pass.
+    pub is_refinement: bool,
 }
 
 /// A setter for one bound of a model. It may reject a value with a reason.
