@@ -396,8 +396,7 @@ impl<'a> Fields<'a> {
 
     /// Fails if a number may be rounded, or the version is unknown.
     fn validated(mut self) -> Result<Self, String> {
-        let mut numbers = self.1.split(|byte| !byte.is_ascii_digit());
-        if self.0.values().any(has_rounded_integer) && numbers.any(|digits| digits.len() >= 19) {
+        if self.0.values().any(has_rounded_integer) && has_oversized_integer(self.1) {
             return Err(self.invalid("an integer does not fit into 64 bits; send it as a string"));
         }
         match self.take("protocol", "a number")? {
@@ -497,6 +496,27 @@ impl<'a> Fields<'a> {
     fn excerpt(&self) -> String {
         excerpt(&String::from_utf8_lossy(self.1))
     }
+}
+
+/// Returns whether a valid JSON text has an integer that does not fit into 64 bits. Its value would look like a float.
+fn has_oversized_integer(text: &[u8]) -> bool {
+    let mut outside_strings = String::new();
+    let mut is_in_string = false;
+    let mut bytes = text.iter();
+    while let Some(&byte) = bytes.next() {
+        match byte {
+            b'"' => is_in_string = !is_in_string,
+            b'\\' => _ = bytes.next(),
+            _ if !is_in_string => outside_strings.push(char::from(byte)),
+            _ => {}
+        }
+    }
+    let mut numbers =
+        outside_strings.split(|char: char| !char.is_ascii_digit() && !"+-.eE".contains(char));
+    numbers.any(|number| {
+        let is_integer = number.len() > 1 && !number.contains(['.', 'e', 'E']);
+        is_integer && number.parse::<i64>().is_err() && number.parse::<u64>().is_err()
+    })
 }
 
 /// Returns whether a value has a number that the parser may have rounded from a larger integer.

@@ -282,6 +282,20 @@ fn every_subcommand_reports_a_violation_of_the_second_model() {
 }
 
 #[test]
+fn large_floats_are_not_mistaken_for_oversized_integers() {
+    let check =
+        |values: &str| check_positional_node(&format!(r#""ordered":true,"ops":[{values}],"#));
+    assert_ran(
+        &check(r#"1e300,0.00012345678901234567,"\\"100000000000000000000""#),
+        0,
+        &[],
+    );
+    for integer in ["18446744073709551616", "-9223372036854775809"] {
+        assert_ran(&check(integer), 2, &["does not fit into 64 bits"]);
+    }
+}
+
+#[test]
 fn null_fields_count_as_absent() {
     let ran =
         check_positional_node(r#""ordered":true,"instance":null,"choices":null,"holds":null,"#);
