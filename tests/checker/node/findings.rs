@@ -39,6 +39,10 @@ impl Node for Announcer {
         self.0.sort_unstable();
     }
 
+    fn ops(&self) -> Vec<String> {
+        vec!["x".to_owned()]
+    }
+
     fn view(&self) -> Vec<char> {
         self.0.clone()
     }
@@ -338,6 +342,7 @@ fn endless_search_of_a_nondeterministic_node_ends_by_itself() {
 
 #[test]
 fn seed_of_a_check_selects_its_walks() {
-    let check = fragile(|_| ()).seed(7).timeout(Duration::from_secs(2));
+    let check = Nodes::<Announcer>::cloned(Scenario::without_faults()).check();
+    let check = check.seed(7).timeout(Duration::from_millis(500));
     assert_eq!(check.run().sampled().map(|it| it.seed), Some(7));
 }
