@@ -55,7 +55,8 @@ class Report:
     restrictions: list[str]
     # The K of rule 5 for which the verdicts hold.
     timer_messages: int
-    # Whether `result.views` are those of exactly one complete search.
+    # Whether `result.views` are those of exactly one complete search. A search without merges
+    # follows one with them.
     is_complete: bool
 
     def command(self) -> str:
@@ -95,7 +96,7 @@ def report(concord: Path, case: Case, *arguments: str, observer: str = "invarian
         {file["property"]: file for file in saved if verdicts[file["property"]] == "violated"},
         run.get("restrictions", []),
         run["bounds"].get("timer_messages", 1),
-        run["complete"] and not run.get("partial_states"),
+        run["complete"] and not run.get("partial_states") and not run["bounds"].get("unmerged"),
     )
 
 
