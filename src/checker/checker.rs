@@ -10,7 +10,9 @@ use concord_counterexample::{rerun, walk};
 use concord_search::model::Description;
 use serde_json::Value;
 
-use crate::engine::{self, shape, simulation};
+use crate::engine::plan::Plan;
+use crate::engine::run::Search;
+use crate::engine::{self, shape};
 
 #[cfg(feature = "distributed")]
 #[expect(deprecated, reason = "keeps the public path")]
@@ -19,7 +21,9 @@ pub use crate::compat::check_distributed;
 pub use crate::compat::{check, check_on_disk};
 pub use crate::engine::findings::{Job, Outcome};
 #[doc(hidden)]
-pub use crate::engine::open_bound::OpenCheck;
+pub use crate::engine::plan::OpenCheck;
+#[doc(hidden)]
+pub use crate::engine::report::Strategy;
 pub use crate::engine::report::{Judgement, PropertyVerdict, Reference, Report, Run};
 pub use crate::engine::simulation::{Coverage, Simulated, Walks};
 #[cfg(feature = "graphs")]
@@ -56,6 +60,8 @@ pub use concord_search::progress::Estimate;
 pub use concord_search::proof::{Attempt, Prover};
 pub use concord_search::proof::{Induction, Method, Proof};
 pub use concord_search::sampling::{FindingGroup, Sampling};
+#[doc(hidden)]
+pub use concord_search::time::{Workers, stopwatch};
 
 /// A deprecated alias of [`SearchError`].
 #[deprecated(note = "renamed to `SearchError`")]
@@ -70,15 +76,11 @@ pub fn simulate<M: Checkable>(
     limits: &Limits,
     observer: &dyn Observer,
 ) -> Simulated {
-    let simulation = simulation::Simulation {
-        job,
+    let plan = Plan {
         walks,
-        limits,
-        observer,
-        selected: &[],
-        fixed: Vec::new(),
+        ..Plan::new(Search::new(job, limits, observer))
     };
-    simulation.outcome(&Description::of(model))
+    Simulated::run(&plan, &Description::of(model))
 }
 
 /// Replays a counterexample on the model that it was found on.

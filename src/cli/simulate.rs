@@ -1,6 +1,7 @@
 //! `concord simulate`: random walks through a model that is too large to search.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -98,6 +99,7 @@ struct Finished {
     /// The file name of each finding, if they were saved.
     files: Vec<String>,
     audit: Option<AuditReport>,
+    checked_by: BTreeMap<String, Vec<&'static str>>,
 }
 
 impl Finished {
@@ -228,6 +230,7 @@ impl RandomWalks {
             coverage,
             sampled,
             mut findings,
+            checked_by,
             ..
         } = simulated.with_context(|| format!("{} cannot be simulated", subject.name()))?;
         // The findings of live replicas come first, in the order of `sampled`.
@@ -252,6 +255,7 @@ impl RandomWalks {
             findings,
             files,
             audit,
+            checked_by,
         })
     }
 
@@ -260,6 +264,7 @@ impl RandomWalks {
     fn document(&self, report: &Report, done: &[Finished]) -> Result<Value> {
         let mut document = serde_json::to_value(report)?;
         for (index, finished) in done.iter().enumerate() {
+            document["runs"][index]["checked_by"] = serde_json::to_value(&finished.checked_by)?;
             // Earlier releases have this field. A walk instead drops messages after a crash.
             if finished.sampled.is_some() && finished.outcome.run.actions.contains_key("crash") {
                 document["runs"][index]["actions"]["crash_write"] = 0.into();

@@ -8,7 +8,7 @@ use concord_checker::Check;
 use concord_checker::check::{Named, erased_model_with};
 use concord_checker::checker::{
     self, Bounds, CORRECT, Counterexample, Drawing, Explanation, Kind, Limits, Notice, Observer,
-    Outcome, Peer, PropertyVerdict, Reference, Reproduction, Rerun, Run, Trial,
+    Outcome, Peer, PropertyVerdict, Reference, Reproduction, Rerun, Run, Strategy, Trial,
 };
 use concord_checker::registry::{Budget, Claimed, Property, Subject, Variant};
 use serde_json::Value as Json;
@@ -219,7 +219,7 @@ fn run_of(proof: &Proof, report: &Report, seconds: f64) -> Run {
         model: proof.name.to_owned(),
         variant: proof.variant.unwrap_or(CORRECT).to_owned(),
         bounds: Bounds::new(),
-        strategy: "induction".to_owned(),
+        strategy: Strategy::Induction.name().to_owned(),
         threads: 1,
         states: report.induction.searched,
         transitions,

@@ -5,6 +5,9 @@ use std::fmt::{self, Display};
 use concord_search::readable::counted;
 use serde_json::{Map, Value};
 
+/// The name of the bound on the number of operations.
+pub(super) const OPERATIONS: &str = "operations";
+
 pub(super) const MAX_REPLICAS: usize = 8;
 /// The maximum of `replicas * operations`. Each possible operation needs a bit in a `u64` and a unique character.
 const OPERATION_SLOTS: usize = 64;

@@ -16,7 +16,7 @@ use super::live::{Reach, WalkOptions};
 use super::model::ConvergenceModel;
 use super::networks::NetworkTable;
 use super::report::Report;
-use super::run::{Plan, run};
+use super::run::{Settings, run};
 use super::schedule::{Schedule, replay};
 use super::spec::Specification;
 use super::{Replicated, Violation};
@@ -31,7 +31,7 @@ pub struct Convergence<R: Replicated> {
     callbacks: Callbacks<R>,
     bounds: Bounds,
     options: WalkOptions,
-    plan: Plan,
+    settings: Settings,
 }
 
 impl<R: Replicated + 'static> Convergence<R> {
@@ -72,7 +72,7 @@ impl<R: Replicated + 'static> Convergence<R> {
                 invariants: Vec::new(),
             },
             bounds: Bounds::default(),
-            plan: Plan::default(),
+            settings: Settings::default(),
         }
     }
 
@@ -98,7 +98,7 @@ impl<R: Replicated + 'static> Convergence<R> {
     #[must_use]
     pub fn operations(mut self, operations: usize) -> Self {
         self.bounds.operations = operations;
-        self.plan.operations = Some(operations);
+        self.settings.operations = Some(operations);
         self
     }
 
@@ -243,17 +243,17 @@ impl<R: Replicated + 'static> Convergence<R> {
     /// Sets the maximum time of a run.
     ///
     /// If [`operations`](Convergence::operations) is set, there is no default, and a search that times out is
-    /// inconclusive. Otherwise this is the time budget for searches and walks, 10 seconds by default.
+    /// inconclusive. Otherwise this is the time budget for searches and walks, by default 10 seconds of CPU time.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.plan.limits.timeout = Some(timeout);
+        self.settings.limits.timeout = Some(timeout);
         self
     }
 
     /// Sets the maximum number of states of one search.
     #[must_use]
     pub fn max_states(mut self, states: usize) -> Self {
-        self.plan.limits.max_states = Some(states);
+        self.settings.limits.max_states = Some(states);
         self
     }
 
@@ -261,14 +261,14 @@ impl<R: Replicated + 'static> Convergence<R> {
     /// is 4 GiB.
     #[must_use]
     pub fn memory(mut self, bytes: usize) -> Self {
-        self.plan.limits.memory = Some(bytes);
+        self.settings.limits.memory = Some(bytes);
         self
     }
 
     /// Sets the number of threads, 1 by default. Verdicts and counterexamples do not depend on it.
     #[must_use]
     pub fn threads(mut self, threads: usize) -> Self {
-        self.plan.limits.threads = threads.max(1);
+        self.settings.limits.threads = threads.max(1);
         self
     }
 
@@ -277,7 +277,7 @@ impl<R: Replicated + 'static> Convergence<R> {
     /// The default is 10,000 without [`operations`](Convergence::operations), and 0 with it.
     #[must_use]
     pub fn walks(mut self, count: u64) -> Self {
-        self.plan.walks = Some(count);
+        self.settings.walks = Some(count);
         self
     }
 
@@ -287,42 +287,42 @@ impl<R: Replicated + 'static> Convergence<R> {
     /// the length of a walk limits its operations, syncs, duplicates and reloads.
     #[must_use]
     pub fn walk_operations(mut self, operations: usize) -> Self {
-        self.plan.walk_operations = Some(operations);
+        self.settings.walk_operations = Some(operations);
         self
     }
 
     /// Takes all walks even after a violation, and reports [one for each cause](Report::violations).
     #[must_use]
     pub fn keep_going(mut self) -> Self {
-        self.plan.keeps_going = true;
+        self.settings.keeps_going = true;
         self
     }
 
     /// Sets the seed of the random walks, 0 by default.
     #[must_use]
     pub fn seed(mut self, seed: u64) -> Self {
-        self.plan.seed = seed;
+        self.settings.seed = seed;
         self
     }
 
     /// Makes a run with [warnings](Report::warnings) inconclusive, so that it does not [hold](Report::holds).
     #[must_use]
     pub fn strict(mut self) -> Self {
-        self.plan.is_strict = true;
+        self.settings.is_strict = true;
         self
     }
 
     /// Searches every execution with 1 operation, then 2, and so on, and stops at the first violation.
     #[must_use = "call `assert_holds` or inspect the report"]
     pub fn run(&self) -> Report {
-        run(&self.model(), &self.plan)
+        run(&self.model(), &self.settings, 1)
     }
 
     /// Runs the check under causal, per-sender and arbitrary delivery order, each with and without duplicates. These
     /// runs share the timeout. Under [`Delivery::Never`], only duplicates vary.
     #[must_use]
     pub fn networks(&self) -> NetworkTable {
-        NetworkTable::new(&self.model(), &self.plan)
+        NetworkTable::new(&self.model(), &self.settings)
     }
 
     /// Runs the one execution that a schedule selects, and then delivers every outstanding message.
@@ -336,7 +336,8 @@ impl<R: Replicated + 'static> Convergence<R> {
     /// If the bounds are unsupported or let no replicas communicate, or the type is not deterministic.
     pub fn replay(&self, schedule: &Schedule) -> Result<(), Violation> {
         let mut model = self.model();
-        model.bounds.operations = (self.plan.operations).unwrap_or(model.bounds.max_operations());
+        model.bounds.operations =
+            (self.settings.operations).unwrap_or(model.bounds.max_operations());
         catch_mistake(|| replay(&model, schedule)).unwrap_or_else(|error| panic!("{error}"))
     }
 
@@ -409,10 +410,13 @@ impl<R: Replicated + 'static> Convergence<R> {
     #[must_use]
     pub fn simulator(&self) -> Arc<dyn Simulator> {
         let default = self
-            .plan
+            .settings
             .operations
             .map_or(Reach::Unlimited, |_| Reach::Bounds);
-        let reach = self.plan.walk_operations.map_or(default, Reach::Operations);
+        let reach = self
+            .settings
+            .walk_operations
+            .map_or(default, Reach::Operations);
         Arc::new(self.model().simulator(reach))
     }
 }
@@ -424,7 +428,7 @@ impl<R: Replicated + 'static> From<Convergence<R>> for Check<ConvergenceModel> {
             .model()
             .check()
             .simulator(convergence.simulator());
-        if convergence.plan.is_strict {
+        if convergence.settings.is_strict {
             check.strict()
         } else {
             check

@@ -8,8 +8,7 @@ use concord_search::readable::counted;
 use super::bounds::Delivery;
 use super::model::ConvergenceModel;
 use super::report::Report;
-use super::run::{Plan, run};
-use crate::engine::open_bound::DEFAULT_TIME;
+use super::run::{Settings, run};
 
 /// An assumption about the network: its delivery order, and whether it duplicates messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -43,15 +42,11 @@ pub struct NetworkTable {
 }
 
 impl NetworkTable {
-    pub(super) fn new(model: &ConvergenceModel, plan: &Plan) -> Self {
+    pub(super) fn new(model: &ConvergenceModel, settings: &Settings) -> Self {
         let orders = match model.bounds.delivery {
             Delivery::Never => &[Delivery::Never],
             _ => &Delivery::ALL[..3],
         };
-        let mut plan = plan.clone();
-        let default = plan.operations.is_none().then_some(DEFAULT_TIME);
-        let timeout = plan.limits.timeout.or(default);
-        plan.limits.timeout = timeout.map(|total| total / (2 * orders.len() as u32));
         let mut rows = Vec::new();
         for (delivery, duplicates) in orders.iter().flat_map(|it| [(*it, false), (*it, true)]) {
             let mut model = model.clone();
@@ -61,7 +56,7 @@ impl NetworkTable {
                 delivery,
                 duplicates,
             };
-            rows.push((network, run(&model, &plan)));
+            rows.push((network, run(&model, settings, 2 * orders.len() as u32)));
         }
         // Under a time budget, one row can miss an execution that another row found.
         let found = Vec::from_iter(rows.iter().map(|(_, report)| report.clone()));

@@ -7,6 +7,7 @@ use concord_search::readable::counted;
 use concord_search::sampling::Sampling;
 
 use super::bounds::Bounds;
+use super::model::ConvergenceModel;
 use super::violation::Violation;
 
 /// The verdict on a replicated type, with the executions that it covers.
@@ -58,6 +59,20 @@ pub struct Sampled {
 }
 
 impl Report {
+    /// Creates the report of a check that has not begun.
+    pub(super) fn new(model: &ConvergenceModel) -> Self {
+        Report {
+            name: model.name.clone(),
+            bounds: model.bounds,
+            exhaustive: None,
+            sampling: None,
+            violations: Vec::new(),
+            restrictions: Vec::new(),
+            warnings: Vec::new(),
+            outcome: Outcome::Holds,
+        }
+    }
+
     /// Returns whether the search finished, compared replicas, and neither it nor a walk found a violation.
     #[must_use]
     pub fn holds(&self) -> bool {

@@ -7,6 +7,7 @@ use concord_search::model::Checkable as _;
 
 use super::action::Kind;
 use super::bounds::Delivery;
+use super::live::Reach;
 use super::model::ConvergenceModel;
 use super::run::{describe, nothing_compared};
 use super::violation::Violation;
@@ -39,7 +40,7 @@ pub(super) fn replay(model: &ConvergenceModel, schedule: &Schedule) -> Result<()
     if bounds.replicas == 1 || bounds.delivery == Delivery::Never && !bounds.has_sync() {
         refuse(nothing_compared(bounds));
     }
-    let description = describe(model);
+    let description = describe(model, Reach::Bounds);
     let claims = model.claims();
     let (mut state, mut choices) = (model.start(), schedule.0.iter());
     // The index of the initial state, then that of each step among the enabled ones.

@@ -24,11 +24,11 @@ use stateright::{Model, Representative};
 
 use super::backend::Backend;
 use super::checked::Checked;
-use super::deepening::RunSearch;
 use super::findings::Job;
-use super::open_bound::{OpenCheck, open_bound};
+use super::plan::stages::OpenBound;
+use super::plan::{Change, OpenCheck, Plan};
 use super::run::Search;
-use super::simulation::{Simulation, Walks, recording};
+use super::simulation::{Walks, recording};
 #[cfg(feature = "logs")]
 use crate::conformance::{Log, LogError, LogLine, Specification, Validated};
 
@@ -758,13 +758,11 @@ impl<M: Searchable> Check<M> {
     /// the model panics.
     ///
     /// A CRDT without `operations`, or nodes without `calls`, are then searched with larger bounds and
-    /// [simulated](Check::simulate) until the [timeout](Check::timeout) or 10 seconds have passed. A maximum number of
+    /// [simulated](Check::simulate) until the [timeout](Check::timeout) or 10 seconds of CPU time have passed. A maximum number of
     /// states or a maximum depth turns that off.
     #[must_use = "a violation is reported only through this result"]
     pub fn run(self) -> Checked<M> {
-        let checked = self.search(&Backend::Memory, &|search, model| {
-            Ok(search.run_in_memory(model))
-        });
+        let checked = self.run_on(&Backend::Memory);
         checked.expect("errors of a search in memory are part of its result")
     }
 
@@ -775,19 +773,17 @@ impl<M: Searchable> Check<M> {
         let name = self.definition.name.clone();
         let selected = self.definition.only.clone();
         let model = Description::new(Typed::owned(self.model, self.definition), self.options);
-        let simulation = Simulation {
-            job: Job {
-                model: &name,
-                variant: None,
-            },
+        let job = Job {
+            model: &name,
+            variant: None,
+        };
+        let plan = Plan {
             walks,
-            limits: &self.limits,
-            observer: &*self.observer,
             selected: &selected,
-            fixed: Vec::new(),
+            ..Plan::new(Search::new(job, &self.limits, &*self.observer))
         };
         let model = model.guarded();
-        Checked::new(&model, simulation.job, simulation.run(&model).0)
+        Checked::new(&model, job, plan.simulate(&model))
     }
 
     /// Runs the check on disk, for a state space that exceeds [`Check::memory`] or for a resumable run.
@@ -813,10 +809,6 @@ impl<M: Searchable> Check<M> {
     }
 
     fn run_on(self, backend: &Backend) -> Result<Checked<M>, SearchError> {
-        self.search(backend, &|search, model| search.run(model, backend))
-    }
-
-    fn search(self, backend: &Backend, run: &RunSearch<'_>) -> Result<Checked<M>, SearchError> {
         let name = self.definition.name.clone();
         let mut model = Typed::owned(self.model, self.definition);
         let job = Job {
@@ -828,13 +820,17 @@ impl<M: Searchable> Check<M> {
         search.wants_examples = true;
         search.prints_hint = true;
         let is_bounded = self.limits.max_states.or(self.max_depth).is_some();
-        search.may_prove = matches!(backend, Backend::Memory) && !is_bounded;
-        search.open = search.may_prove.then_some(OpenCheck {
+        let plan = Plan {
+            backend,
+            may_prove: matches!(backend, Backend::Memory) && !is_bounded,
+            ..Plan::new(search)
+        };
+        let open = plan.may_prove.then_some(OpenCheck {
             budget: self.limits.timeout,
             seed: self.seed,
         });
         let describe = &mut |bounds: &[_]| describe(&mut model, self.options, bounds);
-        let (model, findings) = search.diagnosed(backend, describe, run)?;
+        let (model, findings) = plan.check(describe, open)?;
         Ok(Checked::new(&model, job, findings))
     }
 
@@ -894,8 +890,8 @@ impl<M: Searchable> Check<M> {
         let (mut model, options) = self.erase();
         let deepenings = model.declared().map(|declared| declared.deepening());
         let names = deepenings.into_iter().flatten().map(|it| it.bound);
-        let open = open_bound(&Description::new(Arc::clone(&model), options));
-        let bounds = names.chain(open.map(|(name, ..)| name)).filter_map(|name| {
+        let open = OpenBound::of(&Description::new(Arc::clone(&model), options));
+        let bounds = names.chain(open.map(|it| it.name)).filter_map(|name| {
             let value = recorded.bounds.get(name)?;
             let is_changed = model.schema().bounds.get(name) != Some(value);
             Some((name, value.as_u64().filter(|_| is_changed)?))
@@ -931,7 +927,7 @@ impl<M: Searchable> Check<M> {
 fn describe(
     model: &mut Arc<dyn DynModel>,
     options: Options,
-    bounds: &[(&'static str, u64)],
+    bounds: &[Change],
 ) -> Description<'static> {
     let settings = Settings {
         bounds: Vec::from_iter(bounds.iter().map(|(name, to)| ((*name).to_owned(), *to))),

@@ -13,9 +13,7 @@ use concord_search::sampling::Sampling;
 use stateright::Model;
 
 use super::findings::{Findings, Job};
-use super::proving::PAIRS;
-use super::report::Run;
-use super::simulation::SIMULATION;
+use super::report::{Run, Strategy};
 
 /// The result of running a [`Check`](crate::Check): state counts, and each property's verdict and path.
 pub struct Checked<M: Model> {
@@ -41,6 +39,7 @@ struct Summary {
 struct PropertyResult {
     doc: Property,
     verdict: Verdict,
+    checked_by: Vec<&'static str>,
     path: Option<(Counterexample, Explanation)>,
     why: Option<String>,
 }
@@ -114,6 +113,18 @@ impl<M: Model> Checked<M> {
     #[track_caller]
     pub fn verdict(&self, name: &str) -> Verdict {
         self.summary.properties[self.summary.index(name)].verdict
+    }
+
+    /// Returns the methods that have checked a property: `bfs` for the search, `pairs` for the pair invariant, and
+    /// `simulation` for random walks. A property without one is [unknown](Verdict::Unknown).
+    ///
+    /// # Panics
+    ///
+    /// If no property has this name.
+    #[must_use]
+    #[track_caller]
+    pub fn checked_by(&self, name: &str) -> &[&'static str] {
+        &self.summary.properties[self.summary.index(name)].checked_by
     }
 
     /// Returns a property's counterexample, or the example of a reached `sometimes`. A path without a cycle is a
@@ -194,7 +205,9 @@ impl<M: Searchable> Checked<M> {
 
 impl Summary {
     fn new(model: &Description<'_>, job: Job<'_>, findings: Findings) -> Self {
+        let is_simulation = findings.run.is_by(Strategy::Simulation);
         let properties = findings.properties.into_iter().map(|finding| {
+            let is_unchecked = is_simulation && finding.checked_by.is_empty();
             // Explaining the path to a witness, which is never shown, can cost more than a small search.
             let is_shown = matches!(finding.verdict, Verdict::Violated | Verdict::Unknown);
             let shown = finding.path.as_ref().filter(|_| is_shown);
@@ -209,11 +222,12 @@ impl Summary {
             PropertyResult {
                 doc: finding.property.doc,
                 verdict: finding.verdict,
+                checked_by: finding.checked_by.iter().map(|it| it.name()).collect(),
                 path: searched.or_else(|| {
                     let saved = simulated?.clone();
                     Some((saved.counterexample, saved.explanation?))
                 }),
-                why: finding.why,
+                why: (finding.why).or_else(|| is_unchecked.then(|| "no walk checks it".to_owned())),
             }
         });
         let mut declared = model.properties.iter().filter_map(|p| p.fairness);
@@ -284,7 +298,7 @@ impl Display for Summary {
             !matches!(notice, Notice::Growth(_) | Notice::Audit(_))
         })?;
         let has_failed = self.properties.iter().any(|p| p.doc.name == COMPUTABLE);
-        let is_simulation = self.run.strategy == SIMULATION;
+        let is_simulation = self.run.is_by(Strategy::Simulation);
         let end = match self.stop {
             _ if self.run.complete => None,
             Some(Stop::States) => Some("the state limit"),
@@ -294,7 +308,7 @@ impl Display for Summary {
             }
             Some(Stop::Memory) => Some("the memory limit"),
             Some(Stop::Interrupt) => Some("an interrupt"),
-            None if is_simulation || self.run.strategy == PAIRS => None,
+            None if is_simulation || self.run.is_by(Strategy::Pairs) => None,
             None if has_failed => Some("a step that cannot be computed"),
             None if self.options.fails_fast && self.has(Verdict::Violated) => {
                 Some("the first violation")

@@ -8,12 +8,13 @@ use concord_counterexample::path::Path;
 use concord_search::diagnostics::Diagnosis;
 use concord_search::error::SearchError;
 use concord_search::invalid::catch_mistake;
-use concord_search::limits::{Limits, Notice, Observer, Progress};
+use concord_search::limits::{Notice, Observer, Progress};
 use concord_search::model::{Description, Schema, Verdict};
 use concord_search::progress::Estimate;
 
 use super::backend::Backend;
-use super::findings::{Findings, Job};
+use super::findings::Findings;
+use super::plan::Plan;
 use super::run::Search;
 
 /// The number of steps for which an audit follows the cycle of a counterexample.
@@ -28,12 +29,15 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 pub(super) fn apply_diagnosis(
     diagnosis: Diagnosis,
     model: &Description<'_>,
-    job: Job<'_>,
+    plan: &Plan<'_>,
     mut findings: Findings,
-    limits: &Limits,
-    observer: &dyn Observer,
-    backend: &Backend,
 ) -> Result<Findings, SearchError> {
+    let Search {
+        job,
+        limits,
+        observer,
+        ..
+    } = plan.search;
     let Some(source) = &model.schema().diagnostics else {
         return Ok(findings);
     };
@@ -46,10 +50,10 @@ pub(super) fn apply_diagnosis(
             let _ = catch_mistake(|| source.trace(&replay));
         }
     }
-    let is_invalid = matches!(findings.notices.last(), Some(Notice::Invalid(_)));
+    let is_invalid = findings.error().is_some();
     let diagnosis = observer.defer(diagnosis).unwrap_or_default();
     let mut audits = diagnosis.audit(limits);
-    if backend.any(audits.is_err())? && audits.is_ok() {
+    if plan.backend.any(audits.is_err())? && audits.is_ok() {
         let why = "no verdict: the audit has failed in another process";
         audits = Err(SearchError::invalid(why));
     }
@@ -97,8 +101,10 @@ pub(super) struct LongSearchWatch<'a> {
 impl<'a> LongSearchWatch<'a> {
     pub(super) fn new(search: &Search<'a>, model: &'a Description<'_>, backend: &Backend) -> Self {
         let limits = search.limits;
-        let is_limited =
-            limits.max_states.is_some() || limits.timeout.is_some() || search.max_depth.is_some();
+        let is_limited = limits.max_states.is_some()
+            || limits.timeout.is_some()
+            || search.deadline.is_some()
+            || search.max_depth.is_some();
         LongSearchWatch {
             observer: search.observer,
             schema: model.schema(),

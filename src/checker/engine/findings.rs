@@ -1,16 +1,21 @@
 //! The per-property results of a search or a simulation, and their conversion into a report.
 
+use std::collections::BTreeMap;
+
 use concord_counterexample::explanation::Saved;
 use concord_counterexample::format::{CORRECT, Counterexample, Origin};
 use concord_counterexample::path::Path;
 use concord_search::assurance::Assurance;
 use concord_search::error::SearchError;
 use concord_search::limits::{Notice, Observer, Stop};
-use concord_search::model::{COMPUTABLE, Description, Kind, PropertyInfo, Verdict};
+use concord_search::model::{Bounds, COMPUTABLE, Description, Kind, PropertyInfo, Verdict};
+use concord_search::proof::Proof;
 use concord_search::sampling::Sampling;
 
-use super::report::{PropertyVerdict, Reference, Run};
-use super::simulation::campaign::Sample;
+use super::plan::Change;
+use super::report::{PropertyVerdict, Reference, Run, Strategy};
+use super::simulation::Coverage;
+use super::vacuity::NO_WARNINGS;
 
 /// The result of a run: its report, its counterexamples, and the limit that ended it.
 #[derive(Clone, Debug)]
@@ -50,30 +55,61 @@ impl<'a> Job<'a> {
     }
 }
 
-/// The results of a search or a simulation.
+/// The results of a stage, or of a whole plan.
 pub(crate) struct Findings {
     /// The run's report, with counts but without property verdicts yet.
     pub(super) run: Run,
-    pub(super) stop: Option<Stop>,
+    /// The bounds in which the model of the paths differs from the user's.
+    pub(crate) changes: Vec<Change>,
+    pub(crate) stop: Option<Stop>,
     pub(super) notices: Vec<Notice>,
     /// The settings and caveats that qualify the verdicts. `None` for a simulation or an invalid model.
-    pub(super) assurance: Option<Assurance>,
-    pub(super) properties: Vec<Finding>,
+    pub(crate) assurance: Option<Assurance>,
+    pub(crate) properties: Vec<Finding>,
+    /// The largest search that has finished without a violation.
+    pub(crate) exhausted: Option<Extent>,
+    pub(super) coverage: Option<Coverage>,
     /// The extent of a simulation of live replicas.
-    pub(super) sampled: Option<Sampling>,
+    pub(crate) sampled: Option<Sampling>,
     /// Its counterexamples, which are no paths of the model.
-    pub(super) simulated: Vec<Saved>,
+    pub(crate) simulated: Vec<Saved>,
+}
+
+/// The size of a search that has finished without a violation.
+pub(crate) struct Extent {
+    pub(crate) bounds: Bounds,
+    pub(crate) states: usize,
+    /// The `sometimes` properties that it has reached.
+    pub(crate) reached: Vec<&'static str>,
+}
+
+impl Extent {
+    pub(super) fn of(findings: &Findings) -> Option<Self> {
+        let reached = findings
+            .properties
+            .iter()
+            .filter(|it| it.verdict == Verdict::Reached);
+        (findings.run.complete && !findings.has_violation()).then(|| Extent {
+            bounds: findings.run.bounds.clone(),
+            states: findings.run.states,
+            reached: reached.map(|it| it.property.doc.name).collect(),
+        })
+    }
 }
 
 /// The verdict on one property, with its supporting path.
-pub(super) struct Finding {
+pub(crate) struct Finding {
     pub(super) property: PropertyInfo,
-    pub(super) verdict: Verdict,
+    pub(crate) verdict: Verdict,
+    /// The methods that have checked the property, in order. Without one, the verdict is unknown.
+    pub(super) checked_by: Vec<Strategy>,
     /// The path that decides the property, or shows why it is undecided.
     pub(super) path: Option<Path>,
     pub(super) cycle_start: Option<usize>,
+    /// Whether the path exists only because of a restriction of the search.
+    pub(super) is_spurious: bool,
     /// Why the property is undecided, or how the model's code failed.
-    pub(super) why: Option<String>,
+    pub(crate) why: Option<String>,
 }
 
 impl Finding {
@@ -81,10 +117,17 @@ impl Finding {
         Finding {
             property,
             verdict,
+            checked_by: Vec::new(),
             path: None,
             cycle_start: None,
+            is_spurious: false,
             why: None,
         }
+    }
+
+    pub(super) fn by(mut self, strategy: Strategy) -> Self {
+        self.checked_by.push(strategy);
+        self
     }
 
     pub(super) fn because(mut self, why: impl Into<String>) -> Self {
@@ -104,7 +147,7 @@ impl Finding {
     }
 
     /// Returns the property's path in the saved counterexample format, or `None` if it has no path.
-    pub(super) fn record(&self, model: &Description<'_>, job: Job<'_>) -> Option<Counterexample> {
+    pub(crate) fn record(&self, model: &Description<'_>, job: Job<'_>) -> Option<Counterexample> {
         let record = |path| {
             Counterexample::new(model, &job.origin(), &self.property, path, self.cycle_start)
         };
@@ -113,40 +156,132 @@ impl Finding {
 }
 
 impl Findings {
-    /// Returns the result for an invalid model: all verdicts are unknown, and `error` is a notice. For callers that
-    /// cannot return an error.
-    pub(super) fn invalid(model: &Description<'_>, job: Job<'_>, error: &SearchError) -> Self {
-        let actions = vec![0; model.compiled.kinds];
-        let properties = model.schema().properties.iter();
+    pub(super) fn new(run: Run, properties: Vec<Finding>) -> Self {
         Findings {
-            run: Run::counted(model, &job.origin(), 1, 0, &actions, 0.0),
+            run,
+            changes: Vec::new(),
             stop: None,
-            notices: vec![Notice::Invalid(error.to_string())],
+            notices: Vec::new(),
             assurance: None,
-            properties: properties
-                .map(|p| Finding::new(*p, Verdict::Unknown))
-                .collect(),
+            properties,
+            exhausted: None,
+            coverage: None,
             sampled: None,
             simulated: Vec::new(),
         }
     }
 
-    /// Adds the results of a simulation of live replicas.
-    pub(super) fn add(&mut self, sample: &Sample) {
-        for finding in &mut self.properties {
-            let name = finding.property.doc.name;
-            let mut groups = sample.sampling.findings.iter();
-            if groups.any(|group| group.property == name) {
-                *finding = Finding::new(finding.property, Verdict::Violated);
-            } else if finding.verdict != Verdict::Reached && sample.reached.contains(&name) {
-                *finding = Finding::new(finding.property, Verdict::Reached);
+    /// Returns the findings of a run that has checked none of these properties.
+    pub(super) fn unknown(
+        model: &Description<'_>,
+        job: Job<'_>,
+        properties: &[PropertyInfo],
+    ) -> Self {
+        let actions = vec![0; model.compiled.kinds];
+        let unknown = |property: &PropertyInfo| Finding::new(*property, Verdict::Unknown);
+        let run = Run::counted(model, &job.origin(), 1, 0, &actions, 0.0);
+        Findings::new(run, properties.iter().map(unknown).collect())
+    }
+
+    /// Returns the result for an invalid model: all verdicts are unknown, and `error` is a notice. For callers that
+    /// cannot return an error.
+    pub(super) fn invalid(model: &Description<'_>, job: Job<'_>, error: &SearchError) -> Self {
+        Findings {
+            notices: vec![Notice::Invalid(error.to_string())],
+            ..Findings::unknown(model, job, &model.schema().properties)
+        }
+    }
+
+    /// Returns why the model cannot be checked.
+    pub(crate) fn error(&self) -> Option<&str> {
+        match self.notices.last()? {
+            Notice::Invalid(why) => Some(why),
+            _ => None,
+        }
+    }
+
+    pub(super) fn is_aborted(&self) -> bool {
+        self.error().is_some() || self.stop == Some(Stop::Interrupt)
+    }
+
+    pub(super) fn has_violation(&self) -> bool {
+        let mut properties = self.properties.iter();
+        properties.any(|it| it.verdict == Verdict::Violated && it.property.doc.name != NO_WARNINGS)
+    }
+
+    pub(super) fn proof(&self) -> Option<&Proof> {
+        self.assurance.as_ref()?.proof.as_ref()
+    }
+
+    /// Returns the number of states from which the growth of a check is estimated.
+    pub(super) fn size(&self) -> usize {
+        self.proof()
+            .map_or(self.run.states, |proof| proof.local_states)
+    }
+
+    /// Returns the names of the methods that have checked each property.
+    pub(super) fn checked_by(&self) -> BTreeMap<String, Vec<&'static str>> {
+        let entry = |finding: &Finding| {
+            let names = finding.checked_by.iter().map(|strategy| strategy.name());
+            (finding.property.doc.name.to_owned(), names.collect())
+        };
+        self.properties.iter().map(entry).collect()
+    }
+
+    /// Adds the findings of random walks, which can only violate or reach a property. The counts stay as they are.
+    pub(super) fn merge(&mut self, walked: Findings) {
+        for mut new in walked.properties {
+            let name = new.property.doc.name;
+            let Some(known) = self
+                .properties
+                .iter_mut()
+                .find(|it| it.property.doc.name == name)
+            else {
+                self.properties
+                    .extend((new.verdict != Verdict::Unknown).then_some(new));
+                continue;
+            };
+            let mut checked_by = std::mem::take(&mut known.checked_by);
+            checked_by.append(&mut new.checked_by);
+            checked_by.sort_unstable();
+            checked_by.dedup();
+            if new.verdict != Verdict::Unknown && new.verdict != known.verdict {
+                *known = new;
+            }
+            known.checked_by = checked_by;
+        }
+        self.stop = self
+            .stop
+            .filter(|_| walked.stop != Some(Stop::Interrupt))
+            .or(walked.stop);
+        if walked.sampled.is_some() {
+            self.sampled = walked.sampled;
+            self.simulated = walked.simulated;
+        }
+    }
+
+    /// Records which methods have checked each property, in the parts that reports show.
+    pub(super) fn credit_methods(&mut self) {
+        if let Some(sampled) = self.sampled.as_mut().filter(|it| it.walks > 0) {
+            let names = self
+                .properties
+                .iter()
+                .filter(|it| !it.checked_by.contains(&Strategy::Simulation));
+            let names = names
+                .map(|it| it.property.doc.name)
+                .filter(|name| *name != NO_WARNINGS);
+            sampled.unchecked = names.map(str::to_owned).collect();
+        }
+        let checked_by = self.checked_by();
+        if let Some(assurance) = &mut self.assurance {
+            assurance.checked_by = checked_by;
+            assurance.sampled.clone_from(&self.sampled);
+            if self.sampled.as_ref().is_some_and(|it| it.walks == 0) {
+                assurance
+                    .restrictions
+                    .push("no walk has ended in time".to_owned());
             }
         }
-        if let Some(assurance) = &mut self.assurance {
-            assurance.sampled = Some(sample.sampling.clone());
-        }
-        self.sampled = Some(sample.sampling.clone());
-        self.simulated.clone_from(&sample.findings);
     }
 
     /// Records that the model panicked or was nondeterministic, and makes every verdict that needs a complete search
@@ -161,7 +296,9 @@ impl Findings {
             }
         }
         let property = PropertyInfo::new(COMPUTABLE, Kind::Always);
-        let unlocated = Finding::new(property, Verdict::Violated).because(why);
+        let unlocated = Finding::new(property, Verdict::Violated)
+            .by(Strategy::Search)
+            .because(why);
         let located = guard.filter(|guard| guard.verdict == Verdict::Violated);
         self.properties.push(located.unwrap_or(unlocated));
         self.run.complete = false;
@@ -244,7 +381,7 @@ impl Run {
             model: origin.model.to_owned(),
             variant: origin.variant.to_owned(),
             bounds: model.schema().bounds.clone(),
-            strategy: "bfs".to_owned(),
+            strategy: Strategy::Search.name().to_owned(),
             threads,
             states,
             transitions: actions.iter().sum(),

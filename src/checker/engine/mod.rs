@@ -3,12 +3,10 @@
 pub(crate) mod backend;
 pub(crate) mod check;
 pub(crate) mod checked;
-pub(crate) mod deepening;
 mod diagnostics;
 mod exploration;
 pub(crate) mod findings;
-pub(crate) mod open_bound;
-mod proving;
+pub(crate) mod plan;
 pub(crate) mod report;
 pub(crate) mod run;
 pub(crate) mod shape;

@@ -19,6 +19,29 @@ pub enum Judgement {
     Inconclusive,
 }
 
+/// A method that checks properties. [`Run::strategy`] holds its name.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Strategy {
+    Search,
+    Pairs,
+    Induction,
+    Simulation,
+}
+
+impl Strategy {
+    /// Returns the name in reports.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Strategy::Search => "bfs",
+            Strategy::Pairs => "pairs",
+            Strategy::Induction => "induction",
+            Strategy::Simulation => "simulation",
+        }
+    }
+}
+
 /// The length and location of a counterexample.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reference {
@@ -91,6 +114,13 @@ impl Run {
         } else {
             format!("{}@{}", self.model, self.variant)
         }
+    }
+
+    /// Returns whether the run has this strategy.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_by(&self, strategy: Strategy) -> bool {
+        self.strategy == strategy.name()
     }
 
     pub(super) fn has_taken(&self, kind: &str) -> bool {

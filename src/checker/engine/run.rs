@@ -1,4 +1,4 @@
-//! Runs one check: the main search, any follow-up searches, and the construction of verdicts.
+//! Runs one search with its follow-ups at the boundary and after a panic, and constructs the verdicts.
 
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -6,7 +6,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use concord_counterexample::path::Path;
 use concord_search::assurance::{Assurance, Comparison};
 use concord_search::bfs::{Explored, SearchContext};
-use concord_search::diagnostics::Diagnosis;
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
 use concord_search::identifier::{SMALL_SPACE, restarting};
@@ -19,15 +18,14 @@ use concord_search::model::{
 };
 use concord_search::pool::ThreadPool;
 use concord_search::readable;
+use concord_search::time::Deadline;
 
 use super::backend::Backend;
-use super::deepening::{Describe, RunSearch};
-use super::diagnostics::{LongSearchWatch, apply_diagnosis};
+use super::diagnostics::LongSearchWatch;
 use super::exploration::explore;
 use super::findings::{Finding, Findings, Job, Outcome};
-use super::open_bound::{self, OpenCheck};
-use super::proving::{Paced, Pacer};
-use super::report::Run;
+use super::plan::pacing::{Paced, Pacer};
+use super::report::{Run, Strategy};
 use super::{symmetry, vacuity};
 
 /// The explanation for a liveness counterexample that is withdrawn because its fairness depends on the model's
@@ -42,7 +40,8 @@ pub(super) const DIVERGED: &str =
 const USE_ACTORS: &str =
     "`Check::actors(model)` usually searches an `ActorModel` faster than `Check::new(model)`";
 
-/// The parameters of a check, apart from the model and the backend.
+/// The parameters of a search, apart from the model and the backend.
+#[derive(Clone, Copy)]
 pub(crate) struct Search<'a> {
     pub(super) job: Job<'a>,
     pub(super) limits: &'a Limits,
@@ -57,12 +56,8 @@ pub(crate) struct Search<'a> {
     pub(crate) wants_examples: bool,
     /// Whether a search that has no limit and takes long says so on standard error.
     pub(super) prints_hint: bool,
-    /// The settings for a model with an open bound, unless the caller bounds the check itself.
-    pub(crate) open: Option<OpenCheck>,
-    /// Whether a proof may replace the search, because the caller neither bounds it nor chooses its backend.
-    pub(crate) may_prove: bool,
-    /// Whether a passing search is repeated in part under the larger bound that the model names.
-    pub(super) deepens: bool,
+    /// The end of the stage that the search belongs to.
+    pub(super) deadline: Option<Deadline<'a>>,
     /// The proof attempt that shares the search's time.
     pub(super) pacer: Option<&'a Pacer<'a>>,
 }
@@ -78,77 +73,9 @@ impl<'a> Search<'a> {
             stops_at_once: false,
             wants_examples: false,
             prints_hint: false,
-            open: None,
-            may_prove: false,
-            deepens: true,
+            deadline: None,
             pacer: None,
         }
-    }
-
-    pub(super) fn within(&self, limits: &'a Limits) -> Self {
-        Search { limits, ..*self }
-    }
-
-    /// Runs the check, followed by the model's [larger searches and walks](open_bound::search) and its [`Diagnosis`].
-    pub(super) fn diagnosed<'m>(
-        &self,
-        backend: &Backend,
-        describe: &mut Describe<'_, 'm>,
-        run: &RunSearch<'_>,
-    ) -> Result<(Description<'m>, Findings), SearchError> {
-        let mut diagnosis = Diagnosis::default();
-        let (model, findings) = open_bound::search(self, describe, run, &mut diagnosis)?;
-        let Run {
-            complete, depth, ..
-        } = findings.run;
-        let is_too_deep = self.max_depth.is_some_and(|max| depth >= max);
-        if !complete && (findings.stop.is_some() || is_too_deep) {
-            // This asks for a hint about the growth of the search.
-            diagnosis.unfinished = Some(findings.run.bounds.clone());
-        }
-        let findings = apply_diagnosis(
-            diagnosis,
-            &model,
-            self.job,
-            findings,
-            self.limits,
-            self.observer,
-            backend,
-        )?;
-        Ok((model, findings))
-    }
-
-    /// Runs the [whole check](Search::diagnosed). In memory, an invalid model is reported in the outcome instead of as an
-    /// error.
-    #[cfg(feature = "registry")]
-    pub(crate) fn deepened_outcome(
-        &self,
-        describe: &mut Describe<'_, '_>,
-        backend: &Backend,
-    ) -> Result<Outcome, SearchError> {
-        let (model, findings) =
-            self.diagnosed(backend, describe, &|search, model| match backend {
-                Backend::Memory => Ok(search.run_in_memory(model)),
-                _ => search.run(model, backend),
-            })?;
-        Ok(findings.outcome(&model, self.job, self.observer))
-    }
-
-    /// Decides the properties of a model under its own bounds, by a proof or else by a search in memory.
-    #[cfg(feature = "registry")]
-    pub(crate) fn decide(mut self, model: &Description<'_>) -> Outcome {
-        self.may_prove = true;
-        self.deepens = false;
-        let run: &RunSearch<'_> = &|search, model| Ok(search.run_in_memory(model));
-        let result = super::proving::search(
-            &self,
-            &mut |_| model.with(|_| ()),
-            run,
-            &mut Diagnosis::default(),
-        );
-        let (model, findings) =
-            result.expect("errors of a search in memory are part of its result");
-        findings.outcome(&model, self.job, self.observer)
     }
 
     pub(crate) fn outcome(
@@ -191,9 +118,10 @@ impl<'a> Search<'a> {
         let phases = Phases {
             search: Search {
                 observer,
-                ..self.within(&limits)
+                limits: &limits,
+                ..*self
             },
-            clock: Clock::start(&limits),
+            clock: Clock::until(&limits, self.deadline),
             speculation: Speculation::new(model.options.is_depth_first),
             backend,
         };
@@ -219,9 +147,8 @@ impl<'a> Search<'a> {
         let has_warnings = findings.assurance.iter().any(|it| !it.warnings.is_empty());
         if has_warnings && model.options.denies_warnings {
             let property = PropertyInfo::new(vacuity::NO_WARNINGS, Kind::Always);
-            findings
-                .properties
-                .push(Finding::new(property, Verdict::Violated));
+            let finding = Finding::new(property, Verdict::Violated).by(Strategy::Search);
+            findings.properties.push(finding);
         }
         Ok(findings)
     }
@@ -347,11 +274,20 @@ impl Phases<'_> {
         }
         let (mut answers, mut stop) = (answers.into_iter(), explored.stop);
         let finding = |index| {
-            self.finding(model, &explored, index, &mut answers)
-                .unwrap_or_else(|limit| {
-                    stop = Some(limit);
-                    Finding::new(model.properties[index], Verdict::Unknown)
-                })
+            let finding = self.finding(model, &explored, index, &mut answers);
+            let finding = finding.unwrap_or_else(|limit| {
+                stop = Some(limit);
+                Finding::new(model.properties[index], Verdict::Unknown)
+            });
+            // A limit can end a search before it looks for cycles.
+            let is_skipped = finding.property.kind.is_liveness()
+                && finding.verdict == Verdict::Unknown
+                && finding.path.is_none();
+            if is_skipped {
+                finding
+            } else {
+                finding.by(Strategy::Search)
+            }
         };
         let properties: Vec<_> = (0..model.properties.len())
             .filter(|index| !model.premises.contains(index))
@@ -385,13 +321,10 @@ impl Phases<'_> {
             return self.search(model, backend);
         }
         let mut findings = Findings {
-            run,
             stop,
             notices: explored.notices,
             assurance: Some(assurance),
-            properties,
-            sampled: None,
-            simulated: Vec::new(),
+            ..Findings::new(run, properties)
         };
         if has_diverged && model.guard.is_none() {
             findings.fail(DIVERGED.to_owned());
@@ -495,7 +428,10 @@ impl Phases<'_> {
             }
             Some(path) if path.objection(model, index, cycle_start).is_none() => {
                 match model.spurious(&property, &path.states, &path.actions, cycle_start) {
-                    Some(why) => finding(Verdict::Unknown).because(why),
+                    Some(why) => Finding {
+                        is_spurious: true,
+                        ..finding(Verdict::Unknown).because(why)
+                    },
                     None => finding(if_found),
                 }
             }

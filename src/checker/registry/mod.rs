@@ -30,7 +30,7 @@ use serde_json::Value;
 
 use crate::conformance::Specification;
 use crate::engine::findings::Outcome;
-use crate::engine::open_bound::OpenCheck;
+use crate::engine::plan::OpenCheck;
 use crate::engine::simulation::{Simulated, Walks};
 use crate::graph::drawing::Drawing;
 use crate::graph::picture::Picture;

@@ -22,7 +22,7 @@ use crate::conformance::logged_state;
 use crate::engine::backend::Backend;
 use crate::engine::check::Check;
 use crate::engine::findings::{Job, Outcome};
-use crate::engine::open_bound::OpenCheck;
+use crate::engine::plan::{OpenCheck, Plan, stages};
 use crate::engine::reproduce;
 use crate::engine::run::Search;
 use crate::engine::simulation::recording;
@@ -230,14 +230,19 @@ impl Named {
         let mut search = Search::new(self.job(variant), limits, observer);
         search.stops_early = matches!(self.source(variant, budget), Source::OnDemand(_));
         let is_in_memory = matches!(backend, Backend::Memory);
-        // An open check has a state limit only for one of its rounds.
-        search.may_prove = is_in_memory && (self.open.is_some() || limits.max_states.is_none());
-        let is_open = is_in_memory && self.settings.bounds.is_empty();
-        search.open = self.open.filter(|_| is_open);
-        search.deepened_outcome(
-            &mut |bounds| self.describe_with(variant, budget, bounds),
+        let plan = Plan {
             backend,
-        )
+            // An open check has a state limit only for one of its rounds.
+            may_prove: is_in_memory && (self.open.is_some() || limits.max_states.is_none()),
+            has_rounds: true,
+            ..Plan::new(search)
+        };
+        let open = self
+            .open
+            .filter(|_| is_in_memory && self.settings.bounds.is_empty());
+        let describe = &mut |bounds: &[_]| self.describe_with(variant, budget, bounds);
+        let (model, findings) = plan.check(describe, open)?;
+        Ok(findings.outcome(&model, self.job(variant), observer))
     }
 
     pub(super) fn change_options(&mut self, options: &CheckOptions) {
@@ -333,7 +338,13 @@ impl Named {
         let model = models.find(|model| explain_found(model, recorded).is_some())?;
         let (model, _) = decode(&model, &recorded.actions(), false).ok()?;
         let model = model.with(|options| options.fails_fast = false);
-        let outcome = Search::new(self.job(None), limits, &()).decide(&model);
+        let plan = Plan {
+            may_prove: true,
+            deepens: false,
+            ..Plan::new(Search::new(self.job(None), limits, &()))
+        };
+        let findings = plan.in_memory(&stages::decision(), &mut |_| model.with(|_| ()));
+        let outcome = findings.outcome(&model, self.job(None), &());
         if let Err(error) = Diagnosis::of([&model]).audit(limits) {
             refuse(error);
         }

@@ -21,9 +21,10 @@ use super::{Budget, CheckOptions, Claimed, FIXED, Reduction, Subject, Variant};
 use crate::conformance::Specification;
 use crate::engine::backend::Backend;
 use crate::engine::findings::Outcome;
-use crate::engine::open_bound::OpenCheck;
-use crate::engine::simulation::{Simulated, Simulation, Walks};
-use crate::engine::{shape, simulation};
+use crate::engine::plan::{OpenCheck, Plan, stages};
+use crate::engine::run::Search;
+use crate::engine::shape;
+use crate::engine::simulation::{Simulated, Walks};
 use crate::graph::drawing::Drawing;
 use crate::graph::picture::Picture;
 use crate::graph::{drawing, picture};
@@ -138,22 +139,25 @@ impl<T: Registered> Subject for T {
     ) -> Option<Simulated> {
         let named = self.named();
         let mut model = named.describe(variant, budget);
-        if simulation::needs_model_walks(&model) {
+        if stages::needs_state_walks(&model) {
             // A walk costs no more under the larger bounds.
             let deepenings = model.deepening();
             let bounds = Vec::from_iter(deepenings.iter().map(|larger| (larger.bound, larger.to)));
             drop(model);
             model = named.describe_with(variant, budget, &bounds);
         }
-        let simulation = Simulation {
-            job: named.job(variant),
+        let plan = Plan {
             walks,
-            limits,
-            observer,
             selected: &named.settings.only,
-            fixed: Vec::from_iter(named.settings.bounds.iter().map(|(name, _)| name.clone())),
+            fixed: named
+                .settings
+                .bounds
+                .iter()
+                .map(|(name, _)| name.clone())
+                .collect(),
+            ..Plan::new(Search::new(named.job(variant), limits, observer))
         };
-        Some(simulation.outcome(&model.guarded()))
+        Some(Simulated::run(&plan, &model.guarded()))
     }
 
     fn specification(&self, variant: Option<&str>, budget: Budget) -> Option<Specification> {

@@ -1,5 +1,6 @@
 //! The conditions under which a search reached its verdicts.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
@@ -39,6 +40,9 @@ pub struct Assurance {
     pub restrictions: Vec<String>,
     /// The number of states of a further search under a larger bound, if it neither completed nor found a violation.
     pub partial_states: Option<usize>,
+    /// For each property, the methods that have checked it: `bfs`, `pairs` or `simulation`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub checked_by: BTreeMap<String, Vec<&'static str>>,
     /// The random walks that followed the search of a CRDT or of nodes without an explicit bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sampled: Option<Sampling>,
@@ -66,6 +70,7 @@ impl Assurance {
             warnings: Vec::new(),
             restrictions: Vec::new(),
             partial_states: None,
+            checked_by: BTreeMap::new(),
             sampled: None,
             proof: None,
             unproved: None,

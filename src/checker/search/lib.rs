@@ -46,5 +46,6 @@ pub mod reads;
 pub mod sampling;
 pub mod signature;
 pub mod simulator;
+pub mod time;
 pub(crate) mod values;
 pub mod visited;

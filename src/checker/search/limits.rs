@@ -12,6 +12,7 @@ use super::diagnostics::{AuditReport, Diagnosis};
 use super::memory::Memory;
 use super::progress::Estimate;
 use super::sampling::FindingGroup;
+use super::time::Deadline;
 use super::visited::MAX_STATES;
 
 /// The thread count and resource limits of a run. Reaching a limit ends it before the state space is fully explored.
@@ -195,6 +196,8 @@ impl Observer for () {
 pub struct Clock<'a> {
     started: Instant,
     deadline: Option<Instant>,
+    /// The middle and the end of the stage of a check that the search belongs to.
+    stage: Option<[Deadline<'a>; 2]>,
     interrupt: Option<&'a AtomicBool>,
     has_expired: AtomicBool,
     memory: Mutex<Memory>,
@@ -203,11 +206,17 @@ pub struct Clock<'a> {
 impl<'a> Clock<'a> {
     /// Starts measuring a search against its limits.
     pub fn start(limits: &'a Limits) -> Self {
+        Clock::until(limits, None)
+    }
+
+    /// Starts measuring a search against its limits and the end of its stage.
+    pub fn until(limits: &'a Limits, end: Option<Deadline<'a>>) -> Self {
         let started = Instant::now();
         Clock {
             started,
             // A timeout too long to add is no timeout.
             deadline: limits.timeout.and_then(|t| started.checked_add(t)),
+            stage: end.map(|end| [end.part(0.5), end]),
             interrupt: limits.interrupt.as_deref(),
             has_expired: AtomicBool::new(false),
             memory: Mutex::new(Memory::limited(limits.memory)),
@@ -226,7 +235,8 @@ impl<'a> Clock<'a> {
         }
         let is_late = self
             .deadline
-            .is_some_and(|deadline| Instant::now() >= deadline);
+            .is_some_and(|deadline| Instant::now() >= deadline)
+            || self.stage.is_some_and(|[_, end]| end.has_passed());
         (is_late || self.has_expired.load(Ordering::Relaxed)).then_some(Stop::Time)
     }
 
@@ -238,7 +248,9 @@ impl<'a> Clock<'a> {
     /// Returns whether half of the time limit or half of the memory limit is used.
     pub(crate) fn is_half_spent(&self) -> bool {
         let is_late = |deadline: Instant| self.elapsed() * 2 >= deadline - self.started;
-        self.deadline.is_some_and(is_late) || self.memory().is_half_spent()
+        self.deadline.is_some_and(is_late)
+            || self.stage.is_some_and(|[middle, _]| middle.has_passed())
+            || self.memory().is_half_spent()
     }
 
     /// Returns an error if the run has timed out or was interrupted.

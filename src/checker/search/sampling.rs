@@ -27,6 +27,9 @@ pub struct Sampling {
     pub undecided: u64,
     /// The ways in which the walks are gentler than reality.
     pub restrictions: Vec<String>,
+    /// The properties that no walk has checked.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unchecked: Vec<String>,
     /// The violations, grouped by cause, in the order of discovery.
     pub findings: Vec<FindingGroup>,
 }
@@ -94,6 +97,9 @@ impl Display for Sampling {
         )?;
         if self.undecided > 0 {
             write!(f, "; a bound left {} undecided", self.undecided)?;
+        }
+        if !self.unchecked.is_empty() {
+            write!(f, "; they do not check {}", self.unchecked.join(", "))?;
         }
         self.findings
             .iter()

@@ -4,7 +4,7 @@ use std::fmt::{self, Write as _};
 use std::path::PathBuf;
 
 use concord_checker::checker::{
-    Counterexample, Explanation, Judgement, Outcome, PropertyVerdict, Run, Stop, Verdict,
+    Counterexample, Explanation, Judgement, Outcome, PropertyVerdict, Run, Stop, Strategy, Verdict,
 };
 
 use super::table::verdict;
@@ -12,9 +12,6 @@ use super::{Check, Finished, Verbosity};
 use crate::text::{
     self, BOLD, DIM, Layout, MAX_NAMES, RED, WRITABLE, YELLOW, counted, explained, wrap,
 };
-
-/// The strategy of a run that the pair invariant has decided, or has tried alone.
-const PAIRS: &str = "pairs";
 
 /// Renders failures as text.
 struct Renderer<'a> {
@@ -271,7 +268,9 @@ fn simplest_first(done: &Finished) -> Vec<&Counterexample> {
 
 /// Returns whether the time limit had expired before this run started.
 pub(super) fn is_late(outcome: &Outcome) -> bool {
-    outcome.stop == Some(Stop::Time) && outcome.run.depth == 0 && outcome.run.strategy != PAIRS
+    outcome.stop == Some(Stop::Time)
+        && outcome.run.depth == 0
+        && !outcome.run.is_by(Strategy::Pairs)
 }
 
 /// Describes the limit that stopped a run, and the properties that remain undecided.
@@ -297,7 +296,7 @@ pub(super) fn stop_reason(check: &Check, done: &Finished) -> String {
     let states = counted(run.states, "state");
     let mut stop_reason = if run.complete {
         format!("covered {states}")
-    } else if run.strategy == PAIRS && done.outcome.stop.is_none() {
+    } else if run.is_by(Strategy::Pairs) && done.outcome.stop.is_none() {
         "--method pairs gives no pass".to_owned()
     } else {
         format!("ended by {limit} after {states} at depth {}", run.depth)

@@ -1,6 +1,8 @@
 //! The table of runs, printed row by row within 80 columns.
 
-use concord_checker::checker::{Bounds, CORRECT, Judgement, PropertyVerdict, Run, Verdict};
+use concord_checker::checker::{
+    Bounds, CORRECT, Judgement, PropertyVerdict, Run, Strategy, Verdict,
+};
 
 use crate::registry::Selected;
 use crate::text::{self, BOLD, DIM, GREEN, RED, WIDTH, YELLOW, counted, grouped};
@@ -9,7 +11,7 @@ use crate::text::{self, BOLD, DIM, GREEN, RED, WIDTH, YELLOW, counted, grouped};
 pub fn verdict(run: &Run) -> (&'static str, anstyle::Style) {
     let is_violated = |property: &PropertyVerdict| property.verdict == Verdict::Violated;
     match (run.judgement(), run.is_correct()) {
-        (Judgement::Pass, true) if run.strategy == "induction" => ("proved", GREEN),
+        (Judgement::Pass, true) if run.is_by(Strategy::Induction) => ("proved", GREEN),
         (Judgement::Pass, true) => ("holds", GREEN),
         (Judgement::Pass, false) => ("caught", GREEN),
         (Judgement::Fail, true) if run.properties.iter().any(is_violated) => ("VIOLATED", RED),

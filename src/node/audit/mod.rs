@@ -8,9 +8,9 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use concord_checker::checker::Limits;
+use concord_checker::checker::{Limits, Workers, stopwatch};
 use concord_checker::readable::{counted, sorted_by_key};
 use foldhash::HashMap;
 use foldhash::fast::RandomState;
@@ -212,10 +212,11 @@ fn repeat_all(node: &Diagnostics, traces: &[Vec<Step>], limits: &Limits) -> Resu
     }
     steps.extend(others);
     steps.truncate(node.max_audited.max(traced));
-    let started = Instant::now();
+    let _worker = Workers::one();
+    let stopwatch = stopwatch(limits.timeout);
     let timeout = limits.timeout.unwrap_or(DEFAULT_TIMEOUT);
     let is_interrupted = || (limits.interrupt.iter()).any(|flag| flag.load(Ordering::Relaxed));
-    let is_within = |limit| !is_interrupted() && started.elapsed() < limit;
+    let is_within = |limit| !is_interrupted() && !stopwatch.has_reached(limit);
     // Invariants leave at least half of the time to the steps.
     for (evaluation, violation) in evaluations
         .iter()

@@ -13,7 +13,7 @@ use std::sync::Arc;
 pub(super) use execution::LiveExecution;
 pub(super) use replicas::{Replicas, TypedReplicas};
 
-use super::bounds::{Bounds, Delivery};
+use super::bounds::{Bounds, Delivery, OPERATIONS};
 use super::executor::DataType;
 use super::properties::{COMPARED, CONVERGES, NO_PANIC};
 use super::spec::SpecificationInfo;
@@ -22,7 +22,6 @@ use concord_search::simulator::{
     ASCII_FRESH, EventKind, Execution, Profile, REPLICAS, Scope, Setup, Simulator,
 };
 
-const OPERATIONS: &str = "operations";
 /// The budget of a kind of step that only the length of a walk limits.
 const UNLIMITED: usize = usize::MAX;
 /// The minimum budget of each enabled sync mechanism in a walk beyond the bounds, so that replicas reach the same set of

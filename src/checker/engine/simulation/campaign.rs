@@ -14,19 +14,20 @@ use std::time::Duration;
 use concord_counterexample::explanation::Saved;
 use concord_search::diagnostics::AuditReport;
 use concord_search::invalid::{catch_mistake, refuse};
-use concord_search::limits::{Clock, Limits, Notice, Observer, Progress, Stop};
+use concord_search::limits::{Clock, Notice, Observer, Progress, Stop};
 use concord_search::model::{Description, Kind};
 use concord_search::readable::counted;
 use concord_search::sampling::Sampling;
 use concord_search::simulator::run::{System, Walk, Walker, Witness};
 use concord_search::simulator::{EventKind, Scope, Simulator};
+use concord_search::time::{Deadline, Workers};
 use serde_json::json;
 
 use super::coverage::WalkCoverage;
 use super::shrinking::Shrinking;
-use super::{Walks, recording};
-use crate::engine::findings::Job;
-use crate::engine::open_bound::share;
+use super::{Simulation, recording};
+use crate::engine::plan::Plan;
+use crate::engine::run::Search;
 
 /// The maximum number of groups of findings for one property. Further causes count as the last one.
 const MAX_GROUPS: usize = 8;
@@ -42,32 +43,24 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) const NONDETERMINISM: &str = "look for an iteration over a hash table, a random generator, a clock, or state that replicas share";
 
-/// The settings of a simulation of live replicas.
-pub(crate) struct Campaign<'a> {
-    pub(crate) model: &'a Description<'a>,
-    pub(crate) simulator: &'a dyn Simulator,
-    pub(crate) job: Job<'a>,
-    pub(crate) walks: Walks,
-    /// The properties whose violation ends the simulation; all if empty.
-    pub(crate) selected: &'a [String],
-    /// The bounds that the command line has set.
-    pub(crate) fixed: Vec<String>,
-    /// The time that remains of the user's timeout, which also ends the shrinking. The limits may instead hold a default
-    /// budget, which ends only the walks.
-    pub(crate) timeout: Option<Duration>,
+/// A simulation of live replicas.
+pub(super) struct Campaign<'a> {
+    pub(super) simulation: &'a Simulation<'a>,
+    pub(super) model: &'a Description<'a>,
+    pub(super) simulator: &'a dyn Simulator,
 }
 
 /// The result of a [`Campaign`].
-pub(crate) struct Sample {
-    pub(crate) sampling: Sampling,
+pub(super) struct Sample {
+    pub(super) sampling: Sampling,
     /// The counterexample of each of the sampling's findings.
-    pub(crate) findings: Vec<Saved>,
-    pub(crate) reached: Vec<&'static str>,
+    pub(super) findings: Vec<Saved>,
+    pub(super) reached: Vec<&'static str>,
     pub(super) covered: WalkCoverage,
     /// The number of events of each kind that has occurred or should have.
     pub(super) actions: BTreeMap<String, u64>,
     pub(super) audit: Option<AuditReport>,
-    pub(crate) stop: Option<Stop>,
+    pub(super) stop: Option<Stop>,
 }
 
 /// A walk that has shown a failure first.
@@ -114,11 +107,19 @@ pub(super) fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
 
 impl Campaign<'_> {
     /// Runs the walks, and shrinks their failures. Unwinds if the system cannot be checked.
-    pub(crate) fn run(&self, limits: &Limits, observer: &dyn Observer) -> Sample {
+    pub(super) fn run(&self, clock: &Clock<'_>) -> Sample {
+        let Simulation {
+            plan, stopwatch, ..
+        } = *self.simulation;
+        let Search {
+            job,
+            limits,
+            observer,
+            ..
+        } = plan.search;
         let mut scope = scope(self.model, self.simulator);
-        scope.fixed.clone_from(&self.fixed);
+        scope.fixed.clone_from(&plan.fixed);
         let system = &System::new(self.simulator, scope);
-        let clock = &Clock::start(limits);
         let is_interrupted = || clock.stop() == Some(Stop::Interrupt);
         // An interrupt also ends the wait for a child process, which then looks like an error.
         let unless_interrupted = |error| {
@@ -127,9 +128,13 @@ impl Campaign<'_> {
             }
         };
 
-        let mut tally = Tally::new(system, self.walks.seed);
+        let mut tally = Tally::new(system, plan.walks.seed);
         let walked = catch_mistake(|| {
-            self.walk(system, limits.threads, clock, observer, &mut tally);
+            let workers = Workers::up_to(limits.threads);
+            self.walk(system, clock, &mut tally);
+            // The CPU time so far is divided among the workers.
+            stopwatch.elapsed();
+            drop(workers);
             if system.profile.is_audited && !is_interrupted() {
                 let failed = tally.failures.iter().map(|failure| &failure.walk);
                 let walks: Vec<_> = tally.passed.iter().chain(failed).collect();
@@ -139,12 +144,10 @@ impl Campaign<'_> {
         walked.unwrap_or_else(unless_interrupted);
 
         let mut sample = tally.sample;
-        let end = self
-            .timeout
-            .unwrap_or(clock.elapsed() + DEFAULT_SHRINK_TIME);
+        let time = (limits.timeout).unwrap_or_else(|| stopwatch.elapsed() + DEFAULT_SHRINK_TIME);
+        let end = Deadline { stopwatch, time };
         for (index, failure) in tally.failures.iter().enumerate() {
-            let remaining = (tally.failures.len() - index) as u32;
-            let now = clock.elapsed();
+            let remaining = tally.failures.len() - index;
             let property = failure.witness.failure.cause.property;
             let earlier = sample
                 .findings
@@ -152,12 +155,12 @@ impl Campaign<'_> {
                 .filter(|saved| saved.counterexample.property == property);
             let shrinking = Shrinking {
                 model: self.model,
-                job: self.job,
+                job,
                 system,
                 failure,
                 earlier: earlier.count(),
                 clock,
-                deadline: now.saturating_add(end.saturating_sub(now) / remaining),
+                deadline: end.part(1.0 / remaining as f64),
                 best: Mutex::default(),
             };
             match catch_mistake(|| shrinking.run(observer)) {
@@ -180,23 +183,27 @@ impl Campaign<'_> {
         sample
     }
 
-    fn walk(
-        &self,
-        system: &System<'_>,
-        threads: usize,
-        clock: &Clock<'_>,
-        observer: &dyn Observer,
-        tally: &mut Tally,
-    ) {
-        let count = self.walks.count;
+    fn walk(&self, system: &System<'_>, clock: &Clock<'_>, tally: &mut Tally) {
+        let Simulation {
+            plan, stopwatch, ..
+        } = *self.simulation;
+        let Search {
+            job,
+            limits,
+            observer,
+            ..
+        } = plan.search;
+        let count = plan.walks.count;
+        let timeout = limits.timeout.map(|time| Deadline { stopwatch, time });
+        let shrinking_start = timeout.map(|timeout| timeout.part(WALK_SHARE));
         let next = &AtomicU64::new(0);
         let is_done = &AtomicBool::new(false);
         let walker = Walker {
-            seed: self.walks.seed,
-            steps: (!self.walks.has_mixed_depths).then_some(self.walks.depth),
-            keeps_going: self.walks.keeps_going
-                || self.job.variant.is_some()
-                || !self.selected.is_empty(),
+            seed: plan.walks.seed,
+            steps: (!plan.walks.has_mixed_depths).then_some(plan.walks.depth),
+            keeps_going: plan.walks.keeps_going
+                || job.variant.is_some()
+                || !plan.selected.is_empty(),
             is_cancelled: &|| is_done.load(Ordering::Relaxed) || clock.stop().is_some(),
         };
         let (sender, results) = mpsc::channel();
@@ -218,7 +225,7 @@ impl Campaign<'_> {
                     }
                 })
             };
-            let workers = Vec::from_iter((0..count.min(threads.max(1) as u64)).map(worker));
+            let workers = Vec::from_iter((0..count.min(limits.threads.max(1) as u64)).map(worker));
             drop(sender);
             let mut early = BTreeMap::new();
             let mut shown = Duration::ZERO;
@@ -237,8 +244,7 @@ impl Campaign<'_> {
                         Err(RecvTimeoutError::Disconnected) => break,
                     },
                 }
-                let is_late = |timeout| clock.elapsed() >= share(timeout, WALK_SHARE);
-                if !tally.failures.is_empty() && self.timeout.is_some_and(is_late) {
+                if !tally.failures.is_empty() && shrinking_start.is_some_and(Deadline::has_passed) {
                     clock.expire();
                 }
                 if clock.elapsed() >= shown + PROGRESS_INTERVAL {
@@ -270,16 +276,22 @@ impl Campaign<'_> {
 
     /// Returns whether the awaited violations are found: all that a variant expects, or else any selected one.
     fn is_enough(&self, tally: &Tally) -> bool {
+        let Plan {
+            search,
+            walks,
+            selected,
+            ..
+        } = self.simulation.plan;
         let found = &tally.sample.sampling.findings;
         let is_found = |name: &str| found.iter().any(|group| group.property == name);
         let properties = self.model.properties.iter();
         let mut checked = properties.filter(|property| property.kind != Kind::Sometimes);
-        match self.job.variant {
-            _ if self.walks.keeps_going || found.is_empty() => false,
+        match search.job.variant {
+            _ if walks.keeps_going || found.is_empty() => false,
             Some((_, violates)) => checked.all(|property| {
                 !violates.contains(&property.doc.name) || is_found(property.doc.name)
             }),
-            None => self.selected.is_empty() || self.selected.iter().any(|name| is_found(name)),
+            None => selected.is_empty() || selected.iter().any(|name| is_found(name)),
         }
     }
 }

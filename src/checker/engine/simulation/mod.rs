@@ -12,28 +12,22 @@ pub(crate) mod shrink;
 mod shrinking;
 pub(super) mod witnesses;
 
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::collections::BTreeMap;
 
 use concord_counterexample::explanation::Saved;
-use concord_search::error::SearchError;
-use concord_search::limits::{Clock, Limits, Notice, Observer, Stop};
+use concord_search::limits::{Clock, Notice};
 use concord_search::model::{Description, Verdict};
 use concord_search::sampling::Sampling;
-use concord_search::simulator::Simulator;
+use concord_search::time::{Deadline, Stopwatch};
 use serde::Serialize;
 
-use super::deepening::has_violation;
-use super::findings::{Finding, Findings, Job, Outcome};
-use super::report::Run;
+use super::findings::{Finding, Findings, Outcome};
+use super::plan::Plan;
+use super::report::{Run, Strategy};
 use super::vacuity;
 use campaign::Campaign;
 use coverage::WalkCoverage;
 
-/// The [`Run::strategy`] of random walks.
-pub(super) const SIMULATION: &str = "simulation";
-/// The reason for the verdict on a liveness property that live replicas cannot evaluate.
-const UNCHECKED: &str =
-    "it is not checked: only a search checks the liveness properties that are added to a `Check`";
 /// The depth of [`Walks::mixed`] on a model that has no live replicas.
 const DEFAULT_DEPTH: usize = 100;
 
@@ -48,7 +42,7 @@ pub struct Walks {
     pub depth: usize,
     /// Whether each walk of a CRDT or of nodes draws its own length instead.
     has_mixed_depths: bool,
-    keeps_going: bool,
+    pub(super) keeps_going: bool,
 }
 
 impl Walks {
@@ -94,6 +88,22 @@ pub struct Simulated {
     pub sampled: Option<Sampling>,
     /// The counterexample of each of those findings. The outcome has only the first of each property.
     pub findings: Vec<Saved>,
+    /// For each property, `simulation` if the walks have checked it, and otherwise nothing.
+    pub checked_by: BTreeMap<String, Vec<&'static str>>,
+}
+
+impl Simulated {
+    /// Runs a simulation, and returns its verdicts and coverage; see [`crate::checker::simulate`].
+    pub(crate) fn run(plan: &Plan<'_>, model: &Description<'_>) -> Self {
+        let findings = plan.simulate(model);
+        Simulated {
+            coverage: (findings.coverage).unwrap_or_else(|| WalkCoverage::new(0).coverage()),
+            sampled: findings.sampled.clone(),
+            findings: findings.simulated.clone(),
+            checked_by: findings.checked_by(),
+            outcome: findings.outcome(model, plan.search.job, plan.search.observer),
+        }
+    }
 }
 
 /// The coverage of a simulation, in addition to the state and action counts of its run.
@@ -109,144 +119,75 @@ pub struct Coverage {
     pub counts_all_states: bool,
 }
 
-/// The parameters of a simulation, apart from the model.
-pub(crate) struct Simulation<'a> {
-    pub(crate) job: Job<'a>,
-    pub(crate) walks: Walks,
-    pub(crate) limits: &'a Limits,
-    pub(crate) observer: &'a dyn Observer,
-    /// The properties that the user has selected.
-    pub(crate) selected: &'a [String],
-    /// The names of the bounds that the command line has set.
-    pub(crate) fixed: Vec<String>,
-}
-
-/// Returns whether the model has no live replicas, or a safety property that they cannot evaluate.
-pub(crate) fn needs_model_walks(model: &Description<'_>) -> bool {
-    let Some(simulator) = &model.schema().simulator else {
-        return true;
-    };
-    let mut properties = model.schema().properties.iter();
-    properties.any(|it| !it.kind.is_liveness() && !simulator.checks(it.doc.name))
+/// One stage of random walks. Its methods unwind if the model is invalid.
+pub(super) struct Simulation<'a> {
+    pub(super) plan: &'a Plan<'a>,
+    pub(super) stopwatch: &'a dyn Stopwatch,
+    /// The end of the walks. Shrinking may go on until the user's timeout.
+    pub(super) deadline: Option<Deadline<'a>>,
+    /// Whether no search has preceded the walks.
+    pub(super) is_alone: bool,
 }
 
 impl Simulation<'_> {
-    /// Runs the walks, and returns their verdicts and coverage; see [`crate::checker::simulate`].
-    pub(crate) fn outcome(&self, model: &Description<'_>) -> Simulated {
-        let (findings, coverage) = self.run(model);
-        Simulated {
-            coverage,
-            sampled: findings.sampled.clone(),
-            findings: findings.simulated.clone(),
-            outcome: findings.outcome(model, self.job, self.observer),
-        }
+    pub(super) fn walk_states(&self, model: &Description<'_>) -> Findings {
+        vacuity::validate(model, self.plan.search.job);
+        model_walks::run(self, model)
     }
 
-    pub(super) fn run(&self, model: &Description<'_>) -> (Findings, Coverage) {
-        let run = || {
-            vacuity::validate(model, self.job);
-            match model.schema().simulator.as_deref() {
-                Some(simulator) if needs_model_walks(model) => self.run_both(model, simulator),
-                Some(simulator) => self.run_live(model, simulator),
-                None => model_walks::run(self, model),
-            }
-        };
-        catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
-            let error = SearchError::of_panic(&*panic).unwrap_or_else(|| resume_unwind(panic));
-            let findings = Findings::invalid(model, self.job, &error);
-            (findings, WalkCoverage::new(0).coverage())
-        })
-    }
-
-    /// Walks through the model's states, and then runs live replicas, which also check liveness.
-    fn run_both(&self, model: &Description<'_>, simulator: &dyn Simulator) -> (Findings, Coverage) {
-        let clock = Clock::start(self.limits);
-        let within = |timeout| Limits {
-            timeout,
-            ..self.limits.clone()
-        };
-        let simulation = |limits| Simulation {
-            limits,
-            fixed: self.fixed.clone(),
-            ..*self
-        };
-
-        let half = within(self.limits.timeout.map(|timeout| timeout / 2));
-        let (walked, coverage) = model_walks::run(&simulation(&half), model);
-        let is_invalid = matches!(walked.notices.last(), Some(Notice::Invalid(_)));
-        if is_invalid
-            || walked.stop == Some(Stop::Interrupt)
-            || has_violation(&walked) && !self.walks.keeps_going
-        {
-            return (walked, coverage);
+    pub(super) fn walk_live(&self, model: &Description<'_>) -> Findings {
+        if self.is_alone {
+            vacuity::validate(model, self.plan.search.job);
         }
-
-        let rest = within(
-            self.limits
-                .timeout
-                .map(|timeout| timeout.saturating_sub(clock.elapsed())),
-        );
-        let (mut findings, coverage) = simulation(&rest).run_live(model, simulator);
-        for decided in walked
-            .properties
-            .into_iter()
-            .filter(|it| it.verdict != Verdict::Unknown)
-        {
-            let name = decided.property.doc.name;
-            match findings
-                .properties
-                .iter_mut()
-                .find(|it| it.property.doc.name == name)
-            {
-                Some(live) if live.verdict == Verdict::Unknown => *live = decided,
-                Some(_) => {}
-                None => findings.properties.push(decided),
-            }
-        }
-        findings.stop = findings.stop.or(walked.stop);
-        findings.run.seconds = clock.elapsed().as_secs_f64();
-        (findings, coverage)
-    }
-
-    fn run_live(&self, model: &Description<'_>, simulator: &dyn Simulator) -> (Findings, Coverage) {
-        let clock = Clock::start(self.limits);
+        let simulator = model.schema().simulator.as_deref();
         let campaign = Campaign {
+            simulation: self,
             model,
-            simulator,
-            job: self.job,
-            walks: self.walks,
-            selected: self.selected,
-            fixed: self.fixed.clone(),
-            timeout: self.limits.timeout,
+            simulator: simulator.expect("the plan has live walks"),
         };
-        let sample = campaign.run(self.limits, self.observer);
-        let mut findings = self.findings(
-            model,
-            &sample.covered,
-            &vec![0; model.compiled.kinds],
-            &clock,
-        );
-        let properties = model.properties.iter().enumerate();
-        let properties = properties.filter(|(index, _)| model.guard != Some(*index));
-        findings.properties = properties
-            .map(|(_, it)| Finding::new(*it, Verdict::Unknown))
-            .collect();
-        for finding in &mut findings.properties {
-            if finding.property.kind.is_liveness() && !simulator.checks(finding.property.doc.name) {
-                finding.why = Some(UNCHECKED.to_owned());
+        let clock = self.clock();
+        let sample = campaign.run(&clock);
+        let actions = vec![0; model.compiled.kinds];
+        let mut findings = self.findings(model, &sample.covered, &actions, &clock);
+        for (index, property) in model.properties.iter().enumerate() {
+            let name = property.doc.name;
+            let mut finding = Finding::new(*property, Verdict::Unknown);
+            if sample
+                .sampling
+                .findings
+                .iter()
+                .any(|group| group.property == name)
+            {
+                finding.verdict = Verdict::Violated;
+            } else if sample.reached.contains(&name) {
+                finding.verdict = Verdict::Reached;
             }
+            if sample.sampling.walks > 0 && campaign.simulator.checks(name) {
+                finding = finding.by(Strategy::Simulation);
+            }
+            findings
+                .properties
+                .extend((model.guard != Some(index)).then_some(finding));
         }
-        findings.add(&sample);
+        // After a search, its own audit is the one to report.
+        if let Some(audit) = sample.audit.filter(|_| self.is_alone).map(Notice::Audit) {
+            self.plan.search.observer.notice(&audit);
+            findings.notices.push(audit);
+        }
         findings.stop = sample.stop;
         findings.run.transitions = sample.sampling.steps;
         findings.run.actions = sample.actions;
-        findings.notices.extend(sample.audit.map(Notice::Audit));
-        (findings.notices.iter()).for_each(|notice| self.observer.notice(notice));
-        let coverage = Coverage {
+        findings.coverage = Some(Coverage {
             counts_all_states: false,
             ..sample.covered.coverage()
-        };
-        (findings, coverage)
+        });
+        findings.sampled = Some(sample.sampling);
+        findings.simulated = sample.findings;
+        findings
+    }
+
+    fn clock(&self) -> Clock<'_> {
+        Clock::until(self.plan.search.limits, self.deadline)
     }
 
     /// Returns the result of walks with this coverage, without verdicts.
@@ -257,22 +198,18 @@ impl Simulation<'_> {
         actions: &[u64],
         clock: &Clock<'_>,
     ) -> Findings {
-        let origin = self.job.origin();
+        let origin = self.plan.search.job.origin();
         let seconds = clock.elapsed().as_secs_f64();
-        let threads = self.limits.threads;
+        let threads = self.plan.search.limits.threads;
+        let run = Run {
+            strategy: Strategy::Simulation.name().to_owned(),
+            depth: covered.longest,
+            peak_bytes: clock.memory().look(),
+            ..Run::counted(model, &origin, threads, covered.states(), actions, seconds)
+        };
         Findings {
-            run: Run {
-                strategy: SIMULATION.to_owned(),
-                depth: covered.longest,
-                peak_bytes: clock.memory().look(),
-                ..Run::counted(model, &origin, threads, covered.states(), actions, seconds)
-            },
-            stop: None,
-            notices: Vec::new(),
-            assurance: None,
-            properties: Vec::new(),
-            sampled: None,
-            simulated: Vec::new(),
+            coverage: Some(covered.coverage()),
+            ..Findings::new(run, Vec::new())
         }
     }
 }

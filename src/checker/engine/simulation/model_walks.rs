@@ -10,35 +10,29 @@ use concord_search::pool::ThreadPool;
 
 use super::coverage::WalkCoverage;
 use super::random_walk::{self, Policy, RandomWalk};
-use super::{Coverage, Simulation, Walks, shrink};
-use crate::engine::backend::Backend;
+use super::{Simulation, Walks, shrink};
 use crate::engine::diagnostics::apply_diagnosis;
 use crate::engine::findings::{Finding, Findings, Job};
+use crate::engine::report::Strategy;
 use crate::engine::run::DIVERGED;
 
 /// The approximate maximum number of steps in one batch of walks.
 const BATCH: usize = 1 << 14;
 
 /// Runs the walks. Unwinds if the model is invalid.
-pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> (Findings, Coverage) {
-    let Simulation {
-        job,
-        walks,
-        limits,
-        observer,
-        ..
-    } = *simulation;
+pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> Findings {
+    let plan = simulation.plan;
     let model = &model.with(|options| options.symmetry = false);
-    let clock = &Clock::start(limits);
+    let clock = &simulation.clock();
     let mut walks = ModelWalks {
         model,
-        job,
-        walks,
+        job: plan.search.job,
+        walks: plan.walks,
         clock,
         covered: WalkCoverage::new(model.compiled.kinds),
         deciding: vec![None; model.properties.len()],
     };
-    let stop = walks.run(limits.threads, observer);
+    let stop = walks.run(plan.search.limits.threads, plan.search.observer);
     let properties = (0..model.properties.len()).filter_map(|index| walks.finding(index));
     let properties = properties.collect();
     let covered = &walks.covered;
@@ -47,17 +41,8 @@ pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> (Find
         properties,
         ..simulation.findings(model, covered, &covered.actions, clock)
     };
-    let findings = apply_diagnosis(
-        Diagnosis::of([model]),
-        model,
-        job,
-        findings,
-        limits,
-        observer,
-        &Backend::Memory,
-    );
-    let findings = findings.expect("there is no other process to lose");
-    (findings, covered.coverage())
+    let findings = apply_diagnosis(Diagnosis::of([model]), model, plan, findings);
+    findings.expect("there is no other process to lose")
 }
 
 struct ModelWalks<'a> {
@@ -129,9 +114,10 @@ impl ModelWalks<'_> {
     /// violated.
     fn finding(&self, index: usize) -> Option<Finding> {
         let (model, property) = (&self.model.with(|_| ()), self.model.properties[index]);
-        let finding = |verdict| Finding::new(property, verdict);
+        let finding = |verdict| Finding::new(property, verdict).by(Strategy::Simulation);
         Some(match &self.deciding[index] {
             None if model.guard == Some(index) => return None,
+            None if property.kind.is_liveness() => Finding::new(property, Verdict::Unknown),
             None => finding(Verdict::Unknown),
             Some(_) if property.kind == Kind::Sometimes => finding(Verdict::Reached),
             Some(choices) => match shrink::shrink(model, index, choices, self.clock) {

@@ -12,6 +12,7 @@ use concord_search::model::Description;
 use concord_search::readable::{counted, visible};
 use concord_search::simulator::run::{Script, System};
 use concord_search::simulator::shrink::{Supervisor, complete, shrink};
+use concord_search::time::Deadline;
 
 use super::campaign::{FirstFailure, isolated, join, spawn};
 use super::recording;
@@ -30,8 +31,8 @@ pub(super) struct Shrinking<'a> {
     /// The number of earlier counterexamples to the same property.
     pub(super) earlier: usize,
     pub(super) clock: &'a Clock<'a>,
-    /// The time on `clock` at which the attempts end.
-    pub(super) deadline: Duration,
+    /// The end of the attempts.
+    pub(super) deadline: Deadline<'a>,
     pub(super) best: Mutex<Option<Script>>,
 }
 
@@ -112,7 +113,7 @@ impl Shrinking<'_> {
 
 impl Supervisor for Shrinking<'_> {
     fn should_stop(&self) -> bool {
-        self.is_interrupted() || self.clock.elapsed() >= self.deadline
+        self.is_interrupted() || self.deadline.has_passed()
     }
 
     fn improved(&self, script: &Script) {

@@ -7,6 +7,7 @@ use concord_search::model::{Description, Kind, Verdict};
 use super::coverage::WalkCoverage;
 use super::random_walk::{self, Policy};
 use crate::engine::findings::{Finding, Findings};
+use crate::engine::report::Strategy;
 use crate::engine::vacuity;
 
 const DEPTH: usize = 200;
@@ -18,6 +19,7 @@ const MIN_WALKS: u64 = 8;
 pub(in crate::engine) fn find(
     model: &Description<'_>,
     findings: &mut Findings,
+    seed: u64,
     clock: &Clock<'_>,
 ) -> Option<String> {
     let model = &model.with(|options| options.is_search = true);
@@ -44,7 +46,7 @@ pub(in crate::engine) fn find(
             .iter()
             .map(|index| model.compiled.claims[*index].mask());
         let mask = masks.fold(0, |all, mask| all | mask);
-        let policy = Policy::new(0, number, &covered);
+        let policy = Policy::new(seed, number, &covered);
         let walk = random_walk::make(model, policy, DEPTH, mask, &unlimited);
         covered.add(&[], &walk.kinds);
         for (kind, count) in model.coverage(&covered.actions) {
@@ -59,7 +61,8 @@ pub(in crate::engine) fn find(
             };
             if !model.premises.contains(index) {
                 let path = Path::of_listed(model, &walk.choices[..=steps as usize]);
-                let finding = Finding::new(model.properties[*index], Verdict::Reached);
+                let finding = Finding::new(model.properties[*index], Verdict::Reached)
+                    .by(Strategy::Simulation);
                 findings.properties[*index] = finding.with_path(model, path);
             }
             false

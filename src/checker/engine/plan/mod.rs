@@ -1,0 +1,365 @@
+//! Runs a check as a list of [`stages`] under one stopwatch, and joins their results into one [`Findings`].
+
+mod decision;
+pub(super) mod pacing;
+pub(crate) mod stages;
+
+use std::time::{Duration, Instant};
+
+use concord_search::diagnostics::Diagnosis;
+use concord_search::error::SearchError;
+use concord_search::invalid::catch_mistake;
+use concord_search::limits::{Limits, Stop};
+use concord_search::model::Description;
+use concord_search::time::{self, Deadline, Stopwatch, Workers};
+
+use self::decision::Decision;
+use self::stages::{OpenBound, Stage, Task};
+use super::backend::Backend;
+use super::diagnostics::apply_diagnosis;
+use super::findings::{Extent, Findings};
+use super::run::Search;
+use super::simulation::{Simulation, Walks};
+
+pub(crate) const DEFAULT_MEMORY: usize = 4 << 30;
+pub(crate) const DEFAULT_WALKS: u64 = 10_000;
+
+/// The name and the new value of a bound.
+pub(crate) type Change = (&'static str, u64);
+
+/// Returns the model with these bounds changed. The previous result has been dropped.
+pub(crate) type Describe<'f, 'm> = dyn FnMut(&[Change]) -> Description<'m> + 'f;
+
+/// The settings of a check that may exceed the model's default bound.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct OpenCheck {
+    /// The time for larger searches and for walks, if it is not the default.
+    pub budget: Option<Duration>,
+    pub seed: u64,
+}
+
+/// The settings of a check, apart from its model and its stages.
+pub(crate) struct Plan<'a> {
+    pub(crate) search: Search<'a>,
+    pub(crate) backend: &'a Backend,
+    /// Whether a proof may replace a search, because the caller neither bounds it nor chooses its backend.
+    pub(crate) may_prove: bool,
+    /// Whether a search is repeated in part under the larger bounds that the model names.
+    pub(crate) deepens: bool,
+    /// Whether the caller repeats a check that reaches the state limit, with a larger one.
+    pub(crate) has_rounds: bool,
+    /// The seed and the extent of all random walks.
+    pub(crate) walks: Walks,
+    /// The properties that the user has selected.
+    pub(crate) selected: &'a [String],
+    /// The names of the bounds that the command line has set.
+    pub(crate) fixed: Vec<String>,
+}
+
+impl<'a> Plan<'a> {
+    pub(crate) fn new(search: Search<'a>) -> Self {
+        Plan {
+            search,
+            backend: &Backend::Memory,
+            may_prove: false,
+            deepens: true,
+            has_rounds: false,
+            walks: Walks::mixed(0, DEFAULT_WALKS),
+            selected: &[],
+            fixed: Vec::new(),
+        }
+    }
+
+    /// Runs the [stages of a `Check`](stages::check). Only a backend other than the memory returns errors.
+    pub(crate) fn check<'m>(
+        mut self,
+        describe: &mut Describe<'_, 'm>,
+        open: Option<OpenCheck>,
+    ) -> Result<(Description<'m>, Findings), SearchError> {
+        let timeout = self.search.limits.timeout;
+        let stopwatch = time::stopwatch(timeout);
+        let mut models = Models::new(describe);
+        self.walks.seed = open.map_or(0, |open| open.seed);
+        let budget = open.map(|open| open.budget.unwrap_or(stages::DEFAULT_TIME));
+        let stages = stages::check(models.with(&[]), budget, timeout);
+        self.run(&stages, models, &*stopwatch)
+    }
+
+    /// Runs stages in memory.
+    pub(crate) fn in_memory(&self, stages: &[Stage], describe: &mut Describe<'_, '_>) -> Findings {
+        let stopwatch = time::stopwatch(self.search.limits.timeout);
+        let result = self.run(stages, Models::new(describe), &*stopwatch);
+        result.expect("errors in memory are part of the findings").1
+    }
+
+    /// Runs the [stages of a simulation](stages::simulation).
+    pub(crate) fn simulate(&self, model: &Description<'_>) -> Findings {
+        let stages = stages::simulation(model, self.search.limits.timeout);
+        self.in_memory(&stages, &mut |_| model.with(|_| ()))
+    }
+
+    /// Runs the stages, and returns their findings with the model that those are about.
+    pub(super) fn run<'m>(
+        &self,
+        stages: &[Stage],
+        models: Models<'_, 'm>,
+        stopwatch: &dyn Stopwatch,
+    ) -> Result<(Description<'m>, Findings), SearchError> {
+        let mut execution = Execution {
+            plan: self,
+            models,
+            stopwatch,
+            started: Instant::now(),
+            worker: Some(Workers::one()),
+            searched: None,
+            walked: None,
+            estimate: Duration::ZERO,
+            is_cut_off: false,
+        };
+        for stage in stages {
+            execution.run(stage)?;
+        }
+        let mut findings = execution.take_findings();
+        findings.credit_methods();
+        Ok((execution.models.take(&findings.changes), findings))
+    }
+}
+
+/// Provides the model of a check under changed bounds. A model is reconfigured in place, so only one description exists
+/// at a time.
+pub(super) struct Models<'f, 'm> {
+    describe: &'f mut Describe<'f, 'm>,
+    current: Option<(Vec<Change>, Description<'m>)>,
+    /// The audit of the models that were searched.
+    diagnosis: Diagnosis,
+}
+
+impl<'f, 'm> Models<'f, 'm> {
+    pub(super) fn new(describe: &'f mut Describe<'f, 'm>) -> Self {
+        Models {
+            describe,
+            current: None,
+            diagnosis: Diagnosis::default(),
+        }
+    }
+
+    fn take(&mut self, changes: &[Change]) -> Description<'m> {
+        let current = self.current.take().filter(|(known, _)| known == changes);
+        current.map_or_else(|| (self.describe)(changes), |(_, model)| model)
+    }
+
+    fn with(&mut self, changes: &[Change]) -> &Description<'m> {
+        let model = self.take(changes);
+        &self.current.insert((changes.to_vec(), model)).1
+    }
+
+    /// Returns a model that the audit must cover.
+    fn audited(&mut self, changes: &[Change]) -> &Description<'m> {
+        let model = self.take(changes);
+        self.diagnosis.add(&model);
+        &self.current.insert((changes.to_vec(), model)).1
+    }
+}
+
+/// The state of a plan between its stages.
+struct Execution<'a, 'f, 'm> {
+    plan: &'a Plan<'a>,
+    models: Models<'f, 'm>,
+    stopwatch: &'a dyn Stopwatch,
+    started: Instant,
+    worker: Option<Workers>,
+    /// The findings of the last search that counts.
+    searched: Option<Findings>,
+    walked: Option<Findings>,
+    /// The expected duration of the search with the next value of the open bound.
+    estimate: Duration,
+    /// Whether the end of its stage has cut off a required search.
+    is_cut_off: bool,
+}
+
+impl<'a> Execution<'a, '_, '_> {
+    fn run(&mut self, stage: &Stage) -> Result<(), SearchError> {
+        let limits = self.plan.search.limits;
+        let all = || self.searched.iter().chain(&self.walked);
+        let has_ended = all().any(|findings| self.has_ended(findings, limits));
+        let has_violation = all().any(Findings::has_violation);
+        let may_search = !has_ended && !has_violation;
+        let may_widen = may_search && self.searched.as_ref().is_none_or(|it| it.run.complete);
+        let may_walk = !has_ended && (!has_violation || self.plan.walks.keeps_going);
+        let deadline = self.deadline(stage.end);
+        match stage.task {
+            Task::Decide(change) if may_widen => self.require(change, deadline)?,
+            Task::Resume if may_search && self.is_cut_off => self.require(None, deadline)?,
+            Task::Enlarge { bound, is_thorough } if may_widen => {
+                self.enlarge(bound, is_thorough, deadline)?;
+            }
+            Task::WalkStates if may_walk => self.walk(deadline, |it, model| it.walk_states(model)),
+            // A search without walks has nothing to report about them.
+            Task::WalkLive { .. } if self.plan.walks.count == 0 && self.searched.is_some() => {}
+            Task::WalkLive { min_time } if may_walk => {
+                let end = stage
+                    .end
+                    .map(|end| end.max(self.stopwatch.elapsed() + min_time));
+                self.walk(self.deadline(end), |it, model| it.walk_live(model));
+            }
+            Task::Audit => self.audit()?,
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Returns the earlier of a stage's end and the user's timeout.
+    fn deadline(&self, end: Option<Duration>) -> Option<Deadline<'a>> {
+        let time = end
+            .into_iter()
+            .chain(self.plan.search.limits.timeout)
+            .min()?;
+        let stopwatch = self.stopwatch;
+        Some(Deadline { stopwatch, time })
+    }
+
+    /// Returns whether only the audit may follow: after an error, an interrupt, or the state limit of a round.
+    fn has_ended(&self, findings: &Findings, limits: &Limits) -> bool {
+        let partial = findings.assurance.as_ref().and_then(|it| it.partial_states);
+        let is_limited = findings.stop == Some(Stop::States)
+            || partial
+                .zip(limits.max_states)
+                .is_some_and(|(states, max)| states >= max);
+        findings.is_aborted() || self.plan.has_rounds && is_limited
+    }
+
+    /// Runs a search whose result counts even if it does not finish.
+    fn require(
+        &mut self,
+        change: Option<Change>,
+        deadline: Option<Deadline<'a>>,
+    ) -> Result<(), SearchError> {
+        let findings = self.decide(change, self.plan.search.limits, deadline)?;
+        self.is_cut_off = deadline.is_some_and(Deadline::has_passed);
+        self.accept(findings);
+        Ok(())
+    }
+
+    fn enlarge(
+        &mut self,
+        bound: OpenBound,
+        is_thorough: bool,
+        deadline: Option<Deadline<'a>>,
+    ) -> Result<(), SearchError> {
+        let limits = self.plan.search.limits;
+        let limits = Limits {
+            max_states: limits.max_states.filter(|_| !self.plan.has_rounds),
+            memory: (limits.memory).or_else(|| Some(Limits::default_memory(DEFAULT_MEMORY))),
+            ..limits.clone()
+        };
+        for value in bound.required + 1..=bound.max {
+            if deadline.is_some_and(|deadline| deadline.remaining() <= self.estimate) {
+                break;
+            }
+            let larger = self.decide(Some((bound.name, value)), &limits, deadline)?;
+            let is_final = larger.has_violation() || self.has_ended(&larger, &limits);
+            let is_saturated = self.searched.as_ref().map(Findings::size) == Some(larger.size());
+            if !is_final && (!larger.run.complete || is_saturated && !is_thorough) {
+                break;
+            }
+            self.accept(larger);
+            if is_final {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn decide(
+        &mut self,
+        change: Option<Change>,
+        limits: &Limits,
+        deadline: Option<Deadline<'_>>,
+    ) -> Result<Findings, SearchError> {
+        // Only a plan with deadlines needs estimates, and reading the CPU time costs more than a small search.
+        let now = || deadline.map_or(Duration::ZERO, |_| self.stopwatch.elapsed());
+        let started = now();
+        // A proof that has failed would fail under a larger bound too.
+        let previous = self.searched.as_ref().filter(|_| change.is_some());
+        let decision = Decision {
+            plan: self.plan,
+            search: Search {
+                limits,
+                deadline,
+                ..self.plan.search
+            },
+            stopwatch: self.stopwatch,
+            change,
+            may_prove: self.plan.may_prove && previous.is_none_or(|it| it.proof().is_some()),
+        };
+        let findings = decision.run(&mut self.models)?;
+        // Half the expected time: a search that may just finish is worth starting.
+        let growth = previous.map_or(1.0, |it| findings.size() as f64 / it.size() as f64 / 2.0);
+        self.estimate = time::share(now().saturating_sub(started), growth);
+        Ok(findings)
+    }
+
+    /// Replaces the findings of the last search.
+    fn accept(&mut self, mut findings: Findings) {
+        let earlier = self.searched.take().and_then(|it| it.exhausted);
+        findings.exhausted = Extent::of(&findings).or(earlier);
+        self.searched = Some(findings);
+    }
+
+    fn walk(
+        &mut self,
+        deadline: Option<Deadline<'_>>,
+        walker: fn(&Simulation<'_>, &Description<'_>) -> Findings,
+    ) {
+        let simulation = Simulation {
+            plan: self.plan,
+            stopwatch: self.stopwatch,
+            deadline,
+            is_alone: self.searched.is_none(),
+        };
+        let model = self.models.with(&[]);
+        let mut findings = catch_mistake(|| walker(&simulation, model))
+            .unwrap_or_else(|error| Findings::invalid(model, self.plan.search.job, &error));
+        if let Some(earlier) = self.walked.take().filter(|_| findings.error().is_none()) {
+            findings.merge(earlier);
+        }
+        self.walked = Some(findings);
+    }
+
+    fn audit(&mut self) -> Result<(), SearchError> {
+        let findings = self.take_findings();
+        // The audit has its own stopwatch.
+        self.worker = None;
+        let mut diagnosis = std::mem::take(&mut self.models.diagnosis);
+        let max_depth = self.plan.search.max_depth;
+        let is_too_deep = max_depth.is_some_and(|max| findings.run.depth >= max);
+        if !findings.run.complete && (findings.stop.is_some() || is_too_deep) {
+            // This asks for a hint about the growth of the search.
+            diagnosis.unfinished = Some(findings.run.bounds.clone());
+        }
+        let model = self.models.with(&findings.changes);
+        self.searched = Some(apply_diagnosis(diagnosis, model, self.plan, findings)?);
+        Ok(())
+    }
+
+    /// Joins the findings of the searches and the walks.
+    fn take_findings(&mut self) -> Findings {
+        let Some(mut walked) = self.walked.take() else {
+            return self.searched.take().expect("a plan has a search or walks");
+        };
+        let mut findings = match self.searched.take() {
+            Some(mut searched) if walked.error().is_none() => {
+                // The walks are meant to use up the time, which does not make the search incomplete.
+                walked.stop.take_if(|stop| *stop != Stop::Interrupt);
+                searched.merge(walked);
+                searched
+            }
+            searched => {
+                walked.exhausted = searched.and_then(|it| it.exhausted);
+                walked
+            }
+        };
+        findings.run.seconds = self.started.elapsed().as_secs_f64();
+        findings
+    }
+}
