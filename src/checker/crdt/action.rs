@@ -5,6 +5,7 @@ use std::fmt::{self, Display};
 use std::mem::discriminant;
 use std::sync::Arc;
 
+use concord_search::simulator::EventKind;
 use serde::{Deserialize, Serialize};
 
 use super::bounds::Bounds;
@@ -53,6 +54,22 @@ impl Kind {
             Input::Reply(_) => Kind::Reply,
             Input::Session(..) => Kind::Session,
             Input::Start | Input::Reload => Kind::Reload,
+        }
+    }
+
+    /// Returns the corresponding kind of a walk's event.
+    pub(super) fn event(self) -> EventKind {
+        match self {
+            Kind::Apply => EventKind::Apply,
+            Kind::Receive => EventKind::Receive,
+            Kind::Duplicate => EventKind::Duplicate,
+            Kind::SendState => EventKind::SendState,
+            Kind::Merge => EventKind::Merge,
+            Kind::SendDelta => EventKind::SendDelta,
+            Kind::Request => EventKind::Request,
+            Kind::Reply => EventKind::Reply,
+            Kind::Session => EventKind::Session,
+            Kind::Reload => EventKind::Reload,
         }
     }
 

@@ -1,17 +1,15 @@
-//! Explains a counterexample: the values, the histories, the network that it needs, and whether a sync heals it.
-
-use std::panic::{AssertUnwindSafe, catch_unwind};
+//! Words the cause of a violation, and of an error that nondeterminism has caused.
 
 use concord_search::model::Checkable as _;
 use concord_search::readable::sorted_by_key;
+use concord_search::simulator::Execution as _;
 
 use super::action::{Action, Kind, MessageName};
-use super::bounds::Delivery;
-use super::history::{Histories, HistoryId, Input};
+use super::history::{Histories, HistoryId};
+use super::live::LiveExecution;
 use super::model::ConvergenceModel;
-use super::networks::Network;
 use super::properties::{Divergence, divergence};
-use super::state::{State, Step};
+use super::state::State;
 use crate::cluster::letter;
 
 const DETERMINISM: &str = "Derive identifiers, timestamps and random seeds from the replica's index, share no state \
@@ -22,10 +20,6 @@ pub(super) const PANICKED: &str = "(panicked)";
 
 /// The maximum length of a one-line message with both diverging values. Longer values get a line each.
 const MAX_SENTENCE: usize = 96;
-
-/// The number of rounds of a full sync, in each of which every replica sends to every other. The second round shows
-/// that the result is stable.
-pub(super) const SYNC_ROUNDS: usize = 2;
 
 /// Returns the error message for a replica that behaved differently when its inputs were replayed.
 pub(super) fn nondeterminism(table: &Histories, id: HistoryId, replay: &str) -> String {
@@ -43,67 +37,16 @@ pub(super) fn confirm(
     last: &State,
     actions: &[Action],
 ) -> Result<(), String> {
-    let verdicts = |state: &State| model.violated(&model.claims(), state);
-    let direct = model.execute_directly(actions);
-    if direct.and_then(|states| states.last().map(verdicts)) == Some(verdicts(last)) {
+    let recurs = |execution: LiveExecution| {
+        let violated = model.violated(&model.claims(), last);
+        violated.iter().all(|name| execution.log().violates(name))
+    };
+    if LiveExecution::replay(model, actions).is_some_and(recurs) {
         return Ok(());
     }
     let steps = Vec::from_iter(actions.iter().map(Action::to_string)).join(", ");
     Err(format!(
         "the type is not deterministic: a violation does not recur on new replicas ({steps}). {DETERMINISM}"
-    ))
-}
-
-/// Returns the lines that explain the violation in a counterexample's last state, or none if it violates no property.
-pub(super) fn conclusion(
-    model: &ConvergenceModel,
-    states: &[State],
-    actions: &[Action],
-) -> Vec<String> {
-    let (last, mut lines) = (&states[states.len() - 1], Vec::new());
-    let table = &*last.table;
-    let specifications = (0..model.specifications.len()).map(|it| mismatch(model, last, it));
-    let causes = [panic(last)].into_iter().chain(specifications);
-    for cause in causes.chain([diverging_values(last)]) {
-        lines.extend(cause.lines().map(str::to_owned));
-    }
-    if lines.is_empty() {
-        return lines;
-    }
-    lines.extend(unsent_operation(states, actions));
-    let histories = Vec::from_iter(last.replicas().map(|r| inputs(table, last.id(r))));
-    lines.extend(epilogue(
-        &histories,
-        network(states, actions),
-        heal(model, last),
-    ));
-    lines
-}
-
-/// Returns the lines on each replica's history, the network, and the result of a full sync.
-pub(super) fn epilogue(
-    histories: &[String],
-    network: Network,
-    healing: Option<Healing>,
-) -> Vec<String> {
-    let mut lines = vec!["histories:".to_owned()];
-    let histories = (0..).zip(histories);
-    lines.extend(histories.map(|(replica, history)| format!("  {} {history}", letter(replica))));
-    lines.push(format!("network needed: {network}"));
-    lines.extend(healing.map(|healing| healing.text));
-    lines
-}
-
-/// Names an operation that was delivered as an empty message, if a sync could have carried it under other bounds.
-fn unsent_operation(states: &[State], actions: &[Action]) -> Option<String> {
-    let is_unsent = |(state, action): &(&State, &Action)| {
-        let input = state.step(action).map(|step| step.input);
-        state.bounds().has_sync_callback()
-            && matches!(input, Some(Input::Receive(id)) if !state.table[id].has_message)
-    };
-    let name = states.iter().zip(actions).find(is_unsent)?.1.receives?;
-    Some(format!(
-        "{name} sent no message, and the bounds allow no sync that could carry it"
     ))
 }
 
@@ -209,51 +152,10 @@ pub(super) fn inputs_text(texts: &[String]) -> String {
     }
 }
 
-/// Returns the strongest network assumption under which an execution is possible.
-pub(super) fn network(states: &[State], actions: &[Action]) -> Network {
-    let allows = |delivery: &Delivery| {
-        states.iter().zip(actions).all(|(state, action)| {
-            let input = state.step(action).map(|step| step.input);
-            let Some(Input::Receive(message)) = input else {
-                return true;
-            };
-            !state.is_deliverable_operation(message)
-                || state.is_in_order(*delivery, state.id(action.replica), message)
-        })
-    };
-    let delivery = match states[0].bounds().delivery {
-        Delivery::Never => Some(Delivery::Never),
-        _ => [Delivery::Causal, Delivery::PerSender]
-            .into_iter()
-            .find(allows),
-    };
-    Network {
-        delivery: delivery.unwrap_or(Delivery::Any),
-        duplicates: actions.iter().any(|it| it.kind == Kind::Duplicate),
-    }
-}
-
 /// The result of syncing all replicas after a violation, to see whether it is permanent.
 pub(super) struct Healing {
     pub(super) heals: bool,
-    text: String,
-}
-
-/// Tests whether a full sync repairs a violation. Without a sync mechanism, delivers every operation again. Returns
-/// `None` if a replica has panicked.
-pub(super) fn heal(model: &ConvergenceModel, last: &State) -> Option<Healing> {
-    if last.has_panicked() {
-        return None;
-    }
-    // Nondeterminism that shows only now must not hide the counterexample.
-    let synced = catch_unwind(AssertUnwindSafe(|| sync_all(model, last))).ok()?;
-    let histories = || synced.replicas().map(|r| synced.history(r));
-    Some(Healing::new(
-        last.bounds().has_sync_callback(),
-        &Vec::from_iter(synced.replicas().map(|r| synced.text(r).to_owned())),
-        histories().all(|it| it.value == synced.history(0).value),
-        histories().any(|it| it.failure.get().is_some()),
-    ))
+    pub(super) text: String,
 }
 
 impl Healing {
@@ -288,43 +190,4 @@ impl Healing {
         let heals = are_equal && !has_failure;
         Healing { heals, text }
     }
-}
-
-fn sync_all(model: &ConvergenceModel, last: &State) -> State {
-    let (bounds, table, mut state) = (last.bounds(), &*last.table, last.clone());
-    // Returns the new history, which names the message that it sent.
-    let give = |state: &mut State, replica: u8, input: Input| {
-        let parent = state.id(replica);
-        if !state.has_panicked() {
-            *state = model.take(state, Step::new(replica, input));
-        }
-        table.child(parent, input).unwrap_or(parent)
-    };
-    if !bounds.has_sync_callback() {
-        for id in sorted_by_key(last.messages(), |id| table.causal_rank(*id)) {
-            for to in last.replicas().filter(|to| *to != table[id].inputs.replica) {
-                give(&mut state, to, Input::Receive(id));
-            }
-        }
-        return state;
-    }
-    let rounds = (0..SYNC_ROUNDS).flat_map(|_| last.replicas());
-    let pairs = rounds.flat_map(|from| last.replicas().map(move |to| (from, to)));
-    for (from, to) in pairs.filter(|(from, to)| from != to) {
-        let receiver = state.id(to);
-        let input = if bounds.merges.is_some() {
-            Input::SendState
-        } else if bounds.deltas.is_some() {
-            Input::SendDelta(receiver)
-        } else if bounds.requests.is_some() {
-            Input::Reply(give(&mut state, to, Input::Request))
-        } else {
-            Input::Session(receiver, true)
-        };
-        let message = give(&mut state, from, input);
-        if input.sends() {
-            give(&mut state, to, Input::Receive(message));
-        }
-    }
-    state
 }

@@ -9,6 +9,7 @@ use concord_search::audit;
 use concord_search::invalid::refuse;
 use concord_search::model::{self, Bound, Checkable, Claim, Goal, Lane, Mark, MarkKind, probe};
 use concord_search::readable;
+use concord_search::simulator::Execution as _;
 use serde_json::Value;
 use stateright::Model;
 
@@ -16,7 +17,7 @@ use super::action::{Action, Kind};
 use super::bounds::{Bounds, Delivery};
 use super::executor::{self, DataType};
 use super::history::{Histories, HistoryId, Input};
-use super::live::{LiveSimulator, Reach, WalkOptions};
+use super::live::{LiveExecution, LiveSimulator, Reach, WalkOptions};
 use super::properties::{COMPARED, NO_PANIC, SPECIFICATIONS, properties};
 use super::spec::SpecificationInfo;
 use super::state::{State, Step};
@@ -165,16 +166,6 @@ impl ConvergenceModel {
             .map(|claim| claim.name)
             .collect()
     }
-
-    /// Executes actions on one new instance of each replica, without replays. Returns all states, including the initial
-    /// one.
-    pub(super) fn execute_directly(&self, actions: &[Action]) -> Option<Vec<State>> {
-        let mut states = vec![self.start()];
-        for action in actions {
-            states.push(self.next_state(states.last()?, action.clone())?);
-        }
-        Some(states)
-    }
 }
 
 impl Model for ConvergenceModel {
@@ -300,7 +291,16 @@ impl Checkable for ConvergenceModel {
     }
 
     fn conclusion(&self, states: &[State], actions: &[Action]) -> Vec<String> {
-        diagnosis::conclusion(self, states, actions)
+        if self
+            .violated(&self.claims(), &states[actions.len()])
+            .is_empty()
+        {
+            return Vec::new();
+        }
+        let Some(mut execution) = LiveExecution::replay(self, actions) else {
+            return Vec::new();
+        };
+        execution.conclusion()
     }
 
     fn unreduced_actions(&self, state: &State, actions: &mut Vec<Action>) {

@@ -14,8 +14,7 @@ use concord_search::simulator::{Execution as _, Matching, Scope, Setup, summariz
 use serde::Deserialize as _;
 
 use super::action::Action;
-use super::diagnosis;
-use super::live::LiveSimulator;
+use super::live::{LiveExecution, LiveSimulator};
 use super::model::ConvergenceModel;
 use super::networks::Network;
 use super::test_code::TestCode;
@@ -52,17 +51,8 @@ impl Violation {
         let mut documented = description.schema().documented.iter();
         let property = documented.find(|doc| doc.name == counterexample.property)?;
         property.statement.clone_into(&mut explanation.statement);
-        let states = model.execute_directly(&actions)?;
-        let last = states.last()?;
-        Some(Violation(Box::new(Details {
-            explanation,
-            values: last.replicas().map(|r| last.text(r).to_owned()).collect(),
-            operations: last.issued().count_ones() as usize,
-            network: diagnosis::network(&states, &actions),
-            heals: diagnosis::heal(model, last).map(|healing| healing.heals),
-            test: TestCode::new(&counterexample.property, last, &actions),
-            counterexample,
-        })))
+        let execution = LiveExecution::replay(model, &actions)?;
+        Some(Violation::of(execution, counterexample, explanation))
     }
 
     /// Builds the violation by replaying the counterexample of a walk. Returns `None` if that is invalid.
@@ -79,17 +69,29 @@ impl Violation {
         for event in &script.events {
             run.take(event.clone(), Matching::Exact);
         }
-        let execution = &mut run.execution;
-        execution.check(true);
-        Some(Violation(Box::new(Details {
-            explanation: saved.explanation?,
+        run.execution.check(true);
+        Some(Violation::of(
+            *run.execution,
+            counterexample,
+            saved.explanation?,
+        ))
+    }
+
+    fn of(
+        mut execution: LiveExecution,
+        counterexample: Counterexample,
+        explanation: Explanation,
+    ) -> Self {
+        Violation(Box::new(Details {
+            explanation,
             values: execution.values(),
             operations: execution.log().operations,
             network: execution.network(),
             test: execution.test_code(&counterexample.property),
+            // Healing changes the replicas, so it comes last.
             heals: execution.heal().map(|healing| healing.heals),
             counterexample,
-        })))
+        }))
     }
 
     /// Returns the property and, for a panic, the part of its message by which walks group their findings.

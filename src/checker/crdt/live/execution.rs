@@ -59,7 +59,7 @@ pub(super) struct Member {
     /// The latest causally closed set of operations, if a specification needs it.
     visible: OperationSet,
     /// The operations that the replica itself has applied.
-    own: OperationSet,
+    pub(super) own: OperationSet,
     /// The message of the open transaction.
     pub(super) transaction: Option<Message>,
     /// The reading since the last input, if there is one.
@@ -135,7 +135,7 @@ impl LiveExecution {
     }
 
     /// Runs the user's code on two replicas, which may be one. A panic ends the execution.
-    fn guard<T>(
+    pub(super) fn guard<T>(
         &mut self,
         [replica, peer]: [u8; 2],
         call: impl FnOnce(&mut dyn Replicas) -> T,
@@ -473,16 +473,15 @@ impl LiveExecution {
         let is_sent = !message.payloads.is_empty() || !self.has_sync;
         if is_sent && self.budgets.delivery != Delivery::Never && !message.knowledge.seen.is_empty()
         {
-            let message = Rc::new(message);
-            if let Some(record) = &mut self.record {
-                record.operations.push(Rc::clone(&message));
-            }
-            self.send(&message, None);
+            self.send(&Rc::new(message), None);
         }
     }
 
     /// Sends a message to one replica, or else to all others.
     fn send(&mut self, message: &Rc<Message>, receiver: Option<u8>) {
+        if let Some(record) = &mut self.record {
+            record.sent.push(Rc::clone(message));
+        }
         for to in (0..self.count()).filter(|to| *to != message.sender) {
             if receiver.is_none_or(|receiver| receiver == to) {
                 self.link_mut(message.sender, to).send(Rc::clone(message));
@@ -623,6 +622,55 @@ impl LiveExecution {
         self.member_mut(node).has_collected = kind == EventKind::Collect;
     }
 
+    /// Takes an allowed event whose messages have arrived, and reads the replicas that it has changed.
+    pub(super) fn perform(
+        &mut self,
+        event: &mut Event,
+        matching: Matching,
+        messages: &[Rc<Message>],
+    ) -> Effect {
+        let Event {
+            kind, node, peer, ..
+        } = *event;
+        if kind == EventKind::Apply {
+            if self.apply(event, matching) == Effect::Disabled {
+                return Effect::Disabled;
+            }
+        } else {
+            self.step += 1;
+            if kind != EventKind::Read {
+                self.input(event, messages);
+            }
+        }
+        self.spend(event);
+        event.is_unread &=
+            self.member(node).reading.is_none() && self.options.invariants.is_empty();
+        if !event.is_unread {
+            self.read(node);
+            if kind == EventKind::Session {
+                self.read(peer);
+            }
+        }
+        if let Some(record) = &mut self.record {
+            record.finish(event);
+        }
+        self.check_invariants();
+        if self.observer.pending.len() >= MAX_PENDING {
+            self.compare();
+        }
+        Effect::Visible
+    }
+
+    /// Clears the failures, so that the specifications are checked again, and returns the log with them.
+    pub(super) fn reset_failures(&mut self) -> Log {
+        self.observer.pending.clear();
+        self.members
+            .iter_mut()
+            .for_each(|member| member.is_checked = false);
+        self.properties.retain(|name| *name != CONVERGES);
+        std::mem::take(&mut self.log)
+    }
+
     fn learn(&mut self, replica: u8, knowledge: &Knowledge, is_sync: bool) {
         let count = self.members.len();
         let member = &mut self.members[usize::from(replica)];
@@ -672,33 +720,7 @@ impl Execution for LiveExecution {
             return Effect::Disabled;
         }
         event.messages = messages.iter().map(|message| message.id).collect();
-        if kind == EventKind::Apply {
-            if self.apply(event, matching) == Effect::Disabled {
-                return Effect::Disabled;
-            }
-        } else {
-            self.step += 1;
-            if kind != EventKind::Read {
-                self.input(event, &messages);
-            }
-        }
-        self.spend(event);
-        event.is_unread &=
-            self.member(node).reading.is_none() && self.options.invariants.is_empty();
-        if !event.is_unread {
-            self.read(node);
-            if kind == EventKind::Session {
-                self.read(peer);
-            }
-        }
-        if let Some(record) = &mut self.record {
-            record.finish(event);
-        }
-        self.check_invariants();
-        if self.observer.pending.len() >= MAX_PENDING {
-            self.compare();
-        }
-        Effect::Visible
+        self.perform(event, matching, &messages)
     }
 
     fn backlog(&self) -> usize {
@@ -731,17 +753,5 @@ impl Execution for LiveExecution {
 
     fn conclusion(&mut self) -> Vec<String> {
         self.conclude()
-    }
-}
-
-impl LiveExecution {
-    /// Keeps no failure from being checked again, and returns those so far.
-    pub(super) fn reset_failures(&mut self) -> Log {
-        self.observer.pending.clear();
-        self.members
-            .iter_mut()
-            .for_each(|member| member.is_checked = false);
-        self.properties.retain(|name| *name != CONVERGES);
-        std::mem::take(&mut self.log)
     }
 }

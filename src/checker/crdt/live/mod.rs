@@ -4,6 +4,7 @@ mod execution;
 mod network;
 mod observer;
 mod operation_set;
+mod replay;
 mod replicas;
 mod report;
 mod schedule;

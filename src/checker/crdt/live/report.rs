@@ -2,8 +2,9 @@
 
 use std::rc::Rc;
 
+use concord_search::invalid::catch_mistake;
 use concord_search::readable;
-use concord_search::simulator::{Event, EventKind, Execution as _, Frame, MessageId};
+use concord_search::simulator::{Event, EventKind, Execution as _, Frame};
 
 use super::LiveExecution;
 use super::execution::Member;
@@ -13,10 +14,14 @@ use super::operation_set::OperationSet;
 use super::replicas::PROBES;
 use crate::cluster::letter;
 use crate::crdt::bounds::Delivery;
-use crate::crdt::diagnosis::{self, Healing, SYNC_ROUNDS};
+use crate::crdt::diagnosis::{self, Healing};
 use crate::crdt::networks::Network;
 use crate::crdt::properties::{CONVERGES, NO_PANIC};
 use crate::crdt::test_code::TestCode;
+
+/// The number of rounds of a full sync, in each of which every replica sends to every other. The second round shows
+/// that the result is stable.
+const SYNC_ROUNDS: usize = 2;
 
 /// The data that only the report of an execution needs.
 pub(super) struct Record {
@@ -27,14 +32,16 @@ pub(super) struct Record {
     text: String,
     /// The names of the last step's messages.
     received: Vec<String>,
-    /// The number of each replica's messages of each kind.
-    counts: Vec<[usize; EventKind::COUNT]>,
+    /// The number of each replica's next message of each kind.
+    numbers: Vec<[usize; EventKind::COUNT]>,
     /// The author and the number of each operation, or `None` for the commit of an empty transaction.
     pub(super) names: Vec<Option<(u8, usize)>>,
     /// The names of the messages of each replica's open transaction.
     transactions: Vec<Vec<String>>,
-    /// The messages of all operations, in causal order.
-    pub(super) operations: Vec<Rc<Message>>,
+    /// All messages, in the order of sending.
+    pub(super) sent: Vec<Rc<Message>>,
+    /// The name of the first operation that was delivered as an empty message.
+    unsent: Option<String>,
     /// The delivery orders that the execution has kept.
     orders: Vec<Delivery>,
     has_duplicates: bool,
@@ -57,10 +64,11 @@ impl Record {
             predicate: String::new(),
             text: String::new(),
             received: Vec::new(),
-            counts: vec![[0; EventKind::COUNT]; count],
+            numbers: vec![[1; EventKind::COUNT]; count],
             names: Vec::new(),
             transactions: vec![Vec::new(); count],
-            operations: Vec::new(),
+            sent: Vec::new(),
+            unsent: None,
             orders: vec![Delivery::Causal, Delivery::PerSender, Delivery::Any],
             has_duplicates: false,
             panicked: None,
@@ -71,9 +79,13 @@ impl Record {
 
     /// Returns the number of a replica's next message of a kind.
     fn next_number(&mut self, replica: u8, kind: EventKind) -> usize {
-        let count = &mut self.counts[usize::from(replica)][kind as usize];
-        *count += 1;
-        *count
+        let next = &mut self.numbers[usize::from(replica)][kind as usize];
+        std::mem::replace(next, *next + 1)
+    }
+
+    /// Sets the number of the message that an event will send.
+    pub(super) fn renumber(&mut self, event: &Event, number: usize) {
+        self.numbers[usize::from(event.node)][event.kind as usize] = number;
     }
 
     pub(super) fn read(&mut self, replica: u8, step: u32) {
@@ -138,6 +150,9 @@ impl Record {
             self.orders
                 .retain(|order| message.is_in_order(*order, &seen));
             seen.union_with(&message.knowledge.seen);
+            if message.payloads.is_empty() {
+                self.unsent.get_or_insert_with(|| message.name.clone());
+            }
         }
         self.has_duplicates |= event.kind == EventKind::Duplicate;
         let transaction = &mut self.transactions[usize::from(event.node)];
@@ -255,7 +270,7 @@ impl Record {
 }
 
 impl LiveExecution {
-    fn recorded(&self) -> &Record {
+    pub(super) fn recorded(&self) -> &Record {
         self.record
             .as_ref()
             .expect("only a recorded execution is described")
@@ -313,13 +328,31 @@ impl LiveExecution {
             .statements
             .iter()
             .chain(assertions.map(|(_, text)| text));
-        TestCode::with_reads(property, self.count(), statements.cloned().collect())
+        TestCode::new(property, self.count(), statements.cloned().collect())
     }
 
+    /// Returns the lines on each replica's history, the network, and the result of a full sync.
     pub(super) fn conclude(&mut self) -> Vec<String> {
-        let histories = self.recorded().histories.iter();
-        let histories = Vec::from_iter(histories.map(|steps| diagnosis::inputs_text(steps)));
-        diagnosis::epilogue(&histories, self.network(), self.heal())
+        let Record {
+            histories, unsent, ..
+        } = self.recorded();
+        let mut lines = Vec::new();
+        if let Some(name) = unsent.as_ref().filter(|_| self.bounds.has_sync_callback()) {
+            lines.push(format!(
+                "{name} sent no message, and the bounds allow no sync that could carry it"
+            ));
+        }
+        lines.push("histories:".to_owned());
+        for (replica, steps) in (0..).zip(histories) {
+            lines.push(format!(
+                "  {} {}",
+                letter(replica),
+                diagnosis::inputs_text(steps)
+            ));
+        }
+        lines.push(format!("network needed: {}", self.network()));
+        lines.extend(self.heal().map(|healing| healing.text));
+        lines
     }
 
     /// Tests whether a full sync repairs a violation. Without a sync mechanism, delivers every operation again. Returns
@@ -328,6 +361,11 @@ impl LiveExecution {
         if self.log.violates(NO_PANIC) {
             return None;
         }
+        // A node that fails only now must not hide the counterexample.
+        catch_mistake(|| self.sync_all()).ok()
+    }
+
+    fn sync_all(&mut self) -> Healing {
         let log = self.reset_failures();
         let replicas = 0..self.count();
         for replica in replicas.clone() {
@@ -345,7 +383,7 @@ impl LiveExecution {
                 .flat_map(|_| pairs.clone())
                 .for_each(|(from, to)| self.sync(from, to));
         } else {
-            for message in self.recorded().operations.clone() {
+            for message in self.recorded().sent.clone() {
                 for (from, to) in pairs.clone().filter(|(from, _)| *from == message.sender) {
                     self.input(
                         &Event::with_message(EventKind::Receive, to, from, message.id),
@@ -361,12 +399,7 @@ impl LiveExecution {
         let are_equal =
             readings.is_some_and(|all| all.iter().all(|it| it.value.equals(&*all[0].value)));
         let has_failure = !std::mem::replace(&mut self.log, log).failures.is_empty();
-        Some(Healing::new(
-            has_sync,
-            &self.values(),
-            are_equal,
-            has_failure,
-        ))
+        Healing::new(has_sync, &self.values(), are_equal, has_failure)
     }
 
     /// Transfers the operations of one replica to another, by the type's first sync mechanism.
@@ -377,18 +410,9 @@ impl LiveExecution {
                 peer,
                 ..Event::new(kind, node)
             };
+            let known = execution.recorded().sent.len();
             execution.input(&event, received.as_slice());
-            let link = execution.link(node, peer);
-            let id = MessageId {
-                step: execution.step,
-                index: 0,
-            };
-            let latest = [&link.states, &link.changes, &link.requests].map(|queue| queue.back());
-            latest
-                .into_iter()
-                .flatten()
-                .find(|message| message.id == id)
-                .cloned()
+            execution.recorded().sent.get(known).cloned()
         };
         let sent = if self.bounds.merges.is_some() {
             step(self, EventKind::SendState, from, to, None)
