@@ -6,7 +6,6 @@
 mod child;
 mod crdt;
 mod group;
-mod live_crdt;
 mod pipes;
 mod process;
 mod protocol;
@@ -23,7 +22,8 @@ use concord_checker::checker::Limits;
 use concord_checker::model;
 pub use concord_node::internal::Audit;
 use concord_node::internal::{
-    Diagnostics, Driver, Features, Language, NodeSimulator, Table, check, with_prover,
+    Diagnostics, Driver, Features, Language, NodeSimulator, Table, check, simplified_check,
+    with_prover,
 };
 pub use concord_node::{Error, Scenario};
 
@@ -91,13 +91,12 @@ impl ForeignNode {
         let features = Features::of(table, scenario)?;
         let mut models = Vec::new();
         if scenario.has_cluster() {
-            let check = |is_simplified| {
-                check(table, scenario, &features, is_simplified)
-                    .diagnostics(self.diagnostics.clone())
-            };
+            let real = check(table, scenario, &features).diagnostics(self.diagnostics.clone());
+            let former =
+                simplified_check(table, scenario, &features).diagnostics(self.diagnostics.clone());
             let simulator = NodeSimulator::new(table, self.sessions.clone(), scenario, &features);
-            let real = with_prover(check(false), &self.diagnostics, &features).simulator(simulator);
-            models.push(model("node/cluster", real).former(check(true)));
+            let real = with_prover(real, &self.diagnostics, &features).simulator(simulator);
+            models.push(model("node/cluster", real).former(former));
         }
         if let Some(options) = &scenario.crdt {
             let check = crdt::check(table, &self.sessions, scenario, options, &features);

@@ -405,7 +405,7 @@ impl Machine {
         }
     }
 
-    fn has_failed(&self) -> bool {
+    pub(crate) fn has_failed(&self) -> bool {
         matches!(self.phase, Phase::Failed(_))
     }
 

@@ -51,6 +51,7 @@
 mod audit;
 mod clocks;
 mod cluster;
+mod compat;
 mod consistency;
 mod context;
 mod diagnostics;
@@ -93,13 +94,15 @@ pub enum Error {
 #[doc(hidden)]
 pub mod internal {
     pub use crate::audit::Audit;
+    pub use crate::compat::simplified_check;
     pub use crate::diagnostics::{Diagnostics, Language};
     pub use crate::executor::{Driver, Evaluation, Runtime};
     pub use crate::json::{Json, excerpt};
     pub use crate::ordered::Ordered;
     pub use crate::pairs::defects::{Defect, with as with_defect};
     pub use crate::pairs::{NOT_INDUCTIVE, with_prover};
-    pub use crate::properties::{Features, Predicate, check, with_facts};
+    pub use crate::properties::table::with_facts;
+    pub use crate::properties::{Features, Predicate, check};
     pub use crate::scenario::{CrdtOptions, Delivery, SPECIFICATIONS};
     pub use crate::simulation::{Instance, LiveRuntime, Moment, NodeSimulator, Wanted};
     pub use crate::snapshots::Snapshots;

@@ -216,7 +216,7 @@ fn check(
     let path = type_name.split('<').next().unwrap_or(type_name);
     let name = path.rsplit("::").next().unwrap_or(path);
     let diagnostics = Diagnostics::new(&table, scenario, Language::Rust, move || Ok(new_table()));
-    let check = properties::check(&table, scenario, &features, false);
+    let check = properties::check(&table, scenario, &features);
     let simulator = NodeSimulator::new(&table, live, scenario, &features);
     with_prover(check, &diagnostics, &features)
         .named(name)

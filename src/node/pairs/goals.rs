@@ -16,8 +16,9 @@ use super::tuples::{self, Class};
 use crate::Scenario;
 use crate::executor::Evaluation;
 use crate::json::Json;
-use crate::properties::{
-    ASSERTIONS, CALLS_RETURN, CONVERGES, EXPECTED_VALUE, Features, NO_EXCEPTION, reading,
+use crate::properties::Features;
+use crate::properties::table::{
+    ASSERTIONS, CALLS_RETURN, CONVERGES, EXPECTED_VALUE, NO_EXCEPTION, reading,
 };
 
 /// A property that the invariant must imply. It implies by itself that no handler fails.

@@ -9,7 +9,7 @@ use concord_checker::cluster::{self, Action, ActionOf, Protocol as _, letter, to
 pub(crate) use self::times::times;
 use crate::Model;
 use crate::cluster::{Adapter, Phase, Tick, input};
-use crate::properties::QUIESCES;
+use crate::properties::table::QUIESCES;
 use crate::step::Timer;
 
 type State = cluster::State<Adapter>;

@@ -1,229 +1,129 @@
-//! Checks the properties of a scenario on a live cluster.
+//! Checks the [properties](crate::properties::table) of a scenario on a live cluster.
+
+use std::sync::Arc;
 
 use concord_checker::checker::{Kind, abort_check};
-use concord_checker::cluster::letter;
 use concord_checker::readable::counted;
 
 use super::Workload;
 use super::execution::{Cluster, MAX_TIME};
-use crate::Scenario;
+use crate::consistency::Consistency;
 use crate::executor::Evaluation;
 use crate::json::{Json, stable_hash};
-use crate::properties::{
-    ASSERTIONS, CALLS_RETURN, CONVERGES, EXPECTED_VALUE, Features, NO_EXCEPTION, Predicate,
-    QUIESCES, failure_text, reading, with_facts,
+use crate::operations::Operations;
+use crate::properties::table::{
+    self, EXPECTED_VALUE, HistoryCheck, Observation, Property, QUIESCES,
 };
 use crate::step::Failure;
 
 /// The maximum number of states that the check of one walk's history may search.
 const MAX_HISTORY_STATES: usize = 200_000;
 
-/// Returns whether a simulation can check the property with this name.
-pub(super) fn is_known(scenario: &Scenario, features: &Features, property: &str) -> bool {
-    let mut levels = scenario
-        .consistencies()
-        .map(|consistency| consistency.level);
-    [
-        NO_EXCEPTION,
-        ASSERTIONS,
-        CONVERGES,
-        EXPECTED_VALUE,
-        QUIESCES,
-        CALLS_RETURN,
-    ]
-    .contains(&property)
-        || levels.any(|level| level.name() == property || level.final_property() == Some(property))
-        || features
-            .predicates
-            .iter()
-            .any(|predicate| predicate.name == property)
-}
-
 impl Cluster {
-    fn is_open(&self, property: &str) -> bool {
-        self.properties.contains(&property) && !self.log.violates(property)
-    }
-
-    /// Returns the user's predicates of a kind that are checked and not yet decided.
-    fn predicates(&self, kind: Kind, reads_calls: bool) -> impl Iterator<Item = &Predicate> {
-        self.plan
-            .features
-            .predicates
-            .iter()
-            .filter(move |predicate| {
-                (predicate.kind, predicate.reads_calls) == (kind, reads_calls)
-                    && self.is_open(predicate.name)
-                    && !self.log.reached.contains(&predicate.name)
-            })
+    /// Returns whether a property is checked, and not yet decided.
+    fn is_open(&self, property: &Property) -> bool {
+        let name = property.name();
+        self.properties.contains(&name)
+            && !self.log.violates(name)
+            && !self.log.reached.contains(&name)
     }
 
     /// Returns whether a safety property reads the views, so that no read may be skipped.
     pub(super) fn reads_every_view(&self) -> bool {
-        let mut predicates = self.plan.features.predicates.iter();
-        !self.plan.features.has_view
-            || predicates.any(|it| !it.kind.is_liveness() && self.properties.contains(&it.name))
+        let reads = |property: &Property| matches!(property, Property::Predicate(it) if !it.kind.is_liveness() && self.properties.contains(&it.name));
+        !self.plan.has_view || self.plan.properties.iter().any(reads)
     }
 
     /// Records that a handler has failed, which ends the execution.
     pub(super) fn fail(&mut self, node: u8, failure: &Failure) {
-        let (property, origin) = match failure {
-            Failure::Error(text) => (NO_EXCEPTION, text),
-            Failure::Assertion(text) => (ASSERTIONS, text),
-        };
-        self.log
-            .fail(property, origin, failure_text(letter(node), failure));
+        let (Failure::Error(origin) | Failure::Assertion(origin)) = failure;
+        let (property, text) = table::failure(node, failure);
+        self.log.fail(property, origin, text);
         self.log.has_ended = true;
     }
 
-    /// Returns the view of each node, or `None` if it is down.
-    fn views(&self) -> Vec<Option<Json>> {
-        let hosts = self.hosts.iter();
-        hosts
-            .map(|host| host.view.clone().flatten().filter(|_| host.is_running))
-            .collect()
-    }
-
-    fn agreed_view(&self) -> Option<Json> {
-        let views = self.views();
-        views[0]
-            .clone()
-            .filter(|_| views.iter().all(|view| *view == views[0]))
-    }
-
-    fn readings(&self) -> String {
-        let views = self.views();
-        let readings = (0..)
-            .zip(&views)
-            .map(|(node, view)| reading(node, view.as_ref(), self.host(node).is_running));
-        Vec::from_iter(readings).join(", ")
-    }
-
-    fn violation(&self, predicate: &Predicate) -> Option<String> {
-        self.plan.runtime.violation(&Evaluation {
-            name: predicate.name,
-            views: self.views(),
-            operations: predicate.reads_calls.then(|| self.operations.clone()),
-        })
-    }
-
-    fn check_invariants(&mut self, reads_calls: bool) {
-        for predicate in Vec::from_iter(self.predicates(Kind::Always, reads_calls).copied()) {
-            if let Some(why) = self.violation(&predicate) {
-                let facts = if reads_calls {
-                    Vec::from_iter(self.operations.replies()).join(", ")
-                } else {
-                    self.readings()
-                };
-                self.log.fail(predicate.name, &why, with_facts(&why, facts));
+    /// Evaluates the selected invariants and `sometimes` properties.
+    fn check_safety(&mut self, is_selected: fn(&Property) -> bool) {
+        let plan = Arc::clone(&self.plan);
+        for property in &plan.properties {
+            if property.kind().is_liveness() || !is_selected(property) || !self.is_open(property) {
+                continue;
+            }
+            match (property.kind(), property.violation(self)) {
+                (Kind::Sometimes, None) => self.log.reached.push(property.name()),
+                (Kind::Always, Some(why)) => {
+                    // The findings of a predicate are grouped by the user's explanation.
+                    let origin = if let Property::Predicate(_) = property {
+                        &why
+                    } else {
+                        ""
+                    };
+                    let text = property.explanation(self, &why);
+                    self.log.fail(property.name(), origin, text);
+                }
+                _ => {}
             }
         }
     }
 
     /// Checks the properties of the views, after one has changed.
     pub(super) fn check_views(&mut self) {
-        if self.log.has_ended {
-            return;
+        if !self.log.has_ended {
+            self.log.states.push(stable_hash(&self.views()));
+            self.check_safety(
+                |property| matches!(property, Property::Predicate(it) if !it.reads_calls),
+            );
         }
-        self.log.states.push(stable_hash(&self.views()));
-        self.check_invariants(false);
-        let sometimes = self.predicates(Kind::Sometimes, false);
-        let reached = sometimes.filter(|predicate| self.violation(predicate).is_none());
-        let reached = Vec::from_iter(reached.map(|predicate| predicate.name));
-        self.log.reached.extend(reached);
     }
 
     /// Checks the properties of the calls and replies. An inconsistency never ends, so only the final check seeks one.
-    pub(super) fn check_history(&mut self, is_final: bool) {
+    pub(super) fn check_calls(&mut self, is_final: bool) {
         if !self.log.has_ended {
-            self.check_invariants(true);
+            self.check_safety(Property::reads_calls);
         }
         let records = self.operations.len();
-        if !is_final || std::mem::replace(&mut self.checked_records, records) == records {
-            return;
-        }
-        for consistency in Vec::from_iter(self.plan.scenario.consistencies()) {
-            let name = consistency.level.name();
-            if self.is_open(name) {
-                match consistency
-                    .within(MAX_HISTORY_STATES)
-                    .violation(&self.operations)
-                {
-                    Ok(None) => {}
-                    Ok(Some(why)) => self.log.fail(name, "", why),
-                    Err(error) if error.is_limit => self.log.is_undecided = true,
-                    Err(error) => abort_check(error),
-                }
-            }
+        if is_final && std::mem::replace(&mut self.checked_records, records) != records {
+            self.is_history_unchecked.set(false);
+            self.check_safety(|property| matches!(property, Property::Consistent(_)));
+            self.log.is_undecided |= self.is_history_unchecked.get();
         }
     }
 
-    /// Returns each liveness property that does not hold now, with the reason.
-    pub(super) fn unmet_goals(&self) -> impl Iterator<Item = (&'static str, String)> {
-        let scenario = &self.plan.scenario;
-        let finals = scenario
-            .consistencies()
-            .filter_map(|it| it.level.final_property());
-        let own = self
-            .predicates(Kind::Eventually, false)
-            .map(|predicate| predicate.name);
-        let names = [CONVERGES, EXPECTED_VALUE, QUIESCES, CALLS_RETURN].into_iter();
-        let open = names
-            .chain(finals)
-            .chain(own)
-            .filter(|name| self.is_open(name));
-        open.filter_map(|name| Some((name, self.unmet(name)?)))
+    /// Returns each liveness property that does not hold now, with the reason. Those that are cheap to check come first.
+    pub(super) fn unmet_goals(&self) -> impl Iterator<Item = (&Property, String)> {
+        let all = self.plan.properties.iter();
+        let is_costly =
+            |it: &&Property| matches!(it, Property::Predicate(_) | Property::FinalView(..));
+        let ordered = all
+            .clone()
+            .filter(move |it| !is_costly(it))
+            .chain(all.filter(is_costly));
+        let open = ordered.filter(|it| it.kind().is_liveness() && self.is_open(it));
+        open.filter_map(|property| {
+            // The expected value is that after all calls.
+            let is_early = matches!(property, Property::ExpectedValue(_))
+                && self.has_calls()
+                && !self.has_unknown_outcome;
+            let why = property
+                .violation(self)
+                .or_else(|| is_early.then(String::new))?;
+            Some((property, why))
+        })
+    }
+
+    fn has_calls(&self) -> bool {
+        (0..self.count()).any(|node| self.next_call(node).is_some())
     }
 
     /// Returns whether a liveness predicate of the user does not hold, and may depend on calls that every search makes.
     pub(super) fn awaits_calls(&self) -> bool {
-        let mut predicates = self.predicates(Kind::Eventually, false);
+        let is_unmet = |property: &Property| {
+            matches!(property, Property::Predicate(it) if it.kind.is_liveness())
+                && self.is_open(property)
+                && property.violation(self).is_some()
+        };
         self.log.operations < self.plan.scenario.call_count()
-            && predicates.any(|predicate| self.violation(predicate).is_some())
-    }
-
-    fn unmet(&self, property: &str) -> Option<String> {
-        let scenario = &self.plan.scenario;
-        let mut consistencies = scenario.consistencies();
-        let consistency = consistencies.find(|it| it.level.final_property() == Some(property));
-        if let Some(consistency) = consistency.map(|it| it.within(MAX_HISTORY_STATES)) {
-            let Some(view) = self.agreed_view() else {
-                return Some(self.readings());
-            };
-            return match consistency.final_violation(&self.operations, &view) {
-                Ok(why) => Some(with_facts(&why?, self.readings())),
-                Err(error) if error.is_limit => {
-                    self.is_final_view_unchecked.set(true);
-                    None
-                }
-                Err(error) => abort_check(error),
-            };
-        }
-        match property {
-            CONVERGES => self.agreed_view().is_none().then(|| self.readings()),
-            EXPECTED_VALUE => {
-                let expected = Json::view(scenario.expect.as_deref()?);
-                let has_calls = (0..self.count()).any(|node| self.next_call(node).is_some());
-                let is_met = !has_calls && self.agreed_view().as_ref() == Some(&expected);
-                let why = || format!("expected {expected}, but {}", self.readings());
-                (!is_met && !self.has_unknown_outcome).then(why)
-            }
-            QUIESCES => (!self.is_quiet()).then(|| "the messages do not end".to_owned()),
-            CALLS_RETURN => {
-                let calls = (0..).zip(&self.hosts).filter_map(|(node, host)| {
-                    let (_, body) = host.open_call.as_ref()?;
-                    Some(format!(
-                        "the call {body} at {} never gets a reply",
-                        letter(node)
-                    ))
-                });
-                Some(Vec::from_iter(calls).join(", ")).filter(|text| !text.is_empty())
-            }
-            _ => {
-                let mut predicates = self.predicates(Kind::Eventually, false);
-                let why = self.violation(predicates.find(|it| it.name == property)?)?;
-                Some(with_facts(&why, self.readings()))
-            }
-        }
+            && self.plan.properties.iter().any(is_unmet)
     }
 
     /// Checks the liveness properties at the end of a fair schedule, which was cut off if `limit` is given.
@@ -234,11 +134,14 @@ impl Cluster {
             timers.any(|timer| is_out_of_time || self.is_exhausted(node, timer))
         });
         // A bounded workload must have run to its end.
-        let has_calls = (0..self.count()).any(|node| self.next_call(node).is_some());
-        let is_unfinished = has_calls && !matches!(self.plan.workload, Workload::Free(_, None));
-        self.is_final_view_unchecked.set(false);
-        let unmet = Vec::from_iter(self.unmet_goals());
-        self.log.is_undecided |= self.is_final_view_unchecked.get();
+        let is_unfinished =
+            self.has_calls() && !matches!(self.plan.workload, Workload::Free(_, None));
+        self.is_history_unchecked.set(false);
+        let explain = |(property, why): (&Property, String)| {
+            (property.name(), property.explanation(self, &why))
+        };
+        let unmet: Vec<_> = self.unmet_goals().map(explain).collect();
+        self.log.is_undecided |= self.is_history_unchecked.get();
         for (property, why) in unmet {
             // That property is about the time after the last firing.
             if is_starved && property != QUIESCES || is_unfinished && property == EXPECTED_VALUE {
@@ -255,5 +158,58 @@ impl Cluster {
             self.log
                 .fail(property, limit.map_or("", |_| "suspected livelock"), text);
         }
+    }
+}
+
+impl Observation for Cluster {
+    fn nodes(&self) -> u8 {
+        self.count()
+    }
+
+    fn is_running(&self, node: u8) -> bool {
+        self.host(node).is_running
+    }
+
+    fn view(&self, node: u8) -> Option<&Json> {
+        let host = self.host(node);
+        host.view.as_ref()?.as_ref().filter(|_| host.is_running)
+    }
+
+    fn operations(&self) -> &Operations {
+        &self.operations
+    }
+
+    fn has_unknown_outcome(&self) -> bool {
+        self.has_unknown_outcome
+    }
+
+    fn is_quiet(&self) -> bool {
+        Cluster::is_quiet(self)
+    }
+
+    fn have_calls_returned(&self) -> bool {
+        self.hosts.iter().all(|host| host.open_call.is_none())
+    }
+
+    fn open_calls(&self) -> Vec<(String, u8)> {
+        let calls = (0..).zip(&self.hosts).filter_map(|(node, host)| {
+            let (_, body) = host.open_call.as_ref()?;
+            Some((format!("the call {body}"), node))
+        });
+        calls.collect()
+    }
+
+    fn evaluate(&self, evaluation: Evaluation) -> Option<String> {
+        self.plan.runtime.violation(&evaluation)
+    }
+
+    fn check_history(&self, consistency: Consistency, check: &HistoryCheck<'_>) -> Option<String> {
+        check(consistency.within(MAX_HISTORY_STATES)).unwrap_or_else(|error| {
+            if !error.is_limit {
+                abort_check(error);
+            }
+            self.is_history_unchecked.set(true);
+            None
+        })
     }
 }

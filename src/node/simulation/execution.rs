@@ -50,8 +50,8 @@ pub(super) struct Cluster {
     pub(super) turn: Option<usize>,
     /// The length of the history when its consistency was last checked.
     pub(super) checked_records: usize,
-    /// Whether a limit has ended the last check of a final view.
-    pub(super) is_final_view_unchecked: Cell<bool>,
+    /// Whether a limit has ended a check of the history.
+    pub(super) is_history_unchecked: Cell<bool>,
     pub(super) log: Log,
     /// The last event with its input, if the execution is recorded.
     pub(super) last: Option<Last>,
@@ -199,7 +199,7 @@ impl Cluster {
             has_unknown_outcome: false,
             turn: None,
             checked_records: 0,
-            is_final_view_unchecked: Cell::default(),
+            is_history_unchecked: Cell::default(),
             log: Log::default(),
             last: None,
             is_recorded: setup.is_recorded,
@@ -712,7 +712,7 @@ impl Execution for Cluster {
     }
 
     fn check(&mut self, is_final: bool) {
-        self.check_history(is_final);
+        self.check_calls(is_final);
     }
 
     fn check_liveness(&mut self, limit: Option<usize>) {

@@ -1,8 +1,8 @@
 //! Simulates a cluster of live nodes, for executions that are longer than a search can cover.
 
+mod checks;
 mod execution;
 mod instance;
-mod properties;
 mod report;
 mod schedule;
 
@@ -20,6 +20,7 @@ use self::execution::Cluster;
 use crate::Scenario;
 use crate::clocks::MILLION;
 use crate::cluster::Call;
+use crate::properties::table::{ASSERTIONS, NO_EXCEPTION, Property};
 use crate::properties::{CLOCK_DRIFT, Features, UNMERGED, bounded_model};
 use crate::scenario::MAX_CALLS;
 use crate::table::Table;
@@ -49,7 +50,8 @@ struct Plan {
     table: Arc<Table>,
     runtime: Arc<dyn LiveRuntime>,
     scenario: Scenario,
-    features: Features,
+    has_view: bool,
+    properties: Vec<Property>,
     workload: Workload,
     /// The maximum number of each fault. `None` is no maximum.
     faults: Budgets,
@@ -156,7 +158,8 @@ impl NodeSimulator {
             table: Arc::clone(&self.table),
             runtime: Arc::clone(&self.runtime),
             scenario: scenario.clone(),
-            features: self.features.clone(),
+            has_view: self.features.has_view,
+            properties: Property::all(scenario, &self.features),
             workload,
             faults: Budgets::new(model.bounds.faults, lifts),
             drift_ppm: drift_ppm.unwrap_or(MILLION / 100),
@@ -168,7 +171,9 @@ impl NodeSimulator {
 
 impl Simulator for NodeSimulator {
     fn checks(&self, property: &str) -> bool {
-        properties::is_known(&self.scenario, &self.features, property)
+        let properties = Property::all(&self.scenario, &self.features);
+        [NO_EXCEPTION, ASSERTIONS].contains(&property)
+            || properties.iter().any(|it| it.name() == property)
     }
 
     fn open_bound(&self, scope: &Scope) -> Option<(&'static str, u64)> {

@@ -190,7 +190,7 @@ fn endless_exchange_is_a_suspected_livelock() {
     let scenario = cluster(2).calls(0).quiesces(true).settle_steps(50);
     let checked = find(nodes(scenario, echoes));
     // One message is pending, and each node may need a start and a read.
-    let text = "suspected livelock: after 55 fair steps, the messages do not end";
+    let text = "suspected livelock: after 55 fair steps, the messages never end";
     let steps = violation(&checked, "quiesces", text);
     assert_eq!(steps.last().unwrap(), "settle");
     assert_eq!(checked.sampled().unwrap().settle_steps, 50);

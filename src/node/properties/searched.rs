@@ -1,0 +1,214 @@
+//! Adds the [properties](super::table) of a scenario to the check of its model.
+
+use concord_checker::Check;
+use concord_checker::checker::Kind;
+use concord_checker::cluster::{self, Protocol as _};
+
+use super::Features;
+use super::table::{self, ASSERTIONS, HistoryCheck, NO_EXCEPTION, Observation, Property};
+use crate::cluster::{Adapter, Call, Phase};
+use crate::consistency::{Consistency, successful};
+use crate::executor::Evaluation;
+use crate::json::Json;
+use crate::operations::Operations;
+use crate::{Model, Scenario};
+
+type State = cluster::State<Adapter>;
+
+/// A state of the search.
+struct Searched<'a> {
+    model: &'a Model,
+    state: &'a State,
+}
+
+/// Adds all properties, with the warnings about those that check nothing.
+pub(super) fn with_properties(
+    mut check: Check<Model>,
+    scenario: &Scenario,
+    features: &Features,
+    has_free_calls: bool,
+) -> Check<Model> {
+    for (name, statement) in [
+        (NO_EXCEPTION, "No handler raises an exception."),
+        (ASSERTIONS, "No assertion of a node fails."),
+    ] {
+        check = check
+            .always(name, move |_, state| failure(state, name).is_none())
+            .stated(statement)
+            // A node that has failed takes no more steps, which could hide any other violation.
+            .required()
+            .explains(move |_, state| failure(state, name).unwrap_or_default());
+    }
+    for property in Property::all(scenario, features) {
+        check = with_property(check, &property, has_free_calls);
+        check = with_premises(check, &property, scenario.converges && features.has_view);
+    }
+    if scenario.converges && !features.has_view {
+        let warning = "`converges` is not checked: the node has no `view` at its start; set `converges = false`";
+        check = check.warn_unless(warning, |_, _| false);
+    }
+    if has_free_calls && features.has_ops && !features.has_offers {
+        let warning = "no call is made, because the node offers no `ops`; list the calls, or set `calls` to 0";
+        check = check.warn_unless(warning, |model, state| {
+            model.protocol.max_calls == Some(0)
+                || state.clients().iter().any(|client| client.made > 0)
+        });
+    }
+    check
+}
+
+fn with_property(check: Check<Model>, property: &Property, has_free_calls: bool) -> Check<Model> {
+    let name = property.name();
+    let checked = property.clone();
+    let holds = move |model: &Model, state: &State| Searched { model, state }.satisfies(&checked);
+    let check = match (property.kind(), property) {
+        (Kind::Sometimes, _) => return check.sometimes(name, holds),
+        (Kind::Always, _) => check.always(name, holds),
+        // A node need not offer as many free calls as the scenario allows, but it must take all listed ones.
+        (_, Property::CallsReturn) if !has_free_calls => check.eventually(name, holds),
+        _ => check.eventually_always(name, holds),
+    };
+    let property = property.clone();
+    check
+        .stated(property.statement())
+        .explains(move |model, state| Searched { model, state }.explanation(&property))
+}
+
+fn with_premises(
+    mut check: Check<Model>,
+    property: &Property,
+    has_final_view: bool,
+) -> Check<Model> {
+    match property {
+        Property::Predicate(it) if it.reads_calls && it.kind == Kind::Always => check.premise(
+            format!("`{}` is vacuous: no call returns", it.name),
+            |_, state| state.ghost().operations.replies().next().is_some(),
+        ),
+        Property::Consistent(consistency) => {
+            for (warning, premise) in consistency.level.premises() {
+                check = check.premise(warning, move |_, state| {
+                    premise(&successful(&state.ghost().operations))
+                });
+            }
+            let Some(name) = consistency
+                .level
+                .final_property()
+                .filter(|_| !has_final_view)
+            else {
+                return check;
+            };
+            let warning =
+                format!("`{name}` is not checked: it needs a `view`, and `converges = true`");
+            check.premise(warning, |_, _| false)
+        }
+        Property::Quiesces => check.premise(
+            "`quiesces` is vacuous: no message is sent",
+            |model, state| !model.nothing_in_flight(state),
+        ),
+        _ => check,
+    }
+}
+
+/// Explains the failure of a handler that violates the property with this name, if there is one.
+fn failure(state: &State, property: &str) -> Option<String> {
+    state.machines().find_map(|(node, machine)| {
+        let Phase::Failed(failure) = &machine.phase else {
+            return None;
+        };
+        let (violated, why) = table::failure(node as u8, failure);
+        (violated == property).then_some(why)
+    })
+}
+
+impl Searched<'_> {
+    /// Returns whether a property's predicate holds. The failure of a node is reported once, not as one of liveness too.
+    fn satisfies(&self, property: &Property) -> bool {
+        let Searched { model, state } = self;
+        let holds = || property.violation(self).is_none();
+        let has_failed = || state.machines().any(|(_, node)| node.has_failed());
+        // A node that is in the middle of its start has no view yet, but is not down.
+        let is_starting = || {
+            !model.protocol.is_simplified && state.machines().any(|(_, node)| node.state.is_none())
+        };
+        match (property, property.kind()) {
+            (Property::Predicate(_), Kind::Sometimes) => !is_starting() && holds(),
+            (Property::Predicate(_), Kind::Always) => is_starting() || holds(),
+            (Property::Predicate(_), _) => has_failed() || is_starting() || holds(),
+            (Property::Consistent(_), _) => holds(),
+            (Property::Quiesces, _) => holds() || state.ghost().has_failed,
+            (Property::FinalView(..), _) => has_failed() || holds(),
+            _ => holds() || has_failed(),
+        }
+    }
+
+    fn explanation(&self, property: &Property) -> String {
+        let text = property.explanation(self, &property.violation(self).unwrap_or_default());
+        let has_ticks = |(_, machine)| !self.model.protocol.ticks(machine).is_empty();
+        match property {
+            Property::Quiesces if self.state.machines().any(has_ticks) => {
+                text + "; if timers send them, bound those with `timer_firings`"
+            }
+            Property::Quiesces => text + ", although no timer fires",
+            _ => text,
+        }
+    }
+}
+
+impl Observation for Searched<'_> {
+    fn nodes(&self) -> u8 {
+        self.state.hosts.len() as u8
+    }
+
+    fn is_running(&self, node: u8) -> bool {
+        self.state.machine(node.into()).is_some()
+    }
+
+    fn view(&self, node: u8) -> Option<&Json> {
+        self.state
+            .machine(node.into())?
+            .state
+            .as_ref()?
+            .view
+            .as_ref()
+    }
+
+    fn operations(&self) -> &Operations {
+        &self.state.ghost().operations
+    }
+
+    fn has_unknown_outcome(&self) -> bool {
+        self.state.ghost().has_unknown_outcome
+    }
+
+    fn is_quiet(&self) -> bool {
+        self.model.nothing_in_flight(self.state)
+    }
+
+    fn have_calls_returned(&self) -> bool {
+        match self.model.protocol.max_calls {
+            Some(_) => !self.model.some_client_waits(self.state),
+            None => self.model.clients_done(self.state),
+        }
+    }
+
+    fn open_calls(&self) -> Vec<(String, u8)> {
+        let clients = self.model.bounds.clients.iter().zip(self.state.clients());
+        let waiting = clients.filter(|(_, client)| client.waiting);
+        let calls = waiting.map(|(program, client)| {
+            let call = match &program.calls[usize::from(client.made) - 1] {
+                Call::Body(body) => format!("the call {body}"),
+                Call::Offered => format!("call {}", client.made),
+            };
+            (call, program.node as u8)
+        });
+        calls.collect()
+    }
+
+    fn evaluate(&self, evaluation: Evaluation) -> Option<String> {
+        self.model.protocol.table.violation(evaluation)
+    }
+
+    fn check_history(&self, consistency: Consistency, check: &HistoryCheck<'_>) -> Option<String> {
+        check(consistency).unwrap_or_else(|why| self.model.protocol.table.abort(why))
+    }
+}
