@@ -1,4 +1,4 @@
-//! Adapts the live nodes of a program to the walks of the CRDT check.
+//! The steps of a replica in a walk, which a live process takes.
 //!
 //! Messages and views are [`Pending`], so that a walk waits for the program only when it needs the next operations or
 //! the content of a message.
@@ -6,70 +6,38 @@
 use std::cell::Cell;
 use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
-use std::panic::resume_unwind;
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 
-use concord_checker::crdt::{Convergence, Replicated};
-use concord_checker::simulator::{Execution, Profile, Scope, Setup, Simulator};
-use concord_node::internal::{Answer, CrdtOptions, Event, Failure, Json, Wanted};
+use concord_checker::crdt::Convergence;
+use concord_node::internal::{CrdtOptions, Event, Json, Wanted};
 use serde_json::json;
 
+use super::replica::{Replica, Source, left_out, required, succeeded};
 use crate::session::{Pending, Remote, Sessions};
 
-/// Returns the check of live replicas with the callbacks that the options need, and without bounds.
-pub(crate) fn convergence(
-    sessions: &Arc<Sessions>,
+/// Adds the callbacks that only walks use.
+pub(super) fn with_walk_steps(
+    check: Convergence<Replica<Live>>,
     options: &CrdtOptions,
-    fixed_ops: Option<Arc<[Json]>>,
-) -> Convergence<Replica> {
-    let sessions = Arc::clone(sessions);
-    let syncs = options.merges.max(options.requests) > Some(0);
-    let new = move |node: usize, nodes: usize| {
-        let place = [node as u8, nodes as u8];
-        let remote = sessions.remote(place[0], place[1]);
-        remote.push(Event::Start, None);
-        succeeded(&remote.finish());
-        Replica {
-            remote,
-            place,
-            calls: 0,
-            fixed_ops: fixed_ops.clone(),
-            offered: Cell::default(),
-            syncs,
-        }
-    };
-    let mut check = Convergence::sized(new)
-        .flush(|replica: &Replica| _ = succeeded(&replica.remote.finish()))
-        .reloads(options.reloads, |replica: Replica| {
-            replica.push(Event::Restart { durable: None });
-            replica
-        });
-    if let Some(count) = options.merges {
-        check = check.merges(count, |replica| replica.fire_timers(&replica.remote.fork()));
-    }
-    if let Some(count) = options.requests {
-        let request = |replica: &mut Replica| {
-            replica.offered.take();
-            replica.fire_timers(&replica.remote)
-        };
-        check = check.requests(count, request, Replica::reply);
-    }
+) -> Convergence<Replica<Live>> {
+    let call =
+        |replica: &mut Replica<Live>, kind: &str| replica.call(Json::new(json!({ "type": kind })));
+    let mut check = check.flush(|replica| _ = succeeded(&replica.source.remote.finish()));
     if options.transactions {
-        let begin = |replica: &mut Replica| _ = replica.call(Json::new(json!({ "type": "begin" })));
-        let commit = |replica: &mut Replica| replica.call(Json::new(json!({ "type": "commit" })));
-        check = check.transactions(begin, commit);
+        check = check.transactions(
+            move |replica| _ = call(replica, "begin"),
+            move |replica| call(replica, "commit"),
+        );
     }
     if options.batches {
-        check = check.batches(|messages: &[&Message]| Message {
-            from: messages[0].from,
-            steps: messages.iter().flat_map(|it| it.steps.clone()).collect(),
-            is_batch: true,
+        check = check.batches(|batches: &[&Batch]| Batch {
+            steps: batches.iter().flat_map(|it| it.steps.clone()).collect(),
+            is_merged: true,
+            ..*batches[0]
         });
     }
     if options.garbage_collection {
-        let collect =
-            |replica: &mut Replica| _ = replica.call(Json::new(json!({ "type": "collect" })));
-        check = check.garbage_collection(collect);
+        check = check.garbage_collection(move |replica| _ = call(replica, "collect"));
     }
     if options.unicode {
         check.unicode()
@@ -78,71 +46,54 @@ pub(crate) fn convergence(
     }
 }
 
-pub(crate) struct Replica {
+pub(super) struct Live {
     remote: Remote,
-    /// The index of the node, and the number of nodes.
-    place: [u8; 2],
-    /// The number of calls so far, also across restarts.
-    calls: u32,
-    /// The operations to use if the node offers no `ops` itself.
-    fixed_ops: Option<Arc<[Json]>>,
+    node: u8,
     /// The answer with the `ops` since the last input, if they were requested.
     offered: Cell<Option<Pending>>,
-    /// Whether operations can also travel by sync.
-    syncs: bool,
 }
 
-/// The messages that some steps of one node have sent.
-pub(crate) struct Message {
+pub(super) struct Batch {
     from: u8,
     steps: Vec<Pending>,
+    is_call: bool,
     /// Whether a receiver gets its messages in one input.
-    is_batch: bool,
+    is_merged: bool,
 }
-
-/// A call whose `"$fresh"` is not yet replaced.
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Offer(Json, Option<char>);
 
 #[derive(Clone)]
-pub(crate) struct View(Pending);
+pub(super) struct View(Pending);
 
-/// Returns an answer. An exception of the node becomes a panic, which the check reports with its steps.
-fn succeeded(answer: &Answer) -> &Answer {
-    match &answer.failure {
-        Some(Failure::Error(text) | Failure::Assertion(text)) => {
-            resume_unwind(Box::new(text.trim_end().to_owned()))
+impl Live {
+    pub(super) fn start(sessions: &Arc<Sessions>, node: u8, nodes: u8) -> Self {
+        let remote = sessions.remote(node, nodes);
+        remote.push(Event::Start, None);
+        succeeded(&remote.finish());
+        Live {
+            remote,
+            node,
+            offered: Cell::default(),
         }
-        None => answer,
     }
-}
 
-impl Replica {
-    fn push(&self, event: Event) {
+    /// Sends an input, and requests its answer.
+    fn step(&self, event: Event) -> Pending {
         self.offered.take();
         self.remote.push(event, None);
+        self.remote.request(Wanted::default())
     }
 
-    fn message(&self, steps: Vec<Pending>) -> Message {
-        Message {
-            from: self.place[0],
+    fn batch(&self, steps: Vec<Pending>) -> Batch {
+        Batch {
+            from: self.node,
             steps,
-            is_batch: false,
+            is_call: false,
+            is_merged: false,
         }
-    }
-
-    fn call(&mut self, body: Json) -> Option<Message> {
-        let [node, nodes] = self.place.map(u32::from);
-        let id = self.calls * nodes + node;
-        self.calls += 1;
-        self.push(Event::Call { id, body });
-        let step = self.remote.request(Wanted::default());
-        let is_silent = self.syncs && succeeded(step.get()).sends.is_empty();
-        (!is_silent).then(|| self.message(vec![step]))
     }
 
     /// Fires the timers of this node or of its copy.
-    fn fire_timers(&self, remote: &Remote) -> Message {
+    fn timers_of(&self, remote: &Remote) -> Batch {
         let last = remote.finish();
         let steps = succeeded(&last).status.timers.iter().map(|timer| {
             let name = timer.name.clone();
@@ -151,45 +102,25 @@ impl Replica {
             succeeded(step.get());
             step
         });
-        self.message(steps.collect())
-    }
-
-    /// Delivers a request, and returns the messages in response.
-    fn reply(&mut self, request: &Message) -> Message {
-        let steps = self.bodies(request).into_iter().map(|body| {
-            let from = request.from;
-            self.push(Event::Receive { from, body });
-            self.remote.request(Wanted::default())
-        });
-        self.message(steps.collect())
+        self.batch(steps.collect())
     }
 
     /// Returns the bodies for this node.
-    fn bodies(&self, message: &Message) -> Vec<Json> {
-        let sends = message
+    fn bodies(&self, batch: &Batch) -> Vec<Json> {
+        let sends = batch
             .steps
             .iter()
             .flat_map(|step| &succeeded(step.get()).sends);
-        let own = sends.filter(|(to, _)| *to == self.place[0]);
+        let own = sends.filter(|(to, _)| *to == self.node);
         own.map(|(_, body)| body.clone()).collect()
     }
 }
 
-impl Replicated for Replica {
-    type Op = Offer;
-    type Message = Message;
-    type Value = View;
+impl Source for Live {
+    type Batch = Batch;
+    type View = View;
 
-    fn ops(&self, fresh: char) -> Vec<Offer> {
-        let offers = |ops: &[Json]| {
-            let updates = ops.iter().filter(|op| op["type"] != "read");
-            updates
-                .map(|op| Offer(op.clone(), op.has_fresh().then_some(fresh)))
-                .collect()
-        };
-        if let Some(ops) = &self.fixed_ops {
-            return offers(ops);
-        }
+    fn ops<T>(&self, read: impl FnOnce(&[Json]) -> T) -> T {
         let wanted = Wanted {
             ops: true,
             ..Wanted::default()
@@ -198,27 +129,29 @@ impl Replicated for Replica {
             .offered
             .take()
             .unwrap_or_else(|| self.remote.request(wanted));
-        let offers = offers(&succeeded(answer.get()).status.ops);
+        let result = read(&succeeded(answer.get()).status.ops);
         self.offered.set(Some(answer));
-        offers
+        result
     }
 
-    fn apply(&mut self, op: &Offer) -> Option<Message> {
-        self.call(op.body())
+    fn call(&mut self, call: Event, syncs: bool) -> Option<Batch> {
+        let step = self.step(call);
+        // Without a sync, an empty batch is delivered like no batch, so the walk need not wait for the answer.
+        let is_silent = syncs && succeeded(step.get()).sends.is_empty();
+        (!is_silent).then(|| Batch {
+            is_call: true,
+            ..self.batch(vec![step])
+        })
     }
 
-    fn receive(&mut self, message: &Message) {
-        let mut bodies = self.bodies(message);
-        let from = message.from;
-        let mut sends = message.steps.iter().flat_map(|step| &step.get().sends);
-        // A peer without a message would wrongly count as up to date.
-        if bodies.is_empty() && !self.syncs && sends.any(|(to, _)| *to != from) {
-            let node = self.place[0];
-            self.remote.abort(&format!(
-                "the CRDT check needs a message to every other node, but node {from} sends none to node {node} from a call"
-            ));
+    fn receive(&mut self, batch: &Batch) {
+        let mut bodies = self.bodies(batch);
+        let from = batch.from;
+        let mut sends = batch.steps.iter().flat_map(|step| &step.get().sends);
+        if bodies.is_empty() && batch.is_call && sends.any(|(to, _)| *to != from) {
+            self.remote.abort(&left_out(from, self.node, "a call"));
         }
-        if message.is_batch && bodies.len() > 1 {
+        if batch.is_merged && bodies.len() > 1 {
             bodies = vec![Json::new(json!({ "type": "batch", "messages": bodies }))];
         }
         for body in bodies {
@@ -227,45 +160,45 @@ impl Replicated for Replica {
         }
     }
 
-    fn value(&self) -> View {
+    fn restart(&mut self) {
+        self.offered.take();
+        self.remote.push(Event::Restart { durable: None }, None);
+    }
+
+    fn fire_timers(&mut self) -> Batch {
+        self.offered.take();
+        self.timers_of(&self.remote)
+    }
+
+    fn send_state(&self) -> Batch {
+        self.timers_of(&self.remote.fork())
+    }
+
+    fn reply(&mut self, request: &Batch) -> Batch {
+        let from = request.from;
+        let bodies = self.bodies(request).into_iter();
+        self.batch(
+            bodies
+                .map(|body| self.step(Event::Receive { from, body }))
+                .collect(),
+        )
+    }
+
+    fn view(&self) -> View {
         View(self.remote.request(Wanted {
             view: true,
             ..Wanted::default()
         }))
     }
-}
 
-impl Offer {
-    pub(crate) fn body(&self) -> Json {
-        self.1
-            .map_or_else(|| self.0.clone(), |fresh| self.0.with_fresh(fresh))
-    }
-}
-
-/// Writes the text of the [body](Offer::body), without building it.
-impl Debug for Offer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Some(fresh) = self.1 else {
-            return f.write_str(self.0.text());
-        };
-        let mut parts = self.0.text().split("\"$fresh\"");
-        f.write_str(parts.next().unwrap_or_default())?;
-        parts.try_for_each(|part| write!(f, "\"{fresh}\"{part}"))
-    }
-}
-
-impl View {
-    pub(crate) fn json(&self) -> &Json {
-        let view = succeeded(self.0.get()).status.view.as_ref();
-        view.unwrap_or_else(|| {
-            concord_checker::checker::abort_check("the CRDT check needs a `view` in every answer")
-        })
+    fn json(view: &View) -> &Json {
+        required(succeeded(view.0.get()).status.view.as_ref())
     }
 }
 
 impl PartialEq for View {
     fn eq(&self, other: &Self) -> bool {
-        self.json() == other.json()
+        Live::json(self) == Live::json(other)
     }
 }
 
@@ -273,54 +206,12 @@ impl Eq for View {}
 
 impl Hash for View {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.json().hash(hasher);
+        Live::json(self).hash(hasher);
     }
 }
 
 impl Debug for View {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.json().fmt(f)
-    }
-}
-
-/// A simulator that refuses a node that does not fit the CRDT model: by a small search, and again before each finding.
-/// Walks would report such a node as diverging, because they lose the messages that it sends on receipt.
-pub(crate) struct Validated {
-    pub(crate) simulator: Arc<dyn Simulator>,
-    pub(crate) sessions: Arc<Sessions>,
-    /// Runs the search, and aborts the check if that does.
-    pub(crate) validate: Box<dyn Fn() + Send + Sync>,
-    pub(crate) restrictions: Vec<&'static str>,
-    pub(crate) once: Once,
-}
-
-impl Simulator for Validated {
-    fn checks(&self, property: &str) -> bool {
-        self.simulator.checks(property)
-    }
-
-    fn open_bound(&self, scope: &Scope) -> Option<(&'static str, u64)> {
-        self.simulator.open_bound(scope)
-    }
-
-    fn profile(&self, scope: &Scope) -> Profile {
-        self.once.call_once_force(|_| (self.validate)());
-        let mut profile = self.simulator.profile(scope);
-        let restrictions = self
-            .restrictions
-            .iter()
-            .chain(&["messages sent on receipt are lost"]);
-        profile
-            .restrictions
-            .extend(restrictions.map(|text| (*text).to_owned()));
-        profile
-    }
-
-    fn start(&self, setup: Setup<'_>) -> Box<dyn Execution> {
-        self.simulator.start(setup)
-    }
-
-    fn confirm(&self, repeat: &dyn Fn() -> bool) {
-        self.sessions.check_side_messages(repeat);
+        Live::json(self).fmt(f)
     }
 }

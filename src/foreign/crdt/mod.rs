@@ -1,0 +1,254 @@
+//! Adapts a node program, which runs as a child process, to the CRDT check.
+//!
+//! One [`Replica`] serves the search and the walks. Its steps come from the [`table`] or from a [`live`] process.
+
+mod live;
+mod replica;
+mod table;
+
+use std::sync::{Arc, Once};
+
+use concord_checker::Check;
+use concord_checker::checker::{Checkable as _, abort_check};
+use concord_checker::cluster::letter;
+use concord_checker::crdt::{self, Convergence, ConvergenceModel};
+use concord_checker::simulator::{Execution, Profile, Scope, Setup, Simulator};
+use concord_node::internal::{
+    CrdtOptions, Delivery, Evaluation, Features, Json, LiveRuntime as _, Table, with_facts,
+};
+
+use self::live::Live;
+use self::replica::{Offer, Replica, Source};
+use self::table::Memoized;
+use crate::session::Sessions;
+use crate::side_messages::SideMessages;
+use crate::{Scenario, specifications};
+
+/// The size of the search that precedes the walks.
+const VALIDATED_OPERATIONS: usize = 2;
+const VALIDATED_STATES: usize = 1_000;
+
+pub(crate) fn check(
+    table: &Arc<Table>,
+    sessions: &Arc<Sessions>,
+    scenario: &Scenario,
+    options: &CrdtOptions,
+    features: &Features,
+) -> Check<ConvergenceModel> {
+    let listed = scenario
+        .listed_calls()
+        .unwrap_or_else(|| vec![vec![Json::new(1)]]);
+    let mut calls = listed.concat();
+    calls.sort();
+    calls.dedup();
+    let fixed_ops: Option<Arc<[Json]>> = (!features.has_ops).then(|| calls.into());
+    let side_messages = Arc::new(SideMessages::new(Arc::clone(table)));
+    let steps = Arc::clone(table);
+    let is_causal = delivery(options) == crdt::Delivery::Causal;
+    let start = move |node, nodes| Memoized::start(&steps, &side_messages, is_causal, node, nodes);
+    let searched = convergence(start, table, scenario, options, fixed_ops.clone());
+    let processes = Arc::clone(sessions);
+    let start = move |node, nodes| Live::start(&processes, node, nodes);
+    let live = convergence(start, table, scenario, options, fixed_ops);
+    let mut live = live::with_walk_steps(live, options).audit(scenario.audit);
+    for name in invariants(features) {
+        let sessions = Arc::clone(sessions);
+        live = live.walk_invariant(name, move |views| {
+            let views = views.iter().map(|view| Live::json(view).clone());
+            violation(name, views.collect(), |evaluation| {
+                sessions.violation(&evaluation)
+            })
+        });
+    }
+    let timers = if options.merges.or(options.requests).is_some() {
+        "timers fire only to sync, all at once"
+    } else {
+        "no timers"
+    };
+    let mut restrictions = vec![
+        "atomic sends, which arrive together",
+        "messages of starts and restarts are lost",
+    ];
+    restrictions.extend(
+        options
+            .merges
+            .map(|_| "a merge leaves its sender unchanged"),
+    );
+    restrictions.push(timers);
+    let mut check = with_invariants(searched.model(), table, features);
+    for restriction in &restrictions {
+        check = check.restriction(*restriction);
+    }
+    for steps in live.walk_only_steps() {
+        check = check.restriction(steps);
+    }
+    let small = searched.operations(VALIDATED_OPERATIONS).model();
+    let table = Arc::clone(table);
+    let validate = move || {
+        // A violation is left to the walks.
+        let _ = small.clone().check().max_states(VALIDATED_STATES).run();
+        if let Some(error) = table.error() {
+            abort_check(error);
+        }
+    };
+    check.simulator(Arc::new(Validated {
+        simulator: live.simulator(),
+        sessions: Arc::clone(sessions),
+        validate: Box::new(validate),
+        restrictions,
+        once: Once::new(),
+    }))
+}
+
+fn delivery(options: &CrdtOptions) -> crdt::Delivery {
+    match options.delivery {
+        None if options.merges.max(options.requests) > Some(0) => crdt::Delivery::Never,
+        None | Some(Delivery::Causal) => crdt::Delivery::Causal,
+        Some(Delivery::PerSender) => crdt::Delivery::PerSender,
+        Some(Delivery::Any) => crdt::Delivery::Any,
+        Some(Delivery::Never) => crdt::Delivery::Never,
+    }
+}
+
+/// Returns the check of replicas that `start` creates, with the bounds, callbacks and specifications of the options.
+fn convergence<S: Source>(
+    start: impl Fn(u8, u8) -> S + Send + Sync + 'static,
+    table: &Arc<Table>,
+    scenario: &Scenario,
+    options: &CrdtOptions,
+    fixed_ops: Option<Arc<[Json]>>,
+) -> Convergence<Replica<S>> {
+    // A budget of 0 counts too, because `--bound` can raise it.
+    let syncs = options.merges.or(options.requests).is_some();
+    let new = move |node: usize, nodes: usize| {
+        let source = start(node as u8, nodes as u8);
+        Replica::new(source, node as u32, nodes as u32, fixed_ops.clone(), syncs)
+    };
+    let replicas = scenario.node_count().into();
+    let mut check = Convergence::sized(new)
+        .default_replicas(replicas)
+        .delivery(delivery(options))
+        .duplicates(options.duplicates)
+        .reloads(options.reloads, |mut replica: Replica<S>| {
+            replica.source.restart();
+            replica
+        });
+    if !scenario.has_open_nodes() {
+        check = check.replicas(replicas);
+    }
+    if let Some(operations) = options.operations {
+        check = check.operations(operations);
+    }
+    if let Some(count) = options.merges {
+        check = check.merges(count, |replica| replica.source.send_state());
+    }
+    if let Some(count) = options.requests {
+        check = check.requests(
+            count,
+            |replica| replica.source.fire_timers(),
+            |replica, request| replica.source.reply(request),
+        );
+    }
+    for name in options.specifications() {
+        let specification = specifications::named(table, name.as_str().unwrap_or_default());
+        let body = |op: &Offer| Some(op.body());
+        check = check.satisfies(specification.project(body, |view| S::json(view).clone()));
+    }
+    check
+}
+
+/// Returns the names of the node's invariants that read only the views.
+fn invariants(features: &Features) -> Vec<&'static str> {
+    let predicates = features.predicates.iter();
+    let invariants = predicates.filter(|predicate| !predicate.reads_calls);
+    invariants.map(|predicate| predicate.name).collect()
+}
+
+/// Returns why the views violate an invariant, if `evaluate` says that they do.
+fn violation(
+    name: &'static str,
+    views: Vec<Json>,
+    evaluate: impl FnOnce(Evaluation) -> Option<String>,
+) -> Option<String> {
+    let why = evaluate(Evaluation {
+        name,
+        views: views.iter().cloned().map(Some).collect(),
+        operations: None,
+    })?;
+    let readings = (0..).zip(views);
+    let readings = readings.map(|(node, view)| format!("{} reads {view}", letter(node)));
+    Some(with_facts(&why, Vec::from_iter(readings).join(", ")))
+}
+
+/// Returns the check of the model and of the node's invariants.
+fn with_invariants(
+    mut model: ConvergenceModel,
+    table: &Arc<Table>,
+    features: &Features,
+) -> Check<ConvergenceModel> {
+    let names = invariants(features);
+    if !names.is_empty() {
+        // An invariant reads all nodes at once, so it needs every interleaving.
+        model = model.unreduced();
+    }
+    let mut check = model.check();
+    for name in names {
+        let table = Arc::clone(table);
+        let violation = move |model: &ConvergenceModel, state: &_| {
+            // A node that has failed has no view, and violates `no_panic` instead.
+            let views = model.views(state).into_iter();
+            let views = views.map(|(_, text)| serde_json::from_str(&text).ok());
+            violation(name, views.collect::<Option<_>>()?, |evaluation| {
+                table.violation(evaluation)
+            })
+        };
+        let explanation = violation.clone();
+        check = check
+            .always(name, move |model, state| violation(model, state).is_none())
+            .stated("This invariant of the node holds for the views of all nodes.")
+            .explains(move |model, state| explanation(model, state).unwrap_or_default());
+    }
+    check
+}
+
+/// A simulator that refuses a node that does not fit the CRDT model: by a small search, and again before each finding.
+/// Walks would report such a node as diverging, because they lose the messages that it sends on receipt.
+struct Validated {
+    simulator: Arc<dyn Simulator>,
+    sessions: Arc<Sessions>,
+    /// Runs the search, and aborts the check if that does.
+    validate: Box<dyn Fn() + Send + Sync>,
+    restrictions: Vec<&'static str>,
+    once: Once,
+}
+
+impl Simulator for Validated {
+    fn checks(&self, property: &str) -> bool {
+        self.simulator.checks(property)
+    }
+
+    fn open_bound(&self, scope: &Scope) -> Option<(&'static str, u64)> {
+        self.simulator.open_bound(scope)
+    }
+
+    fn profile(&self, scope: &Scope) -> Profile {
+        self.once.call_once_force(|_| (self.validate)());
+        let mut profile = self.simulator.profile(scope);
+        let restrictions = self
+            .restrictions
+            .iter()
+            .chain(&["messages sent on receipt are lost"]);
+        profile
+            .restrictions
+            .extend(restrictions.map(|text| (*text).to_owned()));
+        profile
+    }
+
+    fn start(&self, setup: Setup<'_>) -> Box<dyn Execution> {
+        self.simulator.start(setup)
+    }
+
+    fn confirm(&self, repeat: &dyn Fn() -> bool) {
+        self.sessions.check_side_messages(repeat);
+    }
+}
