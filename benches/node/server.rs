@@ -8,6 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use common::resp::durable_server;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -75,18 +76,8 @@ impl Server {
         // The path of a socket must be short.
         let sockets = TempDir::new().expect("a folder");
         let socket = sockets.path().join("socket");
-        let child = Command::new(program)
-            .args([
-                "--port",
-                "0",
-                "--appendonly",
-                "yes",
-                "--appendfsync",
-                "always",
-                "--save",
-                "",
-                "--dir",
-            ])
+        let child = durable_server(program)
+            .args(["--port", "0", "--dir"])
             .arg(folder)
             .arg("--unixsocket")
             .arg(&socket)

@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use common::resp::{Client, encode};
+use common::resp::{Client, durable_server, encode};
 use tempfile::TempDir;
 
 /// Returns the name that `valkey-benchmark` gives the key with this number.
@@ -98,9 +98,8 @@ impl Server {
     pub(crate) fn valkey() -> Self {
         let address = &free_addresses(1)[0];
         let (host, port) = address.split_once(':').expect("a host and a port");
-        let mut command = Command::new("valkey-server");
-        command.args(["--bind", host, "--port", port, "--save", ""]);
-        command.args(["--appendonly", "yes", "--appendfsync", "always"]);
+        let mut command = durable_server("valkey-server");
+        command.args(["--bind", host, "--port", port]);
         Self::start(command, address, String::new())
     }
 

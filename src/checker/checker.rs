@@ -61,7 +61,9 @@ pub use concord_search::proof::{Attempt, Prover};
 pub use concord_search::proof::{Induction, Method, Proof};
 pub use concord_search::sampling::{FindingGroup, Sampling};
 #[doc(hidden)]
-pub use concord_search::time::{Workers, stopwatch};
+pub use concord_search::time::{Deadline, Workers, stopwatch};
+#[doc(hidden)]
+pub use concord_search::{invalid::catch_mistake, limits::Clock, model::short_type_name};
 
 /// A deprecated alias of [`SearchError`].
 #[deprecated(note = "renamed to `SearchError`")]

@@ -1,11 +1,11 @@
 //! Builds the check of a node in Rust.
 
-use std::any::{Any, type_name};
+use std::any::Any;
 use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::sync::Arc;
 
-use concord_checker::checker::{Kind, Walks, abort_check, catch_panic};
+use concord_checker::checker::{Kind, Walks, abort_check, catch_panic, short_type_name};
 use concord_checker::cluster::Cluster;
 use concord_checker::{Check, Checked};
 
@@ -170,7 +170,7 @@ impl<N: Node> Nodes<N> {
         let runtime: Arc<dyn Runtime> = live.clone();
         let new_table = Box::new(move || Table::new(new_driver(), Arc::clone(&runtime)));
         check(
-            type_name::<N>(),
+            short_type_name::<N>(),
             new_table,
             live,
             &self.scenario,
@@ -203,7 +203,7 @@ impl<N: Node> Nodes<N> {
 }
 
 fn check(
-    type_name: &str,
+    name: String,
     new_table: Box<dyn Fn() -> Arc<Table> + Send + Sync>,
     live: Arc<dyn LiveRuntime>,
     scenario: &Scenario,
@@ -213,8 +213,6 @@ fn check(
     // The table keeps an error of the start, and the search reports it.
     let mut features = Features::of(&table, scenario).unwrap_or_default();
     features.predicates = predicates;
-    let path = type_name.split('<').next().unwrap_or(type_name);
-    let name = path.rsplit("::").next().unwrap_or(path);
     let diagnostics = Diagnostics::new(&table, scenario, Language::Rust, move || Ok(new_table()));
     let check = properties::check(&table, scenario, &features);
     let simulator = NodeSimulator::new(&table, live, scenario, &features);

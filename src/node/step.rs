@@ -146,6 +146,13 @@ pub struct Timer {
     pub duration: Option<Duration>,
 }
 
+impl Timer {
+    /// Returns whether this timer has a duration, and a step that leaves these timers set has cancelled or restarted it.
+    pub(crate) fn is_ended(&self, timers: &[Timer], resets: &[Option<String>]) -> bool {
+        self.duration.is_some() && (!timers.contains(self) || resets.contains(&self.name))
+    }
+}
+
 /// The place of a cloned node in its store. The index depends on the order of the search, so it is not hashed.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Snapshot {

@@ -1,11 +1,11 @@
 //! Runs the parts of a proof, and combines their results into a verdict.
 
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::thread;
 
 use concord_checker::Check;
-use concord_checker::checker::{CORRECT, Limits, Saved, SearchError};
+use concord_checker::checker::{CORRECT, Limits, Saved, catch_mistake};
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 
@@ -72,10 +72,7 @@ fn isolated<T: Send>(run: impl FnOnce() -> Result<T, Halt> + Send) -> Result<T, 
 
 /// Returns the result of `run`, or the reason with which it has aborted the check.
 pub(crate) fn catch_abort<T>(run: impl FnOnce() -> T) -> Result<T, String> {
-    catch_unwind(AssertUnwindSafe(run)).map_err(|panic| match SearchError::of_panic(&*panic) {
-        Some(SearchError::Invalid { why }) => why,
-        _ => resume_unwind(panic),
-    })
+    catch_mistake(run).map_err(|error| error.to_string())
 }
 
 fn attempt(proof: &Proof, limits: &Limits, report: &mut Report) -> Result<(), Halt> {

@@ -2,10 +2,25 @@
 
 use std::io::{self, BufRead, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
+use std::process::Command;
 
 use serde_json::{Value, json};
 
 use crate::served::PATIENCE;
+
+/// Returns the command of a server such as `valkey-server` that syncs before every reply, as a counter node does.
+pub fn durable_server(program: &str) -> Command {
+    let mut command = Command::new(program);
+    command.args([
+        "--appendonly",
+        "yes",
+        "--appendfsync",
+        "always",
+        "--save",
+        "",
+    ]);
+    command
+}
 
 /// A connection. Replies become JSON: an error is `{"error":TEXT}`, a map is a flat array, and each byte of a string
 /// is one character.

@@ -1,36 +1,24 @@
 //! Tests of the command line for a program's own proofs.
 
-use std::ffi::OsString;
 use std::fs;
 use std::process::Command;
 
-use concord_cli::{Console, prove_command_with};
+use concord_cli::prove_command_with;
 use concord_prove::Proof;
 use serde_json::Value;
 
 use crate::assert_contains;
+use crate::console::run_with;
 use crate::installed::is_installed;
 use crate::types::counter::{self, Counter};
 
 /// Runs the command, asserts its exit code, and returns its output followed by its diagnostics.
 #[track_caller]
 fn command(proof: Proof, arguments: &str, code: u8) -> String {
-    let words = ["counters"].into_iter().chain(arguments.split_whitespace());
-    let mut output = Vec::new();
-    let mut errors = Vec::new();
-    let mut console = Console {
-        input: &mut std::io::empty(),
-        output: &mut output,
-        errors: &mut errors,
-        width: None,
-        interrupt: Default::default(),
-        owns_process: false,
-    };
-    let found = prove_command_with([proof], words.map(OsString::from), &mut console);
-    let text = String::from_utf8([output, errors].concat()).unwrap();
-    let text = anstream::adapter::strip_str(&text).to_string();
-    assert_eq!(found, code, "{arguments}\n{text}");
-    text
+    let text = run_with("counters", arguments, code, |words, console| {
+        prove_command_with([proof], words, console)
+    });
+    anstream::adapter::strip_str(&text).to_string()
 }
 
 fn correct() -> Proof {

@@ -8,6 +8,9 @@
 
 mod collections;
 mod command;
+#[path = "../checker/command/console.rs"]
+#[allow(dead_code, reason = "these tests have no models")]
+mod console;
 mod installed;
 mod integers;
 mod lockstep;

@@ -5,7 +5,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_search::model::Deepening;
+use concord_search::model::{Deepening, short_type_name};
 use concord_search::readable;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -629,10 +629,8 @@ fn default_readable<T: Debug>(value: &T, repeated: &[&str]) -> Value {
         return changing(value);
     }
     let mut shown = readable::without(readable::of(value), repeated);
-    let type_name = std::any::type_name::<T>().split('<').next();
     if let Some(fields) = shown.as_object_mut()
-        && fields.get(readable::NAME).and_then(Value::as_str)
-            == type_name.and_then(|it| it.rsplit("::").next())
+        && fields.get(readable::NAME).and_then(Value::as_str) == Some(&short_type_name::<T>())
     {
         fields.remove(readable::NAME);
     }

@@ -795,7 +795,8 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Returns the node that handles an enabled action and the cause of its step, or `None` if no node handles it.
-    fn cause(&self, state: &State<P>, action: &Action<P>) -> Option<(usize, Cause<P>)> {
+    #[doc(hidden)]
+    pub fn cause(&self, state: &State<P>, action: &Action<P>) -> Option<(usize, Cause<P>)> {
         let (node, event) = match action {
             ActionOf::Start { node } => return Some((usize::from(*node), Cause::Start)),
             ActionOf::Call { client, call } => {

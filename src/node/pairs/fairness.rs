@@ -364,10 +364,12 @@ impl<'a> Fairness<'a> {
             needs.push(self.event(recipient, Event::Receives(*message)));
         }
         for timer in system.local(from).timers() {
-            let is_kept = system.local(result.after).timers().contains(timer)
-                && (!result.resets.contains(&timer.name)
-                    || defects::has(Defect::RestartedTimersFire));
-            if timer.duration.is_some() && !is_kept {
+            let resets = if defects::has(Defect::RestartedTimersFire) {
+                &[]
+            } else {
+                &result.resets[..]
+            };
+            if timer.is_ended(system.local(result.after).timers(), resets) {
                 events.push(self.event(node, Event::Ends(Tick::Timeout(timer.name.clone()))));
             }
         }

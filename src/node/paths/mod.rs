@@ -4,7 +4,7 @@
 mod merges;
 mod times;
 
-use concord_checker::cluster::{self, Action, ActionOf, Protocol as _, letter, token};
+use concord_checker::cluster::{self, Action, ActionOf, Cause, Protocol as _, letter};
 
 pub(crate) use self::times::times;
 use crate::Model;
@@ -20,22 +20,10 @@ pub(crate) type TimerId = (u8, Option<String>);
 /// Returns the timers with a duration that a transition fires, restarts or cancels. Each of these is fair to the timer:
 /// traffic that keeps restarting a timer can keep it from firing forever.
 pub(crate) fn ended_timers(model: &Model, state: &State, action: &Action<Adapter>) -> Vec<TimerId> {
-    let (node, event) = match action {
-        ActionOf::Call { client, call } => {
-            let client = usize::from(*client);
-            let token = token(client, state.clients[client].made.into());
-            let node = model.bounds.clients[client].node as u8;
-            let call = call.clone();
-            (node, cluster::Event::Call { token, call })
-        }
-        ActionOf::Deliver { to, from, message } | ActionOf::Duplicate { to, from, message } => {
-            let from = usize::from(*from);
-            let message = message.clone();
-            (*to, cluster::Event::Deliver { from, message })
-        }
-        ActionOf::Tick { node, tick } => (*node, cluster::Event::Tick(tick.clone())),
-        _ => return Vec::new(),
+    let Some((node, Cause::Event(event))) = model.cause(state, action) else {
+        return Vec::new();
     };
+    let node = node as u8;
     let mut ended = Vec::new();
     // The handler may wait for a random choice, and so have no result yet.
     if let cluster::Event::Tick(Tick::Timeout(name)) = &event {
@@ -49,10 +37,8 @@ pub(crate) fn ended_timers(model: &Model, state: &State, action: &Action<Adapter
         let adapter = &model.protocol;
         let reaction = adapter.table.react(&adapter.step_of(machine, input));
         let is_ended = |timer: &&Timer| {
-            timer.duration.is_some()
-                && reaction.after.as_ref().is_some_and(|after| {
-                    !after.timers.contains(timer) || reaction.answer.resets.contains(&timer.name)
-                })
+            let after = reaction.after.as_ref();
+            after.is_some_and(|after| timer.is_ended(&after.timers, &reaction.answer.resets))
         };
         let timers = before.timers.iter().filter(is_ended);
         ended.extend(timers.map(|timer| (node, timer.name.clone())));

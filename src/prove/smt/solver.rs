@@ -4,11 +4,10 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
-use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use concord_checker::checker::{Limits, Stop};
+use concord_checker::checker::{Clock, Deadline, Limits, Stop};
 
 use super::lifting::lift;
 use super::script;
@@ -181,18 +180,9 @@ impl Solver {
     }
 
     fn stop(&self) -> Option<Stop> {
-        let is_late = self
-            .limits
-            .timeout
-            .is_some_and(|timeout| self.started.elapsed() >= timeout);
-        let is_interrupted = self
-            .limits
-            .interrupt
-            .as_ref()
-            .is_some_and(|flag| flag.load(Ordering::Relaxed));
-        is_interrupted
-            .then_some(Stop::Interrupt)
-            .or(is_late.then_some(Stop::Time))
+        let stopwatch = &self.started;
+        let end = self.limits.timeout.map(|time| Deadline { stopwatch, time });
+        Clock::until(&self.limits, end).stop()
     }
 }
 
