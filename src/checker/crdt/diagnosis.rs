@@ -50,6 +50,18 @@ pub(super) fn confirm(
     ))
 }
 
+/// Returns the lines that explain every violation in a state.
+pub(super) fn causes(model: &ConvergenceModel, state: &State) -> Vec<String> {
+    let mut causes = vec![panic(state)];
+    causes.extend((0..model.specifications.len()).map(|index| mismatch(model, state, index)));
+    causes.push(diverging_values(state));
+    causes
+        .iter()
+        .flat_map(|cause| cause.lines())
+        .map(str::to_owned)
+        .collect()
+}
+
 /// Returns the cause of a violation of `no_panic`, or an empty string.
 pub(super) fn panic(state: &State) -> String {
     let panics = state.replicas().filter_map(|replica| {

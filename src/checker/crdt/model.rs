@@ -291,16 +291,13 @@ impl Checkable for ConvergenceModel {
     }
 
     fn conclusion(&self, states: &[State], actions: &[Action]) -> Vec<String> {
-        if self
-            .violated(&self.claims(), &states[actions.len()])
-            .is_empty()
+        let mut lines = diagnosis::causes(self, &states[actions.len()]);
+        if !lines.is_empty()
+            && let Some(mut execution) = LiveExecution::replay(self, actions)
         {
-            return Vec::new();
+            lines.extend(execution.conclusion());
         }
-        let Some(mut execution) = LiveExecution::replay(self, actions) else {
-            return Vec::new();
-        };
-        execution.conclusion()
+        lines
     }
 
     fn unreduced_actions(&self, state: &State, actions: &mut Vec<Action>) {
