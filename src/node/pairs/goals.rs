@@ -15,95 +15,65 @@ use super::system::{Fact, Local, System};
 use super::tuples::{self, Class};
 use crate::Scenario;
 use crate::executor::Evaluation;
-use crate::json::Json;
 use crate::properties::Features;
-use crate::properties::table::{
-    ASSERTIONS, CALLS_RETURN, CONVERGES, EXPECTED_VALUE, NO_EXCEPTION, reading,
-};
+use crate::properties::table::{ASSERTIONS, NO_EXCEPTION, Property, reading};
 
-/// A property that the invariant must imply. It implies by itself that no handler fails.
-pub(super) enum Goal {
-    /// The named predicate holds for the views in every state.
-    Invariant(&'static str),
-    /// The named predicate eventually holds for the views forever.
-    Stable(&'static str),
-    Converges,
-    ExpectedValue(Json),
-    CallsReturn,
+/// Returns the named properties, which the invariant must imply, or fails if one is not supported. The invariant implies by
+/// itself that no handler fails.
+pub(super) fn named(
+    names: &[&'static str],
+    scenario: &Scenario,
+    features: &Features,
+) -> Result<Vec<Property>, Unproved> {
+    let mut supported = Property::all(scenario, features);
+    supported.retain(|property| match property {
+        Property::Predicate(it) => it.kind != Kind::Sometimes && !it.reads_calls,
+        Property::Converges | Property::ExpectedValue(_) | Property::CallsReturn => true,
+        Property::Consistent(_) | Property::FinalView(..) | Property::Quiesces => false,
+    });
+    let find = |name: &&str| {
+        let goal = supported.iter().find(|it| it.name() == *name).cloned();
+        goal.ok_or_else(|| format!("it does not support the property `{name}`"))
+    };
+    let names = names
+        .iter()
+        .filter(|name| ![NO_EXCEPTION, ASSERTIONS].contains(name));
+    names.map(find).collect()
 }
 
-impl Goal {
-    /// Returns the goals of the named properties, or fails if one is not supported.
-    pub(super) fn all(
-        properties: &[&'static str],
-        scenario: &Scenario,
-        features: &Features,
-    ) -> Result<Vec<Goal>, Unproved> {
-        let mut goals = Vec::new();
-        for &name in properties {
-            let predicate = features.predicates.iter().find(|it| it.name == name);
-            goals.push(match (predicate, name, scenario.expect.as_deref()) {
-                (Some(it), ..) if it.kind == Kind::Eventually => Goal::Stable(name),
-                (Some(it), ..) if it.kind == Kind::Always && !it.reads_calls => {
-                    Goal::Invariant(name)
-                }
-                (None, NO_EXCEPTION | ASSERTIONS, _) => continue,
-                (None, CONVERGES, _) if scenario.converges && features.has_view => Goal::Converges,
-                (None, EXPECTED_VALUE, Some(view)) => Goal::ExpectedValue(Json::view(view)),
-                (None, CALLS_RETURN, _) => Goal::CallsReturn,
-                _ => return Err(format!("it does not support the property `{name}`")),
-            });
-        }
-        Ok(goals)
+/// Returns whether a goal holds in a whole stage, whatever the views are.
+fn is_trivial(goal: &Property, stage: &Stage) -> bool {
+    match goal {
+        Property::ExpectedValue(_) => stage.has_unknown_outcome,
+        Property::CallsReturn => stage.waiting == 0,
+        _ => false,
     }
+}
 
-    fn name(&self) -> &'static str {
-        match self {
-            Goal::Invariant(name) | Goal::Stable(name) => name,
-            Goal::Converges => CONVERGES,
-            Goal::ExpectedValue(_) => EXPECTED_VALUE,
-            Goal::CallsReturn => CALLS_RETURN,
+/// Returns whether a goal that is not trivial holds for a tuple, if the nodes in the bit mask `down` are down.
+fn holds(goal: &Property, system: &System, tuple: &[&Local], down: u32) -> bool {
+    let mut views = tuple
+        .iter()
+        .map(|local| local.view().filter(|_| down >> local.node & 1 == 0));
+    match goal {
+        Property::Predicate(predicate) => {
+            let evaluation = Evaluation {
+                name: predicate.name,
+                views: views.map(|view| view.cloned()).collect(),
+                operations: None,
+            };
+            system.adapter.table.violation(evaluation).is_none()
         }
-    }
-
-    /// Returns whether the goal holds in a whole stage, whatever the views are.
-    fn is_trivial(&self, stage: &Stage) -> bool {
-        match self {
-            Goal::ExpectedValue(_) => stage.has_unknown_outcome,
-            Goal::CallsReturn => stage.waiting == 0,
-            Goal::Invariant(_) | Goal::Stable(_) | Goal::Converges => false,
-        }
-    }
-
-    /// Returns whether a goal that is not trivial holds for a tuple, if the nodes in the bit mask `down` are down.
-    fn holds(&self, system: &System, tuple: &[&Local], down: u32) -> bool {
-        let mut views = tuple.iter().map(|local| local.view());
-        match self {
-            Goal::Invariant(name) | Goal::Stable(name) => {
-                let view = |local: &&Local| {
-                    local
-                        .view()
-                        .filter(|_| down >> local.node & 1 == 0)
-                        .cloned()
-                };
-                let evaluation = Evaluation {
-                    name,
-                    views: tuple.iter().map(view).collect(),
-                    operations: None,
-                };
-                system.adapter.table.violation(evaluation).is_none()
-            }
-            Goal::Converges => views.all(|view| view.is_some() && view == tuple[0].view()),
-            Goal::ExpectedValue(expected) => views.all(|view| view == Some(expected)),
-            Goal::CallsReturn => false,
-        }
+        Property::Converges => views.all(|view| view.is_some() && view == tuple[0].view()),
+        Property::ExpectedValue(expected) => views.all(|view| view == Some(expected)),
+        _ => false,
     }
 }
 
 /// Fails unless the goals hold in a stage: invariants for every tuple, and the others for every tuple that a fair
 /// execution can visit infinitely often.
 pub(super) fn check(
-    goals: &[Goal],
+    goals: &[Property],
     system: &System,
     stage: &Stage,
     pairs: &Relation,
@@ -111,8 +81,8 @@ pub(super) fn check(
 ) -> Result<(), Unproved> {
     let (invariants, others): (Vec<_>, Vec<_>) = goals
         .iter()
-        .filter(|goal| !goal.is_trivial(stage))
-        .partition(|goal| matches!(goal, Goal::Invariant(_)));
+        .filter(|goal| !is_trivial(goal, stage))
+        .partition(|goal| goal.kind() == Kind::Always);
     for goal in invariants {
         check_goal(
             goal,
@@ -154,7 +124,7 @@ fn down_sets(system: &System, stage: &Stage) -> Vec<u32> {
 
 /// Fails if a goal does not hold for a tuple of `pairs` that `is_possible`.
 fn check_goal(
-    goal: &Goal,
+    goal: &Property,
     system: &System,
     pairs: &Relation,
     down_sets: &[u32],
@@ -171,7 +141,8 @@ fn check_goal(
     });
     tuples::any(&Vec::from_iter(classes), pause, &mut |classes| {
         let tuple = Vec::from_iter(classes.iter().map(|class| system.local(class.state)));
-        let Some(down) = (down_sets.iter()).find(|down| !goal.holds(system, &tuple, **down)) else {
+        let Some(down) = (down_sets.iter()).find(|down| !holds(goal, system, &tuple, **down))
+        else {
             return Ok(false);
         };
         if !tuples::any_of_members(classes, pairs, pause, &mut |tuple| is_possible(tuple))? {

@@ -23,7 +23,6 @@ use concord_checker::Check;
 use concord_checker::checker::{Attempt, Bounds, Checkable as _, Limits, Proof, Prover};
 use concord_checker::cluster::ClusterBounds;
 
-use self::goals::Goal;
 use self::pause::Pause;
 use self::system::System;
 pub use self::verify::NOT_INDUCTIVE;
@@ -31,6 +30,7 @@ use crate::audit::STACK_BYTES;
 use crate::cluster::{Adapter, Call};
 use crate::diagnostics::Diagnostics;
 use crate::properties::Features;
+use crate::properties::table::Property;
 use crate::table::Table;
 use crate::{Error, Model};
 
@@ -132,7 +132,7 @@ impl Pairs {
         if let Some((name, _)) = unsupported {
             return Err(format!("it does not support the bound `{name}`"));
         }
-        let goals = Goal::all(properties, &self.adapter.scenario, &self.shared.features)?;
+        let goals = goals::named(properties, &self.adapter.scenario, &self.shared.features)?;
         let table = (self.shared.diagnostics.new_table)().map_err(|error| first_line(&error))?;
         let adapter = Adapter {
             table: Arc::clone(&table),
@@ -228,7 +228,7 @@ impl Prover for Pairs {
 /// Computes the invariant, checks the goals on it, and verifies it.
 fn prove(
     mut system: System,
-    goals: &[Goal],
+    goals: &[Property],
     pause: &Pause,
     started: &Sender<()>,
 ) -> Result<Proof, Unproved> {
@@ -244,7 +244,7 @@ fn prove(
     proof.unbounded = vec!["losses", "duplicates", "partitions"];
     // An invariant over views also depends on the number of nodes that are down.
     let is_counted = invariant.keys().any(|stage| stage.crashes > 0)
-        || goals.iter().any(|goal| matches!(goal, Goal::Invariant(_)));
+        || goals.iter().any(|goal| !goal.kind().is_liveness());
     if system.bounds.faults.crashes > 0 && !is_counted {
         proof.unbounded.push("crashes");
     }
