@@ -550,8 +550,7 @@ impl Protocol for Adapter {
     }
 
     fn warnings(&self) -> Vec<String> {
-        self.timer_coverage
-            .warnings(self.scenario.delays_timeouts())
+        self.timer_coverage.warnings(&self.scenario)
     }
 
     fn times(model: &Model, states: &[State<Self>], actions: &[Action<Self>]) -> Vec<Duration> {

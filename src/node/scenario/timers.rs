@@ -151,6 +151,12 @@ impl Scenario {
         )
     }
 
+    /// Returns the stems of the timers that `timer_firings` names.
+    pub(crate) fn bounded_timers(&self) -> impl Iterator<Item = &str> {
+        let names = self.timer_firings.0.keys().map(String::as_str);
+        names.filter(|name| *name != OTHERS)
+    }
+
     pub(crate) fn bounds_all_timers(&self) -> bool {
         self.timer_firings.0.contains_key(OTHERS)
     }

@@ -467,3 +467,14 @@ fn timer_that_the_bound_on_firings_keeps_from_expiring_fails_a_strict_check() {
     );
     assert_verdict(&check(12), "assertions", Verdict::Violated, "two leaders");
 }
+
+#[test]
+fn bound_on_a_timer_that_no_node_sets_gives_a_warning() {
+    let text = "calls = 0\nconverges = false\norder = 'fifo'\ntimer_firings = { '*' = 12, beet = 1, takeover = 0 }";
+    let checked = Nodes::<Leader>::cloned(Scenario::read(text.as_bytes()).unwrap()).run();
+    let warnings = &checked.assurance().unwrap().warnings;
+    assert_eq!(
+        warnings,
+        &["`timer_firings` names beet, but no node sets such a timer"]
+    );
+}
