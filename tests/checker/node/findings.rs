@@ -5,10 +5,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fs, thread};
 
-use concord_checker::checker::{Limits, Notice, Observer, Progress, Saved, Simulated, Stop, Walks};
+use concord_checker::checker::{
+    Limits, Notice, Observer, Progress, Saved, Simulated, Stop, Walks, abort_check,
+};
 use concord_checker::registry::{Budget, Subject as _};
 use concord_checker::{Check, Verdict, model};
-use concord_node::{Context, Model, Node, Nodes, Scenario};
+use concord_node::{Context, Method, Model, Node, Nodes, Scenario};
 
 use crate::command;
 
@@ -92,9 +94,42 @@ fn walks_name_an_added_liveness_property_as_unchecked() {
     let check = lossy_announcers().eventually("never", |_, _| false);
     let text = check.simulate(Walks::mixed(1, 200)).to_string();
     assert!(
-        text.contains("never: inconclusive, since it is not checked"),
+        text.contains("never: inconclusive, since no walk checks it"),
         "{text}"
     );
+}
+
+#[test]
+fn findings_name_the_methods_that_checked_each_property() {
+    let open = || Nodes::<Announcer>::cloned(Scenario::without_faults()).check();
+    let searched = open().always("added", |_, _| true).run();
+    searched.assert_holds();
+    assert_eq!(searched.checked_by("converges"), ["bfs", "simulation"]);
+    assert_eq!(searched.checked_by("added"), ["bfs"]);
+    let text = searched.to_string();
+    assert!(text.contains("; they do not check added"), "{text}");
+
+    let bounded = Nodes::<Announcer>::cloned(Scenario::without_faults().calls(0));
+    let proved = bounded.check().method(Method::Pairs).run();
+    assert_eq!(proved.checked_by("converges"), ["pairs"], "{proved}");
+
+    let check = open()
+        .always("safe", |_, _| true)
+        .eventually("live", |_, _| true);
+    let walked = check.simulate(Walks::mixed(1, 3));
+    assert_eq!(walked.checked_by("safe"), ["simulation"]);
+    assert!(walked.checked_by("live").is_empty());
+}
+
+#[test]
+fn walks_do_not_mistake_an_added_property_for_a_built_in_one_of_that_name() {
+    let scenario = Scenario::without_faults().clients([["x"], ["y"]]).losses(1);
+    let check = Nodes::<Announcer>::cloned(scenario.converges(false)).check();
+    let walked = check
+        .eventually("converges", |_, _| true)
+        .simulate(Walks::mixed(1, 200));
+    assert_eq!(walked.verdict("converges"), Verdict::Unknown, "{walked}");
+    assert!(walked.checked_by("converges").is_empty());
 }
 
 #[test]
@@ -184,6 +219,25 @@ fn interrupt_ends_the_shrinking_and_keeps_the_finding() {
         assert_eq!(simulated.outcome.stop, Some(Stop::Interrupt));
         assert!(steps(&simulated) > shortest);
     }
+}
+
+#[test]
+fn error_in_an_attempt_ends_the_shrinking_and_keeps_the_finding() {
+    let check = fragile(|number| {
+        if number == 3 {
+            abort_check("the node has exited");
+        }
+    });
+    let output = command(
+        vec![model("fragile", check)],
+        "simulate fragile --walks 1 --depth 300",
+        1,
+    );
+    assert!(
+        output.contains("the shrinking has ended early: the node has exited"),
+        "{output}"
+    );
+    assert!(output.contains("assertions is violated"), "{output}");
 }
 
 #[test]

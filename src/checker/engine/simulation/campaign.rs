@@ -27,7 +27,6 @@ use super::coverage::WalkCoverage;
 use super::shrinking::Shrinking;
 use super::{Simulation, recording};
 use crate::engine::plan::Plan;
-use crate::engine::run::Search;
 
 /// The maximum number of groups of findings for one property. Further causes count as the last one.
 const MAX_GROUPS: usize = 8;
@@ -108,15 +107,10 @@ pub(super) fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
 impl Campaign<'_> {
     /// Runs the walks, and shrinks their failures. Unwinds if the system cannot be checked.
     pub(super) fn run(&self, clock: &Clock<'_>) -> Sample {
-        let Simulation {
-            plan, stopwatch, ..
-        } = *self.simulation;
-        let Search {
-            job,
-            limits,
-            observer,
-            ..
-        } = plan.search;
+        let plan = self.simulation.plan;
+        let stopwatch = self.simulation.stopwatch;
+        let limits = plan.search.limits;
+        let observer = plan.search.observer;
         let mut scope = scope(self.model, self.simulator);
         scope.fixed.clone_from(&plan.fixed);
         let system = &System::new(self.simulator, scope);
@@ -155,7 +149,7 @@ impl Campaign<'_> {
                 .filter(|saved| saved.counterexample.property == property);
             let shrinking = Shrinking {
                 model: self.model,
-                job,
+                job: plan.search.job,
                 system,
                 failure,
                 earlier: earlier.count(),
@@ -184,15 +178,10 @@ impl Campaign<'_> {
     }
 
     fn walk(&self, system: &System<'_>, clock: &Clock<'_>, tally: &mut Tally) {
-        let Simulation {
-            plan, stopwatch, ..
-        } = *self.simulation;
-        let Search {
-            job,
-            limits,
-            observer,
-            ..
-        } = plan.search;
+        let plan = self.simulation.plan;
+        let stopwatch = self.simulation.stopwatch;
+        let limits = plan.search.limits;
+        let observer = plan.search.observer;
         let count = plan.walks.count;
         let timeout = limits.timeout.map(|time| Deadline { stopwatch, time });
         let shrinking_start = timeout.map(|timeout| timeout.part(WALK_SHARE));
@@ -202,7 +191,7 @@ impl Campaign<'_> {
             seed: plan.walks.seed,
             steps: (!plan.walks.has_mixed_depths).then_some(plan.walks.depth),
             keeps_going: plan.walks.keeps_going
-                || job.variant.is_some()
+                || plan.search.job.variant.is_some()
                 || !plan.selected.is_empty(),
             is_cancelled: &|| is_done.load(Ordering::Relaxed) || clock.stop().is_some(),
         };

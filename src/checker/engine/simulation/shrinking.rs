@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use concord_counterexample::explanation::Saved;
-use concord_search::invalid::{catch_mistake, refuse};
+use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Clock, Notice, Observer, Stop, Unshrunk};
 use concord_search::model::Description;
 use concord_search::readable::{counted, visible};
@@ -44,7 +44,7 @@ impl Shrinking<'_> {
         let shrunk = thread::scope(|scope| {
             let shrinker = spawn(scope, move || {
                 let _running = running;
-                self.confirmed(shrink(self.system, &walk.script, witness, self))
+                shrink(self.system, &walk.script, witness, self)
             });
             // The shrinker meets any error of this report too.
             if ended.recv_timeout(REPORT_DELAY) == Err(RecvTimeoutError::Timeout)
@@ -55,12 +55,25 @@ impl Shrinking<'_> {
             }
             catch_mistake(|| join(shrinker))
         });
-        match shrunk {
-            Ok(script) => self.save(&script),
-            // The interrupt has ended the shrinker's wait for a child process. A new thread gets a new one.
-            Err(_) if self.is_interrupted() => self.save(&self.best_so_far()),
-            Err(error) => refuse(error),
+        let script = match shrunk {
+            Ok(script) => isolated(|| self.confirmed(script)),
+            // A child process has exited or hangs in an attempt, or an interrupt has ended the wait for it. A new thread gets
+            // a new one.
+            Err(error) => {
+                let script = self.best_so_far();
+                if !self.is_interrupted() {
+                    observer.notice(&Notice::Hint(format!(
+                        "the shrinking has ended early: {error}"
+                    )));
+                }
+                script
+            }
+        };
+        if !self.is_interrupted() && self.deadline.has_passed() {
+            let hint = "the time has ended the shrinking, so a shorter counterexample may exist";
+            observer.notice(&Notice::Hint(hint.to_owned()));
         }
+        self.save(&script)
     }
 
     fn is_interrupted(&self) -> bool {
