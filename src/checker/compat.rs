@@ -18,7 +18,9 @@ pub fn check<M: Checkable>(
     limits: &Limits,
     observer: &dyn Observer,
 ) -> Outcome {
-    Search::new(job, limits, observer).outcome_in_memory(&Description::of(model))
+    let outcome =
+        Search::new(job, limits, observer).outcome(&Description::of(model), &Backend::Memory);
+    outcome.expect("errors in memory are part of the outcome")
 }
 
 /// Checks every property of `model` with the search's data on disk, for a state space that exceeds [`Limits::memory`]

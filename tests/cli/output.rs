@@ -113,6 +113,7 @@ fn check_json_has_the_expected_fields() {
     let expected = [
         "actions",
         "bounds",
+        "checked_by",
         "comparison",
         "complete",
         "cut_transitions",

@@ -827,6 +827,7 @@ impl<M: Searchable> Check<M> {
         };
         let open = plan.may_prove.then_some(OpenCheck {
             budget: self.limits.timeout,
+            has_default_timeout: false,
             seed: self.seed,
         });
         let describe = &mut |bounds: &[_]| describe(&mut model, self.options, bounds);

@@ -83,14 +83,20 @@ impl<'a> Search<'a> {
         model: &Description<'_>,
         backend: &Backend,
     ) -> Result<Outcome, SearchError> {
-        let findings = self.run(model, backend)?;
+        let findings = self.run_on(model, backend)?;
         Ok(findings.outcome(model, self.job, self.observer))
     }
 
-    /// Runs the check in memory. An invalid model is reported in the outcome instead of as an error.
-    pub(crate) fn outcome_in_memory(&self, model: &Description<'_>) -> Outcome {
-        self.run_in_memory(model)
-            .outcome(model, self.job, self.observer)
+    /// Runs the search. In memory, an invalid model is reported in the findings instead of as an error.
+    pub(super) fn run_on(
+        &self,
+        model: &Description<'_>,
+        backend: &Backend,
+    ) -> Result<Findings, SearchError> {
+        match backend {
+            Backend::Memory => Ok(self.run_in_memory(model)),
+            backend => self.run(model, backend),
+        }
     }
 
     pub(super) fn run_in_memory(&self, model: &Description<'_>) -> Findings {
@@ -99,11 +105,7 @@ impl<'a> Search<'a> {
     }
 
     /// Runs the check on a backend, and returns the result for every property.
-    pub(super) fn run(
-        &self,
-        model: &Description<'_>,
-        backend: &Backend,
-    ) -> Result<Findings, SearchError> {
+    fn run(&self, model: &Description<'_>, backend: &Backend) -> Result<Findings, SearchError> {
         let model = &model.with(|options| {
             options.is_shared = backend.shares_fingerprints();
             options.is_search = true;

@@ -129,7 +129,7 @@ impl Stopwatch for CpuTime {
     fn elapsed(&self) -> Duration {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let wall = self.started.elapsed();
-        let Some(total) = cpu_time(Path::new("/proc/self")) else {
+        let Some(total) = cpu_time(Path::new("/proc"), "self") else {
             return wall;
         };
         let workers = WORKERS.load(Ordering::Relaxed).max(1) as u32;
@@ -149,8 +149,9 @@ impl Stopwatch for CpuTime {
     }
 }
 
-/// Returns the CPU time of the process with this directory in `/proc`, and of its running and reaped descendants.
-fn cpu_time(process: &Path) -> Option<Duration> {
+/// Returns the CPU time of a process in the file system `proc`, and of its running and reaped descendants.
+fn cpu_time(proc: &Path, id: &str) -> Option<Duration> {
+    let process = proc.join(id);
     let stat = fs::read(process.join("stat")).ok()?;
     let stat = String::from_utf8_lossy(&stat);
     // The name in parentheses can contain anything. `utime`, `stime`, `cutime` and `cstime` are fields 14 to 17.
@@ -162,8 +163,34 @@ fn cpu_time(process: &Path) -> Option<Duration> {
     for thread in fs::read_dir(process.join("task")).ok()?.flatten() {
         let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
         for child in children.split_whitespace() {
-            time += cpu_time(&Path::new("/proc").join(child)).unwrap_or_default();
+            time += cpu_time(proc, child).unwrap_or_default();
         }
     }
     Some(time)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a test may panic")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cpu_time_includes_the_descendants_of_every_thread() {
+        let proc = tempfile::tempdir().unwrap();
+        for (id, thread, ticks, children) in [
+            ("1", "1", "1 2 3 4", "2 "),
+            ("1", "7", "1 2 3 4", "3 404 "),
+            ("2", "2", "20 0 0 0", "4 "),
+            ("3", "3", "0 300 0 0", ""),
+            ("4", "4", "0 0 0 4000", ""),
+        ] {
+            let task = proc.path().join(id).join("task").join(thread);
+            fs::create_dir_all(&task).unwrap();
+            fs::write(task.join("children"), children).unwrap();
+            let stat = format!("{id} (a) b) S 9 9 9 9 9 9 9 9 9 9 {ticks} 9 9");
+            fs::write(proc.path().join(id).join("stat"), stat).unwrap();
+        }
+        assert_eq!(cpu_time(proc.path(), "1"), Some(TICK * 4330));
+        assert_eq!(cpu_time(proc.path(), "404"), None);
+    }
 }

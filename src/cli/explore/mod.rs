@@ -12,8 +12,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use concord_checker::checker::{
-    Assurance, CORRECT, Diagnosis, Judgement, Kind, Limits, Notice, Observer, Progress, Run,
-    Verdict,
+    Assurance, CORRECT, Diagnosis, Judgement, Kind, Limits, Notice, Observer, OpenCheck, Progress,
+    Run, Verdict,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -22,9 +22,11 @@ use tiny_http::{Method, Server};
 use crate::http::{Reply, respond};
 use crate::options::{BudgetName, cores, parse_seconds};
 use crate::page::{self, Mode, ModelView};
-use crate::registry::{Registry, Selected, open};
+use crate::registry::{Registry, Selected};
 use crate::text::{BOLD, counted};
 use crate::{Console, exit};
+
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 const EXAMPLES: &str = "\
 Examples:
@@ -49,9 +51,9 @@ pub struct Explore {
     #[arg(long, value_enum, default_value_t)]
     budget: BudgetName,
 
-    /// Maximum time to check each variant, in seconds.
-    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds, default_value = "60")]
-    timeout: Duration,
+    /// Maximum time to check each variant, in seconds (default: 60).
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    timeout: Option<Duration>,
 
     /// Maximum number of states to check per variant. Manual walks are not limited.
     #[arg(long, value_name = "N", default_value_t = 2_000_000)]
@@ -127,8 +129,12 @@ impl Explore {
         for model in &mut models {
             let faults = model.subject.faults().iter().map(|fault| Some(fault.name));
             model.variants = [None].into_iter().chain(faults).collect();
+            model.subject.open(OpenCheck {
+                budget: None,
+                has_default_timeout: self.timeout.is_none(),
+                seed: self.seed,
+            });
         }
-        open(&mut models, None, self.seed);
         let context = || format!("cannot listen at {}", self.addr);
         let listener = TcpListener::bind(&self.addr).with_context(context)?;
         let address = listener.local_addr().with_context(context)?;
@@ -192,7 +198,7 @@ impl Explore {
         let mut notices = Vec::new();
         let limits = Limits {
             threads: cores(),
-            timeout: Some(self.timeout),
+            timeout: self.timeout.or(Some(DEFAULT_TIMEOUT)),
             max_states: Some(self.max_states as usize),
             ..Limits::default()
         };

@@ -16,7 +16,6 @@ use concord_search::time::{Deadline, Stopwatch, share};
 
 use super::pacing::{Pacer, SHARE};
 use super::{Change, Models, Plan};
-use crate::engine::backend::Backend;
 use crate::engine::findings::{Finding, Findings};
 use crate::engine::report::Strategy;
 use crate::engine::run::Search;
@@ -105,10 +104,7 @@ impl Decision<'_> {
         };
         let mut changes = self.change.as_slice().to_vec();
         let model = models.audited(&changes);
-        let mut first = match self.plan.backend {
-            Backend::Memory => search.run_in_memory(model),
-            backend => search.run(model, backend)?,
-        };
+        let mut first = search.run_on(model, self.plan.backend)?;
         first.changes.clone_from(&changes);
         let deepening = model.deepening().into_iter().find(|deepening| {
             // A search that fails fast ends at a spurious counterexample, and so is not complete.

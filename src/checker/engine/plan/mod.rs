@@ -35,6 +35,8 @@ pub(crate) type Describe<'f, 'm> = dyn FnMut(&[Change]) -> Description<'m> + 'f;
 pub struct OpenCheck {
     /// The time for larger searches and for walks, if it is not the default.
     pub budget: Option<Duration>,
+    /// Whether the timeout of the limits is a default, so that the stages count CPU time in spite of it.
+    pub has_default_timeout: bool,
     pub seed: u64,
 }
 
@@ -77,7 +79,8 @@ impl<'a> Plan<'a> {
         open: Option<OpenCheck>,
     ) -> Result<(Description<'m>, Findings), SearchError> {
         let timeout = self.search.limits.timeout;
-        let stopwatch = time::stopwatch(timeout);
+        let is_default = open.is_some_and(|open| open.has_default_timeout);
+        let stopwatch = time::stopwatch(timeout.filter(|_| !is_default));
         let mut models = Models::new(describe);
         self.walks.seed = open.map_or(0, |open| open.seed);
         let budget = open.map(|open| open.budget.unwrap_or(stages::DEFAULT_TIME));

@@ -14,7 +14,7 @@ use crate::checker::{Checkable, Claim, Fairness, Job, Limits, Verdict, check, pe
 use crate::cluster::{Cluster, Faults};
 
 /// Returns a correct cluster whose liveness property holds only under fairness.
-fn cluster() -> impl Checkable {
+pub(super) fn cluster() -> impl Checkable {
     let faults = Faults {
         crashes: 1,
         ..Faults::default()

@@ -7,3 +7,4 @@ mod defects;
 #[allow(dead_code, reason = "these tests use only a part")]
 pub(crate) mod fixtures;
 mod lookahead;
+mod plan;
