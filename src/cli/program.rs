@@ -47,6 +47,7 @@ pub fn execute<C: FromArgMatches>(
         install_hint: None,
         named,
         flags: String::new(),
+        scenario: None,
         proofs: Vec::new(),
         is_proving: false,
     };

@@ -9,6 +9,7 @@ use concord_checker::checker::{CORRECT, OpenCheck};
 use concord_checker::registry::{Budget, CheckOptions, Listing, Subject, System, Target};
 #[cfg(feature = "prove")]
 use concord_prove::Proof;
+use serde_json::{Map, Value};
 use strsim::{damerau_levenshtein, jaro_winkler};
 use wildmatch::WildMatch;
 
@@ -56,6 +57,8 @@ pub struct Registry {
     pub(crate) named: Vec<Named>,
     /// The flags that select these models, such as `--node`, for suggested commands. Each flag follows a space.
     pub(crate) flags: String,
+    /// The keys of the scenario of `--node` that its counterexamples record.
+    pub(crate) scenario: Option<Map<String, Value>>,
     pub(crate) proofs: Vec<Proof>,
     /// Whether names select the proofs instead of the models.
     pub(crate) is_proving: bool,
@@ -68,13 +71,19 @@ type Proof = Named;
 impl Registry {
     /// Returns a registry of the models of a `--node` program, which `flags` select.
     #[must_use]
-    pub fn with_node(&self, named: Vec<Named>, flags: String) -> Self {
+    pub fn with_node(
+        &self,
+        named: Vec<Named>,
+        flags: String,
+        scenario: Map<String, Value>,
+    ) -> Self {
         Registry {
             program: self.program.clone(),
             systems: crate::command::SYSTEMS,
             install_hint: None,
             named,
             flags,
+            scenario: Some(scenario),
             proofs: Vec::new(),
             is_proving: false,
         }
@@ -275,7 +284,11 @@ pub(crate) fn open(selected: &mut [Selected], timeout: Option<Duration>, seed: u
     let runs: usize = selected.iter().map(|it| it.variants.len()).sum();
     let budget = timeout.map(|timeout| timeout / runs.max(1) as u32);
     for Selected { subject, .. } in selected {
-        subject.open(OpenCheck { budget, seed });
+        subject.open(OpenCheck {
+            budget,
+            has_default_timeout: false,
+            seed,
+        });
     }
 }
 

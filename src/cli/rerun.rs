@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use concord_checker::checker::{Explanation, Limits, Reproduction, RerunVerdict, Saved, Verdict};
+use concord_checker::readable::visible;
 use concord_checker::registry::Subject;
+use serde_json::{Map, Value};
 
 use crate::options::{Format, StateFilter, StatesShown};
 use crate::registry::Registry;
@@ -75,6 +77,13 @@ impl Rerun {
                 Ok(found) => found.reproduce(registry)?,
                 Err(why) => Reproduction::unusable(why),
             };
+            if let Some(doubt) = found
+                .as_ref()
+                .ok()
+                .and_then(|it| it.doubt(registry, &reproduction))
+            {
+                console.warning(format_args!("{file}: {doubt}"));
+            }
             if let (Expected::Holds, Ok(found), RerunVerdict::NotReproduced) =
                 (self.expect, &found, reproduction.verdict())
             {
@@ -223,7 +232,66 @@ impl Loaded {
             let why = format!("there is no system `{}`", recorded.system);
             return Ok(Reproduction::unusable(why));
         }
-        Ok(subject.try_reproduce(recorded, self.saved.explanation.as_ref())?)
+        let reproduction = subject.try_reproduce(recorded, self.saved.explanation.as_ref())?;
+        // Another scenario can rule out a step that the code still allows.
+        if let Reproduction::NotPossible { .. } = reproduction
+            && let Some(difference) = registry
+                .scenario
+                .as_ref()
+                .and_then(|it| self.difference(it))
+        {
+            let why = format!(
+                "it was found with another scenario, in which {difference}; pass that --scenario"
+            );
+            return Ok(Reproduction::unusable(visible(&why)));
+        }
+        Ok(reproduction)
+    }
+
+    /// Describes a key in which the scenario of a node's counterexample differs from the current one.
+    fn difference(&self, current: &Map<String, Value>) -> Option<String> {
+        if let Some(saved) = self.scenario() {
+            let key = saved
+                .keys()
+                .chain(current.keys())
+                .find(|key| saved.get(*key) != current.get(*key))?;
+            let value = saved
+                .get(key)
+                .map_or("not set".to_owned(), Value::to_string);
+            return Some(format!("`{key}` is {value}"));
+        }
+        // Earlier releases recorded no scenario, but their bounds and steps show that some keys were set.
+        let recorded = &self.saved.counterexample;
+        let mut bodies = recorded
+            .steps
+            .iter()
+            .map(|step| &step.action["call"]["call"]["body"]);
+        let has_calls = bodies.any(|body| !body.is_null() && *body != 1);
+        let keys = ["max_delay", "timer_firings", "faulty_nodes"].into_iter();
+        let keys = keys.filter(|key| recorded.bounds.contains_key(*key));
+        let mut keys = keys.chain(has_calls.then_some("calls"));
+        keys.find(|key| !current.contains_key(*key))
+            .map(|key| format!("`{key}` is set"))
+    }
+
+    fn scenario(&self) -> Option<&Map<String, Value>> {
+        self.saved.explanation.as_ref()?.scenario.as_ref()
+    }
+
+    /// Returns why the result for a node's counterexample from an earlier release may be misleading.
+    fn doubt(&self, registry: &Registry, reproduction: &Reproduction) -> Option<String> {
+        let current = registry
+            .scenario
+            .as_ref()
+            .filter(|_| self.scenario().is_none())?;
+        match reproduction {
+            Reproduction::NotPossible { .. } if current.is_empty() => Some(
+                "the file does not record its scenario; if it had one, pass that --scenario"
+                    .to_owned(),
+            ),
+            Reproduction::Confirmed => self.explanation()?.doubt,
+            _ => None,
+        }
     }
 
     fn recheck(&self) -> Option<Verdict> {

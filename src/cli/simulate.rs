@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -117,6 +117,7 @@ impl RandomWalks {
         }
         console.catch_signals()?;
 
+        let out = saved::Out::of(self.out.as_deref(), registry);
         let started = Instant::now();
         let mut done = Vec::new();
         for (index, model) in selected.iter().enumerate() {
@@ -124,7 +125,7 @@ impl RandomWalks {
             let timeout = self
                 .timeout
                 .map(|timeout| timeout.saturating_sub(started.elapsed()) / remaining);
-            let finished = self.simulate(model, timeout, console)?;
+            let finished = self.simulate(model, timeout, out, console)?;
             let is_last =
                 finished.is_interrupted() || !finished.findings.is_empty() && !self.keep_going;
             done.push(finished);
@@ -188,6 +189,7 @@ impl RandomWalks {
         &self,
         model: &Selected,
         timeout: Option<Duration>,
+        out: Option<saved::Out<'_>>,
         console: &mut Console<'_>,
     ) -> Result<Finished> {
         let subject = &*model.subject;
@@ -204,7 +206,7 @@ impl RandomWalks {
         let walks = walks.keep_going(self.keep_going);
         let watcher = Watcher {
             bar: Bar::start(console),
-            out: self.out.as_deref(),
+            out,
             notices: RefCell::default(),
             console: RefCell::new(console),
         };
@@ -244,8 +246,8 @@ impl RandomWalks {
                 explanation: subject.explain(found),
             });
         }
-        let files = match &self.out {
-            Some(directory) => saved::save_all(directory, &mut outcome, &findings)?,
+        let files = match out {
+            Some(out) => saved::save_all(out, &mut outcome, &findings)?,
             None => Vec::new(),
         };
         Ok(Finished {
@@ -390,7 +392,7 @@ impl RandomWalks {
 struct Watcher<'a, 'c> {
     bar: Bar,
     /// The directory in which counterexamples are saved while they are being shrunk.
-    out: Option<&'a Path>,
+    out: Option<saved::Out<'a>>,
     notices: RefCell<Vec<Notice>>,
     console: RefCell<&'a mut Console<'c>>,
 }

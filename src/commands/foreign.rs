@@ -73,10 +73,11 @@ impl NodeArgs {
         let command = shlex::split(self.node.as_deref().unwrap_or_default());
         let command = command.context("--node has an unclosed quote")?;
         let (scenario, interrupt) = (self.scenario()?, console.interrupt.clone());
+        let keys = scenario.step_keys.clone();
         let node = ForeignNode::start(command, scenario, self.node_timeout, interrupt)?;
         let (models, notes) = node.models()?;
         notes.into_iter().for_each(|note| console.note(note));
-        let registry = registry.with_node(models, self.flags());
+        let registry = registry.with_node(models, self.flags(), keys);
         let result = subcommand(&registry, console);
         let stderr = node.stop();
         let result = match (node.error(), result) {

@@ -440,7 +440,7 @@ impl Check {
         );
         // The processes of a distributed search must agree on the result of the audit.
         runner.defers_diagnoses = !self.is_distributed();
-        runner.out = self.out.as_deref();
+        runner.out = saved::Out::of(self.out.as_deref(), registry);
         let verbosity = match self.format {
             Format::Human => self.verbosity(console),
             Format::Json => Verbosity::Verdict,
@@ -480,9 +480,9 @@ impl Check {
                     true => saved::explain(&*selected.subject, &outcome),
                     false => BTreeMap::new(),
                 };
-                if let Some(directory) = &self.out {
+                if let Some(out) = runner.out {
                     let all = saved::of(&outcome, &explanations);
-                    saved::save_all(directory, &mut outcome, &all)?;
+                    saved::save_all(out, &mut outcome, &all)?;
                 }
                 match verbosity {
                     Verbosity::Verdict => {}

@@ -3,7 +3,6 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
@@ -18,7 +17,7 @@ use concord_checker::registry::Budget;
 
 use super::backend::Backend;
 use super::bar::Bar;
-use super::saved;
+use super::saved::{self, Out};
 use crate::Console;
 use crate::registry::Selected;
 use crate::text::counted;
@@ -46,7 +45,7 @@ pub(crate) struct Runner<'a> {
     /// Whether the caller completes each run's diagnosis, so that it takes no time from the searches and their rounds.
     pub(super) defers_diagnoses: bool,
     /// The directory in which counterexamples are saved while they are being shrunk.
-    pub(super) out: Option<&'a Path>,
+    pub(super) out: Option<Out<'a>>,
     /// For each run, the deferred diagnosis of its last round, or else the notices of the completed one.
     diagnoses: Mutex<BTreeMap<usize, (Diagnosis, Vec<Notice>)>>,
 }
@@ -288,7 +287,7 @@ struct Watcher<'a> {
     name: String,
     bar: &'a Bar,
     events: &'a mpsc::Sender<Event>,
-    out: Option<&'a Path>,
+    out: Option<Out<'a>>,
     /// The steps of violations that are not shown yet.
     paths: RefCell<Vec<String>>,
     mistake: RefCell<Option<String>>,

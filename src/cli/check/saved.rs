@@ -2,13 +2,39 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use concord_checker::checker::{Counterexample, Explanation, Notice, Outcome, Saved};
 use concord_checker::registry::Subject;
 
 use crate::files;
+use crate::registry::Registry;
+
+/// The directory of `--out`, with the registry whose counterexamples it receives.
+#[derive(Clone, Copy)]
+pub(crate) struct Out<'a> {
+    directory: &'a Path,
+    registry: &'a Registry,
+}
+
+impl<'a> Out<'a> {
+    pub(crate) fn of(directory: Option<&'a Path>, registry: &'a Registry) -> Option<Self> {
+        directory.map(|directory| Out {
+            directory,
+            registry,
+        })
+    }
+
+    /// Saves a counterexample with the node's scenario, and returns its path.
+    fn write(self, name: &str, mut saved: Saved) -> Result<PathBuf> {
+        if let Some(explanation) = &mut saved.explanation {
+            explanation.scenario.clone_from(&self.registry.scenario);
+        }
+        let file = self.directory.join(name);
+        write(&file, &saved).map(|()| file)
+    }
+}
 
 /// Creates the directory and checks that it is writable, so that a bad path fails before the search.
 pub(crate) fn create(directory: &Path) -> Result<()> {
@@ -37,11 +63,7 @@ pub(crate) fn of(outcome: &Outcome, explanations: &BTreeMap<String, Explanation>
 
 /// Saves counterexamples, and returns their file names. `outcome` records the first name for each property, and later
 /// ones get a number.
-pub(crate) fn save_all(
-    directory: &Path,
-    outcome: &mut Outcome,
-    all: &[Saved],
-) -> Result<Vec<String>> {
+pub(crate) fn save_all(out: Out<'_>, outcome: &mut Outcome, all: &[Saved]) -> Result<Vec<String>> {
     let mut names = Vec::new();
     for (index, saved) in all.iter().enumerate() {
         let found = &saved.counterexample;
@@ -49,7 +71,7 @@ pub(crate) fn save_all(
             .iter()
             .filter(|it| it.counterexample.property == found.property);
         let name = file_name(found, earlier.count());
-        write(&directory.join(&name), saved)?;
+        out.write(&name, saved.clone())?;
         let mut properties = outcome.run.properties.iter_mut();
         let property = properties.find(|property| property.name == found.property);
         if let Some(reference) = property.and_then(|property| property.counterexample.as_mut()) {
@@ -69,16 +91,15 @@ fn file_name(found: &Counterexample, earlier: usize) -> String {
     }
 }
 
-/// Returns the note for a notice. Saves a counterexample that is still being shrunk in `directory`, under the name with
+/// Returns the note for a notice. Saves a counterexample that is still being shrunk, under the name with
 /// which the shrunk one will replace it.
-pub(crate) fn note(notice: &Notice, directory: Option<&Path>) -> String {
-    let (Notice::Shrinking(found), Some(directory)) = (notice, directory) else {
+pub(crate) fn note(notice: &Notice, out: Option<Out<'_>>) -> String {
+    let (Notice::Shrinking(found), Some(out)) = (notice, out) else {
         return notice.to_string();
     };
     let save = || {
         let saved: Saved = serde_json::from_value(found.saved.clone())?;
-        let file = directory.join(file_name(&saved.counterexample, found.earlier));
-        write(&file, &saved).map(|()| file)
+        out.write(&file_name(&saved.counterexample, found.earlier), saved)
     };
     match save() {
         Ok(file) => format!("{notice}, and saved it in {} meanwhile", file.display()),

@@ -3,7 +3,6 @@
 mod builder;
 mod timers;
 
-use std::collections::BTreeMap;
 use std::io::BufRead;
 use std::time::Duration;
 
@@ -11,8 +10,7 @@ use concord_checker::cluster::{Faults, letter};
 use concord_checker::history::Model;
 use concord_checker::readable::visible_lines;
 use serde::Deserialize;
-use serde::de::IgnoredAny;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use self::timers::Firings;
 pub(crate) use self::timers::stem;
@@ -39,7 +37,16 @@ const MAX_NODES: usize = 8;
 pub(crate) const MAX_CALLS: usize = 255;
 const DEFAULT_CALLS: usize = 3;
 
-type Keys = BTreeMap<String, IgnoredAny>;
+/// The keys of a scenario file that [`Scenario::step_keys`] keeps.
+const STEP_KEYS: [&str; 7] = [
+    "calls",
+    "slow_timers",
+    "fast_timers",
+    "timer_firings",
+    "max_delay",
+    "faulty_nodes",
+    "crdt",
+];
 
 /// The workload, the faults and the built-in properties of a check.
 ///
@@ -84,6 +91,10 @@ pub struct Scenario {
     #[serde(skip)]
     pub(crate) has_default_faults: bool,
     timeout: f64,
+    /// The keys of the file that decide which steps exist, and that the bounds of a counterexample cannot restore.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub step_keys: Map<String, Value>,
 }
 
 #[derive(Clone, Copy, PartialEq, Deserialize)]
@@ -148,6 +159,7 @@ impl Default for Scenario {
             read_your_writes: false,
             monotonic_reads: false,
             crdt: None,
+            step_keys: Map::new(),
             settle_steps: None,
             audit: true,
             has_default_faults: false,
@@ -177,12 +189,13 @@ impl Scenario {
     pub fn read(source: impl BufRead) -> Result<Self, Error> {
         let text = concord_trace::read_text(source).map_err(|it| Error::Invalid(it.to_string()))?;
         let is_json = text.trim_start().starts_with('{');
-        let is_empty = if is_json {
-            serde_json::from_str(&text).is_ok_and(|keys: Keys| keys.is_empty())
+        // The typed parser below reports any error.
+        let keys: Option<Map<String, Value>> = if is_json {
+            serde_json::from_str(&text).ok()
         } else {
-            toml::from_str(&text).is_ok_and(|keys: Keys| keys.is_empty())
+            toml::from_str(&text).ok()
         };
-        if is_empty {
+        if keys.as_ref().is_some_and(Map::is_empty) {
             let why = "the scenario is empty; set at least one key, or omit it for the default with faults";
             return Err(Error::Invalid(why.to_owned()));
         }
@@ -191,7 +204,13 @@ impl Scenario {
             false => toml::from_str(&text).map_err(|error| error.to_string()),
         };
         let valid = parsed.and_then(|scenario| scenario.validate().map(|()| scenario));
-        valid.map_err(|why| Error::Invalid(visible_lines(why.trim_end())))
+        let mut scenario = valid.map_err(|why| Error::Invalid(visible_lines(why.trim_end())))?;
+        scenario.step_keys = keys.unwrap_or_default();
+        scenario.step_keys.retain(|key, value| {
+            let is_restored = key == "calls" && value.is_number();
+            STEP_KEYS.contains(&key.as_str()) && !is_restored && *value != false
+        });
+        Ok(scenario)
     }
 
     pub(crate) fn validate_for_rust(&self) -> Result<(), String> {

@@ -19,6 +19,13 @@ pub(super) fn answer(request: &Value, variant: &str) -> Value {
     for input in request["inputs"].as_array().unwrap() {
         let (from, body) = (&input["from"], &input["body"]);
         sends = match (input["type"].as_str().unwrap(), body.as_u64()) {
+            ("call", _) if variant == "gossips" => {
+                ids.insert(input["id"].as_u64().unwrap());
+                Vec::new()
+            }
+            ("timer", _) if variant == "gossips" => {
+                ids.iter().copied().flat_map(broadcast).collect()
+            }
             ("call", _) => {
                 let id = input["id"].as_u64().unwrap();
                 ids.insert(id);
@@ -57,7 +64,7 @@ pub(super) fn answer(request: &Value, variant: &str) -> Value {
         "state": ids,
         "view": ids.len(),
         "sends": sends,
-        "timer": variant == "timer_writes",
+        "timer": variant == "timer_writes" || variant == "gossips",
         "ops": Vec::from_iter((!is_passive).then_some(1)),
         "invariants": Vec::from_iter((variant == "invariant").then_some("at_most_two")),
     })
@@ -121,6 +128,17 @@ fn walks_blame_no_node_for_the_loss_of_its_side_messages() {
     let simulate = |variant| project.run("simulate --scenario scenario --walks 50", Some(variant));
     assert_ran(&simulate("ids-derives_late"), 2, &["changes the view"]);
     assert_ran(&simulate("ids-loses_late"), 1, &["converges is violated"]);
+}
+
+#[test]
+fn walks_deliver_no_silent_call_if_a_bound_raises_the_merges() {
+    let project = Project::new("nodes = 2\n[crdt]\nmerges = 0");
+    let arguments = "simulate --scenario scenario --walks 20 --depth 30 --bound merges=2";
+    assert_ran(
+        &project.run(arguments, Some("ids-gossips")),
+        3,
+        &["20 walks"],
+    );
 }
 
 #[test]

@@ -513,6 +513,41 @@ fn rerun_of_a_node_counterexample_requires_the_node_flag() {
 }
 
 #[test]
+fn rerun_under_another_scenario_confirms_no_fix() {
+    let project = Project::new(SMALL);
+    assert_ran(&project.check("by_value", "--out found"), 1, &[]);
+    let rerun = |flags| {
+        project.run(
+            &format!("rerun found --expect holds{flags}"),
+            Some("by_value"),
+        )
+    };
+    let parts = ["another scenario, in which `calls` is [[2,-1],[1]]"];
+    let other = project.0.path().join("other");
+    fs::write(&other, "calls = [[5, -1], [6]]\nexpect = 2").unwrap();
+    assert_ran(&rerun(" --scenario other"), 2, &parts);
+    assert_ran(&rerun(""), 2, &[]);
+    // The bounds in the file replace a budget of faults.
+    fs::write(&other, format!("{SMALL}crashes = 1")).unwrap();
+    assert_ran(&rerun(" --scenario other"), 1, &["confirmed"]);
+
+    // Earlier releases recorded no scenario.
+    let file = project
+        .0
+        .path()
+        .join("found/node-cluster-correct-expected_value.json");
+    let mut saved: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    saved["explanation"]
+        .as_object_mut()
+        .unwrap()
+        .remove("scenario")
+        .unwrap();
+    fs::write(file, saved.to_string()).unwrap();
+    fs::write(&other, "calls = 3\nexpect = 2").unwrap();
+    assert_ran(&rerun(" --scenario other"), 2, &["in which `calls` is set"]);
+}
+
+#[test]
 fn resume_of_a_node_checkpoint_requires_the_node_flag() {
     let project = Project::new(SMALL);
     assert_ran(&project.check("snapshot", "--checkpoint run"), 0, &[]);
