@@ -13,6 +13,7 @@ from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, field, replace
 from enum import Enum
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from random import Random
 
@@ -279,6 +280,11 @@ def check_random_node(concord: Path, seed: str) -> Tally:
     return laws.tally
 
 
+def print_errors(errors: list[str]) -> None:
+    for error in errors:
+        print(f"error: {error}", file=sys.stderr)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("concord", type=Path, help="the binary to test")
@@ -292,14 +298,15 @@ def main() -> int:
     total = Tally()
     seeds = [f"{seed}.{number}" for number in range(options.nodes)]
     with ProcessPoolExecutor(options.jobs) as pool:
-        for tally in pool.map(partial(check_fixed_case, concord), FIXED_CASES):
+        fixed = pool.map(partial(check_fixed_case, concord), FIXED_CASES)
+        for tally in chain(fixed, pool.map(partial(check_random_node, concord), seeds)):
             total.add(tally)
-        for tally in pool.map(partial(check_random_node, concord), seeds):
-            total.add(tally)
-    total.errors += [f"no case decides that {law.value}" for law in Law if not total.decided[law]]
+            # A soak takes over an hour of CPU time, so it reports each error at once.
+            print_errors(tally.errors)
+    unused = [f"no case decides that {law.value}" for law in Law if not total.decided[law]]
+    print_errors(unused)
+    total.errors += unused
 
-    for error in total.errors:
-        print(f"error: {error}", file=sys.stderr)
     for law in Law:
         print(f"{total.decided[law]:6} decided, {total.undecided[law]:5} open: {law.value}")
     print(f"{len(FIXED_CASES)} fixed cases, {len(seeds)} random nodes: {len(total.errors)} errors")
