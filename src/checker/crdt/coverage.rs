@@ -51,6 +51,10 @@ pub(super) fn network_restrictions(
             "operations without a message travel only by sync",
         ),
         (!allows(Kind::Duplicate), "no duplicates"),
+        (
+            !allows(Kind::Duplicate) && delivery != Delivery::Never && bounds.has_sync(),
+            "no operation arrives after a sync has carried it",
+        ),
         (!allows(Kind::Reload), "no restarts"),
         (allows(Kind::Session), "atomic sessions"),
         (allows(Kind::Reply), "one reply per request"),
