@@ -233,65 +233,73 @@ impl Loaded {
             return Ok(Reproduction::unusable(why));
         }
         let reproduction = subject.try_reproduce(recorded, self.saved.explanation.as_ref())?;
-        // Another scenario can rule out a step that the code still allows.
-        if let Reproduction::NotPossible { .. } = reproduction
-            && let Some(difference) = registry
-                .scenario
-                .as_ref()
-                .and_then(|it| self.difference(it))
-        {
-            let why = format!(
-                "it was found with another scenario, in which {difference}; pass that --scenario"
-            );
-            return Ok(Reproduction::unusable(visible(&why)));
-        }
-        Ok(reproduction)
+        let Some(difference) = registry
+            .scenario
+            .as_ref()
+            .and_then(|it| self.difference(it))
+        else {
+            return Ok(reproduction);
+        };
+        let hint = visible(&format!(
+            "it was found with another scenario, in which {difference}; pass that --scenario"
+        ));
+        Ok(match reproduction {
+            // That scenario may rule out a step that the code still allows.
+            Reproduction::NotPossible { .. } => Reproduction::unusable(hint),
+            Reproduction::Unusable { step: None, why } => {
+                Reproduction::unusable(format!("{why}; {hint}"))
+            }
+            reproduction => reproduction,
+        })
     }
 
-    /// Describes a key in which the scenario of a node's counterexample differs from the current one.
+    /// Describes a key in which the scenario of a node's counterexample differs from the current one, unless a saved bound
+    /// replaces that key.
     fn difference(&self, current: &Map<String, Value>) -> Option<String> {
+        let recorded = &self.saved.counterexample;
         if let Some(saved) = self.scenario() {
-            let key = saved
-                .keys()
-                .chain(current.keys())
-                .find(|key| saved.get(*key) != current.get(*key))?;
+            let key = saved.keys().chain(current.keys()).find(|key| {
+                let values = [saved.get(*key), current.get(*key)];
+                let is_replaced = recorded.bounds.get(*key).is_some_and(Value::is_u64)
+                    && !values.into_iter().flatten().any(Value::is_array);
+                values[0] != values[1] && !is_replaced
+            })?;
             let value = saved
                 .get(key)
                 .map_or("not set".to_owned(), Value::to_string);
             return Some(format!("`{key}` is {value}"));
         }
-        // Earlier releases recorded no scenario, but their bounds and steps show that some keys were set.
-        let recorded = &self.saved.counterexample;
+        // Earlier releases recorded no scenario, but their bounds and steps show whether some keys were set.
         let mut bodies = recorded
             .steps
             .iter()
             .map(|step| &step.action["call"]["call"]["body"]);
-        let has_calls = bodies.any(|body| !body.is_null() && *body != 1);
-        let keys = ["max_delay", "timer_firings", "faulty_nodes"].into_iter();
-        let keys = keys.filter(|key| recorded.bounds.contains_key(*key));
-        let mut keys = keys.chain(has_calls.then_some("calls"));
-        keys.find(|key| !current.contains_key(*key))
-            .map(|key| format!("`{key}` is set"))
+        let has_listed_calls = bodies.any(|body| !body.is_null() && *body != 1);
+        if has_listed_calls && !current.get("calls").is_some_and(Value::is_array) {
+            return Some("`calls` is a list".to_owned());
+        }
+        let mut keys = ["calls", "max_delay", "timer_firings", "faulty_nodes"].into_iter();
+        keys.find_map(
+            |key| match (recorded.bounds.contains_key(key), current.contains_key(key)) {
+                _ if recorded.model != "node/cluster" => None,
+                (true, false) if key != "calls" => Some(format!("`{key}` is set")),
+                (false, true) => Some(format!("`{key}` is not set")),
+                _ => None,
+            },
+        )
     }
 
     fn scenario(&self) -> Option<&Map<String, Value>> {
         self.saved.explanation.as_ref()?.scenario.as_ref()
     }
 
-    /// Returns why the result for a node's counterexample from an earlier release may be misleading.
+    /// Returns why a node's counterexample from an earlier release may be no execution of the real network.
     fn doubt(&self, registry: &Registry, reproduction: &Reproduction) -> Option<String> {
-        let current = registry
-            .scenario
-            .as_ref()
-            .filter(|_| self.scenario().is_none())?;
-        match reproduction {
-            Reproduction::NotPossible { .. } if current.is_empty() => Some(
-                "the file does not record its scenario; if it had one, pass that --scenario"
-                    .to_owned(),
-            ),
-            Reproduction::Confirmed => self.explanation()?.doubt,
-            _ => None,
+        let is_earlier = registry.has_node() && self.scenario().is_none();
+        if !is_earlier || *reproduction != Reproduction::Confirmed {
+            return None;
         }
+        self.explanation()?.doubt
     }
 
     fn recheck(&self) -> Option<Verdict> {

@@ -101,7 +101,14 @@ impl NodeArgs {
 
     fn scenario(&self) -> Result<Scenario> {
         let Some(path) = &self.scenario else {
-            return Ok(Scenario::standard());
+            let mut scenario = Scenario::standard();
+            // Walks repeat these faults at will, which no scenario file allows.
+            for fault in ["crashes", "losses", "duplicates"] {
+                scenario
+                    .step_keys
+                    .insert(fault.to_owned(), "default".into());
+            }
+            return Ok(scenario);
         };
         let context = || format!("cannot use the scenario {}", path.display());
         Scenario::read(BufReader::new(File::open(path).with_context(context)?))

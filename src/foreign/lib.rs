@@ -106,7 +106,7 @@ impl ForeignNode {
             ));
         }
         let mut notes = Vec::new();
-        if !features.has_ops && scenario.listed_calls().is_none() {
+        if !features.has_ops && scenario.listed_calls().is_none() && scenario.call_count() > 0 {
             notes.push("the node offers no `ops` and no scenario lists `calls`, so each call is the number 1");
         }
         if !features.has_view && scenario.converges && !scenario.has_cluster() {

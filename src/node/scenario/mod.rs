@@ -38,8 +38,14 @@ pub(crate) const MAX_CALLS: usize = 255;
 const DEFAULT_CALLS: usize = 3;
 
 /// The keys of a scenario file that [`Scenario::step_keys`] keeps.
-const STEP_KEYS: [&str; 7] = [
+const STEP_KEYS: [&str; 13] = [
     "calls",
+    "crashes",
+    "losses",
+    "duplicates",
+    "partitions",
+    "data_losses",
+    "order",
     "slow_timers",
     "fast_timers",
     "timer_firings",
@@ -91,7 +97,7 @@ pub struct Scenario {
     #[serde(skip)]
     pub(crate) has_default_faults: bool,
     timeout: f64,
-    /// The keys of the file that decide which steps exist, and that the bounds of a counterexample cannot restore.
+    /// The keys of the file that decide which steps exist.
     #[serde(skip)]
     #[doc(hidden)]
     pub step_keys: Map<String, Value>,
@@ -206,10 +212,11 @@ impl Scenario {
         let valid = parsed.and_then(|scenario| scenario.validate().map(|()| scenario));
         let mut scenario = valid.map_err(|why| Error::Invalid(visible_lines(why.trim_end())))?;
         scenario.step_keys = keys.unwrap_or_default();
-        scenario.step_keys.retain(|key, value| {
-            let is_restored = key == "calls" && value.is_number();
-            STEP_KEYS.contains(&key.as_str()) && !is_restored && *value != false
-        });
+        // A key with its default value counts as absent.
+        let is_default = |value: &Value| *value == false || *value == "any";
+        scenario
+            .step_keys
+            .retain(|key, value| STEP_KEYS.contains(&key.as_str()) && !is_default(value));
         Ok(scenario)
     }
 
@@ -346,7 +353,9 @@ impl Scenario {
     }
 
     /// Returns the number of calls that are chosen among the node's `ops`.
-    pub(crate) fn call_count(&self) -> usize {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn call_count(&self) -> usize {
         let count = self.calls.as_ref().and_then(|calls| calls.as_u64());
         count.map_or(DEFAULT_CALLS, |count| {
             count.try_into().unwrap_or(usize::MAX)

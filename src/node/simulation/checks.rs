@@ -7,7 +7,7 @@ use concord_checker::readable::counted;
 
 use super::Workload;
 use super::execution::{Cluster, MAX_TIME};
-use crate::consistency::Consistency;
+use crate::consistency::{Consistency, Level};
 use crate::executor::Evaluation;
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
@@ -83,9 +83,10 @@ impl Cluster {
         }
         let records = self.operations.len();
         if is_final && std::mem::replace(&mut self.checked_records, records) != records {
-            self.is_history_unchecked.set(false);
+            self.unchecked_levels.take();
             self.check_safety(|property| matches!(property, Property::Consistent(_)));
-            self.log.is_undecided |= self.is_history_unchecked.get();
+            let levels = self.unchecked_levels.take().into_iter();
+            self.log.undecided.extend(levels.map(Level::name));
         }
     }
 
@@ -136,16 +137,19 @@ impl Cluster {
         // A bounded workload must have run to its end.
         let is_unfinished =
             self.has_calls() && !matches!(self.plan.workload, Workload::Free(_, None));
-        self.is_history_unchecked.set(false);
+        self.unchecked_levels.take();
         let explain = |(property, why): (&Property, String)| {
             (property.name(), property.explanation(self, &why))
         };
         let unmet: Vec<_> = self.unmet_goals().map(explain).collect();
-        self.log.is_undecided |= self.is_history_unchecked.get();
+        let levels = self.unchecked_levels.take().into_iter();
+        self.log
+            .undecided
+            .extend(levels.filter_map(Level::final_property));
         for (property, why) in unmet {
             // That property is about the time after the last firing.
             if is_starved && property != QUIESCES || is_unfinished && property == EXPECTED_VALUE {
-                self.log.is_undecided = true;
+                self.log.undecided.push(property);
                 continue;
             }
             let text = match limit {
@@ -208,7 +212,7 @@ impl Observation for Cluster {
             if !error.is_limit {
                 abort_check(error);
             }
-            self.is_history_unchecked.set(true);
+            self.unchecked_levels.borrow_mut().push(consistency.level);
             None
         })
     }

@@ -3,7 +3,7 @@
 //! Invariant: the virtual time never passes the deadline of a timer or, under a maximum delay, of a message.
 //! That includes a timer that has used up its `timer_firings`, which would otherwise seem to be late.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -19,6 +19,7 @@ use foldhash::{HashMap, HashSet};
 use super::{Budgets, Instance, Moment, Plan, Wanted, Workload};
 use crate::clocks::MILLION;
 use crate::cluster::{Call, with_fresh};
+use crate::consistency::Level;
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
 use crate::scenario::stem;
@@ -50,8 +51,8 @@ pub(super) struct Cluster {
     pub(super) turn: Option<usize>,
     /// The length of the history when its consistency was last checked.
     pub(super) checked_records: usize,
-    /// Whether a limit has ended a check of the history.
-    pub(super) is_history_unchecked: Cell<bool>,
+    /// The levels whose check of the history a limit has ended.
+    pub(super) unchecked_levels: RefCell<Vec<Level>>,
     pub(super) log: Log,
     /// The last event with its input, if the execution is recorded.
     pub(super) last: Option<Last>,
@@ -199,7 +200,7 @@ impl Cluster {
             has_unknown_outcome: false,
             turn: None,
             checked_records: 0,
-            is_history_unchecked: Cell::default(),
+            unchecked_levels: RefCell::default(),
             log: Log::default(),
             last: None,
             is_recorded: setup.is_recorded,

@@ -478,3 +478,18 @@ fn bound_on_a_timer_that_no_node_sets_gives_a_warning() {
         &["`timer_firings` names beet, but no node sets such a timer"]
     );
 }
+
+#[test]
+fn rerun_of_a_walk_confirms_no_fix_that_the_bound_on_firings_leaves_open() {
+    let never = |scenario| Nodes::<Leader>::cloned(scenario).eventually_always("never", |_| false);
+    let scenario = Scenario::without_faults()
+        .calls(0)
+        .converges(false)
+        .fifo(true);
+    let scenario = scenario.max_delay(millis(1)).settle_steps(40);
+    let walked = never(scenario.clone()).simulate(Walks::new(1, 1, 1));
+    let found = walked.counterexample("never").unwrap();
+    let rerun = never(scenario.timer_firings(12)).check().rerun(found);
+    assert_eq!(rerun.verdict, RerunVerdict::Unusable, "{rerun:?}");
+    assert!(rerun.message.unwrap().contains("leaves `never` undecided"));
+}

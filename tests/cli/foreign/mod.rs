@@ -544,7 +544,11 @@ fn rerun_under_another_scenario_confirms_no_fix() {
         .unwrap();
     fs::write(file, saved.to_string()).unwrap();
     fs::write(&other, "calls = 3\nexpect = 2").unwrap();
-    assert_ran(&rerun(" --scenario other"), 2, &["in which `calls` is set"]);
+    assert_ran(
+        &rerun(" --scenario other"),
+        2,
+        &["in which `calls` is a list"],
+    );
 }
 
 #[test]

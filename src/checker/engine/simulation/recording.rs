@@ -11,7 +11,7 @@ use concord_search::invalid::{catch_mistake, refuse};
 use concord_search::model::{
     Bounds, Checkable, Claim, Description, Kind, Lane, Mark, MarkKind, SearchCode,
 };
-use concord_search::readable::counted;
+use concord_search::readable::{counted, visible};
 use concord_search::simulator::run::{End, Script, System};
 use concord_search::simulator::{
     Effect, Event, EventKind, Failure, Frame, Matching, REPLICAS, SEED, Scope,
@@ -35,6 +35,8 @@ struct Recording {
     /// Each failure, with the index of the first frame that has it.
     failures: Vec<(usize, Failure)>,
     conclusion: Vec<String>,
+    /// Whether a bound has kept the recorded property from being checked.
+    is_undecided: bool,
 }
 
 /// The state after a number of a recording's events.
@@ -130,6 +132,12 @@ pub(crate) fn replayed(
         )
     };
     let recording = catch_mistake(replay).map_err(|error| error.to_string())?;
+    if recording.is_undecided && recording.failure(&found.property).is_none() {
+        return Err(format!(
+            "after its steps, a bound such as `timer_firings` leaves `{}` undecided",
+            visible(&found.property)
+        ));
+    }
     Ok(recording.describe(model))
 }
 
@@ -166,6 +174,7 @@ fn record(
             frames: Vec::new(),
             failures: Vec::new(),
             conclusion: Vec::new(),
+            is_undecided: false,
         };
         let mut events = script.events.iter();
         let rest = loop {
@@ -204,6 +213,7 @@ fn record(
             }
             recording.note(&run.execution.log().failures);
         }
+        recording.is_undecided = run.execution.log().undecided.contains(&property);
         if !recording.failures.is_empty() {
             recording.conclusion = run.execution.conclusion();
         }

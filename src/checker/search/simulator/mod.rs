@@ -164,8 +164,8 @@ pub struct Log {
     pub failures: Vec<Failure>,
     /// Whether a failure of a node has ended the execution.
     pub has_ended: bool,
-    /// Whether a bound has kept a property from being checked.
-    pub is_undecided: bool,
+    /// The properties that a bound has kept from being checked.
+    pub undecided: Vec<&'static str>,
     /// The `sometimes` properties that have held.
     pub reached: Vec<&'static str>,
     /// The number of operations or calls.
