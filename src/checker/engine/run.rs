@@ -3,14 +3,17 @@
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
+use concord_counterexample::explanation::Saved;
+use concord_counterexample::format::Counterexample;
 use concord_counterexample::path::Path;
+use concord_counterexample::walk::explain_violation;
 use concord_search::assurance::{Assurance, Comparison};
 use concord_search::bfs::{Explored, SearchContext};
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
 use concord_search::identifier::{SMALL_SPACE, restarting};
 use concord_search::invalid::{panic_message, refusal};
-use concord_search::limits::{Clock, Limits, Notice, Observer, Stop};
+use concord_search::limits::{Clock, Limits, Notice, Observer, Provisional, Stop};
 use concord_search::liveness::{Answer, Lasso};
 use concord_search::lookahead::Speculation;
 use concord_search::model::{
@@ -365,7 +368,7 @@ impl Phases<'_> {
                 stops_at_once,
                 on_found: &|explored, index| {
                     if goes_on && model.options.beyond == BoundaryPolicy::Cut {
-                        announce(model, explored, index, observer);
+                        announce(model, job, explored, index, observer);
                     }
                 },
                 max_depth,
@@ -456,8 +459,14 @@ fn execute(model: &Description<'_>, index: usize, stem: &[(u32, u32)]) -> Option
     Some(path.completed(model, index))
 }
 
-/// Reports the violation of an invariant while the search is still running.
-fn announce(model: &Description<'_>, explored: &Explored, index: usize, observer: &dyn Observer) {
+/// Reports the violation of an invariant while the search is still running, so that no later error or kill loses it.
+fn announce(
+    model: &Description<'_>,
+    job: Job<'_>,
+    explored: &Explored,
+    index: usize,
+    observer: &dyn Observer,
+) {
     let property = &model.properties[index];
     if let (Kind::Always, Some(id)) = (property.kind, explored.found[index])
         && let Some(path) = execute(model, index, &explored.ancestry.path_to(id))
@@ -466,6 +475,17 @@ fn announce(model: &Description<'_>, explored: &Explored, index: usize, observer
             .spurious(property, &path.states, &path.actions, None)
             .is_none()
     {
+        let counterexample = Counterexample::new(model, &job.origin(), property, &path, None);
+        let steps = readable::counted(path.actions.len(), "step");
+        let saved = Saved {
+            explanation: Some(explain_violation(model, &path, &counterexample)),
+            counterexample,
+        };
+        observer.notice(&Notice::Violated(Provisional {
+            summary: format!("{} is violated in {steps}", property.doc.name),
+            earlier: 0,
+            saved: serde_json::to_value(saved).expect("a counterexample has a JSON form"),
+        }));
         let text = |action| readable::visible(&model.describe(action));
         observer.violated(
             property.doc.name,

@@ -107,15 +107,18 @@ pub enum Notice {
     Found(FindingGroup),
     /// A simulation has confirmed a violation, and takes a while to shrink it.
     #[doc(hidden)]
-    Shrinking(Unshrunk),
+    Shrinking(Provisional),
+    /// A search has confirmed the violation of an invariant, and continues.
+    #[doc(hidden)]
+    Violated(Provisional),
     /// A search without a limit has been running for long.
     Running(Progress),
 }
 
-/// A confirmed counterexample that is still being shrunk.
+/// A confirmed counterexample of a run that has not ended.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unshrunk {
+pub struct Provisional {
     /// The violation in one sentence.
     pub summary: String,
     /// The number of the simulation's earlier counterexamples to the same property.
@@ -144,6 +147,7 @@ impl fmt::Display for Notice {
             Notice::Hint(advice) | Notice::Growth(advice) => write!(f, "hint: {advice}"),
             Notice::Found(group) => write!(f, "{group}; the simulation continues"),
             Notice::Shrinking(found) => write!(f, "{}; shrinking it", found.summary),
+            Notice::Violated(found) => write!(f, "{}; the search continues", found.summary),
             Notice::Running(progress) => write!(
                 f,
                 "still searching after {} s: {} states, depth {}, queue {}",

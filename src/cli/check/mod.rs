@@ -355,7 +355,8 @@ impl Check {
             backend => backend?,
         };
         let started = Instant::now();
-        let done = match self.run_all(&registry, &selected, backend, console) {
+        let mut done = Vec::new();
+        match self.run_all(&registry, &selected, backend, &mut done, console) {
             Err(error) if matches!(error.downcast_ref(), Some(SearchError::Lost { .. })) => {
                 console.error(error);
                 console.note(match self.resume_hint() {
@@ -364,8 +365,23 @@ impl Check {
                 });
                 return Ok(exit::INCONCLUSIVE);
             }
-            done => done?,
-        };
+            Err(error) => {
+                // The error of one model does not hide the violations of earlier ones.
+                done.retain(|done| done.outcome.run.judgement() == Judgement::Fail);
+                if self.format == Format::Human && !self.quiet {
+                    let rerun = registry.rerun_command();
+                    console.print(failures::text(
+                        &self,
+                        &rerun,
+                        self.verbosity(console),
+                        &done,
+                        console.width,
+                    ))?;
+                }
+                return Err(error);
+            }
+            Ok(()) => {}
+        }
         let seconds = rounded(started.elapsed().as_secs_f64());
         let runs = done.iter().map(|done| done.outcome.run.clone()).collect();
         let mut report = Report::new(runs, seconds);
@@ -430,8 +446,9 @@ impl Check {
         registry: &Registry,
         selected: &[Selected],
         backend: Backend,
+        all: &mut Vec<Finished>,
         console: &mut Console<'_>,
-    ) -> Result<Vec<Finished>> {
+    ) -> Result<()> {
         let mut runner = Runner::new(
             self.budget.budget(),
             self.limits(console),
@@ -449,7 +466,6 @@ impl Check {
         let mut lines = summary::Lines::of(selected);
         let is_alone = runner.is_alone();
         let runs: usize = selected.iter().map(|it| it.variants.len()).sum();
-        let mut all = Vec::new();
         let started = Instant::now();
         runner.run(
             console,
@@ -504,7 +520,7 @@ impl Check {
         if verbosity == Verbosity::Systems {
             console.print(lines.end())?;
         }
-        Ok(all)
+        Ok(())
     }
 
     /// Stops requiring what `--bound` rules out, and reports that in a note and in the run's assurance.

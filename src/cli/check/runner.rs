@@ -20,7 +20,6 @@ use super::bar::Bar;
 use super::saved::{self, Out};
 use crate::Console;
 use crate::registry::Selected;
-use crate::text::counted;
 
 /// The state limit of each run in the first round under a time limit, so that small models finish before large ones.
 const FIRST_ROUND: usize = 1 << 12;
@@ -267,6 +266,12 @@ impl<'a> Runner<'a> {
         diagnoses.insert(at, diagnosis);
         match (outcome, watcher.mistake.take()) {
             (Err(SearchError::Invalid { why }), _) | (_, Some(why)) => {
+                // No report will show the violations that the search has found before the error.
+                watcher
+                    .paths
+                    .take()
+                    .iter()
+                    .for_each(|path| watcher.note(path));
                 let why = format!("{}: {why}", watcher.name);
                 Err(SearchError::Invalid { why })
             }
@@ -333,10 +338,6 @@ impl Observer for Watcher<'_> {
     }
 
     fn violated(&self, property: &str, steps: &[String]) {
-        let length = counted(steps.len(), "step");
-        self.note(&format!(
-            "{property} is violated in {length}; the search continues"
-        ));
         let steps = (1..)
             .zip(steps)
             .map(|(number, text)| format!("\n{number:>5}  {text}"));

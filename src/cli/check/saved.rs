@@ -91,10 +91,10 @@ fn file_name(found: &Counterexample, earlier: usize) -> String {
     }
 }
 
-/// Returns the note for a notice. Saves a counterexample that is still being shrunk, under the name with
-/// which the shrunk one will replace it.
+/// Returns the note for a notice. Saves the counterexample of a run that has not ended, under the name with which the
+/// final one will replace it.
 pub(crate) fn note(notice: &Notice, out: Option<Out<'_>>) -> String {
-    let (Notice::Shrinking(found), Some(out)) = (notice, out) else {
+    let (Notice::Shrinking(found) | Notice::Violated(found), Some(out)) = (notice, out) else {
         return notice.to_string();
     };
     let save = || {

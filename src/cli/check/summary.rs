@@ -170,7 +170,13 @@ pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
         // An inconclusive induction is explained with the failures.
         let is_shown = run.judgement() != Judgement::Inconclusive
             && (run.is_correct() || with_odds || done.len() == 1);
-        if assurance.induction.is_some() && !is_shown {
+        // A walk beyond the bounds of a proof can still fail.
+        let is_refuted = assurance.proof.is_some()
+            && assurance
+                .sampled
+                .as_ref()
+                .is_some_and(|it| !it.findings.is_empty());
+        if assurance.induction.is_some() && !is_shown || is_refuted {
             continue;
         }
         let name = (done.len() > 1).then(|| format!("{}: ", run.name()));

@@ -281,6 +281,62 @@ fn finding_is_saved_while_it_is_being_shrunk_and_then_replaced() {
     assert_eq!(saved.counterexample.steps.len(), 12);
 }
 
+/// Returns a check whose invariant `few` fails at a node's third letter, and which calls `later` at its sixth.
+fn overflowing(later: impl Fn() + Send + Sync + 'static) -> Check<Model> {
+    let letters = |views: &[Option<Vec<char>>]| views.iter().flatten().map(Vec::len).max();
+    Nodes::<Announcer>::cloned(Scenario::without_faults().nodes(1).calls(8))
+        .invariant("few", move |views| letters(views) < Some(3))
+        .invariant("later", move |views| {
+            if letters(views) == Some(6) {
+                later();
+            }
+            true
+        })
+        .check()
+}
+
+#[test]
+fn walk_keeps_its_violation_if_a_limit_ends_it() {
+    let interrupt = Arc::new(AtomicBool::new(false));
+    let limits = Limits {
+        interrupt: Some(Arc::clone(&interrupt)),
+        ..Limits::default()
+    };
+    let check = overflowing(move || interrupt.store(true, Ordering::Relaxed));
+    let walks = Walks::new(1, 1, 300).keep_going(true);
+    let simulated = model("overflowing", check).simulate(None, Budget::Quick, walks, &limits, &());
+    let simulated = simulated.unwrap();
+    assert_eq!(simulated.outcome.stop, Some(Stop::Interrupt));
+    assert_eq!(simulated.findings[0].counterexample.property, "few");
+}
+
+#[test]
+fn later_error_of_the_node_loses_no_violation() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("overflowing-correct-few.json");
+    for (arguments, code) in [
+        ("simulate overflowing --keep-going", 1),
+        ("check --method search", 2),
+    ] {
+        let check = overflowing(|| abort_check("the node has exited"));
+        let arguments = format!("{arguments} --out {}", folder.path().display());
+        let output = command(vec![model("overflowing", check)], &arguments, code);
+        for part in ["few is violated in", "the node has exited", "call \"x\""] {
+            assert!(output.contains(part), "{part}: {output}");
+        }
+        Saved::read(&fs::read(&file).unwrap()).unwrap();
+        fs::remove_file(&file).unwrap();
+    }
+}
+
+#[test]
+fn error_of_a_later_model_hides_no_violation() {
+    let broken = overflowing(|| abort_check("the node has exited"));
+    let models = vec![model("lossy", lossy_announcers()), model("other", broken)];
+    let output = command(models, "check --threads 1", 2);
+    assert!(output.contains("converges is violated in"), "{output}");
+}
+
 /// Node 0 ticks every 10 ms with a numbered timer, and greets node 1. Node 1 fails 95 ms after its call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Ticker(u32);

@@ -4,7 +4,7 @@
 //! does not depend on the number of threads.
 
 use std::collections::BTreeMap;
-use std::panic::resume_unwind;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use concord_counterexample::explanation::Saved;
 use concord_search::diagnostics::AuditReport;
+use concord_search::error::SearchError;
 use concord_search::invalid::{catch_mistake, refuse};
 use concord_search::limits::{Clock, Notice, Observer, Progress, Stop};
 use concord_search::model::{Description, Kind};
@@ -74,6 +75,8 @@ struct Tally {
     failures: Vec<FirstFailure>,
     /// The first walks without a failure.
     passed: Vec<Walk>,
+    /// Why the system cannot be checked any further.
+    error: Option<String>,
 }
 
 /// Returns the scope of a model's simulation: its bounds, and the properties that the simulator can check.
@@ -129,8 +132,19 @@ impl Campaign<'_> {
             // The CPU time so far is divided among the workers.
             stopwatch.elapsed();
             drop(workers);
+            match &tally.error {
+                Some(error) if tally.failures.is_empty() => refuse(error),
+                Some(error) if !is_interrupted() => {
+                    observer.notice(&Notice::Hint(format!(
+                        "the walks have ended early: {error}"
+                    )));
+                }
+                _ => {}
+            }
             if system.profile.is_audited && !is_interrupted() {
                 let failed = tally.failures.iter().map(|failure| &failure.walk);
+                // A walk that an error has ended would end the audit too. Its failure must still recur to be shrunk.
+                let failed = failed.filter(|walk| walk.error.is_none());
                 let walks: Vec<_> = tally.passed.iter().chain(failed).collect();
                 tally.sample.audit = Some(isolated(|| audit(system, &walks)));
             }
@@ -205,9 +219,9 @@ impl Campaign<'_> {
                         if number >= count || (walker.is_cancelled)() {
                             return;
                         }
-                        let walk = std::panic::AssertUnwindSafe(|| system.walk(walker, number));
-                        let result = std::panic::catch_unwind(walk);
-                        let has_failed = result.is_err();
+                        let result = catch_unwind(AssertUnwindSafe(|| system.walk(walker, number)));
+                        // The thread's child process is unusable after an error.
+                        let has_failed = !matches!(result, Ok(Some(Walk { error: None, .. })));
                         if sender.send((number, result)).is_err() || has_failed {
                             return;
                         }
@@ -216,16 +230,21 @@ impl Campaign<'_> {
             };
             let workers = Vec::from_iter((0..count.min(limits.threads.max(1) as u64)).map(worker));
             drop(sender);
-            let mut early = BTreeMap::new();
+            let mut early: BTreeMap<u64, thread::Result<Option<Walk>>> = BTreeMap::new();
             let mut shown = Duration::ZERO;
-            let mut error = None;
-            while tally.sample.sampling.walks < count && !self.is_enough(tally) {
+            while tally.sample.sampling.walks < count
+                && !self.is_enough(tally)
+                && tally.error.is_none()
+            {
                 match early.remove(&tally.sample.sampling.walks) {
                     Some(Ok(Some(walk))) => self.add(tally, walk, observer),
                     Some(Ok(None)) => break,
                     Some(Err(panic)) => {
-                        error = Some(panic);
-                        break;
+                        // The scope waits for the other workers before any other panic goes on.
+                        is_done.store(true, Ordering::Relaxed);
+                        let error =
+                            SearchError::of_panic(&*panic).unwrap_or_else(|| resume_unwind(panic));
+                        tally.error = Some(error.to_string());
                     }
                     None => match results.recv_timeout(PROGRESS_INTERVAL) {
                         Ok((number, result)) => _ = early.insert(number, result),
@@ -247,8 +266,12 @@ impl Campaign<'_> {
             }
             // A scope does not wait for the destructors of thread-local values, which end child processes.
             workers.into_iter().for_each(join);
-            if let Some(panic) = error {
-                resume_unwind(panic);
+            // A limit or an error has ended an earlier walk, but these have found something.
+            early.extend(results);
+            for walk in early.into_values().flatten().flatten() {
+                if !walk.witnesses.is_empty() && !self.is_enough(tally) {
+                    self.add(tally, walk, observer);
+                }
             }
         });
     }
@@ -304,6 +327,7 @@ impl Tally {
             sample,
             failures: Vec::new(),
             passed: Vec::new(),
+            error: None,
         }
     }
 
@@ -315,13 +339,14 @@ impl Tally {
             actions,
             ..
         } = &mut self.sample;
+        self.error = self.error.take().or_else(|| walk.error.clone());
         let events = &walk.script.events;
         sampling.walks += 1;
         sampling.steps += events.len() as u64;
         sampling.operations += walk.log.operations as u64;
         sampling.max_operations = sampling.max_operations.max(walk.log.operations);
         sampling.max_nodes = sampling.max_nodes.max(walk.script.nodes.into());
-        sampling.undecided += u64::from(walk.log.is_undecided);
+        sampling.undecided += u64::from(!walk.log.undecided.is_empty());
         reached.extend(&walk.log.reached);
         reached.sort_unstable();
         reached.dedup();

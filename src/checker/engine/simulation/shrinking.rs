@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use concord_counterexample::explanation::Saved;
 use concord_search::invalid::catch_mistake;
-use concord_search::limits::{Clock, Notice, Observer, Stop, Unshrunk};
+use concord_search::limits::{Clock, Notice, Observer, Provisional, Stop};
 use concord_search::model::Description;
 use concord_search::readable::{counted, visible};
 use concord_search::simulator::run::{Script, System};
@@ -116,7 +116,7 @@ impl Shrinking<'_> {
         {
             summary += &format!(" ({})", visible(cause));
         }
-        Notice::Shrinking(Unshrunk {
+        Notice::Shrinking(Provisional {
             summary,
             earlier: self.earlier,
             saved: serde_json::to_value(saved).expect("a counterexample has a JSON form"),

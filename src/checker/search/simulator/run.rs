@@ -6,6 +6,7 @@ use super::{
     Effect, Event, EventKind, Execution, Failure, Log, Matching, Profile, Random, Scheduler, Scope,
     Setup, Simulator,
 };
+use crate::invalid::{catch_mistake, refuse};
 
 /// The number of steps up to which the expensive checks follow every step. Later, the intervals grow.
 const DENSE_CHECKS: usize = 16;
@@ -48,6 +49,8 @@ pub struct Walk {
     pub log: Log,
     /// The witness of each of the log's failures.
     pub witnesses: Vec<Witness>,
+    /// Why the system could not be checked any further, if that has ended a walk with witnesses.
+    pub error: Option<String>,
 }
 
 /// The prefix of a walk that leads to a failure.
@@ -92,7 +95,8 @@ impl<'a> System<'a> {
         Run::new(script, self.simulator.start(setup))
     }
 
-    /// Draws the walk with this number, and lets it settle. Returns `None` if it was cancelled.
+    /// Draws the walk with this number, and lets it settle. Returns `None` if it was cancelled before it had a
+    /// witness.
     pub fn walk(&self, walker: Walker<'_>, number: u64) -> Option<Walk> {
         let mut scheduler = Scheduler::new(walker.seed, number, self.profile.nodes.clone());
         scheduler.steps = walker.steps.unwrap_or(scheduler.steps);
@@ -107,15 +111,35 @@ impl<'a> System<'a> {
             witnesses: Vec::new(),
             next_check: 0,
         };
+        let result = catch_mistake(|| self.drive(&mut run, &mut scheduler, &mut watch));
+        let error = match result {
+            Ok(End::Abandoned) if watch.witnesses.is_empty() && (walker.is_cancelled)() => {
+                return None;
+            }
+            Ok(_) => None,
+            Err(error) if watch.witnesses.is_empty() => refuse(error),
+            Err(error) => Some(error.to_string()),
+        };
+        Some(Walk {
+            log: run.execution.log().clone(),
+            script: run.script,
+            witnesses: watch.witnesses,
+            error,
+        })
+    }
+
+    /// Takes the steps of a walk, and checks its properties.
+    fn drive(&self, run: &mut Run, scheduler: &mut Scheduler, watch: &mut Watch<'_>) -> End {
+        let walker = watch.walker;
         let mut candidates = Vec::new();
         let mut length = 0;
-        while watch.continues(&mut run) && length < scheduler.steps {
+        while watch.continues(run) && length < scheduler.steps {
             candidates.clear();
             run.execution.candidates(&mut candidates);
             let Some(candidate) = scheduler.pick(&candidates) else {
                 break;
             };
-            let event = run.execution.draw(&candidate, &mut scheduler);
+            let event = run.execution.draw(&candidate, scheduler);
             // Listing the operations may have failed, which the event must repeat.
             if run.execution.log().has_ended {
                 run.script.events.push(event);
@@ -135,17 +159,14 @@ impl<'a> System<'a> {
         run.execution.check(false);
         let end = run.settle(self.profile.settle_steps, &mut |run| watch.continues(run));
         if (walker.is_cancelled)() {
-            return None;
+            watch.note(run, run.script.events.len(), false);
+            return End::Abandoned;
         }
         run.execution.check(true);
-        watch.note(&run, run.script.events.len(), false);
+        watch.note(run, run.script.events.len(), false);
         run.check_liveness(end);
-        watch.note(&run, steps, true);
-        Some(Walk {
-            log: run.execution.log().clone(),
-            script: run.script,
-            witnesses: watch.witnesses,
-        })
+        watch.note(run, steps, true);
+        end
     }
 
     /// Lets the simulator [confirm](Simulator::confirm) the failure of a script.
