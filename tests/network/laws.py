@@ -29,7 +29,7 @@ from timed import gentler, harsher, timed_case
 NODES = 5000 if os.environ.get("CONCORD_SOAK") == "1" else 30
 # No limit is a time, so that the results do not depend on the machine.
 SEARCH = ("check", "--max-states", "2000")
-WALKS = ("simulate", "node/cluster", "--threads", "1", "--walks", "10", "--depth", "20")
+WALKS = ("simulate", "node/cluster", "--threads", "1", "--depth", "20")
 MAX_EXPLORER_STATES = 2000
 
 MERGED = "equal messages merged"
@@ -189,13 +189,13 @@ class Laws:
             failure = None if verdicts[name] == "confirmed" else f"{name} is {verdicts[name]}"
             self.decide(Law.RERUN, failure, report)
 
-    def check_walks(self, search: Report) -> None:
+    def check_walks(self, search: Report, count: int) -> None:
         # Only a pass can contradict a walk, and shrinking a livelock takes many seconds.
         invariants = self.case.new_node(0).invariants()
         verdicts = search.result.verdicts
         names = [name for name in verdicts if verdicts[name] == "holds" or name in invariants]
         selection = [word for name in names for word in ("--property", name)]
-        walks = command.report(self.concord, self.case, *WALKS, *selection)
+        walks = command.report(self.concord, self.case, *WALKS, "--walks", str(count), *selection)
         self.check_rerun(walks)
         # A walk that has not settled in time proves nothing.
         certain = {
@@ -233,14 +233,15 @@ class Laws:
         laws = [Law.INVARIANT, Law.THREADS, Law.RERUN, Law.WALKS]
         for law in laws if is_thorough else [random.choice(laws)]:
             if law == Law.INVARIANT:
-                observer = random.choice(["none", "history_invariants"])
-                self.check_equivalence(law, base, self.search(scenario, observer=observer))
+                observers = ["none", "history_invariants"]
+                for observer in observers if is_thorough else [random.choice(observers)]:
+                    self.check_equivalence(law, base, self.search(scenario, observer=observer))
             elif law == Law.THREADS:
                 self.check_equivalence(law, base, self.search(scenario, threads=3))
             elif law == Law.RERUN:
                 self.check_rerun(base)
             else:
-                self.check_walks(base)
+                self.check_walks(base, 40 if is_thorough else 10)
         return base
 
 
