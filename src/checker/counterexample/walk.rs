@@ -134,7 +134,9 @@ pub fn explain_found(model: &Description<'_>, found: &Counterexample) -> Option<
         let mut explanation = explain_violation(matcher.model, path, found);
         explanation.doubt = found.property_in(matcher.model).and_then(|index| {
             let property = &matcher.model.properties[index];
-            (matcher.model).spurious(property, &path.states, &path.actions, found.cycle_start)
+            matcher
+                .model
+                .spurious(property, &path.states, &path.actions, found.cycle_start)
         });
         for (at, step) in explanation.steps.iter_mut().enumerate() {
             step.new_text = matcher.new_text(&path.actions[at], at);

@@ -227,7 +227,9 @@ impl Summary {
                     let saved = simulated?.clone();
                     Some((saved.counterexample, saved.explanation?))
                 }),
-                why: (finding.why).or_else(|| is_unchecked.then(|| "no walk checks it".to_owned())),
+                why: finding
+                    .why
+                    .or_else(|| is_unchecked.then(|| "no walk checks it".to_owned())),
             }
         });
         let mut declared = model.properties.iter().filter_map(|p| p.fairness);

@@ -252,7 +252,9 @@ impl<'a> Execution<'a, '_, '_> {
         let limits = self.plan.search.limits;
         let limits = Limits {
             max_states: limits.max_states.filter(|_| !self.plan.has_rounds),
-            memory: (limits.memory).or_else(|| Some(Limits::default_memory(DEFAULT_MEMORY))),
+            memory: limits
+                .memory
+                .or_else(|| Some(Limits::default_memory(DEFAULT_MEMORY))),
             ..limits.clone()
         };
         for value in bound.required + 1..=bound.max {

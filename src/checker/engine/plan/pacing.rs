@@ -62,7 +62,8 @@ impl<'a> Pacer<'a> {
     }
 
     pub(super) fn status(&self) -> Attempt {
-        (self.prover).advance(&self.properties, Duration::ZERO, self.limits)
+        self.prover
+            .advance(&self.properties, Duration::ZERO, self.limits)
     }
 
     /// Runs the prover until it is decided, has taken `total` time, or reaches a limit.
@@ -80,7 +81,9 @@ impl<'a> Pacer<'a> {
             if is_short {
                 self.prover.abandon(&self.shortage("memory"));
             }
-            attempt = (self.prover).advance(&self.properties, total.min(spent + POLL), self.limits);
+            attempt = self
+                .prover
+                .advance(&self.properties, total.min(spent + POLL), self.limits);
         }
         attempt
     }
@@ -131,7 +134,9 @@ impl Paced<'_> {
     }
 
     fn pace(&self, progress: &Progress) {
-        let pacer = (self.pacer).filter(|pacer| !pacer.has_violation.load(Ordering::Relaxed));
+        let pacer = self
+            .pacer
+            .filter(|pacer| !pacer.has_violation.load(Ordering::Relaxed));
         let Some(pacer) = pacer else {
             return;
         };

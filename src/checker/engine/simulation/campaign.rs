@@ -152,7 +152,9 @@ impl Campaign<'_> {
         walked.unwrap_or_else(unless_interrupted);
 
         let mut sample = tally.sample;
-        let time = (limits.timeout).unwrap_or_else(|| stopwatch.elapsed() + DEFAULT_SHRINK_TIME);
+        let time = limits
+            .timeout
+            .unwrap_or_else(|| stopwatch.elapsed() + DEFAULT_SHRINK_TIME);
         let end = Deadline { stopwatch, time };
         for (index, failure) in tally.failures.iter().enumerate() {
             let remaining = tally.failures.len() - index;

@@ -97,7 +97,9 @@ impl Simulated {
     pub(crate) fn run(plan: &Plan<'_>, model: &Description<'_>) -> Self {
         let findings = plan.simulate(model);
         Simulated {
-            coverage: (findings.coverage).unwrap_or_else(|| WalkCoverage::new(0).coverage()),
+            coverage: findings
+                .coverage
+                .unwrap_or_else(|| WalkCoverage::new(0).coverage()),
             sampled: findings.sampled.clone(),
             findings: findings.simulated.clone(),
             checked_by: findings.checked_by(),
