@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use concord_counterexample::explanation::Saved;
-use concord_search::invalid::catch_mistake;
+use concord_search::invalid::{catch_mistake, refuse};
 use concord_search::limits::{Clock, Notice, Observer, Provisional, Stop};
 use concord_search::model::Description;
 use concord_search::readable::{counted, visible};
@@ -44,7 +44,8 @@ impl Shrinking<'_> {
         let shrunk = thread::scope(|scope| {
             let shrinker = spawn(scope, move || {
                 let _running = running;
-                shrink(self.system, &walk.script, witness, self)
+                let script = catch_mistake(|| shrink(self.system, &walk.script, witness, self));
+                script.map(|script| self.confirmed(script))
             });
             // The shrinker meets any error of this report too.
             if ended.recv_timeout(REPORT_DELAY) == Err(RecvTimeoutError::Timeout)
@@ -56,18 +57,16 @@ impl Shrinking<'_> {
             catch_mistake(|| join(shrinker))
         });
         let script = match shrunk {
-            Ok(script) => isolated(|| self.confirmed(script)),
-            // A child process has exited or hangs in an attempt, or an interrupt has ended the wait for it. A new thread gets
-            // a new one.
-            Err(error) => {
-                let script = self.best_so_far();
-                if !self.is_interrupted() {
-                    observer.notice(&Notice::Hint(format!(
-                        "the shrinking has ended early: {error}"
-                    )));
-                }
-                script
+            Ok(Ok(script)) => script,
+            // The interrupt has ended the shrinker's wait for a child process. A new thread gets a new one.
+            Ok(Err(_)) | Err(_) if self.is_interrupted() => self.best_so_far(),
+            // A child process has exited or hangs in an attempt.
+            Ok(Err(error)) => {
+                let hint = format!("the shrinking has ended early: {error}");
+                observer.notice(&Notice::Hint(hint));
+                self.best_so_far()
             }
+            Err(error) => refuse(error),
         };
         if !self.is_interrupted() && self.deadline.has_passed() {
             let hint = "the time has ended the shrinking, so a shorter counterexample may exist";
