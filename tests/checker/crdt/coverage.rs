@@ -39,7 +39,8 @@ fn assert_warns<R: concord::crdt::Replicated + 'static>(check: Convergence<R>, w
 fn report_lists_restrictions_on_one_line() {
     let report = bag().merges(1, Bag::value).run();
     let line = "\n  restrictions: at most 2 operations, 1 merge; causal delivery; operations without a message \
-        travel only by sync; no duplicates; no restarts; a read after every input\n";
+        travel only by sync; no duplicates; no operation arrives after a sync has carried it; no restarts; \
+        a read after every input\n";
     assert!(report.to_string().contains(line), "{report}");
     let report = bag()
         .delivery(Delivery::Any)
