@@ -244,8 +244,10 @@ impl Loaded {
             "it was found with another scenario, in which {difference}; pass that --scenario"
         ));
         Ok(match reproduction {
-            // That scenario may rule out a step that the code still allows.
-            Reproduction::NotPossible { .. } => Reproduction::unusable(hint),
+            // The other scenario, and not the code, may have ruled out a step or weakened the property.
+            Reproduction::NotPossible { .. } | Reproduction::NotViolated { .. } => {
+                Reproduction::unusable(hint)
+            }
             Reproduction::Unusable { step: None, why } => {
                 Reproduction::unusable(format!("{why}; {hint}"))
             }

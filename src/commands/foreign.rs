@@ -73,7 +73,7 @@ impl NodeArgs {
         let command = shlex::split(self.node.as_deref().unwrap_or_default());
         let command = command.context("--node has an unclosed quote")?;
         let (scenario, interrupt) = (self.scenario()?, console.interrupt.clone());
-        let keys = scenario.step_keys.clone();
+        let keys = scenario.keys.clone();
         let node = ForeignNode::start(command, scenario, self.node_timeout, interrupt)?;
         let (models, notes) = node.models()?;
         notes.into_iter().for_each(|note| console.note(note));
@@ -104,9 +104,7 @@ impl NodeArgs {
             let mut scenario = Scenario::standard();
             // Walks repeat these faults at will, which no scenario file allows.
             for fault in ["crashes", "losses", "duplicates"] {
-                scenario
-                    .step_keys
-                    .insert(fault.to_owned(), "default".into());
+                scenario.keys.insert(fault.to_owned(), "default".into());
             }
             return Ok(scenario);
         };

@@ -38,7 +38,7 @@ pub struct Explanation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[doc(hidden)]
     pub unexplained: Option<Value>,
-    /// For a node in another language, the keys of its scenario that decide which steps exist.
+    /// For a node in another language, the keys of its scenario.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[doc(hidden)]
     pub scenario: Option<serde_json::Map<String, Value>>,

@@ -37,22 +37,8 @@ const MAX_NODES: usize = 8;
 pub(crate) const MAX_CALLS: usize = 255;
 const DEFAULT_CALLS: usize = 3;
 
-/// The keys of a scenario file that [`Scenario::step_keys`] keeps.
-const STEP_KEYS: [&str; 13] = [
-    "calls",
-    "crashes",
-    "losses",
-    "duplicates",
-    "partitions",
-    "data_losses",
-    "order",
-    "slow_timers",
-    "fast_timers",
-    "timer_firings",
-    "max_delay",
-    "faulty_nodes",
-    "crdt",
-];
+/// The keys of a scenario file that no saved step and no verdict on it depends on. A counterexample has its own `nodes`.
+const UNRECORDED_KEYS: [&str; 3] = ["audit", "timeout", "nodes"];
 
 /// The workload, the faults and the built-in properties of a check.
 ///
@@ -97,10 +83,10 @@ pub struct Scenario {
     #[serde(skip)]
     pub(crate) has_default_faults: bool,
     timeout: f64,
-    /// The keys of the file that decide which steps exist.
+    /// The keys of the file that its counterexamples record.
     #[serde(skip)]
     #[doc(hidden)]
-    pub step_keys: Map<String, Value>,
+    pub keys: Map<String, Value>,
 }
 
 #[derive(Clone, Copy, PartialEq, Deserialize)]
@@ -165,7 +151,7 @@ impl Default for Scenario {
             read_your_writes: false,
             monotonic_reads: false,
             crdt: None,
-            step_keys: Map::new(),
+            keys: Map::new(),
             settle_steps: None,
             audit: true,
             has_default_faults: false,
@@ -211,12 +197,10 @@ impl Scenario {
         };
         let valid = parsed.and_then(|scenario| scenario.validate().map(|()| scenario));
         let mut scenario = valid.map_err(|why| Error::Invalid(visible_lines(why.trim_end())))?;
-        scenario.step_keys = keys.unwrap_or_default();
-        // A key with its default value counts as absent.
-        let is_default = |value: &Value| *value == false || *value == "any";
+        scenario.keys = keys.unwrap_or_default();
         scenario
-            .step_keys
-            .retain(|key, value| STEP_KEYS.contains(&key.as_str()) && !is_default(value));
+            .keys
+            .retain(|key, _| !UNRECORDED_KEYS.contains(&key.as_str()));
         Ok(scenario)
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use concord_checker::checker::{
-    Limits, Notice, Observer, Progress, Saved, Simulated, Stop, Walks, abort_check,
+    Limits, Notice, Observer, Progress, RerunVerdict, Saved, Simulated, Stop, Walks, abort_check,
 };
 use concord_checker::registry::{Budget, Subject as _};
 use concord_checker::{Check, Verdict, model};
@@ -455,4 +455,49 @@ fn seed_of_a_check_selects_its_walks() {
     let check = Nodes::<Announcer>::cloned(Scenario::without_faults()).check();
     let check = check.seed(7).timeout(Duration::from_millis(500));
     assert_eq!(check.run().sampled().map(|it| it.seed), Some(7));
+}
+
+/// Adds the number in each message. If its configuration is true, it sends a zero before the one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Adder(u8);
+
+impl Node for Adder {
+    type Call = ();
+    type Reply = ();
+    type Message = u8;
+    type Timer = ();
+    type View = ();
+
+    fn start(_: &mut Context<Self>) -> Self {
+        Adder::default()
+    }
+
+    fn call(&mut self, id: u32, (): (), context: &mut Context<Self>) {
+        if *context.config::<bool>() {
+            context.send(1, 0);
+        }
+        context.send(1, 1);
+        context.reply(id, ());
+    }
+
+    fn receive(&mut self, _: usize, number: u8, context: &mut Context<Self>) {
+        self.0 += number;
+        context.assert(self.0 < 2, "a message counts twice");
+    }
+
+    fn view(&self) {}
+}
+
+#[test]
+fn rerun_of_a_walk_finds_its_message_behind_a_new_one() {
+    let scenario = Scenario::without_faults()
+        .nodes(2)
+        .clients([[()]])
+        .duplicates(1);
+    let nodes = |sends_zero: bool| Nodes::<Adder>::cloned(scenario.clone()).config(sends_zero);
+    let walked = nodes(false).simulate(Walks::mixed(1, 200));
+    let rerun = nodes(true)
+        .check()
+        .rerun(walked.counterexample("assertions").unwrap());
+    assert_eq!(rerun.verdict, RerunVerdict::Confirmed, "{rerun:?}");
 }

@@ -527,6 +527,12 @@ fn rerun_under_another_scenario_confirms_no_fix() {
     fs::write(&other, "calls = [[5, -1], [6]]\nexpect = 2").unwrap();
     assert_ran(&rerun(" --scenario other"), 2, &parts);
     assert_ran(&rerun(""), 2, &[]);
+    fs::write(&other, format!("{SMALL}quiesces = true")).unwrap();
+    let fixed = project.run(
+        "rerun found --expect holds --scenario other",
+        Some("snapshot"),
+    );
+    assert_ran(&fixed, 2, &["`quiesces` is not set"]);
     // The bounds in the file replace a budget of faults.
     fs::write(&other, format!("{SMALL}crashes = 1")).unwrap();
     assert_ran(&rerun(" --scenario other"), 1, &["confirmed"]);

@@ -25,6 +25,10 @@ use crate::cluster::letter;
 use crate::engine::check::Check;
 use crate::engine::findings::Job;
 
+/// The maximum number of steps of a saved script whose message is sought at other positions, and the number of positions.
+const MAX_SHIFTED_STEPS: usize = 16;
+const MAX_POSITIONS: u8 = 4;
+
 /// The steps of one execution, with the states between them.
 struct Recording {
     bounds: Bounds,
@@ -123,13 +127,16 @@ pub(crate) fn replayed(
     let (scope, script) = read(scope(model, simulator), found)?;
     let replay = || {
         let system = System::new(simulator, scope);
-        record(
-            model,
-            &system,
-            &script,
-            found.bounds.clone(),
-            &found.property,
-        )
+        let record = |script: &Script| {
+            record(
+                model,
+                &system,
+                script,
+                found.bounds.clone(),
+                &found.property,
+            )
+        };
+        with_saved_texts(script, found, &record)
     };
     let recording = catch_mistake(replay).map_err(|error| error.to_string())?;
     if recording.is_undecided && recording.failure(&found.property).is_none() {
@@ -139,6 +146,51 @@ pub(crate) fn replayed(
         ));
     }
     Ok(recording.describe(model))
+}
+
+/// Records a script. An event names a message by its position among those of one step, which a change of the code can
+/// shift. So if the steps violate nothing, and one has another text than the saved one, this tries the other positions.
+fn with_saved_texts(
+    mut script: Script,
+    found: &Counterexample,
+    record: &dyn Fn(&Script) -> Recording,
+) -> Recording {
+    let matched = |recording: &Recording| {
+        let pairs = recording.frames[1..].iter().zip(&found.steps);
+        pairs
+            .take_while(|(frame, step)| frame.text == step.text)
+            .count()
+    };
+    let mut recording = record(&script);
+    for _ in 0..MAX_SHIFTED_STEPS {
+        let step = matched(&recording);
+        let is_shifted = script
+            .events
+            .get(step)
+            .is_some_and(|event| event.messages.len() == 1);
+        if !is_shifted || recording.failure(&found.property).is_some() {
+            break;
+        }
+        let saved = script.events[step].messages[0];
+        let mut attempts = (0..MAX_POSITIONS)
+            .filter(|index| *index != saved.index)
+            .map(|index| {
+                let mut shifted = script.clone();
+                for event in &mut shifted.events[step..] {
+                    let is_same_link = (event.node, event.peer)
+                        == (script.events[step].node, script.events[step].peer);
+                    if is_same_link && event.messages == [saved] {
+                        event.messages[0].index = index;
+                    }
+                }
+                (record(&shifted), shifted)
+            });
+        let Some(better) = attempts.find(|(attempt, _)| matched(attempt) > step) else {
+            break;
+        };
+        (recording, script) = better;
+    }
+    recording
 }
 
 /// Describes the step with this number, or the start for 0.
