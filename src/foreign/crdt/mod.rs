@@ -8,11 +8,12 @@ mod table;
 
 use std::sync::{Arc, Once};
 
-use concord_checker::Check;
-use concord_checker::checker::{Checkable as _, abort_check};
+use concord_checker::checker::{Checkable as _, Limits, abort_check};
 use concord_checker::cluster::letter;
 use concord_checker::crdt::{self, Convergence, ConvergenceModel};
+use concord_checker::registry::{Budget, Subject as _};
 use concord_checker::simulator::{Execution, Profile, Scope, Setup, Simulator};
+use concord_checker::{Check, model};
 use concord_node::internal::{
     CrdtOptions, Delivery, Evaluation, Features, Json, LiveRuntime as _, Table, with_facts,
 };
@@ -85,8 +86,12 @@ pub(crate) fn check(
     let small = searched.operations(VALIDATED_OPERATIONS).model();
     let table = Arc::clone(table);
     let validate = move || {
-        // A violation is left to the walks.
-        let _ = small.clone().check().max_states(VALIDATED_STATES).run();
+        let limits = Limits {
+            max_states: Some(VALIDATED_STATES),
+            ..Limits::default()
+        };
+        // A violation is left to the walks. Unlike `Check::run`, this does not explain it, which takes further steps.
+        model("validation", small.clone().check()).check(None, Budget::Quick, &limits, &());
         if let Some(error) = table.error() {
             abort_check(error);
         }

@@ -33,6 +33,11 @@ pub(super) fn answer(request: &Value, variant: &str) -> Value {
                 broadcast(id).into_iter().chain(own).collect()
             }
             ("receive", Some(id)) => match (variant, ids.insert(id)) {
+                ("exits_on_repeats", false) => std::process::exit(7),
+                ("exits_on_repeats", true) if node == 0 => {
+                    ids.insert(id + 100);
+                    Vec::new()
+                }
                 ("derives_late" | "loses_late", true) if node == 0 && ids.len() == 6 => {
                     ids.insert(999);
                     match variant {
@@ -139,6 +144,16 @@ fn walks_deliver_no_silent_call_if_a_bound_raises_the_merges() {
         3,
         &["20 walks"],
     );
+}
+
+#[test]
+fn exit_during_the_healing_of_a_violation_does_not_lose_it() {
+    let project = Project::new("nodes = 2\n[crdt]\noperations = 3");
+    let ran = project.run(
+        "simulate --scenario scenario --walks 20",
+        Some("ids-exits_on_repeats"),
+    );
+    assert_ran(&ran, 1, &["converges is violated"]);
 }
 
 #[test]

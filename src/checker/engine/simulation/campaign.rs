@@ -118,12 +118,6 @@ impl Campaign<'_> {
         scope.fixed.clone_from(&plan.fixed);
         let system = &System::new(self.simulator, scope);
         let is_interrupted = || clock.stop() == Some(Stop::Interrupt);
-        // An interrupt also ends the wait for a child process, which then looks like an error.
-        let unless_interrupted = |error| {
-            if !is_interrupted() {
-                refuse(error);
-            }
-        };
 
         let mut tally = Tally::new(system, plan.walks.seed);
         let walked = catch_mistake(|| {
@@ -149,7 +143,10 @@ impl Campaign<'_> {
                 tally.sample.audit = Some(isolated(|| audit(system, &walks)));
             }
         });
-        walked.unwrap_or_else(unless_interrupted);
+        // An interrupt also ends the wait for a child process, which then looks like an error.
+        if let (Err(error), false) = (walked, is_interrupted()) {
+            refuse(error);
+        }
 
         let mut sample = tally.sample;
         let time = limits
@@ -175,10 +172,11 @@ impl Campaign<'_> {
             };
             match catch_mistake(|| shrinking.run(observer)) {
                 Ok(saved) => sample.findings.push(saved),
-                Err(error) => {
-                    unless_interrupted(error);
-                    break;
-                }
+                Err(_) if is_interrupted() => break,
+                Err(error) => refuse(format_args!(
+                    "{error}\n  so this violation of `{property}` is not confirmed: {}",
+                    failure.witness.failure.text
+                )),
             }
         }
         if is_interrupted() {
