@@ -1,6 +1,7 @@
 //! The displayed states and diagram of a path. They are saved with a counterexample, so that it can be shown without
 //! the model.
 
+use concord_search::limits::Provisional;
 use concord_search::model::{Lane, Mark};
 use concord_search::readable::{self, Selection};
 use serde::{Deserialize, Serialize};
@@ -164,6 +165,20 @@ impl Saved {
         let text = decoded(bytes)?;
         serde_json::from_str(&text)
             .map_err(|error| format!("not a counterexample `{SCHEMA}`: {error}"))
+    }
+
+    /// Converts the counterexample for the notice of a run that has not ended. `earlier` is the number of the run's
+    /// earlier counterexamples to the same property.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn provisional(&self, earlier: usize) -> Provisional {
+        let found = &self.counterexample;
+        let steps = readable::counted(found.steps.len(), "step");
+        Provisional {
+            summary: format!("{} is violated in {steps}", found.property),
+            earlier,
+            saved: serde_json::to_value(self).expect("a counterexample has a JSON form"),
+        }
     }
 }
 

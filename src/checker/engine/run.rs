@@ -13,7 +13,7 @@ use concord_search::disk::Disk;
 use concord_search::error::SearchError;
 use concord_search::identifier::{SMALL_SPACE, restarting};
 use concord_search::invalid::{panic_message, refusal};
-use concord_search::limits::{Clock, Limits, Notice, Observer, Provisional, Stop};
+use concord_search::limits::{Clock, Limits, Notice, Observer, Stop};
 use concord_search::liveness::{Answer, Lasso};
 use concord_search::lookahead::Speculation;
 use concord_search::model::{
@@ -476,16 +476,11 @@ fn announce(
             .is_none()
     {
         let counterexample = Counterexample::new(model, &job.origin(), property, &path, None);
-        let steps = readable::counted(path.actions.len(), "step");
         let saved = Saved {
             explanation: Some(explain_violation(model, &path, &counterexample)),
             counterexample,
         };
-        observer.notice(&Notice::Violated(Provisional {
-            summary: format!("{} is violated in {steps}", property.doc.name),
-            earlier: 0,
-            saved: serde_json::to_value(saved).expect("a counterexample has a JSON form"),
-        }));
+        observer.notice(&Notice::Violated(saved.provisional(0)));
         let text = |action| readable::visible(&model.describe(action));
         observer.violated(
             property.doc.name,

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use concord_counterexample::explanation::Saved;
 use concord_search::invalid::{catch_mistake, refuse};
-use concord_search::limits::{Clock, Notice, Observer, Provisional, Stop};
+use concord_search::limits::{Clock, Notice, Observer, Stop};
 use concord_search::model::Description;
-use concord_search::readable::{counted, visible};
+use concord_search::readable::visible;
 use concord_search::simulator::run::{Script, System};
 use concord_search::simulator::shrink::{Supervisor, complete, shrink};
 use concord_search::time::Deadline;
@@ -102,24 +102,15 @@ impl Shrinking<'_> {
     }
 
     fn notice(&self, saved: &Saved) -> Notice {
-        let found = &saved.counterexample;
-        let mut summary = format!(
-            "{} is violated in {}",
-            found.property,
-            counted(found.steps.len(), "step")
-        );
+        let mut provisional = saved.provisional(self.earlier);
         if let Some(cause) = saved
             .explanation
             .as_ref()
             .and_then(|it| it.cause.lines().next())
         {
-            summary += &format!(" ({})", visible(cause));
+            provisional.summary += &format!(" ({})", visible(cause));
         }
-        Notice::Shrinking(Provisional {
-            summary,
-            earlier: self.earlier,
-            saved: serde_json::to_value(saved).expect("a counterexample has a JSON form"),
-        })
+        Notice::Shrinking(provisional)
     }
 }
 
