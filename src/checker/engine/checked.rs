@@ -347,8 +347,9 @@ impl Display for Summary {
         if assurance.proof.is_none() && (has_proof || assurance.symmetry || self.options.is_exact) {
             writeln!(f, "{assurance}")?;
         }
-        // A walk beyond the bounds of a proof can still fail.
-        if let Some(lines) = assurance.proof_lines().filter(|_| self.findings.is_empty()) {
+        if !assurance.has_failed_walk()
+            && let Some(lines) = assurance.proof_lines()
+        {
             writeln!(f, "{lines}")?;
         }
         if let Some(line) = assurance.restrictions_line().filter(|_| has_proof) {

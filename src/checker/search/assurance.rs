@@ -88,6 +88,16 @@ impl Assurance {
         lines.reduce(|first, second| format!("{first}\n{second}"))
     }
 
+    /// Returns whether a random walk has violated a property. Walks exceed the bounds of a proof, so they can fail in
+    /// spite of one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_failed_walk(&self) -> bool {
+        self.sampled
+            .as_ref()
+            .is_some_and(|it| !it.findings.is_empty())
+    }
+
     /// Returns the line that lists the restrictions, or `None` if there are none.
     #[must_use]
     pub fn restrictions_line(&self) -> Option<String> {

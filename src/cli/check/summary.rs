@@ -170,12 +170,7 @@ pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
         // An inconclusive induction is explained with the failures.
         let is_shown = run.judgement() != Judgement::Inconclusive
             && (run.is_correct() || with_odds || done.len() == 1);
-        // A walk beyond the bounds of a proof can still fail.
-        let is_refuted = assurance.proof.is_some()
-            && assurance
-                .sampled
-                .as_ref()
-                .is_some_and(|it| !it.findings.is_empty());
+        let is_refuted = assurance.proof.is_some() && assurance.has_failed_walk();
         if assurance.induction.is_some() && !is_shown || is_refuted {
             continue;
         }
