@@ -25,6 +25,7 @@ pub struct Checked<M: Model> {
 /// The non-generic part of a check's result: counts, verdicts and counterexamples as text.
 struct Summary {
     run: Run,
+    error: Option<String>,
     stop: Option<Stop>,
     notices: Vec<Notice>,
     assurance: Option<Assurance>,
@@ -82,7 +83,7 @@ impl<M: Model> Checked<M> {
     /// Returns why the model could not be checked, such as a missing initial state. All verdicts are then unknown.
     #[must_use]
     pub fn error(&self) -> Option<&str> {
-        self.summary.error()
+        self.summary.error.as_deref()
     }
 
     /// Returns how states were compared, whether the space was reduced or cut, and any restrictions and warnings. Returns `None` after
@@ -205,6 +206,7 @@ impl<M: Searchable> Checked<M> {
 
 impl Summary {
     fn new(model: &Description<'_>, job: Job<'_>, findings: Findings) -> Self {
+        let error = findings.error().map(str::to_owned);
         let is_simulation = findings.run.is_by(Strategy::Simulation);
         let properties = findings.properties.into_iter().map(|finding| {
             let is_unchecked = is_simulation && finding.checked_by.is_empty();
@@ -237,6 +239,7 @@ impl Summary {
             && declared.all(|fair| fair.weak.is_empty() && fair.strong.is_empty());
         Summary {
             run: findings.run,
+            error,
             stop: findings.stop,
             notices: findings.notices,
             assurance: findings.assurance,
@@ -248,13 +251,6 @@ impl Summary {
                 true => "no fairness is assumed, and a path may stutter in any state",
                 false => "no fairness is assumed, but a path continues while an action is enabled",
             }),
-        }
-    }
-
-    fn error(&self) -> Option<&str> {
-        match self.notices.last()? {
-            Notice::Invalid(why) => Some(why),
-            _ => None,
         }
     }
 
@@ -285,7 +281,7 @@ impl Display for Summary {
             depth,
             ..
         } = &self.run;
-        if let Some(why) = self.error() {
+        if let Some(why) = &self.error {
             return writeln!(f, "{model}: error: {why}");
         }
         writeln!(
