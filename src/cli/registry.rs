@@ -280,13 +280,19 @@ pub(crate) fn check_names<'a>(subjects: impl Iterator<Item = &'a dyn Subject>) -
 }
 
 /// Lets the checks of CRDTs and nodes without explicit bounds search further and simulate. The runs share the timeout.
-pub(crate) fn open(selected: &mut [Selected], timeout: Option<Duration>, seed: u64) {
+/// `has_default_timeout` means that their limits have a timeout that the user has not set.
+pub(crate) fn open(
+    selected: &mut [Selected],
+    timeout: Option<Duration>,
+    has_default_timeout: bool,
+    seed: u64,
+) {
     let runs: usize = selected.iter().map(|it| it.variants.len()).sum();
     let budget = timeout.map(|timeout| timeout / runs.max(1) as u32);
     for Selected { subject, .. } in selected {
         subject.open(OpenCheck {
             budget,
-            has_default_timeout: false,
+            has_default_timeout,
             seed,
         });
     }

@@ -33,7 +33,7 @@ impl Page {
             return Ok(None);
         };
         let mut selected = registry.select(&self.names, Which::All)?;
-        open(&mut selected, None, 0);
+        open(&mut selected, None, false, 0);
         files::create(file)?;
         let mut shown: Vec<ModelView<'_>> = Vec::new();
         let mut worst = exit::HOLDS;

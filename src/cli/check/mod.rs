@@ -331,7 +331,7 @@ impl Check {
             partition.take(&mut selected);
         }
         if self.max_states.is_none() {
-            open(&mut selected, self.timeout, self.seed);
+            open(&mut selected, self.timeout, false, self.seed);
         }
         let warning = selected
             .is_empty()

@@ -12,8 +12,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use concord_checker::checker::{
-    Assurance, CORRECT, Diagnosis, Judgement, Kind, Limits, Notice, Observer, OpenCheck, Progress,
-    Run, Verdict,
+    Assurance, CORRECT, Diagnosis, Judgement, Kind, Limits, Notice, Observer, Progress, Run,
+    Verdict,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -22,7 +22,7 @@ use tiny_http::{Method, Server};
 use crate::http::{Reply, respond};
 use crate::options::{BudgetName, cores, parse_seconds};
 use crate::page::{self, Mode, ModelView};
-use crate::registry::{Registry, Selected};
+use crate::registry::{Registry, Selected, open};
 use crate::text::{BOLD, counted};
 use crate::{Console, exit};
 
@@ -129,12 +129,9 @@ impl Explore {
         for model in &mut models {
             let faults = model.subject.faults().iter().map(|fault| Some(fault.name));
             model.variants = [None].into_iter().chain(faults).collect();
-            model.subject.open(OpenCheck {
-                budget: None,
-                has_default_timeout: self.timeout.is_none(),
-                seed: self.seed,
-            });
         }
+        // The timeout applies to each variant, so the runs share none.
+        open(&mut models, None, self.timeout.is_none(), self.seed);
         let context = || format!("cannot listen at {}", self.addr);
         let listener = TcpListener::bind(&self.addr).with_context(context)?;
         let address = listener.local_addr().with_context(context)?;
