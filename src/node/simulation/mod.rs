@@ -39,6 +39,7 @@ pub struct NodeSimulator {
     runtime: Arc<dyn LiveRuntime>,
     scenario: Scenario,
     features: Features,
+    properties: Vec<Property>,
     plan: Mutex<Option<CachedPlan>>,
 }
 
@@ -115,6 +116,7 @@ impl NodeSimulator {
             runtime,
             scenario: scenario.clone(),
             features: features.clone(),
+            properties: Property::all(scenario, features),
             plan: Mutex::default(),
         })
     }
@@ -159,7 +161,7 @@ impl NodeSimulator {
             runtime: Arc::clone(&self.runtime),
             scenario: scenario.clone(),
             has_view: self.features.has_view,
-            properties: Property::all(scenario, &self.features),
+            properties: self.properties.clone(),
             workload,
             faults: Budgets::new(model.bounds.faults, lifts),
             drift_ppm: drift_ppm.unwrap_or(MILLION / 100),
@@ -171,9 +173,8 @@ impl NodeSimulator {
 
 impl Simulator for NodeSimulator {
     fn checks(&self, property: &str) -> bool {
-        let properties = Property::all(&self.scenario, &self.features);
         [NO_EXCEPTION, ASSERTIONS].contains(&property)
-            || properties.iter().any(|it| it.name() == property)
+            || self.properties.iter().any(|it| it.name() == property)
     }
 
     fn open_bound(&self, scope: &Scope) -> Option<(&'static str, u64)> {
