@@ -301,7 +301,7 @@ impl Loaded {
         if !is_earlier || *reproduction != Reproduction::Confirmed {
             return None;
         }
-        self.explanation()?.doubt
+        self.subject.as_ref()?.doubt(&self.saved.counterexample)
     }
 
     fn recheck(&self) -> Option<Verdict> {

@@ -43,10 +43,6 @@ pub struct Explanation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[doc(hidden)]
     pub scenario: Option<serde_json::Map<String, Value>>,
-    /// Why a saved path may be no execution of the real system. Earlier releases have saved such paths.
-    #[serde(skip)]
-    #[doc(hidden)]
-    pub doubt: Option<String>,
 }
 
 /// The effect of one step of a path: its change to the state, and its marks in the sequence diagram.

@@ -132,16 +132,19 @@ pub fn explain_violation(
 pub fn explain_found(model: &Description<'_>, found: &Counterexample) -> Option<Explanation> {
     with_path(model, found, |matcher, path| {
         let mut explanation = explain_violation(matcher.model, path, found);
-        explanation.doubt = found.property_in(matcher.model).and_then(|index| {
-            let property = &matcher.model.properties[index];
-            matcher
-                .model
-                .spurious(property, &path.states, &path.actions, found.cycle_start)
-        });
         for (at, step) in explanation.steps.iter_mut().enumerate() {
             step.new_text = matcher.new_text(&path.actions[at], at);
         }
         Some(explanation)
+    })
+}
+
+/// Returns why a counterexample may be no execution of the real system. Earlier releases have saved such paths.
+pub fn doubt(model: &Description<'_>, found: &Counterexample) -> Option<String> {
+    with_path(model, found, |matcher, path| {
+        let model = matcher.model;
+        let property = &model.properties[found.property_in(model)?];
+        model.spurious(property, &path.states, &path.actions, found.cycle_start)
     })
 }
 

@@ -311,6 +311,11 @@ pub trait Subject: Send + Sync {
     fn explain(&self, _found: &Counterexample) -> Option<Explanation> {
         None
     }
+    /// Returns why a saved counterexample may be no execution of the real system.
+    #[doc(hidden)]
+    fn doubt(&self, _found: &Counterexample) -> Option<String> {
+        None
+    }
     /// Returns a counterexample as an ITF trace whose states are in the form that logs are compared with, or `None` if
     /// the model no longer reaches the saved states.
     fn itf(&self, _found: &Counterexample) -> Option<String> {

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use concord_counterexample::explanation::Explanation;
 use concord_counterexample::format::{CORRECT, Counterexample};
 use concord_counterexample::rerun::{Reproduction, RerunVerdict, decode};
-use concord_counterexample::walk::{explain_found, state_values};
+use concord_counterexample::walk::{doubt, explain_found, state_values};
 use concord_search::diagnostics::Diagnosis;
 use concord_search::error::SearchError;
 use concord_search::invalid::{in_model, refuse};
@@ -375,6 +375,14 @@ impl Named {
             }
             Some(explanation)
         })
+    }
+
+    /// Returns why a counterexample may be spurious in the first model that can take its steps.
+    pub(super) fn doubt(&self, found: &Counterexample) -> Option<String> {
+        let models = self.candidates(found).ok()?.into_iter();
+        let mut models = models.map(|it| if found.is_failure() { it.guarded() } else { it });
+        let model = models.find(|model| explain_found(model, found).is_some())?;
+        doubt(&model, found)
     }
 
     pub(super) fn logged_states(&self, found: &Counterexample) -> Option<Vec<Value>> {

@@ -193,6 +193,10 @@ impl<T: Registered> Subject for T {
         self.named().explanation(found)
     }
 
+    fn doubt(&self, found: &Counterexample) -> Option<String> {
+        self.named().doubt(found)
+    }
+
     fn itf(&self, found: &Counterexample) -> Option<String> {
         Some(found.itf_of(self.named().logged_states(found)?))
     }
