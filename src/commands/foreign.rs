@@ -101,12 +101,7 @@ impl NodeArgs {
 
     fn scenario(&self) -> Result<Scenario> {
         let Some(path) = &self.scenario else {
-            let mut scenario = Scenario::standard();
-            // Walks repeat these faults at will, which no scenario file allows.
-            for fault in ["crashes", "losses", "duplicates"] {
-                scenario.keys.insert(fault.to_owned(), "default".into());
-            }
-            return Ok(scenario);
+            return Ok(Scenario::standard());
         };
         let context = || format!("cannot use the scenario {}", path.display());
         Scenario::read(BufReader::new(File::open(path).with_context(context)?))

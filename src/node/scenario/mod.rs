@@ -164,11 +164,15 @@ impl Scenario {
     /// Returns the scenario that applies without a file: two nodes take three calls, with one crash, one loss and one
     /// duplicate. Unless the calls or a fault are set, walks have any number of these faults.
     pub fn standard() -> Self {
+        // Walks repeat these faults at will, so their keys get a value that no scenario file can have.
+        let keys =
+            ["crashes", "losses", "duplicates"].map(|key| (key.to_owned(), json!("default")));
         Scenario {
             crashes: 1,
             losses: 1,
             duplicates: 1,
             has_default_faults: true,
+            keys: keys.into_iter().collect(),
             ..Scenario::default()
         }
     }
