@@ -24,6 +24,10 @@ pub trait Stopwatch: Sync {
     fn has_reached(&self, time: Duration) -> bool {
         self.elapsed() >= time
     }
+
+    /// Divides the CPU time since the last reading among the current [`Workers`]. Call it before some of them are
+    /// dropped, because the next reading would charge their time to the remaining ones.
+    fn charge_workers(&self) {}
 }
 
 impl Stopwatch for Instant {
@@ -146,6 +150,10 @@ impl Stopwatch for CpuTime {
     fn has_reached(&self, time: Duration) -> bool {
         let lag = Duration::from_micros(self.lag_micros.load(Ordering::Relaxed));
         self.started.elapsed().saturating_sub(lag) >= time && self.elapsed() >= time
+    }
+
+    fn charge_workers(&self) {
+        self.elapsed();
     }
 }
 

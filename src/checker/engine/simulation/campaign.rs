@@ -123,8 +123,7 @@ impl Campaign<'_> {
         let walked = catch_mistake(|| {
             let workers = Workers::up_to(limits.threads);
             self.walk(system, clock, &mut tally);
-            // The CPU time so far is divided among the workers.
-            stopwatch.elapsed();
+            stopwatch.charge_workers();
             drop(workers);
             match &tally.error {
                 Some(error) if tally.failures.is_empty() => refuse(error),
