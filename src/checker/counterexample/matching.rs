@@ -81,9 +81,12 @@ impl Matcher<'_> {
         violates: &dyn Fn(&Path) -> bool,
     ) -> Reading {
         let mut path = Path::new(initial.clone());
-        let (mut longest, mut pending, mut seen) = (path.clone(), Vec::new(), HashSet::new());
+        let mut longest = path.clone();
+        let mut pending = Vec::new();
+        let mut seen = HashSet::new();
         for _ in 0..self.actions.len() + MAX_DETOURS {
-            let (at, before) = (path.actions.len(), pending.len());
+            let at = path.actions.len();
+            let before = pending.len();
             // Only a liveness violation depends on how a state was reached.
             let is_new = self.recorded.kind.is_liveness() || seen.insert((at, path.last().clone()));
             if at < self.actions.len() && is_new {
@@ -110,8 +113,11 @@ impl Matcher<'_> {
 
     /// Returns the transitions that may be the next saved step after a path, most plausible first.
     fn candidates(&self, path: &Path, weakest: Evidence) -> Vec<(Action, State)> {
-        let (state, at) = (path.last(), path.actions.len());
-        let (model, saved, steps) = (self.model, &self.actions[at], &self.recorded.steps);
+        let state = path.last();
+        let at = path.actions.len();
+        let model = self.model;
+        let saved = &self.actions[at];
+        let steps = &self.recorded.steps;
         let listed = model.listed(state);
         let texts: Vec<_> = listed
             .iter()

@@ -97,7 +97,8 @@ impl Memoized {
 
     /// Delivers the messages for this node, and returns those that it sends in response.
     fn deliver(&mut self, batch: &Batch) -> Batch {
-        let (node, from) = (self.node(), batch.sender.origin().node);
+        let node = self.node();
+        let from = batch.sender.origin().node;
         let own = batch.sends.iter().filter(|(to, _)| *to == node);
         self.handle(own.map(|(_, body)| Event::Receive {
             from,

@@ -143,7 +143,9 @@ impl Campaign<'_> {
             }
         });
         // An interrupt also ends the wait for a child process, which then looks like an error.
-        if let (Err(error), false) = (walked, is_interrupted()) {
+        if let Err(error) = walked
+            && !is_interrupted()
+        {
             refuse(error);
         }
 
