@@ -68,7 +68,10 @@ pub(crate) fn caveats(run: &Run, assurance: Option<&Assurance>) -> Vec<String> {
         return Vec::new();
     };
     let warnings = assurance.warnings.iter().map(|it| format!("warning: {it}"));
-    let proof = assurance.proof_lines().unwrap_or_default();
+    let proof = assurance
+        .proof_lines()
+        .filter(|_| !assurance.has_failed_walk());
+    let proof = proof.unwrap_or_default();
     let proof = proof.lines().map(|line| line.trim().to_owned());
     let restrictions = assurance.restrictions_line();
     proof.chain(restrictions).chain(warnings).collect()
