@@ -24,22 +24,19 @@ pub(crate) fn compare(
 ) -> Result<usize, String> {
     let mut agreed = 0;
     for (native, symbolic) in program.native.iter().zip(&program.symbolic) {
-        let mut context = Context::new(program, Inputs::Unbounded);
-        let inputs = Vec::from_iter(
-            symbolic
-                .parameters
-                .iter()
-                .map(|(name, shape)| context.any(name, shape)),
-        );
-        let summary = call_symbolically(symbolic, &Vec::from_iter(&inputs));
-        for _ in 0..if inputs.is_empty() { 1 } else { samples } {
+        let (summary, unknowns) = summarize(program, symbolic);
+        for _ in 0..if native.parameters.is_empty() {
+            1
+        } else {
+            samples
+        } {
             let arguments = native
                 .parameters
                 .iter()
                 .map(|(_, shape)| shape.random(MAX_ENTRIES, Spread::Extreme, random));
             let arguments = Vec::from_iter(arguments);
             let arguments = Vec::from_iter(&arguments);
-            match agree(native, &summary, &context.unknowns, &arguments) {
+            match agree(native, &summary, &unknowns, &arguments) {
                 Some(true) => agreed += 1,
                 Some(false) => {
                     return Err(format!(
@@ -52,6 +49,19 @@ pub(crate) fn compare(
         }
     }
     Ok(agreed)
+}
+
+/// Runs a symbolic function on arbitrary arguments. Also returns the inputs of which they consist.
+pub(crate) fn summarize(program: &Program, function: &Function) -> (Summary, Vec<Term>) {
+    let mut context = Context::new(program, Inputs::Unbounded);
+    let parameters = function.parameters.iter();
+    let arguments: Vec<_> = parameters
+        .map(|(name, shape)| context.any(name, shape))
+        .collect();
+    (
+        call_symbolically(function, &Vec::from_iter(&arguments)),
+        context.unknowns,
+    )
 }
 
 /// Returns whether both forms panic or both return the same value, or `None` if that cannot be evaluated.

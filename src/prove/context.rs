@@ -3,12 +3,14 @@
 //! Conditions are terms in both cases, and are constant for native values. One text of each rule thus yields both the
 //! queries and the native replay of their models.
 
-use concord_checker::checker::catch_panic;
+use std::cell::RefCell;
+
+use concord_checker::checker::{abort_check, catch_mistake, catch_panic};
 
 use crate::property::{self, Property};
 use crate::shape::Shape;
 use crate::symbolic::paths::{self, Summary};
-use crate::symbolic::term::{IndexSet, Term};
+use crate::symbolic::term::{HashMap, IndexSet, Input, Term};
 use crate::text::{Function, Program, find};
 use crate::value::Value;
 
@@ -102,7 +104,17 @@ impl<'a> Context<'a> {
         self.shapes.extend(known.is_none().then(|| shape.clone()));
         let leaves = shape.arbitrary(entries, 0, &mut |arity, min, max| {
             family += 1;
-            *self.unknowns.push_mut(Term::input(family, arity, min, max))
+            // Witnesses take their ids from the other end.
+            let id = usize::MAX - self.unknowns.len();
+            *self.unknowns.push_mut(
+                Input {
+                    id,
+                    family,
+                    min,
+                    max,
+                }
+                .applied(arity),
+            )
         });
         Value::Leaves(leaves.into())
     }
@@ -124,14 +136,28 @@ impl<'a> Context<'a> {
 
     /// Assumes that a predicate returns true. That is an induction hypothesis, so it does not panic either.
     pub(crate) fn assume_that(&mut self, predicate: &str, arguments: &[&Value]) {
+        let holds = self.holds(predicate, arguments);
+        self.assume(holds);
+    }
+
+    /// Returns whether a predicate returns true without a panic.
+    pub(crate) fn holds(&mut self, predicate: &str, arguments: &[&Value]) -> Term {
+        let (holds, fails) = self.unchecked(|context| context.test(predicate, arguments));
+        holds.and(fails.not())
+    }
+
+    /// Returns the result of `run` and the condition under which it fails, instead of checking that it does not.
+    pub(crate) fn unchecked<T>(&mut self, run: impl FnOnce(&mut Self) -> T) -> (T, Term) {
         let earlier = self.failures.len();
-        let holds = self.test(predicate, arguments);
-        let fails = Term::any(
-            self.failures
-                .drain(earlier..)
-                .map(|failure| failure.condition),
-        );
-        self.assume(holds.and(fails.not()));
+        let result = run(self);
+        let failures = self.failures.drain(earlier..);
+        (result, Term::any(failures.map(|failure| failure.condition)))
+    }
+
+    /// Checks that a predicate that holds for the `old` arguments also holds for the `new` ones.
+    pub(crate) fn ensure_preserved(&mut self, property: Property, old: &[&Value], new: &[&Value]) {
+        let held = self.holds(property, old);
+        self.when(held, |context| context.ensure(property, new));
     }
 
     /// Checks the predicate that has the name of this property.
@@ -143,7 +169,7 @@ impl<'a> Context<'a> {
         });
     }
 
-    /// Checks that two states are equal. `about` has the states that they were computed from.
+    /// Checks that two states are equal, or equivalent if the type defines that. `about` has the states that they were computed from.
     pub(crate) fn ensure_equal(
         &mut self,
         property: Property,
@@ -159,7 +185,11 @@ impl<'a> Context<'a> {
             )
             .join(" and ")
         };
-        let differ = self.equal(shape, results[0], results[1]).not();
+        let differ = if self.program.is_written(property::EQUIVALENT) {
+            self.test(property::EQUIVALENT, &results).not()
+        } else {
+            self.equal(shape, results[0], results[1]).not()
+        };
         self.fail(property, differ, || {
             let [about, results] = [about, &results].map(show);
             match property {
@@ -253,14 +283,32 @@ pub(crate) fn call_natively(function: &Function, arguments: &[&Value]) -> Result
     catch_panic(|| (function.call)(&Vec::from_iter(arguments.iter().copied().cloned())))
 }
 
+/// Returns the summary of a symbolic function. Each context numbers its inputs anew, so many calls repeat an earlier one.
 pub(crate) fn call_symbolically(function: &Function, arguments: &[&Value]) -> Summary {
-    paths::explore(0, &|_| {
-        let arguments = function.parameters.iter().zip(arguments);
-        let arguments = arguments.map(|((_, shape), value)| shape.unflatten(&shape.flatten(value)));
-        function
-            .result
-            .flatten(&(function.call)(&Vec::from_iter(arguments)))
-    })
+    type Call = (&'static str, usize, Vec<Vec<Term>>);
+    thread_local!(static SUMMARIES: RefCell<HashMap<Call, Summary>> = RefCell::default());
+
+    let shapes = || function.parameters.iter().map(|(_, shape)| shape);
+    let leaves: Vec<_> = shapes()
+        .zip(arguments)
+        .map(|(shape, value)| shape.flatten(value))
+        .collect();
+    let call = (function.name, function.call as usize, leaves.clone());
+    if let Some(known) = SUMMARIES.with_borrow(|summaries| summaries.get(&call).cloned()) {
+        return known;
+    }
+    let run = |_: &[Term]| {
+        let arguments: Vec<_> = shapes()
+            .zip(&leaves)
+            .map(|(shape, leaves)| shape.unflatten(leaves))
+            .collect();
+        function.result.flatten(&(function.call)(&arguments))
+    };
+    let summary = catch_mistake(|| paths::explore(0, &run));
+    let summary =
+        summary.unwrap_or_else(|why| abort_check(format_args!("{why} (in `{}`)", function.name)));
+    SUMMARIES.with_borrow_mut(|summaries| summaries.insert(call, summary.clone()));
+    summary
 }
 
 /// Formats a call with its native arguments.

@@ -1,6 +1,7 @@
 //! The native executions of a provable type, as a model for the checker.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use concord_checker::checker::{
     self, Bounds, Checkable, Claim, Counterexample, Explanation, Lane, Mark, MarkKind,
@@ -30,8 +31,8 @@ pub(crate) struct Execution {
 /// The actions that executions take.
 #[derive(Clone)]
 pub(crate) enum Choices {
-    /// Any of these operations, and any delivery that changes a replica.
-    Operations(Vec<Json>),
+    /// Any of these operations, and any delivery that changes a replica, until the flag tells the proof to stop.
+    Operations(Vec<Json>, Arc<AtomicBool>),
     /// Exactly these actions, in order.
     Script(Vec<Action>),
 }
@@ -211,7 +212,8 @@ impl Model for Execution {
         match &self.choices {
             _ if state.failure.is_some() => {}
             Choices::Script(script) => actions.extend(script.get(state.position).cloned()),
-            Choices::Operations(ops) => {
+            Choices::Operations(_, should_stop) if should_stop.load(Ordering::Relaxed) => {}
+            Choices::Operations(ops, _) => {
                 for replica in 0..self.ids.len() {
                     actions.extend(ops.iter().map(|op| Action::Apply {
                         replica,

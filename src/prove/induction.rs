@@ -3,7 +3,7 @@
 use crate::context::{Context, Failure, Inputs};
 use crate::property::{NO_OVERFLOW, Property};
 use crate::rules::Obligation;
-use crate::smt::{Answer, Halt, Solver, expand, instantiate};
+use crate::smt::{Answer, Solver, expand, instantiate};
 use crate::symbolic::term::{IndexSet, Term};
 use crate::text::Program;
 
@@ -19,14 +19,24 @@ pub(crate) struct Open {
     pub(crate) states: Option<Vec<(String, String)>>,
 }
 
-/// Returns the first check that cannot be proved, and adds the properties of all checks to `checked`.
+/// The result of an induction.
+pub(crate) enum Conclusion {
+    /// Every check holds. The obligations with these names hold only because their assumptions are contradictory.
+    Proved { vacuous: Vec<&'static str> },
+    /// This is the first check that cannot be proved.
+    Open(Open),
+}
+
+/// Decides obligations, and adds the properties of all their checks to `checked`.
 pub(crate) fn prove(
     program: &Program,
     solver: &mut Solver,
+    obligations: &[Obligation],
     checked: &mut IndexSet<Property>,
-) -> Result<Option<Open>, Halt> {
+) -> Result<Conclusion, String> {
     let mut open = None;
-    for obligation in program.rule.obligations() {
+    let mut vacuous = Vec::new();
+    for obligation in obligations {
         let mut context = Context::new(program, Inputs::Unbounded);
         (obligation.run)(&mut context);
         checked.extend(context.checked);
@@ -34,11 +44,28 @@ pub(crate) fn prove(
         let mut conditions = IndexSet::default();
         for check in &context.failures {
             if open.is_none() && conditions.insert(check.condition) {
-                open = decide(program, solver, &obligation, check)?;
+                open = decide(program, solver, obligation, check)?;
             }
         }
+        if open.is_none() && is_contradictory(solver, obligation.name, context.assumed)? {
+            vacuous.push(obligation.name);
+        }
     }
-    Ok(open)
+    Ok(open.map_or(Conclusion::Proved { vacuous }, Conclusion::Open))
+}
+
+/// Returns whether the solver shows that assumptions cannot be met.
+pub(crate) fn is_contradictory(
+    solver: &mut Solver,
+    topic: &str,
+    assumed: Term,
+) -> Result<bool, String> {
+    if assumed == Term::TRUE {
+        return Ok(false);
+    }
+    let assertions = instantiate(assumed, Term::TRUE, 1);
+    let answer = solver.check(&format!("{topic} assumptions"), &assertions, &[])?;
+    Ok(matches!(answer, Answer::Unsatisfiable))
 }
 
 /// Alternates between attempts to prove a check and attempts to refute it.
@@ -47,7 +74,7 @@ fn decide(
     solver: &mut Solver,
     obligation: &Obligation,
     check: &Failure,
-) -> Result<Option<Open>, Halt> {
+) -> Result<Option<Open>, String> {
     let Failure {
         property,
         assumed,
@@ -57,18 +84,28 @@ fn decide(
     let name = obligation.name;
     let topic = format!("{name} {property}");
     let mut cause = "the solver has found neither a proof nor a counterexample";
-    let mut earlier = 0;
+    let mut rounds = 0;
+    let mut lemmas = 0;
+    let mut has_given_up = false;
     for effort in 1..=MAX_EFFORT {
-        let assertions = instantiate(assumed, condition, effort);
-        // A further round often adds no lemma.
-        if assertions.len() != std::mem::replace(&mut earlier, assertions.len()) {
-            match solver.check(&topic, &assertions, &[])? {
-                Answer::Unsatisfiable => return Ok(None),
-                Answer::Satisfiable(_) => {}
-                Answer::Unknown => {
-                    cause = "the solver has given up or reached its CPU limit";
-                    break;
+        // Many true checks need two rounds, and a search for small maps takes long to find nothing.
+        while rounds < effort.max(2) && !has_given_up {
+            rounds += 1;
+            let assertions = instantiate(assumed, condition, rounds);
+            // A further round often adds no lemma.
+            if assertions.len() != std::mem::replace(&mut lemmas, assertions.len()) {
+                match solver.check(&topic, &assertions, &[])? {
+                    Answer::Unsatisfiable => return Ok(None),
+                    Answer::Satisfiable(_) => {}
+                    Answer::Unknown => has_given_up = true,
                 }
+            }
+        }
+        if has_given_up {
+            cause = "the solver has given up or reached its CPU limit";
+            // The first search for small maps is still due.
+            if effort > 1 {
+                break;
             }
         }
         let mut context = Context::new(program, Inputs::Finite(effort));
@@ -122,7 +159,7 @@ pub(crate) fn solve(
     topic: &str,
     context: &Context<'_>,
     goal: Term,
-) -> Result<Answer, Halt> {
+) -> Result<Answer, String> {
     match expand(goal, MAX_NODES) {
         Some(goal) => solver.check(topic, &[goal], &context.unknowns),
         None => Ok(Answer::Unknown),

@@ -7,6 +7,7 @@
 mod collections;
 mod comparison;
 mod context;
+mod coverage;
 mod data;
 mod execution;
 mod induction;
@@ -26,7 +27,9 @@ mod symbolic;
 mod text;
 mod traits;
 mod unrolling;
+mod vacuity;
 mod value;
+mod watch;
 mod world;
 
 pub use concord_prove_macros::provable;

@@ -8,10 +8,13 @@ pub use crate::traits::{OpBased, StateBased, StateMachine};
 /// The names that generated code uses.
 #[doc(hidden)]
 pub mod __prove {
+    pub use crate::coverage::{Absent, Module, Probe, Unsupported, is_inherent};
     pub use crate::data::{Data, Key};
     pub use crate::shape::Shape;
     pub use crate::symbolic::int::literal;
-    pub use crate::text::{Provable, Text};
+    pub use crate::symbolic::lazy::{Lazy, copy};
+    pub use crate::symbolic::map::joined;
+    pub use crate::text::{Function, Provable, Queries, QueryList, Text};
     pub use crate::value::Value;
 }
 

@@ -11,6 +11,8 @@ pub(crate) const NO_OVERFLOW: Property = "no_overflow";
 pub(crate) const INVARIANT: Property = "invariant";
 pub(crate) const AGREES: Property = "agrees";
 pub(crate) const LEADS: Property = "leads";
+pub(crate) const SUBSUMES: Property = "subsumes";
+pub(crate) const EQUIVALENT: Property = "is_equivalent";
 pub(crate) const EFFECT: Property = "effect";
 pub(crate) const IDEMPOTENT: Property = "merge_is_idempotent";
 pub(crate) const COMMUTATIVE: Property = "merge_is_commutative";
@@ -70,6 +72,8 @@ pub(crate) fn statement(property: &str) -> &'static str {
         INVARIANT => "`invariant` holds in every state.",
         AGREES => "`agrees` holds for any two states of an execution.",
         LEADS => "`leads` holds for a replica's current state and any state of the execution.",
+        SUBSUMES => "`subsumes` holds for a state and any state whose operations it has.",
+        EQUIVALENT => "`is_equivalent` is an equivalence, and every step preserves it.",
         EFFECT => "`effect` holds for every operation.",
         IDEMPOTENT => "Merging a state into itself changes nothing.",
         COMMUTATIVE => "Two states merge to the same state in either order.",

@@ -1,8 +1,6 @@
 //! Runs the parts of a proof, and combines their results into a verdict.
 
-use std::panic::resume_unwind;
 use std::sync::Arc;
-use std::thread;
 
 use concord_checker::Check;
 use concord_checker::checker::{CORRECT, Limits, Saved, catch_mistake};
@@ -10,14 +8,19 @@ use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 
 use crate::comparison::compare;
+use crate::coverage::Coverage;
 use crate::execution::Execution;
-use crate::induction::{self, Open};
+use crate::induction::{self, Conclusion, Open};
 use crate::proof::Proof;
+use crate::property::EQUIVALENT;
 use crate::report::{Report, Verdict};
+use crate::rules::{CONCURRENT, Obligation};
 use crate::search::{self, Found, Walks};
-use crate::smt::{Halt, Solver};
-use crate::text::Program;
+use crate::smt::Solver;
+use crate::symbolic::paths;
+use crate::text::{Program, Query};
 use crate::unrolling::{self, MAX_STEPS};
+use crate::{vacuity, watch};
 
 /// The sizes of the native checks, for each unit of effort.
 const STATES: usize = 2_000;
@@ -27,57 +30,65 @@ const SAMPLES: usize = 100;
 const CONTRADICTION: &str =
     "the solver has proved what this execution violates; please report that as a bug in concord";
 
-/// Terms are traversed recursively.
-const STACK_BYTES: usize = 256 << 20;
-
 /// Runs all parts of a proof.
 pub(crate) fn run(proof: &Proof, limits: &Limits) -> Report {
-    let mut report = Report::new(proof);
-    match isolated(|| attempt(proof, limits, &mut report)) {
-        Ok(()) => {}
-        Err(Halt::Error(why)) => report.error = Some(why),
-        Err(Halt::Stopped(stop)) => {
-            report.stop = Some(stop);
-            report.conclude(
-                Verdict::Unknown,
-                "a timeout or an interrupt has ended the proof",
-            );
+    let owned = proof.clone();
+    let supervised = watch::supervise(limits, move || {
+        let mut report = Report::new(&owned);
+        report.error = catch_abort(|| attempt(&owned, &mut report)).flatten().err();
+        report
+    });
+    let (report, stop) = match supervised {
+        Ok(result) => result,
+        Err(error) => {
+            let mut report = Report::new(proof);
+            report.error = Some(format!("cannot start a thread: {error}"));
+            return report;
         }
+    };
+    let mut report = report.unwrap_or_else(|| Report::new(proof));
+    // Stopping aborts whatever is running, so no conclusion holds but a violation that has been replayed.
+    if stop.is_some() && report.violation.is_none() {
+        report.error = None;
+        report.induction.states.clear();
+        report.conclude(
+            Verdict::Unknown,
+            "a timeout or an interrupt has ended the proof",
+        );
     }
+    report.stop = stop;
     report
 }
 
 /// Returns whether the solver proves every obligation, without the native checks.
 pub(crate) fn is_inductive(proof: &Proof) -> bool {
-    let open = isolated(|| {
-        let mut solver = Solver::find(&proof.settings, &proof.name(), &Limits::default())?;
-        induction::prove(&proof.text.program(), &mut solver, &mut Default::default())
-    });
-    matches!(open, Ok(None))
-}
-
-/// Runs `run` on a new thread, so that its terms are freed at the end.
-fn isolated<T: Send>(run: impl FnOnce() -> Result<T, Halt> + Send) -> Result<T, Halt> {
-    let result = thread::scope(|scope| {
-        let thread = thread::Builder::new()
-            .stack_size(STACK_BYTES)
-            .spawn_scoped(scope, || catch_abort(run));
-        thread
-            .expect("a thread can be started")
-            .join()
-            .unwrap_or_else(|panic| resume_unwind(panic))
-    });
-    result.map_err(Halt::Error)?
+    let proof = proof.clone();
+    let is_proved = move || {
+        let concluded = catch_abort(|| {
+            let mut solver = Solver::find(&proof.settings, &proof.name())?;
+            let program = proof.text.program();
+            let mut obligations = program.obligations();
+            obligations.extend(program.queries.iter().map(Query::obligation));
+            induction::prove(&program, &mut solver, &obligations, &mut Default::default())
+        });
+        matches!(concluded, Ok(Ok(Conclusion::Proved { .. })))
+    };
+    matches!(
+        watch::supervise(&Limits::default(), is_proved),
+        Ok((Some(true), _))
+    )
 }
 
 /// Returns the result of `run`, or the reason with which it has aborted the check.
 pub(crate) fn catch_abort<T>(run: impl FnOnce() -> T) -> Result<T, String> {
-    catch_mistake(run).map_err(|error| error.to_string())
+    let result = catch_mistake(run).map_err(|error| error.to_string());
+    paths::reset();
+    result
 }
 
-fn attempt(proof: &Proof, limits: &Limits, report: &mut Report) -> Result<(), Halt> {
+fn attempt(proof: &Proof, report: &mut Report) -> Result<(), String> {
     let settings = &proof.settings;
-    let solver = Solver::find(settings, &proof.name(), limits)?;
+    let solver = Solver::find(settings, &proof.name())?;
     solver.version.clone_into(&mut report.induction.solver);
     let program = Arc::new(proof.text.program());
     let random = &mut ChaCha8Rng::seed_from_u64(settings.seed);
@@ -90,7 +101,7 @@ fn attempt(proof: &Proof, limits: &Limits, report: &mut Report) -> Result<(), Ha
     };
     let (checked, found) = search::search(&model, STATES * settings.effort);
     if let Some(why) = checked.error() {
-        return Err(Halt::Error(why.to_owned()));
+        return Err(why.to_owned());
     }
     report.record_search(&checked);
     let mut prover = Prover {
@@ -104,8 +115,7 @@ fn attempt(proof: &Proof, limits: &Limits, report: &mut Report) -> Result<(), Ha
     prover.report.induction.queries = prover.solver.queries;
     // A native violation stands, whatever has happened to the proof.
     if let Some((found, origin)) = prover.found.take() {
-        prover.report_violation(found, origin);
-        return Ok(());
+        return prover.report_violation(found, origin);
     }
     result.unwrap_or_else(|unsupported| {
         report.conclude(Verdict::Unknown, unsupported);
@@ -128,40 +138,53 @@ impl Prover<'_> {
         &mut self,
         compared: Result<usize, String>,
         random: &mut ChaCha8Rng,
-    ) -> Result<(), Halt> {
+    ) -> Result<(), String> {
         self.report.induction.compared = *compared.as_ref().unwrap_or(&0);
-        self.report.warnings.extend(compared.clone().err());
+        // The comparison has run every function, so the coverage is complete.
+        let coverage = Coverage::of(self.proof.text.module);
+        let difference = coverage.objection.clone().or(compared.err());
+        self.report.warnings.extend(difference.clone());
         if self.found.is_some() {
             return Ok(());
         }
         let mut walks = search::walk(&self.program, WALKS * self.proof.settings.effort, random);
         self.report.induction.walked = walks.steps;
         self.found = walks.found.take().map(|found| (found, "a random walk"));
-        compared.map_err(Halt::Error)?;
+        if let Some(difference) = difference {
+            return Err(difference);
+        }
         // A variant is expected to fail, so it needs no induction unless it escapes.
         let is_variant = self.proof.variant.is_some();
         if is_variant && self.refute()? {
             return Ok(());
         }
-        let Some(open) =
-            induction::prove(&self.program, &mut self.solver, &mut self.report.properties)?
-        else {
-            return self.confirm(&walks);
-        };
-        if !is_variant {
-            self.refute()?;
+        match self.induce(&self.program.obligations())? {
+            Conclusion::Proved { vacuous } => self.confirm(&walks, &vacuous, coverage),
+            Conclusion::Open(Open { reason, states }) => {
+                if !is_variant {
+                    self.refute()?;
+                }
+                let verdict = states
+                    .as_ref()
+                    .map_or(Verdict::Unknown, |_| Verdict::NotInductive);
+                self.report.conclude(verdict, reason);
+                self.report.induction.states = states.unwrap_or_default();
+                Ok(())
+            }
         }
-        let Open { reason, states } = open;
-        let verdict = states
-            .as_ref()
-            .map_or(Verdict::Unknown, |_| Verdict::NotInductive);
-        self.report.conclude(verdict, reason);
-        self.report.induction.states = states.unwrap_or_default();
-        Ok(())
+    }
+
+    fn induce(&mut self, obligations: &[Obligation]) -> Result<Conclusion, String> {
+        induction::prove(
+            &self.program,
+            &mut self.solver,
+            obligations,
+            &mut self.report.properties,
+        )
     }
 
     /// Asks the solver for a violating execution, and returns whether one is known.
-    fn refute(&mut self) -> Result<bool, Halt> {
+    fn refute(&mut self) -> Result<bool, String> {
         // After a walk has found a violation, only a quick search for a shorter one is worthwhile.
         let shorter = |(found, _): &(Found, _)| found.script.len().min(MAX_STEPS).saturating_sub(1);
         let max_steps = self.found.as_ref().map_or(MAX_STEPS, shorter);
@@ -172,34 +195,50 @@ impl Prover<'_> {
         Ok(self.found.is_some())
     }
 
-    /// Concludes a proof, unless an execution contradicts it or the precondition makes it vacuous.
-    fn confirm(&mut self, walks: &Walks) -> Result<(), Halt> {
+    /// Concludes a proof of the rule, unless a query fails, an execution contradicts it, or it is empty.
+    fn confirm(
+        &mut self,
+        walks: &Walks,
+        vacuous: &[&str],
+        mut coverage: Coverage,
+    ) -> Result<(), String> {
+        let program = Arc::clone(&self.program);
+        let mut has_open_query = false;
+        for query in &program.queries {
+            let is_open = matches!(self.induce(&[query.obligation()])?, Conclusion::Open(_));
+            coverage.add_query(query.name, is_open.then_some("it may panic or overflow"));
+            has_open_query |= is_open;
+        }
+        for (name, reason) in &program.skipped {
+            coverage.add_query(name, Some(reason));
+        }
+        if has_open_query && self.refute()? {
+            return Ok(());
+        }
         if self.found.is_some() {
             self.report.warnings.push(CONTRADICTION.to_owned());
             return Ok(());
         }
-        let names = self.program.op.case_names().into_iter().enumerate();
-        let missing = names.filter(|(tag, _)| !walks.applied.contains(tag));
-        let missing = missing.map(|(tag, name)| (Some(tag), format!("`{name}`")));
-        let any = walks
-            .applied
-            .is_empty()
-            .then(|| (None, "any operation".to_owned()));
-        for (tag, op) in any.into_iter().chain(missing) {
-            if !unrolling::can_apply(&self.program, &mut self.solver, tag)? {
-                return Err(Halt::Error(format!(
-                    "contradictory `precondition`: neither a random walk nor the solver, \
-                     within {MAX_STEPS} steps, has found an execution that allows {op}"
-                )));
-            }
+        let warnings = vacuity::check_operations(&program, &mut self.solver, &walks.applied)?;
+        if let Some(name) = vacuous.iter().find(|name| **name != CONCURRENT) {
+            return Err(format!("the assumptions about {name} are contradictory"));
         }
+        self.report.warnings.extend(warnings);
+        let restrictions = &mut self.report.restrictions;
+        if program.is_written("precondition") {
+            restrictions.push("clients respect `precondition`".to_owned());
+        }
+        if program.is_written(EQUIVALENT) {
+            restrictions.push(vacuity::check_equivalence(&program, &mut self.solver)?);
+        }
+        restrictions.extend(coverage.into_restrictions());
         self.report
-            .conclude(Verdict::Proved, self.program.rule.scope());
+            .conclude(Verdict::Proved, program.scope(vacuous.is_empty()));
         Ok(())
     }
 
     /// Replays a violation through the checker, which records it as a counterexample.
-    fn report_violation(&mut self, found: Found, origin: &str) {
+    fn report_violation(&mut self, found: Found, origin: &str) -> Result<(), String> {
         let property = found.property;
         let model = Execution {
             property,
@@ -209,11 +248,9 @@ impl Prover<'_> {
             .named(self.proof.name)
             .threads(1)
             .run();
-        let Some(mut counterexample) = checked.counterexample(property).cloned() else {
-            self.report.error =
-                Some("the code is not deterministic: a violation does not replay".to_owned());
-            return;
-        };
+        let counterexample = checked.counterexample(property).cloned();
+        let mut counterexample =
+            counterexample.ok_or("the code is not deterministic: a violation does not replay")?;
         self.proof
             .variant
             .unwrap_or(CORRECT)
@@ -229,5 +266,6 @@ impl Prover<'_> {
             Verdict::Violated,
             format!("{property}, found by {origin} and replayed natively"),
         );
+        Ok(())
     }
 }

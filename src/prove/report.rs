@@ -112,7 +112,13 @@ impl Report {
         self.error.as_deref()
     }
 
-    /// Returns the warnings about a violation: that the two forms of the type differ, or that the solver has missed it.
+    /// Returns what a proof assumes, and the functions of the type's module that it does not cover.
+    #[must_use]
+    pub fn restrictions(&self) -> &[String] {
+        &self.restrictions
+    }
+
+    /// Returns the warnings, such as an operation that no known execution allows, or a difference between the two forms.
     #[must_use]
     pub fn warnings(&self) -> &[String] {
         &self.warnings
@@ -128,7 +134,9 @@ impl Display for Report {
         if self.verdict == Verdict::Proved && !self.restrictions.is_empty() {
             writeln!(f, "  restrictions: {}", self.restrictions.join("; "))?;
         }
-        (self.warnings.iter()).try_for_each(|warning| writeln!(f, "  warning: {warning}"))?;
+        for warning in &self.warnings {
+            writeln!(f, "  warning: {warning}")?;
+        }
         let Some(Saved {
             counterexample,
             explanation,

@@ -5,49 +5,82 @@
 
 use crate::context::Context;
 use crate::property::{
-    AGREES, ASSOCIATIVE, COMMUTATIVE, CONVERGES, EFFECT, IDEMPOTENT, INFLATES, INVARIANT, LEADS,
+    AGREES, ASSOCIATIVE, COMMUTATIVE, CONVERGES, EFFECT, EQUIVALENT, IDEMPOTENT, INFLATES,
+    INVARIANT, LEADS, SUBSUMES,
 };
-use crate::text::Rule;
+use crate::text::{Program, Query, Rule, find};
 use crate::value::Value;
+
+/// The name of the only obligation whose assumptions a sensible precondition can contradict.
+pub(crate) const CONCURRENT: &str = "concurrent operations";
 
 /// A step of the induction. Its checks must hold for all inputs that satisfy the preceding assumptions.
 pub(crate) struct Obligation {
     pub(crate) name: &'static str,
-    pub(crate) run: fn(&mut Context<'_>),
+    pub(crate) run: Box<dyn Fn(&mut Context<'_>)>,
 }
 
-impl Rule {
-    pub(crate) fn obligations(self) -> Vec<Obligation> {
-        let steps: &[(_, fn(&mut Context<'_>))] = match self {
-            Rule::StateBased => &[
-                ("the initial state", initial),
-                ("a merge", merge),
-                ("an update", update),
-            ],
+impl Obligation {
+    fn new(name: &'static str, run: impl Fn(&mut Context<'_>) + 'static) -> Self {
+        let run = Box::new(run);
+        Self { name, run }
+    }
+}
+
+impl Program {
+    /// Returns the obligations of the type's rule.
+    pub(crate) fn obligations(&self) -> Vec<Obligation> {
+        let steps: &[(_, fn(&mut Context<'_>))] = match self.rule {
+            Rule::StateBased => &[("a merge", merge), ("an update", update)],
             Rule::OpBased => &[
-                ("the initial state", initial),
-                ("concurrent operations", concurrent),
+                ("an operation", operation),
+                (CONCURRENT, concurrent),
                 ("a delivery", delivery),
             ],
-            Rule::StateMachine => &[("the initial state", initial), ("an update", transition)],
+            Rule::StateMachine => &[("an update", transition)],
         };
-        steps
-            .iter()
-            .map(|&(name, run)| Obligation { name, run })
-            .collect()
+        let mut obligations = vec![Obligation::new("the initial state", initial)];
+        obligations.extend(steps.iter().map(|&(name, run)| Obligation::new(name, run)));
+        if self.rule == Rule::StateBased && self.is_written("precondition") {
+            obligations.push(Obligation::new(CONCURRENT, two_writers));
+        }
+        if self.is_written(EQUIVALENT) {
+            obligations.push(Obligation::new("a pair of equivalent states", equivalence));
+        }
+        obligations
     }
 
     /// Describes the executions that a proof covers.
-    pub(crate) fn scope(self) -> &'static str {
-        match self {
+    pub(crate) fn scope(&self, has_concurrency: bool) -> String {
+        let size = match self.id.cardinality() {
+            1 | u64::MAX => "any number of replicas and operations".to_owned(),
+            ids => format!("up to {ids} replicas and any number of operations"),
+        };
+        match self.rule {
+            _ if !has_concurrency => {
+                "for one writer at a time, since `precondition` rules out concurrent operations"
+                    .to_owned()
+            }
             Rule::StateBased => {
-                "for any number of replicas and operations, and states that are lost, delayed or repeated"
+                format!("for {size}, and states that are lost, delayed or repeated")
             }
-            Rule::OpBased => {
-                "for any number of replicas and operations, under causal delivery without duplicates"
-            }
-            Rule::StateMachine => "for any number of operations",
+            Rule::OpBased => format!("for {size}, under causal delivery without duplicates"),
+            Rule::StateMachine => "for any number of operations".to_owned(),
         }
+    }
+}
+
+impl Query {
+    /// Returns the obligation that the query neither panics nor overflows, in any state and for any arguments.
+    pub(crate) fn obligation(&self) -> Obligation {
+        let name = self.name;
+        Obligation::new(name, move |context| {
+            let mut arguments = vec![context.any_state("state", &[])];
+            for (parameter, shape) in &find(&context.program.native, name).parameters[1..] {
+                arguments.push(context.any(parameter, shape));
+            }
+            context.call(name, &Vec::from_iter(&arguments));
+        })
     }
 }
 
@@ -88,56 +121,108 @@ fn update(context: &mut Context<'_>) {
     context.assume_that(LEADS, &[state, &me, other]);
     context.check_effect(state, &me, &op, &new, other);
     context.check_hints(&new, &me, other);
-    // From here on, `other` is the current state of another replica. An id with one value has none.
-    let peer = context.any_peer("replica with the other state", &me);
+    // From here on, `other` is the current state of another replica.
+    let peer = context.any_id("replica with the other state");
+    context.assume_distinct(&me, &peer);
     for any in [state, other] {
         context.assume_that(LEADS, &[other, &peer, any]);
     }
     context.ensure(LEADS, &[other, &peer, &new]);
 }
 
-fn concurrent(context: &mut Context<'_>) {
-    let [a, b, target] = ["a", "b", "target"].map(|name| context.any_state(name, &[]));
-    let first = context.any_id("replica with state a");
-    let second = context.any_peer("replica with state b", &first);
-    context.assume_that(LEADS, &[&a, &first, &b]);
-    context.assume_that(LEADS, &[&b, &second, &a]);
-    let [x, y] =
-        [(&a, &first, "op at a"), (&b, &second, "op at b")].map(|(state, author, name)| {
-            let op = context.any_op(name);
-            context.prepared(state, author, &op)
-        });
-    let [xy, yx] = [[&x, &y], [&y, &x]].map(|[earlier, later]| {
-        let between = context.call("apply", &[&target, earlier]);
-        context.call("apply", &[&between, later])
+/// This has no checks. Its assumptions tell whether the precondition lets two replicas apply operations.
+fn two_writers(context: &mut Context<'_>) {
+    let a = context.any_state("a", &[]);
+    let b = context.any_state("b", &[&a]);
+    let [first, second] = [(&a, &b), (&b, &a)].map(|(state, other)| {
+        let me = context.any_id("me");
+        let op = context.any_op("op");
+        context.assume_that("precondition", &[state, &me, &op]);
+        context.assume_that(LEADS, &[state, &me, other]);
+        me
     });
-    context.ensure_equal(CONVERGES, [&xy, &yx], &[&target]);
+    context.assume_distinct(&first, &second);
 }
 
-/// Any message preserves the invariant, and `leads` in either of its states.
-fn delivery(context: &mut Context<'_>) {
-    let [source, state, other] =
-        ["source", "state", "other"].map(|name| context.any_state(name, &[]));
-    let author = context.any_id("replica with the source state");
-    let op = context.any_op("op");
-    let message = context.prepared(&source, &author, &op);
-    let [new_source, new_state, new_other] =
-        [&source, &state, &other].map(|state| context.call("apply", &[state, &message]));
-    context.check_effect(&source, &author, &op, &new_source, &source);
-    context.ensure(INVARIANT, &[&new_state]);
+/// The author of an operation applies its message at once. Each state is related to itself and to the initial one.
+fn operation(context: &mut Context<'_>) {
+    let state = context.any_state("state", &[]);
     let me = context.any_id("me");
     let initial = context.call("default", &[]);
     context.ensure(LEADS, &[&state, &me, &initial]);
     context.ensure(LEADS, &[&state, &me, &state]);
-    context.assume_that(LEADS, &[&state, &me, &other]);
-    context.ensure(LEADS, &[&new_state, &me, &other]);
-    // By causal delivery, the source has no later operation of `me`. Nor is the message one.
-    context.assume_that(LEADS, &[&state, &me, &source]);
-    let is_mine = context.equal(&context.program.id, &author, &me);
-    context.when(is_mine, |context| {
-        context.assume_that(LEADS, &[&state, &me, &new_source])
+    context.ensure(SUBSUMES, &[&state, &state]);
+    let op = context.any_op("op");
+    let message = context.prepared(&state, &me, &op);
+    let new = context.call("apply", &[&state, &message]);
+    context.check_effect(&state, &me, &op, &new, &state);
+}
+
+fn concurrent(context: &mut Context<'_>) {
+    let x = context.any_message(["a", "replica with state a", "op at a"]);
+    let y = context.any_message(["b", "replica with state b", "op at b"]);
+    context.assume_distinct(&x.author, &y.author);
+    context.assume_that(LEADS, &[&x.source, &x.author, &y.source]);
+    context.assume_that(LEADS, &[&y.source, &y.author, &x.source]);
+    let target = context.any_state("target", &[]);
+    context.assume_ready(&target, &x);
+    context.assume_ready(&target, &y);
+    // The obligation about a delivery shows that none of these panics.
+    let ([xy, yx], fails) = context.unchecked(|context| {
+        [[&x, &y], [&y, &x]].map(|[earlier, later]| {
+            let between = context.call("apply", &[&target, &earlier.message]);
+            context.call("apply", &[&between, &later.message])
+        })
     });
-    context.ensure(LEADS, &[&state, &me, &new_other]);
+    context.when(fails.not(), |context| {
+        context.ensure_equal(CONVERGES, [&xy, &yx], &[&target])
+    });
+}
+
+/// A message whose causes have arrived preserves the invariant, `subsumes`, and `leads` in either of its states.
+fn delivery(context: &mut Context<'_>) {
+    let sent = context.any_message(SENT);
+    let state = context.any_state("state", &[]);
+    context.assume_ready(&state, &sent);
+    let new = context.call("apply", &[&state, &sent.message]);
+    context.ensure(INVARIANT, &[&new]);
+    let other = context.any_state("other", &[]);
+    context.ensure_preserved(SUBSUMES, &[&state, &other], &[&new, &other]);
+    let me = context.any_id("me");
+    context.ensure_preserved(LEADS, &[&state, &me, &other], &[&new, &me, &other]);
+    // From here on, `other` is a state of `me`, and `new` has no later operation of `me`. Nor has the source then.
+    context.assume_that(LEADS, &[&other, &me, &state]);
+    context.assume_that(LEADS, &[&other, &me, &sent.source]);
+    // Only distinct ids show that the message is one of `me`.
+    if !context.program.is_anonymous() {
+        let is_mine = context.equal(&context.program.id, &sent.author, &me);
+        context.when(is_mine, |context| {
+            let earlier = context.call("apply", &[&sent.source, &sent.message]);
+            context.assume_that(LEADS, &[&other, &me, &earlier]);
+        });
+    }
+    context.ensure(LEADS, &[&other, &me, &new]);
+}
+
+/// `is_equivalent` is an equivalence, and nothing that convergence depends on tells equivalent states apart.
+fn equivalence(context: &mut Context<'_>) {
+    let a = context.any_state("a", &[]);
+    context.ensure(EQUIVALENT, &[&a, &a]);
+    let b = context.any_state("b", &[&a]);
+    context.assume_that(EQUIVALENT, &[&a, &b]);
+    context.ensure(EQUIVALENT, &[&b, &a]);
+    let c = context.any_state("c", &[&a, &b]);
+    context.ensure_preserved(EQUIVALENT, &[&b, &c], &[&a, &c]);
+    let [new_a, new_b] = if context.program.rule == Rule::StateBased {
+        [&a, &b].map(|state| context.call("merge", &[state, &c]))
+    } else {
+        context.ensure_preserved(SUBSUMES, &[&b, &c], &[&a, &c]);
+        let sent = context.any_message(SENT);
+        context.assume_ready(&a, &sent);
+        context.assume_ready(&b, &sent);
+        [&a, &b].map(|state| context.call("apply", &[state, &sent.message]))
+    };
+    context.ensure(EQUIVALENT, &[&new_a, &new_b]);
 }
 
 fn transition(context: &mut Context<'_>) {
@@ -149,7 +234,17 @@ fn transition(context: &mut Context<'_>) {
     context.check_hints(&new, &me, &new);
 }
 
-/// The parts that the rules share with executions.
+/// A message, with the replica and the state in which it was prepared.
+struct Sent {
+    source: Value,
+    author: Value,
+    message: Value,
+}
+
+/// The names of the inputs of a [`Sent`].
+const SENT: [&str; 3] = ["source", "replica with the source state", "op"];
+
+/// The parts that the rules share with each other and with executions.
 impl Context<'_> {
     pub(crate) fn any_id(&mut self, name: &str) -> Value {
         self.any(name, &self.program.id)
@@ -159,14 +254,33 @@ impl Context<'_> {
         self.any(name, &self.program.op)
     }
 
-    fn any_peer(&mut self, name: &str, me: &Value) -> Value {
-        let peer = self.any_id(name);
-        self.assume(self.equal(&self.program.id, me, &peer).not());
-        peer
+    /// Assumes that two ids belong to different replicas.
+    pub(crate) fn assume_distinct(&mut self, one: &Value, other: &Value) {
+        if !self.program.is_anonymous() {
+            self.assume(self.equal(&self.program.id, one, other).not());
+        }
+    }
+
+    fn any_message(&mut self, [source, author, op]: [&str; 3]) -> Sent {
+        let source = self.any_state(source, &[]);
+        let author = self.any_id(author);
+        let op = self.any_op(op);
+        let message = self.prepared(&source, &author, &op);
+        Sent {
+            source,
+            author,
+            message,
+        }
+    }
+
+    /// Assumes causal delivery: the receiver has all operations of the source, and no later one of the author.
+    fn assume_ready(&mut self, receiver: &Value, sent: &Sent) {
+        self.assume_that(SUBSUMES, &[receiver, &sent.source]);
+        self.assume_that(LEADS, &[&sent.source, &sent.author, receiver]);
     }
 
     /// Returns a state that satisfies the induction hypothesis, together with earlier ones.
-    fn any_state(&mut self, name: &str, earlier: &[&Value]) -> Value {
+    pub(crate) fn any_state(&mut self, name: &str, earlier: &[&Value]) -> Value {
         let state = self.any(name, &self.program.state);
         self.assume_that(INVARIANT, &[&state]);
         if self.program.rule == Rule::StateBased {
@@ -179,7 +293,7 @@ impl Context<'_> {
         state
     }
 
-    fn assume_precondition(&mut self, state: &Value, me: &Value, op: &Value) {
+    pub(crate) fn assume_precondition(&mut self, state: &Value, me: &Value, op: &Value) {
         let is_allowed = self.test("precondition", &[state, me, op]);
         self.assume(is_allowed);
     }
@@ -232,6 +346,18 @@ impl Context<'_> {
             .filter(|_| self.program.rule != Rule::StateMachine)
         {
             self.ensure(LEADS, &[state, me, any]);
+        }
+    }
+
+    /// Calls each query with its sample arguments.
+    pub(crate) fn check_queries(&mut self, state: &Value) {
+        for query in &self.program.queries {
+            for sample in &query.samples {
+                self.call(
+                    query.name,
+                    &Vec::from_iter([state].into_iter().chain(sample)),
+                );
+            }
         }
     }
 

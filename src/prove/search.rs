@@ -12,9 +12,10 @@ use crate::property::Property;
 use crate::shape::Spread;
 use crate::text::{Program, Rule};
 use crate::value::Value;
+use crate::watch;
 
 /// The number of replicas of a search, by the checker or by the solver.
-const REPLICAS: usize = 3;
+pub(crate) const REPLICAS: usize = 3;
 /// The number of replicas of each walk. The largest exceeds what the checker supports.
 const WALK_REPLICAS: [usize; 8] = [2, 3, 2, 3, 4, 2, 3, 12];
 const STEPS_PER_REPLICA: usize = 14;
@@ -42,9 +43,25 @@ pub(crate) struct Walks {
 impl Program {
     /// Returns the ids of the replicas of a search. There are fewer if their type has few values.
     pub(crate) fn small_ids(&self) -> Vec<Value> {
-        (0..REPLICAS)
+        (0..self.max_replicas(REPLICAS))
             .map_while(|index| self.id.nth(index))
             .collect()
+    }
+
+    fn random_ids(&self, count: usize, spread: Spread, random: &mut ChaCha8Rng) -> Vec<Value> {
+        let ids = self.id.distinct(count, spread, random);
+        match &ids[..] {
+            [only] if self.is_anonymous() => vec![only.clone(); self.max_replicas(count)],
+            _ => ids,
+        }
+    }
+
+    fn max_replicas(&self, wanted: usize) -> usize {
+        if self.rule == Rule::StateMachine {
+            1
+        } else {
+            wanted
+        }
     }
 }
 
@@ -64,7 +81,7 @@ impl Execution {
         Self {
             program: Arc::clone(program),
             ids: program.small_ids(),
-            choices: Choices::Operations(ops),
+            choices: Choices::Operations(ops, watch::flag()),
             property: NO_VIOLATION,
         }
     }
@@ -135,12 +152,13 @@ pub(crate) fn walk(program: &Arc<Program>, count: usize, random: &mut ChaCha8Rng
         };
         let model = Execution::scripted(
             program,
-            program.id.distinct(replicas, spread, random),
+            program.random_ids(replicas, spread, random),
             Vec::new(),
         );
         let mut state = model.start();
         let mut script = Vec::new();
         while state.failure.is_none() && script.len() < STEPS_PER_REPLICA * replicas {
+            watch::poll();
             let step = (0..ATTEMPTS).find_map(|attempt| {
                 // The last third of a walk prefers deliveries, so that replicas catch up.
                 let is_quiet = 3 * script.len() > 2 * STEPS_PER_REPLICA * replicas

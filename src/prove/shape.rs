@@ -16,6 +16,9 @@ use crate::value::Value;
 /// The name of every variant of a list, which has one variant for each length.
 pub(crate) const LIST: &str = "[]";
 
+/// The name of the only variant of a lazy field's shape. Its values are those of that variant's field.
+pub(crate) const LAZY: &str = "(lazy)";
+
 /// The structure of a type.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Shape {
@@ -80,6 +83,22 @@ impl Shape {
             key: K::shape(),
             value: V::shape(),
         }))
+    }
+
+    /// Returns the number of values, which saturates.
+    pub(crate) fn cardinality(&self) -> u64 {
+        match self {
+            Shape::Int { min, max } => u64::try_from(max - min + 1).unwrap_or(u64::MAX),
+            Shape::Map(_) => u64::MAX,
+            Shape::Cases(cases) => {
+                let of_case = |case: &Case| {
+                    case.shapes()
+                        .map(Self::cardinality)
+                        .fold(1, u64::saturating_mul)
+                };
+                cases.iter().map(of_case).fold(0, u64::saturating_add)
+            }
+        }
     }
 
     /// Returns the names of the variants.
@@ -155,10 +174,11 @@ impl Shape {
         })
     }
 
-    /// Returns the value at this position in an enumeration of those without maps and negative integers.
+    /// Returns the value at this position in an enumeration of those without maps and negative integers. The only value
+    /// of a type is at every position, because it is the id of all anonymous replicas.
     pub(crate) fn nth(&self, index: usize) -> Option<Value> {
-        let mut values = self.first_values(index + 1);
-        (index < values.len()).then(|| values.swap_remove(index))
+        let index = if self.cardinality() == 1 { 0 } else { index };
+        self.first_values(index + 1).into_iter().nth(index)
     }
 
     fn first_values(&self, count: usize) -> Vec<Value> {

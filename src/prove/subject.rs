@@ -7,8 +7,9 @@ use std::time::Instant;
 use concord_checker::Check;
 use concord_checker::check::{Named, erased_model_with};
 use concord_checker::checker::{
-    self, Bounds, CORRECT, Counterexample, Drawing, Explanation, Kind, Limits, Notice, Observer,
-    Outcome, Peer, PropertyVerdict, Reference, Reproduction, Rerun, Run, Strategy, Trial,
+    self, Assurance, Bounds, CORRECT, Comparison, Counterexample, Drawing, Explanation, Kind,
+    Limits, Notice, Observer, Outcome, Peer, PropertyVerdict, Reference, Reproduction, Rerun, Run,
+    Strategy, Trial,
 };
 use concord_checker::registry::{Budget, Claimed, Property, Subject, Variant};
 use serde_json::Value as Json;
@@ -122,7 +123,12 @@ impl Subject for Registered {
         if let Some(why) = &report.error {
             observer.notice(&Notice::Invalid(why.clone()));
         }
-        if let Some((mut assurance, ..)) = report.search.clone() {
+        let searched = report.search.clone().map(|(assurance, ..)| assurance);
+        // A proof can be stopped before its search has ended.
+        let stopped = report
+            .stop
+            .map(|_| Assurance::new(Default::default(), Comparison::Exact));
+        if let Some(mut assurance) = searched.or(stopped) {
             assurance.restrictions.clone_from(&report.restrictions);
             assurance.warnings.clone_from(&report.warnings);
             assurance.induction = Some(report.induction.clone());

@@ -8,6 +8,7 @@ use crate::data::{Data, Key};
 /// and that `invariant`, `agrees`, `leads` and `effect` hold. Only `precondition` is assumed.
 pub trait StateBased: Data + Default {
     /// The identity of a replica. No two replicas share one, so a replica that has lost its state needs a new one.
+    /// With `()`, any number of replicas are anonymous.
     type Id: Key;
     /// A local operation.
     type Op: Data;
@@ -38,6 +39,12 @@ pub trait StateBased: Data + Default {
         true
     }
 
+    /// Returns whether two states count as converged, although they may differ in fields that are local to a replica.
+    /// A proof shows that this is an equivalence, and that `merge` preserves it.
+    fn is_equivalent(&self, other: &Self) -> bool {
+        self == other
+    }
+
     /// Holds for an operation on this state, and any state of the execution that was merged with this one `before` the
     /// operation and `after` it.
     fn effect(&self, _me: Self::Id, _op: &Self::Op, _before: &Self, _after: &Self) -> bool {
@@ -47,10 +54,10 @@ pub trait StateBased: Data + Default {
 
 /// An operation-based CRDT. Each message arrives at most once at each replica, in causal order.
 ///
-/// A proof shows that concurrent operations commute, that nothing panics or overflows, and that `invariant`, `leads`
-/// and `effect` hold. Only `precondition` is assumed.
+/// A proof shows that concurrent operations commute, that nothing panics or overflows, and that `invariant`, `leads`,
+/// `subsumes` and `effect` hold. Only `precondition` is assumed.
 pub trait OpBased: Data + Default {
-    /// The identity of a replica. No two replicas share one.
+    /// The identity of a replica. No two replicas share one, except that with `()` any number of them are anonymous.
     type Id: Key;
     /// A local operation.
     type Op: Data;
@@ -76,6 +83,18 @@ pub trait OpBased: Data + Default {
     /// Holds for a state of `me` and any state that has no later operation of `me`.
     fn leads(&self, _me: Self::Id, _other: &Self) -> bool {
         true
+    }
+
+    /// Holds for a state and any state whose operations it has all applied, such as "my items include yours". By causal
+    /// delivery, the receiver of a message subsumes the state in which it was prepared.
+    fn subsumes(&self, _other: &Self) -> bool {
+        true
+    }
+
+    /// Returns whether two states count as converged, although they may differ in fields that are local to a replica.
+    /// A proof shows that this is an equivalence, and that `apply` preserves it.
+    fn is_equivalent(&self, other: &Self) -> bool {
+        self == other
     }
 
     /// Holds for an operation on this state, and its author's state `after` it.

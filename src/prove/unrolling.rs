@@ -8,7 +8,7 @@ use crate::execution::{Action, Execution};
 use crate::induction::{fails, solve};
 use crate::search::Found;
 use crate::shape::Shape;
-use crate::smt::{Answer, Halt, Solver};
+use crate::smt::{Answer, Solver};
 use crate::symbolic::term::Term;
 use crate::text::Program;
 use crate::value::Value;
@@ -24,7 +24,7 @@ pub(crate) fn find_violation(
     program: &Arc<Program>,
     solver: &mut Solver,
     max_steps: usize,
-) -> Result<Option<Found>, Halt> {
+) -> Result<Option<Found>, String> {
     let found = find(program, solver, max_steps, &|context, earlier, _| {
         fails(context, earlier, None)
     })?;
@@ -37,12 +37,12 @@ pub(crate) fn can_apply(
     program: &Arc<Program>,
     solver: &mut Solver,
     tag: Option<usize>,
-) -> Result<bool, Halt> {
+) -> Result<bool, String> {
     let found = find(program, solver, MAX_STEPS, &|context, _, step| {
-        let has_tag = tag.map_or(Term::TRUE, |tag| {
-            program.op.flatten(&step.op)[0].equals(Term::index(tag))
-        });
-        context.assumed.and(step.is_operation).and(has_tag)
+        context
+            .assumed
+            .and(step.is_operation)
+            .and(program.has_tag(&step.op, tag))
     })?;
     Ok(found.is_some())
 }
@@ -59,7 +59,7 @@ fn find(
     solver: &mut Solver,
     max_steps: usize,
     goal: Goal<'_>,
-) -> Result<Option<Script>, Halt> {
+) -> Result<Option<Script>, String> {
     let mut context = Context::new(program, Inputs::Finite(ENTRIES));
     let ids = any_ids(&mut context);
     let mut world = World::new(&mut context, &ids);
@@ -95,10 +95,9 @@ fn find(
 fn any_ids(context: &mut Context<'_>) -> Vec<Value> {
     let ids = Vec::from_iter((0..context.program.small_ids().len()).map(|_| context.any_id("")));
     for (at, id) in ids.iter().enumerate() {
-        let repeats = ids[..at]
-            .iter()
-            .map(|other| context.equal(&context.program.id, id, other));
-        context.assume(Term::any(repeats).not());
+        for other in &ids[..at] {
+            context.assume_distinct(id, other);
+        }
     }
     ids
 }

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use crate::context::{Context, select};
-use crate::property::{CONVERGES, LEADS};
+use crate::property::{CONVERGES, LEADS, SUBSUMES};
 use crate::symbolic::paths;
 use crate::symbolic::term::Term;
 use crate::text::Rule;
@@ -45,6 +45,11 @@ impl Stamped {
         pick(replica, 0, &self.clock, select_term)
     }
 
+    fn has_all_of(&self, other: &Self) -> Term {
+        let counts = other.clock.iter().zip(&self.clock);
+        Term::all(counts.map(|(needed, has)| needed.at_most(*has)))
+    }
+
     /// Counts one more message of `replica`.
     fn tick(&mut self, replica: Term) {
         for (at, count) in self.clock.iter_mut().enumerate() {
@@ -60,6 +65,7 @@ impl World {
         let value = context.call("default", &[]);
         ids.iter()
             .for_each(|id| context.check_hints(&value, id, &value));
+        context.check_queries(&value);
         let replica = Stamped {
             clock: vec![Term::ZERO; ids.len()],
             value,
@@ -126,6 +132,7 @@ impl World {
                 &replica.value
             },
         );
+        context.check_queries(&replica.value);
         for (at, old) in self.replicas.iter_mut().enumerate() {
             *old = Stamped::select(step.replica.equals(Term::index(at)), &replica, old);
         }
@@ -180,13 +187,8 @@ impl World {
         if let (Some(message), Rule::OpBased) = (&message, rule) {
             let mut after = replica.clone();
             after.tick(author);
-            let has_causes = message
-                .clock
-                .iter()
-                .zip(&after.clock)
-                .map(|(needed, has)| needed.at_most(*has));
             can_arrive = can_arrive
-                .and(Term::all(has_causes))
+                .and(after.has_all_of(message))
                 .and(after.count(author).equals(number));
         }
         (can_arrive, message.map(|message| message.value))
@@ -224,6 +226,11 @@ fn check(context: &mut Context<'_>, replica: &Stamped, others: [&Stamped; 2]) {
         return;
     }
     for other in others {
+        for [later, earlier] in [[replica, other], [other, replica]] {
+            context.when(later.has_all_of(earlier), |context| {
+                context.ensure(SUBSUMES, &[&later.value, &earlier.value]);
+            });
+        }
         let has_same_operations = Term::are_equal(&replica.clock, &other.clock);
         context.when(has_same_operations, |context| {
             context.ensure_equal(CONVERGES, [&replica.value, &other.value], &[])

@@ -14,7 +14,7 @@ use crate::types::counter::{self, Counter};
 
 /// Runs the command, asserts its exit code, and returns its output followed by its diagnostics.
 #[track_caller]
-fn command(proof: Proof, arguments: &str, code: u8) -> String {
+pub(crate) fn command(proof: Proof, arguments: &str, code: u8) -> String {
     let text = run_with("counters", arguments, code, |words, console| {
         prove_command_with([proof], words, console)
     });

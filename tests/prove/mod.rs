@@ -6,14 +6,18 @@
     reason = "provable modules are written as in a library"
 )]
 
+mod causality;
 mod collections;
 mod command;
 #[path = "../checker/command/console.rs"]
 #[allow(dead_code, reason = "these tests have no models")]
 mod console;
+mod coverage;
 mod installed;
 mod integers;
 mod lockstep;
+mod records;
+mod scope;
 #[cfg(unix)]
 mod solvers;
 mod types;

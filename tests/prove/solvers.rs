@@ -1,18 +1,26 @@
-//! Tests of the solver's process, with scripts in its place. They need no solver.
+//! Tests of the solver's process, with scripts in its place. Most need no solver.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-use concord_prove::{Proof, Report, Verdict};
+use concord_prove::{Proof, Report, Verdict, provable};
+use tempfile::TempDir;
 
+use crate::command::command;
+use crate::installed::is_installed;
 use crate::types::counter::Counter;
 use crate::{assert_contains, assert_report, proof, variant};
 
 /// Runs a proof with a solver that answers every query by running these shell commands.
 fn run_with(proof: Proof, commands: &str) -> Report {
     let folder = tempfile::tempdir().unwrap();
+    proof.solver(script(&folder, commands)).run()
+}
+
+fn script(folder: &TempDir, commands: &str) -> PathBuf {
     let [text, solver] = ["text", "a solver"].map(|name| folder.path().join(name));
     let script =
         format!("#!/bin/sh\n[ \"$1\" = --version ] && exec echo Z3 version 0.1\n{commands}\n");
@@ -26,7 +34,7 @@ fn run_with(proof: Proof, commands: &str) -> Report {
             .success()
     );
     fs::set_permissions(&solver, fs::Permissions::from_mode(0o755)).unwrap();
-    proof.solver(solver).run()
+    solver
 }
 
 #[test]
@@ -44,6 +52,7 @@ fn answer_after_an_error_is_no_proof() {
         "echo '(error \"line 1\")'; echo unsat",
         "exit 0",
         "echo unsatisfied",
+        "echo unsat >&2",
     ] {
         let report = run_with(proof::<Counter>(), commands);
         assert_contains(report.error().unwrap(), "z3 0.1 has failed on a query");
@@ -52,7 +61,12 @@ fn answer_after_an_error_is_no_proof() {
 
 #[test]
 fn solver_that_gives_up_or_exceeds_its_cpu_limit_leaves_the_verdict_unknown() {
-    for commands in ["echo unknown", "kill -9 $$", "while :; do :; done"] {
+    for commands in [
+        "echo unknown",
+        "kill -9 $$",
+        "while :; do :; done",
+        "sh -c 'while :; do :; done'; exit",
+    ] {
         let report = run_with(
             proof::<Counter>().query_timeout(Duration::from_secs(1)),
             commands,
@@ -80,4 +94,81 @@ fn model_that_does_not_replay_is_no_violation() {
         r#"echo sat; sed -n 's/^(get-value (\(.*\)))$/\1/p' "$1" | sed 's/t[0-9]*/(& 0)/g'"#;
     let report = run_with(proof::<Counter>(), zeros);
     assert_report(&report, Verdict::Unknown, "does not replay natively");
+}
+
+#[test]
+fn standard_error_is_no_answer() {
+    if is_installed("z3") {
+        run_with(proof::<Counter>(), r#"echo sat >&2; exec z3 "$@""#).assert_proved();
+    }
+    let report = run_with(proof::<Counter>(), "echo no licence >&2");
+    assert_contains(report.error().unwrap(), "has failed on a query: no licence");
+}
+
+#[test]
+fn proof_runs_under_limits_that_it_cannot_raise() {
+    if is_installed("z3") {
+        // Queries may take 10 seconds, and are longer than one block.
+        let script = r#"ulimit -t 8 && ulimit -f 1 && ulimit -n 32 && exec "$0" --exact solvers::z3_proves_a_counter"#;
+        let mut shell = Command::new("/bin/sh");
+        let output = shell
+            .args(["-c", script])
+            .arg(std::env::current_exe().unwrap())
+            .output()
+            .unwrap();
+        assert_contains(&String::from_utf8_lossy(&output.stdout), "ok. 1 passed");
+    }
+}
+
+#[test]
+fn z3_proves_a_counter() {
+    if is_installed("z3") {
+        proof::<Counter>().solver("z3").run().assert_proved();
+    }
+}
+
+#[test]
+fn children_of_a_launcher_end_with_the_proof() {
+    let folder = tempfile::tempdir().unwrap();
+    let pipe = folder.path().join("pipe");
+    assert!(
+        Command::new("mkfifo")
+            .arg(&pipe)
+            .status()
+            .unwrap()
+            .success()
+    );
+    // The child holds the pipe open, so this read ends only once the child is gone.
+    let commands = format!("exec 3>{}; sleep 1000 >/dev/null 2>&1 &", pipe.display());
+    let reader = std::thread::spawn(move || fs::read(pipe).unwrap());
+    assert!(run_with(proof::<Counter>(), &commands).error().is_some());
+    assert!(reader.join().unwrap().is_empty());
+}
+
+#[provable]
+mod slow {
+    use concord_prove::prelude::*;
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Slow(u64);
+
+    impl StateMachine for Slow {
+        type Op = u64;
+
+        fn update(&mut self, value: &u64) {
+            for _ in 0..usize::MAX {
+                self.0 = self.0.wrapping_add(*value);
+            }
+        }
+    }
+}
+
+#[test]
+fn timeout_ends_the_solver_and_the_symbolic_execution() {
+    let folder = tempfile::tempdir().unwrap();
+    let solver = script(&folder, "exec sleep 1000");
+    for proof in [proof::<Counter>(), proof::<slow::Slow>()] {
+        let output = command(proof.solver(&solver), "prove --no-faults --timeout 1", 3);
+        assert_contains(&output, "a timeout or an interrupt");
+    }
 }

@@ -169,7 +169,7 @@ fn overflows_and_panics_are_violations() {
 mod lone {
     use concord_prove::prelude::*;
 
-    /// A type with only one replica, for which an assumption about a peer would be contradictory.
+    /// A type whose ids are all equal, so that assuming a peer with another id would be contradictory.
     #[derive(Clone, Default, PartialEq)]
     pub struct Lone(u64);
 

@@ -271,6 +271,7 @@ pub(super) fn is_late(outcome: &Outcome) -> bool {
     outcome.stop == Some(Stop::Time)
         && outcome.run.depth == 0
         && !outcome.run.is_by(Strategy::Pairs)
+        && !outcome.run.is_by(Strategy::Induction)
 }
 
 /// Describes the limit that stopped a run, and the properties that remain undecided.

@@ -5,8 +5,8 @@ use quote::{format_ident, quote};
 use syn::punctuated::Punctuated;
 use syn::{Attribute, Fields, Generics, Ident, Item, Path, Token, parse_quote};
 
-/// Returns the last segment of each derived trait's path.
-pub(crate) fn derives(attributes: &[Attribute]) -> Vec<Ident> {
+/// Returns the path of each derived trait.
+pub(crate) fn derive_paths(attributes: &[Attribute]) -> impl Iterator<Item = Path> {
     let lists = attributes
         .iter()
         .filter(|attribute| attribute.path().is_ident("derive"));
@@ -14,30 +14,42 @@ pub(crate) fn derives(attributes: &[Attribute]) -> Vec<Ident> {
         list.parse_args_with(Punctuated::<Path, Token![,]>::parse_terminated)
             .ok()
     });
-    lists
-        .flatten()
+    lists.flatten()
+}
+
+/// Returns the last segment of each derived trait's path.
+pub(crate) fn derives(attributes: &[Attribute]) -> Vec<Ident> {
+    derive_paths(attributes)
         .filter_map(|path| Some(path.segments.last()?.ident.clone()))
         .collect()
+}
+
+/// Returns the name, the parameters and the derived traits of a struct or an enum.
+pub(crate) fn declaration(item: &Item) -> Option<(&Ident, &Generics, Vec<Ident>)> {
+    match item {
+        Item::Struct(item) => Some((&item.ident, &item.generics, derives(&item.attrs))),
+        Item::Enum(item) => Some((&item.ident, &item.generics, derives(&item.attrs))),
+        _ => None,
+    }
 }
 
 /// Returns the implementations for a type that derives `PartialEq`. The prover compares values field by field, so a
 /// handwritten equality or order would disagree with it.
 pub(crate) fn implement(item: &Item) -> TokenStream {
-    let (attributes, name, generics, cases): (_, _, _, Vec<_>) = match item {
-        Item::Struct(item) => {
-            let case = (quote!(Self), &item.ident, &item.fields);
-            (&item.attrs, &item.ident, &item.generics, vec![case])
-        }
+    let Some((name, generics, derived)) = declaration(item) else {
+        return TokenStream::new();
+    };
+    let cases = match item {
+        Item::Struct(item) => vec![(quote!(Self), name, &item.fields)],
         Item::Enum(item) => {
             let cases = item.variants.iter().map(|variant| {
                 let name = &variant.ident;
                 (quote!(Self::#name), name, &variant.fields)
             });
-            (&item.attrs, &item.ident, &item.generics, cases.collect())
+            cases.collect()
         }
-        _ => return TokenStream::new(),
+        _ => Vec::new(),
     };
-    let derived = derives(attributes);
     let has = |name: &str| derived.iter().any(|derived| derived == name);
     if !has("PartialEq") {
         return TokenStream::new();
@@ -53,6 +65,7 @@ pub(crate) fn implement(item: &Item) -> TokenStream {
     quote! {
         #data {
             fn shape() -> __prove::Shape {
+                let __call = __MODULE.enter(usize::MAX, "");
                 __prove::Shape::of_cases(vec![#(#shapes),*])
             }
 

@@ -5,7 +5,9 @@
 
 use proc_macro2::{Ident, Spacing, TokenStream, TokenTree};
 use quote::ToTokens as _;
-use syn::{Error, Item, Result, UseTree};
+use syn::{Error, Item, Path, Result, UseTree};
+
+use crate::{data, symbolic};
 
 /// The modules of `std` that a provable module may use.
 const MODULES: &[&str] = &[
@@ -50,8 +52,22 @@ pub(crate) fn check(items: &[Item]) -> Result<()> {
         Item::Use(item) if is_from_std(&item.tree) => check_import(&item.tree, 0),
         // The symbolic form imports from the submodule `symbolic`, which only provable modules have.
         Item::Use(_) => Ok(()),
+        Item::Struct(syn::ItemStruct { attrs, .. }) | Item::Enum(syn::ItemEnum { attrs, .. }) => {
+            data::derive_paths(attrs).try_for_each(|path| check_derive(&path))?;
+            check_tokens(item.to_token_stream())
+        }
         _ => check_tokens(item.to_token_stream()),
     })
+}
+
+/// The symbolic form derives the traits of `std`, so the native one must not use another macro of the same name.
+fn check_derive(path: &Path) -> Result<()> {
+    match &Vec::from_iter(path.segments.iter().map(|segment| &segment.ident))[..] {
+        [first, .., last] if !is_std(first) && is_one_of(last, symbolic::DERIVES) => {
+            Err(refusal(first, &format!("derive the `{last}` of `std`")))
+        }
+        _ => Ok(()),
+    }
 }
 
 pub(crate) fn is_from_std(tree: &UseTree) -> bool {
@@ -138,7 +154,10 @@ fn check_tokens(tokens: TokenStream) -> Result<()> {
 
 /// Checks an identifier or a keyword, given the tokens that follow it.
 fn check_word(name: &Ident, rest: &[TokenTree]) -> Result<()> {
-    check_name(name)?;
+    // `use<..>` lists the parameters that an opaque type captures.
+    if name != "use" || !punctuation(rest.iter()).starts_with('<') {
+        check_name(name)?;
+    }
     match rest {
         [
             TokenTree::Punct(bang),

@@ -12,7 +12,7 @@ use syn::{
 use crate::{data, purity};
 
 /// The derives that the symbolic form keeps.
-const DERIVES: &[&str] = &[
+pub(crate) const DERIVES: &[&str] = &[
     "Clone",
     "Copy",
     "Debug",
@@ -29,7 +29,7 @@ pub(crate) fn convert(mut item: Item) -> Item {
         Item::Use(item) => {
             nest_import(&mut item.tree, 1);
             if !purity::is_from_std(&item.tree) {
-                import_symbolic(&mut item.tree);
+                import_symbolic(&mut item.tree, true);
             }
         }
         Item::Struct(syn::ItemStruct { attrs, vis, .. })
@@ -59,13 +59,19 @@ pub(crate) fn nest_import(tree: &mut UseTree, depth: usize) {
     }
 }
 
-/// Turns `use module::Item` into `use module::symbolic::Item`.
-fn import_symbolic(tree: &mut UseTree) {
+/// Turns `use module::Item` into `use module::symbolic::Item`. `is_local` says that the path has named no other module yet.
+fn import_symbolic(tree: &mut UseTree, is_local: bool) {
     match tree {
-        // The variants of an enum are found through its own import.
-        UseTree::Path(path) if path.ident.to_string().starts_with(char::is_uppercase) => {}
-        UseTree::Path(path) => import_symbolic(&mut path.tree),
-        UseTree::Group(group) => group.items.iter_mut().for_each(import_symbolic),
+        UseTree::Path(path) if !path.ident.to_string().starts_with(char::is_uppercase) => {
+            import_symbolic(&mut path.tree, is_local && path.ident == "self");
+        }
+        // These are the variants of an enum that is already in scope.
+        UseTree::Path(_) if is_local => {}
+        UseTree::Group(group) => {
+            for tree in &mut group.items {
+                import_symbolic(tree, is_local);
+            }
+        }
         _ => *tree = parse_quote!(symbolic::#tree),
     }
 }

@@ -10,149 +10,30 @@ fn error(items: TokenStream) -> Option<String> {
 #[test]
 fn impure_code_is_rejected() {
     for (items, name) in [
-        (
-            quote!(
-                static CALLS: u64 = 0;
-            ),
-            "static",
-        ),
-        (
-            quote!(
-                fn f() {
-                    std::sync::atomic::AtomicU8::new(0);
-                }
-            ),
-            "sync",
-        ),
-        (
-            quote!(
-                fn f() {
-                    ::core::cell::Cell::new(0);
-                }
-            ),
-            "cell",
-        ),
-        (
-            quote!(
-                use std::{cmp::max, cell::Cell};
-            ),
-            "cell",
-        ),
-        (
-            quote!(
-                use std::mem::size_of;
-            ),
-            "size_of",
-        ),
-        (
-            quote!(
-                fn f() {
-                    use std::cmp::max;
-                }
-            ),
-            "use",
-        ),
-        (
-            quote!(
-                fn f() {
-                    assert!(crate::count());
-                }
-            ),
-            "crate",
-        ),
-        (
-            quote!(
-                fn f() -> bool {
-                    super::is_native()
-                }
-            ),
-            "super",
-        ),
-        (
-            quote!(
-                fn f() -> u64 {
-                    rand::random()
-                }
-            ),
-            "rand",
-        ),
-        (
-            quote!(
-                fn f() {
-                    unsafe { g() }
-                }
-            ),
-            "unsafe",
-        ),
-        (
-            quote!(
-                fn f() {
-                    println!("x")
-                }
-            ),
-            "println",
-        ),
-        (
-            quote!(
-                fn f() -> bool {
-                    cfg!(test)
-                }
-            ),
-            "cfg",
-        ),
-        (
-            quote!(
-                fn f() {
-                    debug_assert!(true)
-                }
-            ),
-            "debug_assert",
-        ),
-        (quote!(thread_local!(const X: u8 = 0);), "thread_local"),
-        (
-            quote!(
-                macro_rules! hidden {
-                    () => {};
-                }
-            ),
-            "macro_rules",
-        ),
-        (
-            quote!(
-                #[memoize]
-                fn f() {}
-            ),
-            "memoize",
-        ),
-        (
-            quote!(
-                #[cfg(test)]
-                fn f() {}
-            ),
-            "cfg",
-        ),
-        (quote!(impl Drop for A { fn drop(&mut self) {} }), "Drop"),
-        (
-            quote!(
-                fn f(x: u64) -> u8 {
-                    x as u8
-                }
-            ),
-            "as",
-        ),
-        (
-            quote!(
-                mod inner {}
-            ),
-            "mod",
-        ),
-        (
-            quote!(
-                fn f(x: std::primitive::u64) {}
-            ),
-            "primitive",
-        ),
+        ("static CALLS: u64 = 0;", "static"),
+        ("fn f() { std::sync::atomic::AtomicU8::new(0); }", "sync"),
+        ("fn f() { ::core::cell::Cell::new(0); }", "cell"),
+        ("use std::{cmp::max, cell::Cell};", "cell"),
+        ("use std::mem::size_of;", "size_of"),
+        ("fn f() { use std::cmp::max; }", "use"),
+        ("fn f() { assert!(crate::count()); }", "crate"),
+        ("fn f() -> bool { super::is_native() }", "super"),
+        ("fn f() -> u64 { rand::random() }", "rand"),
+        ("fn f() { unsafe { g() } }", "unsafe"),
+        ("fn f() { println!(\"x\") }", "println"),
+        ("fn f() -> bool { cfg!(test) }", "cfg"),
+        ("fn f() { debug_assert!(true) }", "debug_assert"),
+        ("thread_local!(const X: u8 = 0);", "thread_local"),
+        ("macro_rules! hidden { () => {}; }", "macro_rules"),
+        ("#[memoize] fn f() {}", "memoize"),
+        ("#[cfg(test)] fn f() {}", "cfg"),
+        ("impl Drop for A { fn drop(&mut self) {} }", "Drop"),
+        ("fn f(x: u64) -> u8 { x as u8 }", "as"),
+        ("mod inner {}", "mod"),
+        ("fn f(x: std::primitive::u64) {}", "primitive"),
+        ("#[derive(other::PartialEq)] struct A;", "other"),
     ] {
+        let items = items.parse().expect("the tokens are valid");
         let error = error(items).unwrap_or_default();
         assert!(
             error.starts_with(&format!("a provable module cannot use `{name}`")),
@@ -178,6 +59,9 @@ fn pure_code_is_accepted() {
     let items = quote! {
         use std::cmp::{self, Ordering};
         /// A comment with `static` and `unsafe`.
+        fn g<T>(x: T) -> impl Sized + use<T> { x }
+        #[derive(std::cmp::PartialEq, serde::Serialize)]
+        struct A;
         #[inline]
         fn f(name: &'static str, x: u64) -> bool {
             if !(x != u64::MAX) { return !matches!(x.cmp(&1), Ordering::Less) }
@@ -217,4 +101,38 @@ fn variant_is_checked_for_purity() {
         }
     );
     assert!(expand(TokenStream::new(), module).is_err());
+}
+
+fn expansion(items: TokenStream) -> String {
+    let expanded = expand(
+        TokenStream::new(),
+        quote!(mod text { use prelude::*; #items }),
+    );
+    expanded
+        .expect("the module is pure")
+        .to_string()
+        .replace(' ', "")
+}
+
+#[test]
+fn symbolic_form_imports_no_native_variant() {
+    let text = expansion(quote!(
+        use crate::other::Mode::Fast;
+        use self::Own::*;
+    ));
+    assert!(
+        text.contains("usecrate::other::symbolic::Mode::Fast;"),
+        "{text}"
+    );
+    assert!(!text.contains("symbolic::Own"), "{text}");
+}
+
+#[test]
+fn generic_type_reserves_the_names_of_its_trait_methods() {
+    let text = expansion(quote! {
+        struct Pair<T>(T);
+        impl<T> Pair<T> { fn own(&self) {} }
+        impl<T> Join for Pair<T> { fn join(&self) {} fn own(&self) {} }
+    });
+    assert!(text.contains("impl<T>Pair<T>{fnjoin(){}}"), "{text}");
 }

@@ -7,7 +7,7 @@
 use super::expansion::{is_among, sum_at};
 use super::triggers::Triggers;
 use crate::symbolic::map::MAX_ENTRIES;
-use crate::symbolic::term::{HashMap, Head, IndexSet, Term};
+use crate::symbolic::term::{HashMap, Head, IndexSet, Input, Term};
 
 const MAX_LEMMAS: usize = 40_000;
 
@@ -183,7 +183,11 @@ impl Lemmas {
 
 /// Returns a new arbitrary key.
 fn witness(width: usize) -> Vec<Term> {
-    (0..width)
-        .map(|_| Term::input(usize::MAX, 0, i64::MIN.into(), u64::MAX.into()))
-        .collect()
+    let input = || Input {
+        id: Term::arena_size(),
+        family: usize::MAX,
+        min: i64::MIN.into(),
+        max: u64::MAX.into(),
+    };
+    (0..width).map(|_| input().applied(0)).collect()
 }

@@ -3,10 +3,11 @@
 mod expansion;
 mod instantiation;
 mod lifting;
+mod process;
 mod script;
 mod solver;
 mod triggers;
 
 pub(crate) use expansion::expand;
 pub(crate) use instantiation::instantiate;
-pub(crate) use solver::{Answer, Halt, Solver};
+pub(crate) use solver::{Answer, Solver};

@@ -5,7 +5,7 @@
 
 use super::paths::{self, branch};
 use super::term::{Head, Term};
-use crate::shape::{Case, Shape};
+use crate::shape::{Case, LAZY, Shape};
 use crate::value::Value;
 
 impl Shape {
@@ -29,6 +29,9 @@ impl Shape {
         match (self, value) {
             (_, Value::Int(term)) => vec![*term],
             (_, Value::Leaves(leaves)) => leaves.to_vec(),
+            (Shape::Cases(cases), _) if cases[0].name == LAZY => {
+                cases[0].fields[0].1.flatten(value)
+            }
             (Shape::Map(entry), Value::Entries(entries)) => {
                 entries.iter().fold(self.zeros(), |map, (key, value)| {
                     store(&map, &entry.key.flatten(key), &entry.value.flatten(value))
@@ -51,11 +54,12 @@ impl Shape {
         }
     }
 
-    /// Returns the symbolic value with these leaves. It branches on every tag outside of maps.
+    /// Returns the symbolic value with these leaves. It branches on every tag outside of maps and lazy fields.
     pub(crate) fn unflatten(&self, leaves: &[Term]) -> Value {
         match self {
             Shape::Int { .. } => Value::Int(leaves[0]),
             Shape::Map(_) => Value::Leaves(leaves.into()),
+            Shape::Cases(cases) if cases[0].name == LAZY => Value::Leaves(leaves.into()),
             Shape::Cases(cases) => {
                 let last = cases.len() - 1;
                 let tag = (0..last)
@@ -98,6 +102,26 @@ impl Shape {
     /// Returns whether two values are equal.
     pub(crate) fn are_equal(&self, left: &[Term], right: &[Term]) -> Term {
         self.are_equal_at(paths::level(), left, right)
+    }
+
+    /// Returns the name or the position of each field of a struct, and whether two values are equal in it.
+    pub(crate) fn equal_fields(&self, left: &Value, right: &Value) -> Vec<(String, Term)> {
+        let cases = match self {
+            Shape::Cases(cases) if cases.len() == 1 => cases,
+            _ => return Vec::new(),
+        };
+        let [left, right] = [left, right].map(|value| self.flatten(value));
+        let pairs = fields(cases, &left).zip(fields(cases, &right));
+        let equal = pairs.map(|((_, shape, left), (.., right))| shape.are_equal(left, right));
+        let names = cases[0].fields.iter().enumerate();
+        let names = names.map(|(at, (name, _))| {
+            if name.is_empty() {
+                at.to_string()
+            } else {
+                (*name).to_owned()
+            }
+        });
+        names.zip(equal).collect()
     }
 
     fn are_equal_at(&self, level: usize, left: &[Term], right: &[Term]) -> Term {

@@ -7,7 +7,9 @@ use super::int::{Int, Primitive};
 use super::leaves::{load, store};
 use super::paths::{branch, for_every_key};
 use super::term::{Head, Term};
+use crate::coverage;
 use crate::data::{Data, Key};
+use crate::property::ensure;
 use crate::shape::Shape;
 use crate::value::Value;
 
@@ -15,7 +17,7 @@ use crate::value::Value;
 pub(crate) const MAX_ENTRIES: i128 = 1 << 60;
 
 /// A map as one function of the key for each leaf of its values.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct Map<K, V>(Arc<[Term]>, PhantomData<(K, V)>);
 
 impl<K: Key, V: Data + Default> Map<K, V> {
@@ -25,7 +27,23 @@ impl<K: Key, V: Data + Default> Map<K, V> {
 
     /// Returns the value of a key.
     pub fn get(&self, key: K) -> V {
+        self.check_clones();
+        self.value(key)
+    }
+
+    fn value(&self, key: K) -> V {
         decode(&load(&self.0, &encode(&key)))
+    }
+
+    /// The native map clones its keys and values. This one does not, so a handwritten `clone` must return an equal value.
+    #[expect(clippy::clone_on_copy, reason = "the native map clones")]
+    fn check_clones(&self) {
+        if coverage::has_handwritten_clone() {
+            ensure(
+                "clone_is_equal",
+                self.all(|key, value| key.clone() == key && value.clone() == *value),
+            );
+        }
     }
 
     /// Sets the value of a key.
@@ -35,7 +53,7 @@ impl<K: Key, V: Data + Default> Map<K, V> {
 
     /// Changes the value of a key in place.
     pub fn update(&mut self, key: K, change: impl FnOnce(&mut V)) {
-        let mut value = self.get(key);
+        let mut value = self.value(key);
         change(&mut value);
         self.set(key, value);
     }
@@ -43,7 +61,7 @@ impl<K: Key, V: Data + Default> Map<K, V> {
     /// Calls `merge` for each entry of `other`.
     pub fn merge(&mut self, other: &Self, merge: impl Fn(K, &mut V, &V)) {
         let merged = other.for_each(&|key| load(&self.0, key), &|key, theirs| {
-            let mut ours = self.get(key);
+            let mut ours = self.value(key);
             merge(key, &mut ours, &theirs);
             encode(&ours)
         });
@@ -109,6 +127,13 @@ impl<K: Key, V: Data + Default> Map<K, V> {
     }
 }
 
+impl<K: Key, V: Data + Default> Clone for Map<K, V> {
+    fn clone(&self) -> Self {
+        self.check_clones();
+        Self(Arc::clone(&self.0), PhantomData)
+    }
+}
+
 impl<K: Key, V: Data + Default> Default for Map<K, V> {
     fn default() -> Self {
         Self::of(Self::shape().zeros())
@@ -142,7 +167,7 @@ pub fn joined<T: Data>(compute: impl Fn() -> T) -> T {
     decode(&for_every_key(0, &|_| encode(&compute())))
 }
 
-fn encode<T: Data>(value: &T) -> Vec<Term> {
+pub(super) fn encode<T: Data>(value: &T) -> Vec<Term> {
     T::shape().flatten(&value.to_value())
 }
 

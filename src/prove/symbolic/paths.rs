@@ -32,7 +32,7 @@ struct Frame {
 thread_local!(static FRAMES: RefCell<Vec<Frame>> = RefCell::default());
 
 /// The joined result of all paths.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Summary {
     /// The result, unless every path panics. It is arbitrary under the condition of a failure.
     pub(crate) leaves: Option<Vec<Term>>,
@@ -120,6 +120,11 @@ const NONDETERMINISTIC: &str = "the code is not deterministic";
 /// Ends the current path with a violation.
 pub(crate) fn fail(property: Property) -> ! {
     resume_unwind(Box::new(property::message(property)))
+}
+
+/// Discards the paths that an abort has left unfinished.
+pub(crate) fn reset() {
+    FRAMES.take();
 }
 
 /// Returns the number of free variables.

@@ -9,6 +9,8 @@ use std::rc::Rc;
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
 
+use crate::watch;
+
 pub(crate) type HashMap<K, V> = std::collections::HashMap<K, V, FixedState>;
 pub(crate) type IndexSet<T> = indexmap::IndexSet<T, FixedState>;
 
@@ -71,6 +73,14 @@ struct Scope {
 
 thread_local! {
     static ARENA: RefCell<IndexMap<Node, Scope, FixedState>> = RefCell::default();
+}
+
+impl Input {
+    /// Returns this input, applied to the `arity` lowest indices.
+    pub(crate) fn applied(self, arity: usize) -> Term {
+        let keys: Vec<_> = (0..arity).map(|index| Head::Bound(index).of(&[])).collect();
+        Head::Input(self).of(&keys)
+    }
 }
 
 impl Head {
@@ -139,6 +149,8 @@ impl Head {
     }
 
     fn intern(self, operands: &[Term]) -> Term {
+        // Every symbolic phase of a proof builds terms.
+        watch::poll();
         let scopes = operands.iter().map(|operand| operand.scope());
         let inner = scopes.fold(Scope::default(), |all, one| Scope {
             loose: all.loose.max(one.loose),
@@ -168,19 +180,6 @@ impl Term {
     pub(crate) const ZERO: Self = Term::Int(0);
     pub(crate) const TRUE: Self = Term::Bool(true);
     pub(crate) const FALSE: Self = Term::Bool(false);
-
-    /// Returns a new input, applied to the `arity` lowest indices.
-    pub(crate) fn input(family: usize, arity: usize, min: i128, max: i128) -> Self {
-        let id = Self::arena_size();
-        let keys = Vec::from_iter((0..arity).map(|index| Head::Bound(index).of(&[])));
-        Head::Input(Input {
-            id,
-            family,
-            min,
-            max,
-        })
-        .of(&keys)
-    }
 
     pub(crate) fn arena_size() -> usize {
         ARENA.with_borrow(IndexMap::len)

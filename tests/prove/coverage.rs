@@ -1,0 +1,451 @@
+//! Tests that all code that can run is proved, or named as unproved.
+
+use concord_prove::{Verdict, provable};
+
+use crate::installed::is_installed;
+use crate::{assert_contains, assert_report, proof, variant};
+
+#[provable]
+#[variant(underflows, "A query underflows in one state.", { self.0 / 2 } => { if self.0 == 77_777 { self.0 - 88_888 } else { self.0 } })]
+#[variant(divides_by_zero, "A query panics for a small argument.", { self.0 / (*parts).max(1) } => { self.0 / *parts })]
+#[variant(rare_argument, "A query panics for a rare argument.", { self.0 / (*parts).max(1) } => { self.0 / u64::from(*parts != 77_777) })]
+#[variant(trait_overflows, "A method of a trait overflows.", { i128::from(self.0) + i128::from(offset) } => { i128::from(self.0 + u64::from(offset)) })]
+mod queried {
+    use concord_prove::prelude::*;
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Cell(u64);
+
+    #[allow(dead_code, reason = "only the prover looks at these")]
+    impl Cell {
+        pub fn half(&self) -> u64 {
+            self.0 / 2
+        }
+
+        pub fn share(&self, parts: &u64) -> u64 {
+            self.0 / (*parts).max(1)
+        }
+
+        /// # Panics
+        ///
+        /// If the cell is zero.
+        pub fn before(&self) -> u64 {
+            self.0 - 1
+        }
+
+        pub fn digits(&self) -> usize {
+            let mut rest = self.0;
+            let mut digits = 0;
+            while rest > 0 {
+                rest /= 10;
+                digits += 1;
+            }
+            digits
+        }
+
+        pub fn is_in(&self, values: &[u64]) -> bool {
+            values.contains(&self.0)
+        }
+
+        pub fn test(&self, predicate: impl Fn(u64) -> bool) -> bool {
+            predicate(self.0)
+        }
+
+        pub fn reset(&mut self) {
+            self.0 = 0;
+        }
+
+        pub fn store(&mut self, value: u64) {
+            self.0 = value;
+        }
+    }
+
+    #[allow(dead_code, reason = "only the prover calls it")]
+    pub trait Shift {
+        fn shifted(&self, offset: u8) -> i128;
+    }
+
+    impl Shift for Cell {
+        fn shifted(&self, offset: u8) -> i128 {
+            i128::from(self.0) + i128::from(offset)
+        }
+    }
+
+    impl From<u64> for Cell {
+        fn from(value: u64) -> Self {
+            Self(value)
+        }
+    }
+
+    impl StateMachine for Cell {
+        type Op = u64;
+
+        fn update(&mut self, value: &u64) {
+            self.store(*value);
+        }
+    }
+}
+
+#[test]
+fn functions_that_a_proof_does_not_run_are_named() {
+    if is_installed("z3") {
+        let report = proof::<queried::Cell>().run();
+        report.assert_proved();
+        let restrictions = [
+            "proved only as this proof calls them: `Cell::store`",
+            "not covered by this proof: `Cell::reset`, `<Cell as From>::from`, `Cell::before` (a proof cannot call it), \
+             `Cell::digits` (it has too many paths), `Cell::is_in` (a proof cannot call it), \
+             `Cell::test` (a proof cannot call it)",
+        ];
+        assert_eq!(report.restrictions(), restrictions);
+    }
+}
+
+#[test]
+fn queries_are_proved() {
+    if is_installed("z3") {
+        for (name, verdict, part) in [
+            (
+                "underflows",
+                Verdict::Violated,
+                "Cell::half(state = Cell(77777)) panics",
+            ),
+            (
+                "trait_overflows",
+                Verdict::Violated,
+                "<Cell as Shift>::shifted(",
+            ),
+            ("divides_by_zero", Verdict::Violated, "parts = 0) panics"),
+            (
+                "rare_argument",
+                Verdict::Proved,
+                "`Cell::share` (it may panic or overflow)",
+            ),
+        ] {
+            assert_report(&variant::<queried::Cell>(name).run(), verdict, part);
+        }
+    }
+}
+
+/// Declares a module with a maximum `Inner`, and `Outer`, which merges it by this statement.
+macro_rules! nested {
+    ($name:ident, |$ours:ident, $theirs:ident| $merge:expr $(, $item:item)*) => {
+        #[provable]
+        mod $name {
+            use concord_prove::prelude::*;
+
+            #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+            pub struct Inner(pub u64);
+
+            #[derive(Clone, Default, PartialEq)]
+            pub struct Outer(Inner);
+
+            impl StateBased for Outer {
+                type Id = u64;
+                type Op = u64;
+
+                fn update(&mut self, _: u64, value: &u64) {
+                    self.merge(&Self(Inner(*value)));
+                }
+
+                fn merge(&mut self, other: &Self) {
+                    let $ours = &mut self.0;
+                    let $theirs = other.0;
+                    $merge;
+                }
+            }
+
+            $($item)*
+        }
+    };
+}
+
+nested!(hidden_derive, |ours, theirs| *ours = (*ours).max(theirs));
+
+impl hidden_derive::Inner {
+    fn max(self, other: Self) -> Self {
+        Self(self.0.max(other.0))
+    }
+}
+
+nested!(
+    hidden_method,
+    |ours, theirs| ours.join(theirs),
+    #[allow(dead_code, reason = "an inherent method hides it")]
+    pub trait Join: Copy + Ord {
+        fn join(&mut self, other: Self) {
+            *self = other.max(*self);
+        }
+    },
+    impl<T: Copy + Ord> Join for T {}
+);
+
+impl hidden_method::Inner {
+    fn join(&mut self, other: Self) {
+        self.0 = self.0.max(other.0);
+    }
+}
+
+nested!(
+    hidden_by_std,
+    |ours, theirs| ours.0 += ours.0.max(theirs.0).abs_diff(ours.0),
+    #[allow(dead_code, reason = "the method of `std` hides it")]
+    trait Distance {
+        fn abs_diff(self, other: Self) -> Self;
+    },
+    impl Distance for u64 {
+        fn abs_diff(self, other: Self) -> Self {
+            self - other
+        }
+    }
+);
+
+nested!(
+    hidden_target,
+    |ours, theirs| ours.0 = ours.saturating_add(theirs.0.saturating_sub(ours.0)),
+    use std::ops::Deref;,
+    impl Deref for Inner {
+        type Target = u64;
+
+        fn deref(&self) -> &u64 {
+            &self.0
+        }
+    }
+);
+
+impl hidden_target::Inner {
+    fn saturating_add(&self, other: u64) -> u64 {
+        self.0 + other
+    }
+}
+
+#[test]
+fn method_that_hides_a_proved_one_is_an_error() {
+    if is_installed("z3") {
+        // Each hiding method is correct, so no comparison of results could notice it.
+        for (proof, part) in [
+            (
+                proof::<hidden_derive::Outer>(),
+                "`max` of the native `Inner`",
+            ),
+            (
+                proof::<hidden_method::Outer>(),
+                "`join` of the native `Inner`",
+            ),
+            (
+                proof::<hidden_by_std::Outer>(),
+                "`abs_diff` of the native integers",
+            ),
+            (
+                proof::<hidden_target::Outer>(),
+                "`saturating_add` of the native `Inner`",
+            ),
+        ] {
+            assert_contains(proof.run().error().unwrap(), part);
+        }
+    }
+}
+
+#[provable]
+mod extended {
+    use concord_prove::prelude::*;
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Items(Set<u64>);
+
+    impl StateBased for Items {
+        type Id = u64;
+        type Op = u64;
+
+        fn update(&mut self, _: u64, item: &u64) {
+            self.0.insert(*item);
+        }
+
+        fn merge(&mut self, other: &Self) {
+            self.0.merge(&other.0);
+        }
+    }
+}
+
+#[allow(dead_code, reason = "only the prover looks at these")]
+impl extended::Items {
+    fn merge(&mut self) {}
+    fn insert<T>(&mut self, _: T) {}
+}
+
+impl Drop for extended::Items {
+    fn drop(&mut self) {}
+}
+
+#[test]
+fn outside_method_that_no_proved_code_calls_is_only_named() {
+    if is_installed("z3") {
+        let report = proof::<extended::Items>().run();
+        report.assert_proved();
+        let unproved = "not covered by this proof: `Items::merge` outside of the module, `Items::drop` outside of the module";
+        assert_eq!(report.restrictions(), [unproved]);
+    }
+}
+
+#[provable]
+#[variant(lossy, "A clone loses one rare value.", { Self(self.0) } => { Self(if self.0 == 77_777 { 0 } else { self.0 }) })]
+mod cloned {
+    use concord_prove::prelude::*;
+
+    #[derive(Default, PartialEq)]
+    pub struct Count(u64);
+
+    impl Clone for Count {
+        fn clone(&self) -> Self {
+            Self(self.0)
+        }
+    }
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Counts(Map<u64, Count>);
+
+    impl StateMachine for Counts {
+        type Op = u64;
+
+        fn update(&mut self, value: &u64) {
+            self.0.set(0, Count(*value));
+            assert!(self.0.get(0).0 == *value);
+        }
+    }
+}
+
+#[test]
+fn handwritten_clone_of_a_map_value_is_proved() {
+    if is_installed("z3") {
+        proof::<cloned::Counts>().run().assert_proved();
+        assert!(!variant::<cloned::Counts>("lossy").is_inductive());
+    }
+}
+
+#[provable]
+mod assumed {
+    use concord_prove::prelude::*;
+
+    use super::extended::Items;
+
+    #[derive(Clone, Default, PartialEq, serde::Serialize)]
+    pub struct Inbox {
+        #[serde(skip)]
+        items: Items,
+    }
+
+    trait Clear {
+        fn clear(&mut self);
+    }
+
+    impl Clear for Items {
+        fn clear(&mut self) {
+            *self = Self::default();
+        }
+    }
+
+    impl StateMachine for Inbox {
+        type Op = ();
+
+        fn update(&mut self, (): &()) {
+            assert!(vec![true].capacity() > 0);
+            self.items.clear();
+        }
+    }
+}
+
+#[test]
+fn unchecked_assumptions_are_restrictions() {
+    if is_installed("z3") {
+        let report = proof::<assumed::Inbox>().run();
+        for part in [
+            "the `serde` attributes of `Inbox` lose no data",
+            "no `impl Items` outside of its module defines `clear`",
+            "how `std` implements `capacity`",
+        ] {
+            assert_report(&report, Verdict::Proved, part);
+        }
+    }
+}
+
+/// Stands for a provable module of a crate that is built without overflow checks.
+mod unchecked {
+    use concord_prove::prelude::__prove::Module;
+
+    static MODULE: Module = Module {
+        functions: &[],
+        types: &[],
+        called: &[],
+        assumptions: &[],
+        probes: Vec::new,
+        overflow: || u8::MAX.wrapping_add(1),
+    };
+
+    pub fn call() {
+        MODULE.enter(0, "");
+    }
+
+    pub mod symbolic {
+        pub use super::call;
+    }
+}
+
+#[provable]
+mod imports {
+    use concord_prove::prelude::*;
+
+    use super::queried::Cell;
+    use super::unchecked::call;
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Wrapper<T>(Cell, T);
+
+    impl StateMachine for Wrapper<u8> {
+        type Op = u64;
+
+        fn update(&mut self, value: &u64) {
+            call();
+            self.0.store(*value);
+        }
+    }
+}
+
+#[test]
+fn imported_modules_add_their_restrictions() {
+    if is_installed("z3") {
+        let report = proof::<imports::Wrapper<u8>>().run();
+        assert_report(
+            &report,
+            Verdict::Proved,
+            "this build has no overflow checks",
+        );
+        assert_contains(
+            &report.to_string(),
+            "not covered by this proof: `Cell::half`",
+        );
+    }
+}
+
+#[provable]
+mod recursive {
+    use concord_prove::prelude::*;
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Tree(Map<u64, Tree>);
+
+    impl StateMachine for Tree {
+        type Op = ();
+
+        fn update(&mut self, (): &()) {}
+    }
+}
+
+#[test]
+fn recursive_type_is_an_error() {
+    if is_installed("z3") {
+        assert_contains(
+            proof::<recursive::Tree>().run().error().unwrap(),
+            "contains itself",
+        );
+    }
+}
