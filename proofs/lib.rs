@@ -11,15 +11,19 @@ mod causal;
 pub mod counter;
 mod pullsync;
 
+use std::time::Duration;
+
 use concord_prove::Proof;
 
 /// Returns every built-in proof.
 pub fn proofs() -> Vec<Proof> {
-    [
+    // Some queries take seconds, which a slow machine can multiply.
+    let patient = |proof: Proof| proof.query_timeout(Duration::from_secs(60));
+    let all = [
         counter::proofs(),
         causal::proofs(),
         pullsync::proofs(),
         catalog::proofs(),
-    ]
-    .concat()
+    ];
+    all.into_iter().flatten().map(patient).collect()
 }

@@ -16,6 +16,7 @@ use crate::merkle::driver::mixed;
 use crate::merkle::key::norm;
 use crate::merkle::value::{Bytes, decode, encode};
 use crate::merkle::{Block, Ids};
+use crate::provable::provable;
 
 /// The maximum amount of one increment or decrement on a node. It keeps a few mistaken requests from exhausting a sum
 /// (CTR-30).
@@ -168,16 +169,7 @@ impl Serialize for Generation {
 impl<A> Text<A> {
     /// Returns the direction and the counter of a full key, if it is the key of a sub-counter. O(length).
     pub fn counter_of(full: &str) -> Option<(Direction, DataKey)> {
-        let below = full.strip_prefix(STATS)?;
-        let directions = [Direction::Incr, Direction::Decr];
-        let (direction, rest) = directions.into_iter().find_map(|direction| {
-            let rest = below.strip_prefix(direction.segment())?;
-            Some((direction, rest))
-        })?;
-        let mut segments = rest.rsplitn(3, '/');
-        let (_generation, _node) = (segments.next()?, segments.next()?);
-        let key = segments.next()?;
-        (key.is_empty() || key.starts_with('/')).then(|| (direction, DataKey::new(key)))
+        counter_of(full)
     }
 }
 
@@ -201,9 +193,7 @@ impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> Space for
         generation: &Generation,
     ) -> Arc<str> {
         let mut full = below_stats(direction, key, node.len() + 33);
-        full.push_str(node);
-        full.push('/');
-        HEXLOWER.encode_append(&generation.0, &mut full);
+        push_writer(node, generation, &mut full);
         full.into()
     }
 
@@ -240,18 +230,13 @@ impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> Space for
     }
 }
 
-/// Classifies the store key `full` relative to the prefix `view`, like [`Space::place`] but for borrowed text.
-#[inline]
-pub(super) fn place(view: &str, full: &str) -> Place {
-    match full.strip_prefix(view) {
-        None | Some("") => Place::Outside,
-        Some(rest) if slashes(rest) == 1 => Place::Own,
-        Some(_) => Place::Nested,
-    }
-}
-
 /// The prefix of all sub-counters (CTR-3).
 const STATS: &str = "/STATS/";
+
+/// The data key with which all others begin.
+const ROOT: &str = "/";
+
+const SLASH: char = '/';
 
 /// Returns a counter's prefix and a slash, with capacity for `more` bytes.
 fn below_stats(direction: Direction, key: &DataKey, more: usize) -> String {
@@ -260,22 +245,63 @@ fn below_stats(direction: Direction, key: &DataKey, more: usize) -> String {
     below
 }
 
-/// Appends a counter's prefix and a slash to `out`. `path` is its data key without the leading slash.
-#[inline]
-pub(super) fn push_prefix(direction: Direction, path: &str, out: &mut String) {
-    out.push_str(STATS);
-    out.push_str(direction.segment());
-    out.push('/');
-    if !path.is_empty() {
-        out.push_str(path);
-        out.push('/');
+provable!(
+    mod counter_writer {
+        /// Appends the last two segments of a store key, which name the only process that writes it (CTR-3).
+        pub(super) fn push_writer(node: &str, generation: &Generation, out: &mut String) {
+            out.push_str(node);
+            out.push(SLASH);
+            push_digits(generation, out);
+        }
     }
-}
+);
 
-/// Returns a store key without its node and generation: the prefix of its counter, and a slash.
-pub(super) fn prefix_of(full: &str) -> Option<&str> {
-    let (slash, _) = full.rmatch_indices('/').nth(1)?;
-    Some(&full[..=slash])
+provable!(
+    mod counter_keys {
+        /// Appends a counter's prefix and a slash to `out`. `path` is its data key without the leading slash.
+        #[inline]
+        pub(super) fn push_prefix(direction: Direction, path: &str, out: &mut String) {
+            out.push_str(STATS);
+            out.push_str(direction.segment());
+            out.push(SLASH);
+            if !path.is_empty() {
+                out.push_str(path);
+                out.push(SLASH);
+            }
+        }
+
+        /// Returns a store key without its node and generation: the prefix of its counter, and a slash.
+        pub(crate) fn prefix_of(full: &str) -> Option<&str> {
+            let (slash, _) = full.rmatch_indices(SLASH).nth(1)?;
+            Some(&full[..=slash])
+        }
+
+        /// Returns the direction and the counter of a store key, if it is the key of a sub-counter.
+        pub(crate) fn counter_of(full: &str) -> Option<(Direction, DataKey)> {
+            let below = prefix_of(full)?.strip_prefix(STATS)?;
+            let directions = [Direction::Incr, Direction::Decr];
+            let (direction, key) = directions.into_iter().find_map(|direction| {
+                let key = below.strip_prefix(direction.segment())?;
+                Some((direction, key))
+            })?;
+            key.starts_with(ROOT)
+                .then(|| (direction, DataKey::new(key)))
+        }
+
+        /// Classifies the store key `full` relative to the prefix `view`, like [`Space::place`] but for borrowed text.
+        #[inline]
+        pub(super) fn place(view: &str, full: &str) -> Place {
+            match full.strip_prefix(view) {
+                Some(rest) if slashes(rest) == 1 => Place::Own,
+                Some(rest) if !rest.is_empty() => Place::Nested,
+                _ => Place::Outside,
+            }
+        }
+    }
+);
+
+fn push_digits(generation: &Generation, out: &mut String) {
+    HEXLOWER.encode_append(&generation.0, out);
 }
 
 /// Counts the slashes in `text`. Byte-sized sums vectorize well, and reads spend their time here.

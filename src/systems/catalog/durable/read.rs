@@ -6,11 +6,12 @@ use serde::Serialize;
 use super::Snapshot;
 use crate::catalog::codec::{decode_next_route_id, decode_route, decode_version};
 use crate::catalog::error::Error;
-use crate::catalog::keys;
+use crate::catalog::keys::{self, route as route_key, route_id};
 use crate::catalog::route::{self, Route};
 use crate::catalog::store::summary::{TableId, TableInfo};
 use crate::catalog::store::{KeyRange, Pair, Store};
 use crate::catalog::strategy::{Settings, Strategies};
+use crate::provable::provable;
 
 const ROUTES: KeyRange<'static> = KeyRange::new(keys::ROUTE_PREFIX, Some(keys::ROUTE_END));
 
@@ -124,34 +125,38 @@ impl Reading {
     }
 }
 
-/// Returns the route with this id at `ts`, if any, and the largest id (0 without routes). Reads all routes only if the
-/// store does not know that all route records are valid.
-///
-/// # Errors
-/// The errors of [`routes_at`].
-pub(super) fn find_at<S: Store>(
-    store: &S,
-    id: u64,
-    ts: u64,
-    settings: &Settings,
-) -> Result<(Option<Route>, u64), Error> {
-    if let Some(info) = table_info(store, ts, None, settings)? {
-        let key = keys::route(id);
-        let found = record_at(store, &key, ts)?.map(|value| Pair { key, value });
-        // The limit is 2 for stores that include the end of a range.
-        let last = store.reverse_scan_at(ROUTES, 2, ts)?;
-        let largest = last.iter().find_map(|pair| keys::route_id(&pair.key));
-        // Another thread may have changed routes between the two reads.
-        let after = table_info(store, ts, Some(&info.id), settings)?;
-        if after.is_some_and(|after| after.splits.is_some()) {
-            let found = found.map(|pair| decode_pair(&pair, settings)).transpose()?;
-            return Ok((found, largest.unwrap_or(0)));
+provable!(
+    mod catalog_find {
+        /// Returns the route with this id at `ts`, if any, and the largest id (0 without routes). Reads all routes only if the
+        /// store does not know that all route records are valid.
+        ///
+        /// # Errors
+        /// The errors of [`routes_at`].
+        pub(super) fn find_at<S: Store>(
+            store: &S,
+            id: u64,
+            ts: u64,
+            settings: &Settings,
+        ) -> Result<(Option<Route>, u64), Error> {
+            if let Some(info) = table_info(store, ts, None, settings)? {
+                let key = route_key(id);
+                let found = record_at(store, &key, ts)?.map(|value| Pair { key, value });
+                // The limit is 2 for stores that include the end of a range.
+                let last = store.reverse_scan_at(ROUTES, 2, ts)?;
+                let largest = last.iter().find_map(|pair| route_id(&pair.key));
+                // Another thread may have changed routes between the two reads.
+                let after = table_info(store, ts, Some(&info.id), settings)?;
+                if after.is_some_and(|after| after.splits.is_some()) {
+                    let found = found.map(|pair| decode_pair(&pair, settings)).transpose()?;
+                    return Ok((found, largest.unwrap_or(0)));
+                }
+            }
+            let routes = routes_at(store, ts, settings)?;
+            let largest = routes.iter().map(|route| route.id).max().unwrap_or(0);
+            Ok((routes.into_iter().find(|route| route.id == id), largest))
         }
     }
-    let routes = routes_at(store, ts, settings)?;
-    let largest = routes.iter().map(|route| route.id).max().unwrap_or(0);
-    Ok((routes.into_iter().find(|route| route.id == id), largest))
-}
+);
 
 /// Returns the store's summary of the routes at `ts`. Returns `None` if any defect is enabled, since a record that the
 /// summary accepts may then be invalid.
@@ -186,7 +191,7 @@ pub(super) fn record_at<S: Store>(store: &S, key: &[u8], ts: u64) -> Result<Opti
 }
 
 fn decode_pair(pair: &Pair, settings: &Settings) -> Result<Route, Error> {
-    let Some(key) = keys::route_id(&pair.key) else {
+    let Some(key) = route_id(&pair.key) else {
         let suffix = pair.key.len() - keys::ROUTE_PREFIX.len();
         return Err(Error::InvalidRouteKey { suffix });
     };

@@ -9,10 +9,11 @@ use super::{Step, delta_mutations};
 use crate::catalog::codec::{encode_number, encode_route};
 use crate::catalog::delta::Delta;
 use crate::catalog::error::Error;
-use crate::catalog::keys;
+use crate::catalog::keys::{NEXT_ROUTE_ID, VERSION, route as route_key};
 use crate::catalog::route::{self, Route};
 use crate::catalog::store::{Commit, CommitAt, CommitStep, Mutation, Store};
 use crate::catalog::strategy::{Admission, Counter, Level, Neighbours, Retired, Settings};
+use crate::provable::provable;
 
 /// A save that is validated and prepared (spec 6.2, steps 1 to 12), but not yet written.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -76,7 +77,7 @@ impl SavePlan {
         let mut mutations = Vec::new();
         let kept = ById::new(&desired);
         let left = existing.iter().filter(|route| kept.get(route.id).is_none());
-        mutations.extend(left.map(|route| Mutation::delete(keys::route(route.id))));
+        mutations.extend(left.map(|route| Mutation::delete(route_key(route.id))));
         let changed = desired
             .iter()
             .filter(|route| by_id.get(route.id) != Some(*route));
@@ -178,19 +179,23 @@ impl SavePlan {
     }
 }
 
-/// Returns the mutation that writes a route's record.
-pub(super) fn put_route(route: &Route, settings: &Settings) -> Result<Mutation, Error> {
-    let record = encode_route(route, settings)?;
-    Ok(Mutation::put(keys::route(route.id), record))
-}
+provable!(
+    mod catalog_puts {
+        /// Returns the mutation that writes a route's record.
+        pub(super) fn put_route(route: &Route, settings: &Settings) -> Result<Mutation, Error> {
+            let record = encode_route(route, settings)?;
+            Ok(Mutation::put(route_key(route.id), record))
+        }
 
-/// Returns the mutations that write the version and the next route id.
-pub(super) fn put_numbers(version: u64, next_id: u64) -> [Mutation; 2] {
-    [
-        Mutation::put(keys::VERSION.into(), encode_number(version)),
-        Mutation::put(keys::NEXT_ROUTE_ID.into(), encode_number(next_id)),
-    ]
-}
+        /// Returns the mutations that write the version and the next route id.
+        pub(super) fn put_numbers(version: u64, next_id: u64) -> [Mutation; 2] {
+            [
+                Mutation::put(VERSION.into(), encode_number(version)),
+                Mutation::put(NEXT_ROUTE_ID.into(), encode_number(next_id)),
+            ]
+        }
+    }
+);
 
 /// Rejects overlapping routes under strict admission (spec 6.2 step 2).
 fn refuse_overlap(desired: &[Route], settings: &Settings) -> Result<(), Error> {

@@ -11,7 +11,7 @@ use super::{Adopting, Reading, Step, delta_mutations, faulty};
 use crate::catalog::delta::{Change, Delta};
 use crate::catalog::engine::Engine;
 use crate::catalog::error::Error;
-use crate::catalog::keys;
+use crate::catalog::keys::route as route_key;
 use crate::catalog::route::Route;
 use crate::catalog::store::{Commit, CommitAt, CommitStep, Mutation, Store};
 use crate::catalog::strategy::{Children, Level, Settings};
@@ -62,41 +62,13 @@ impl SplitPlan {
         route_id: u64,
         key: &[u8],
     ) -> Result<Self, Error> {
-        let Reading { read_ts, version } = Reading::begin(store)?;
-        let (parent, largest_id) = find_at(store, route_id, read_ts, settings)?;
-        if version != expected {
-            return Err(Error::CatalogConflict { expected });
-        }
-        let parent = parent.ok_or(Error::UnknownRoute { route_id })?;
         let key = Bytes::copy_from_slice(key);
-        refuse_outside(&parent, &key)?;
-        let id = allocate_id(version, largest_id, stored_next_id_at(store, read_ts)?)?;
-        let state = match settings.strategies.children {
-            Children::Inherit => parent.state,
-            Children::Active => 0,
-        };
-        let mut plan = Self {
-            expected,
-            read_ts,
-            children: Arc::new(children(&parent, id, key, state)),
-            commit: None,
-        };
-        if settings.level == Level::One {
-            let mutations = plan.route_mutations(&plan.children, settings)?;
-            plan.commit = Some(Commit::new(mutations.into(), plan.read_ts, AT));
-        }
-        Ok(plan)
+        Self::plan(store, settings, expected, route_id, key)
     }
 
     /// Returns the timestamp at which the split read the catalog.
     pub const fn read_ts(&self) -> u64 {
         self.read_ts
-    }
-
-    /// Returns the catalog version that the split creates.
-    pub const fn next_version(&self) -> u64 {
-        // `prepare` has ruled out an overflow.
-        self.expected + 1
     }
 
     /// Returns the left and right child routes. At level 2, their `split_at` is set only at commit time.
@@ -172,45 +144,6 @@ impl SplitPlan {
         }
         Ok(mutations)
     }
-
-    fn children_at(&self, split_at: u64) -> [Route; 2] {
-        let children = self.children.as_ref().clone();
-        children.map(|child| Route { split_at, ..child })
-    }
-
-    fn route_mutations(
-        &self,
-        [left, right]: &[Route; 2],
-        settings: &Settings,
-    ) -> Result<Vec<Mutation>, Error> {
-        let mut mutations = vec![
-            Mutation::delete(keys::route(left.parent)),
-            put_route(left, settings)?,
-            put_route(right, settings)?,
-        ];
-        let (version, next_id) = numbers_after(self.expected, right);
-        mutations.extend(put_numbers(version, next_id));
-        Ok(mutations)
-    }
-
-    fn delta(&self, [left, right]: [Route; 2]) -> Delta {
-        let changes = vec![
-            Change::delete(left.parent),
-            Change::upsert(left),
-            Change::upsert(right),
-        ];
-        Delta::new(self.expected, changes)
-    }
-
-    fn committed(self, commit_ts: u64, split_at: u64) -> Split {
-        let [left, right] = self.children_at(split_at);
-        Split {
-            commit_ts,
-            left,
-            right,
-            version: self.next_version(),
-        }
-    }
 }
 
 impl Split {
@@ -231,6 +164,84 @@ impl Split {
 
 provable!(
     mod catalog_split {
+        impl SplitPlan {
+            fn plan<S: Store>(
+                store: &S,
+                settings: &Settings,
+                expected: u64,
+                route_id: u64,
+                key: Bytes,
+            ) -> Result<Self, Error> {
+                let Reading { read_ts, version } = Reading::begin(store)?;
+                let (parent, largest_id) = find_at(store, route_id, read_ts, settings)?;
+                if version != expected {
+                    return Err(Error::CatalogConflict { expected });
+                }
+                let parent = parent.ok_or(Error::UnknownRoute { route_id })?;
+                refuse_outside(&parent, &key)?;
+                let id = allocate_id(version, largest_id, stored_next_id_at(store, read_ts)?)?;
+                let state = match settings.strategies.children {
+                    Children::Inherit => parent.state,
+                    Children::Active => 0,
+                };
+                let mut plan = Self {
+                    expected,
+                    read_ts,
+                    children: Arc::new(children(&parent, id, key, state)),
+                    commit: None,
+                };
+                if settings.level == Level::One {
+                    let mutations = plan.route_mutations(&plan.children, settings)?;
+                    plan.commit = Some(Commit::new(mutations.into(), plan.read_ts, AT));
+                }
+                Ok(plan)
+            }
+
+            /// Returns the catalog version that the split creates.
+            pub const fn next_version(&self) -> u64 {
+                // `prepare` has ruled out an overflow.
+                self.expected + 1
+            }
+
+            fn children_at(&self, split_at: u64) -> [Route; 2] {
+                let children = self.children.as_ref().clone();
+                children.map(|child| Route { split_at, ..child })
+            }
+
+            fn route_mutations(
+                &self,
+                [left, right]: &[Route; 2],
+                settings: &Settings,
+            ) -> Result<Vec<Mutation>, Error> {
+                let mut mutations = vec![
+                    Mutation::delete(route_key(left.parent)),
+                    put_route(left, settings)?,
+                    put_route(right, settings)?,
+                ];
+                mutations.extend(put_numbers(self.next_version(), right.id + 1));
+                Ok(mutations)
+            }
+
+            fn delta(&self, [left, right]: [Route; 2]) -> Delta {
+                let changes = vec![
+                    Change::delete(left.parent),
+                    Change::upsert(left),
+                    Change::upsert(right),
+                ];
+                Delta::new(self.expected, changes)
+            }
+
+            fn committed(self, commit_ts: u64, split_at: u64) -> Split {
+                let [left, right] = self.children_at(split_at);
+                Split {
+                    commit_ts,
+                    left,
+                    right,
+                    version: self.next_version(),
+                }
+            }
+        }
+
         fn refuse_outside(parent: &Route, key: &Bytes) -> Result<(), Error> {
             let route_id = parent.id;
             let (start, end) = (&parent.start, parent.end.as_ref());
@@ -243,7 +254,7 @@ provable!(
             }
         }
 
-        /// Returns the id of the left child, and checks that [`numbers_after`] does not overflow.
+        /// Returns the id of the left child, and checks that the next version and the next id do not overflow.
         fn allocate_id(
             version: u64,
             largest_id: u64,
@@ -280,11 +291,6 @@ provable!(
                 ..left.clone()
             };
             [left, right]
-        }
-
-        /// Returns the catalog's version and next id after a split of this version.
-        fn numbers_after(version: u64, right: &Route) -> (u64, u64) {
-            (version + 1, right.id + 1)
         }
     }
 );

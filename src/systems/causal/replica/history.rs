@@ -90,6 +90,59 @@ provable!(
                 };
                 continues && past.iter().all(|head| self.contains(*head))
             }
+
+            /// Adds a message that [`Self::admits`] accepted.
+            pub(super) fn append(&mut self, id: MessageId, past: &Past) {
+                let origin = id.origin();
+                match self.spans.get_mut(&origin) {
+                    Some(span) => {
+                        span.last = id.seq;
+                        self.heads.retain(|head| head.origin() != origin);
+                    }
+                    None => {
+                        let parents = past.iter().filter(|head| head.member == id.member);
+                        let span = Span {
+                            first: id.seq,
+                            last: id.seq,
+                            parents: parents.copied().collect(),
+                        };
+                        self.heads.retain(|head| !span.parents.contains(head));
+                        self.has_merge |= span.parents.len() > 1;
+                        self.spans.insert(origin, span);
+                    }
+                }
+                let place = self.heads.partition_point(|head| *head < id);
+                self.heads.insert(place, id);
+                self.counts.set(id.member, self.counts.get(id.member) + 1);
+            }
+        }
+    }
+);
+
+provable!(
+    mod causal_numbered {
+        impl History {
+            /// Returns the messages of `member` with sequence number `seq` that are among `heads` or in their causal past.
+            /// Visits only the incarnations that reach that number.
+            pub(super) fn numbered<'a>(
+                &'a self,
+                heads: &[MessageId],
+                member: Node,
+                seq: u64,
+            ) -> impl Iterator<Item = MessageId> + use<'a> {
+                let heads = heads.iter().filter(|head| head.member == member);
+                let mut open: BTreeSet<MessageId> = heads.copied().collect();
+                iter::from_fn(move || {
+                    while let Some(id) = open.pop_last().filter(|id| id.seq >= seq) {
+                        let span = self.spans.get(&id.origin())?;
+                        if span.first <= seq {
+                            return Some(MessageId { seq, ..id });
+                        }
+                        open.extend(&span.parents);
+                    }
+                    None
+                })
+            }
         }
     }
 );
@@ -167,31 +220,6 @@ impl History {
         MessageId::new(origin, last + 1)
     }
 
-    /// Adds a message that [`Self::admits`] accepted.
-    pub(super) fn append(&mut self, id: MessageId, past: &[MessageId]) {
-        let origin = id.origin();
-        match self.spans.get_mut(&origin) {
-            Some(span) => {
-                span.last = id.seq;
-                self.heads.retain(|head| head.origin() != origin);
-            }
-            None => {
-                let parents = past.iter().filter(|head| head.member == id.member);
-                let span = Span {
-                    first: id.seq,
-                    last: id.seq,
-                    parents: parents.copied().collect(),
-                };
-                self.heads.retain(|head| !span.parents.contains(head));
-                self.has_merge |= span.parents.len() > 1;
-                self.spans.insert(origin, span);
-            }
-        }
-        let place = self.heads.partition_point(|head| *head < id);
-        self.heads.insert(place, id);
-        self.counts.set(id.member, self.counts.get(id.member) + 1);
-    }
-
     /// Returns the union of two histories, or `None` if they disagree on where an incarnation began.
     pub(super) fn union(&self, other: &Self) -> Option<Self> {
         let mut union = self.clone();
@@ -205,28 +233,6 @@ impl History {
             }
         }
         Some(union.summarized())
-    }
-
-    /// Returns the messages of `member` with sequence number `seq` that are among `heads` or in their causal past.
-    /// Visits only the incarnations that reach that number.
-    pub(super) fn numbered<'a>(
-        &'a self,
-        heads: &[MessageId],
-        member: Node,
-        seq: u64,
-    ) -> impl Iterator<Item = MessageId> + use<'a> {
-        let heads = heads.iter().filter(|head| head.member == member);
-        let mut open: BTreeSet<MessageId> = heads.copied().collect();
-        iter::from_fn(move || {
-            while let Some(id) = open.pop_last().filter(|id| id.seq >= seq) {
-                let span = self.spans.get(&id.origin())?;
-                if span.first <= seq {
-                    return Some(MessageId { seq, ..id });
-                }
-                open.extend(&span.parents);
-            }
-            None
-        })
     }
 
     /// Returns, for each incarnation, the first message that is not in the causal past of `theirs`. Unknown

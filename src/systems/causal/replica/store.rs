@@ -14,6 +14,7 @@ use super::snapshot::Snapshot;
 use super::wire::{self, Kind, Update, UpdateError};
 use crate::causal::{BACKLOG, Clock, Delivery, Name, Node, Set, Settings};
 use crate::map::SortedMap;
+use crate::provable::provable;
 
 /// The durable state of a replica: a checkpoint with all later updates applied.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -61,6 +62,57 @@ pub(super) struct UpdateResult {
     pub(super) delivered: Vec<Delivery>,
     pub(super) late: Vec<Node>,
 }
+
+provable!(
+    mod causal_queue {
+        impl Store {
+            /// Queues a message for delivery, and returns whether it is new.
+            fn enqueue(&mut self, message: Message) -> bool {
+                let id = message.id;
+                if self.snapshot.history.contains(id) {
+                    return false;
+                }
+                let queue = self.waiting.or_default(id.origin());
+                let before = queue.len();
+                queue.entry(id.seq).or_insert(message);
+                queue.len() > before
+            }
+
+            /// Delivers every message whose dependencies are delivered, then trims the log.
+            fn settle(&mut self, settings: &Settings) -> UpdateResult {
+                let mut delivered = Vec::new();
+                loop {
+                    let before = delivered.len();
+                    self.waiting.retain(|origin, queue| {
+                        while let Some(entry) = queue.first_entry() {
+                            let message = entry.get();
+                            if !self.snapshot.history.contains(message.id) {
+                                let Some(past) = message.satisfied_past(&self.snapshot.history)
+                                else {
+                                    return true;
+                                };
+                                self.snapshot.deliver(message, &past);
+                                self.log_bytes += message.record.len();
+                                (self.log.or_default(*origin)).push_back(message.record.clone());
+                                delivered.push(Delivery {
+                                    sender: message.id.member,
+                                    seq: message.id.seq,
+                                    opaque: message.plain.operation.is_none(),
+                                });
+                            }
+                            entry.remove();
+                        }
+                        false
+                    });
+                    if delivered.len() == before {
+                        let late = self.trim(settings);
+                        return UpdateResult { delivered, late };
+                    }
+                }
+            }
+        }
+    }
+);
 
 impl Store {
     /// Returns the store of a member with an empty disk and a clock of zeros.
@@ -138,50 +190,6 @@ impl Store {
     pub(super) fn submit(&mut self, settings: &Settings, message: Message) -> UpdateResult {
         self.enqueue(message);
         self.settle(settings)
-    }
-
-    /// Queues a message for delivery, and returns whether it is new.
-    fn enqueue(&mut self, message: Message) -> bool {
-        let id = message.id;
-        if self.snapshot.history.contains(id) {
-            return false;
-        }
-        let queue = self.waiting.or_default(id.origin());
-        let before = queue.len();
-        queue.entry(id.seq).or_insert(message);
-        queue.len() > before
-    }
-
-    /// Delivers every message whose dependencies are delivered, then trims the log.
-    fn settle(&mut self, settings: &Settings) -> UpdateResult {
-        let mut delivered = Vec::new();
-        loop {
-            let before = delivered.len();
-            self.waiting.retain(|origin, queue| {
-                while let Some(entry) = queue.first_entry() {
-                    let message = entry.get();
-                    if !self.snapshot.history.contains(message.id) {
-                        let Some(past) = message.satisfied_past(&self.snapshot.history) else {
-                            return true;
-                        };
-                        self.snapshot.deliver(message, &past);
-                        self.log_bytes += message.record.len();
-                        (self.log.or_default(*origin)).push_back(message.record.clone());
-                        delivered.push(Delivery {
-                            sender: message.id.member,
-                            seq: message.id.seq,
-                            opaque: message.plain.operation.is_none(),
-                        });
-                    }
-                    entry.remove();
-                }
-                false
-            });
-            if delivered.len() == before {
-                let late = self.trim(settings);
-                return UpdateResult { delivered, late };
-            }
-        }
     }
 
     /// Drops the messages that no peer can use, and the oldest ones beyond [`BACKLOG`]. Returns the peers that need a

@@ -23,7 +23,7 @@ use super::record::Record;
 use super::replica::Config;
 use super::summary::Summary;
 use super::table::Table;
-use crate::counter::space::{place, prefix_of, push_prefix};
+use crate::counter::space::{place, prefix_of, push_prefix, push_writer};
 use crate::counter::{DataKey, Direction, Place};
 
 /// The memory of a counter without its key: its slot, and its share of the index.
@@ -111,8 +111,10 @@ pub struct Published {
 impl Cache {
     /// Creates an empty cache. Pass the key of every stored entry to [`Cache::note_stored`].
     pub fn new(config: &Config, capacity: Capacity) -> Self {
+        let mut writer = String::new();
+        push_writer(&config.node, &config.generation, &mut writer);
         Self {
-            writer: format!("{}/{}", config.node, config.generation),
+            writer,
             capacity,
             // A random seed keeps clients from choosing keys that collide.
             hasher: FixedState::with_seed(u128::from_le_bytes(config.generation.0) as u64),

@@ -5,8 +5,8 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::counter::space::prefix_of;
-use crate::counter::{DataKey, Direction, Text};
+use crate::counter::space::{counter_of, prefix_of};
+use crate::counter::{DataKey, Direction};
 use crate::merkle::value::{Bytes, decode, encode};
 use crate::merkle::{Entry, Ids};
 use crate::provable::provable;
@@ -33,7 +33,7 @@ provable!(
             }
 
             /// Returns the version that wins a merge (CTR-22).
-            pub(super) fn join(self, other: Self) -> Self {
+            pub(crate) fn join(self, other: Self) -> Self {
                 self.max(other)
             }
         }
@@ -87,20 +87,130 @@ pub struct Changes {
     pub increases: Vec<((Direction, DataKey), u64)>,
 }
 
-impl Entries {
-    pub(super) fn with_capacity(len: usize, key_bytes: usize) -> Self {
-        Self {
-            keys: String::with_capacity(key_bytes),
-            ends: Vec::with_capacity(len),
-            versions: Vec::with_capacity(len),
+provable!(
+    mod counter_entries {
+        impl Entries {
+            pub(super) fn with_capacity(len: usize, key_bytes: usize) -> Self {
+                Self {
+                    keys: String::with_capacity(key_bytes),
+                    ends: Vec::with_capacity(len),
+                    versions: Vec::with_capacity(len),
+                }
+            }
+
+            /// Returns the number of sub-counters.
+            pub fn len(&self) -> usize {
+                self.ends.len()
+            }
+
+            /// Returns the sub-counters in ascending order.
+            pub fn iter(&self) -> impl Iterator<Item = (&str, Version)> {
+                let mut start = 0;
+                let ends = self.ends.iter().zip(&self.versions);
+                ends.map(move |(&end, &version)| {
+                    (&self.keys[std::mem::replace(&mut start, end)..end], version)
+                })
+            }
+
+            /// Appends a sub-counter whose key the caller knows to be above all others.
+            pub(super) fn push(&mut self, key: &str, version: Version) {
+                self.keys.push_str(key);
+                self.ends.push(self.keys.len());
+                self.versions.push(version);
+            }
+
+            /// Joins `other` into these entries: each sub-counter gets the greater version (CTR-22). The join is commutative,
+            /// associative and idempotent. O(n + m).
+            ///
+            /// ```
+            /// use concord_systems::counter::transfer::{Entries, Version};
+            ///
+            /// let entry = |node: &str, total| (format!("/STATS/incr/k/{node}/0"), Version { priority: total, total });
+            /// let mut ours = Entries::from_iter([entry("a", 5), entry("b", 1)]);
+            /// let changes = ours.merge(Entries::from_iter([entry("a", 4), entry("b", 3)]));
+            /// assert_eq!(ours, Entries::from_iter([entry("a", 5), entry("b", 3)]));
+            /// assert_eq!(changes.entries, Entries::from_iter([entry("b", 3)]));
+            /// assert_eq!(changes.increases[0].1, 2);
+            /// ```
+            pub fn merge(&mut self, mut other: Self) -> Changes {
+                let mut previous = self.join(&other);
+                let is_newer = |(new, old): (&Version, &Version)| new > old;
+                if !other.versions.iter().zip(&previous).all(is_newer) {
+                    let mut newer = Self::default();
+                    let mut entries = other.iter();
+                    previous.retain(|old| {
+                        let Some((key, new)) = entries.next().filter(|(_, new)| new > old) else {
+                            return false;
+                        };
+                        newer.push(key, new);
+                        true
+                    });
+                    drop(entries);
+                    other = newer;
+                }
+                Changes {
+                    increases: other.increases_over(&previous),
+                    entries: other,
+                }
+            }
+
+            /// Joins `other` into these entries, and returns the version that each of its keys had here.
+            pub(super) fn join(&mut self, other: &Self) -> Vec<Version> {
+                if self.ends == other.ends && self.keys == other.keys {
+                    let previous = self.versions.clone();
+                    for (ours, theirs) in self.versions.iter_mut().zip(&other.versions) {
+                        *ours = ours.join(*theirs);
+                    }
+                    return previous;
+                }
+                let mut previous = Vec::with_capacity(other.len());
+                let mut joined = Self::with_capacity(
+                    self.len() + other.len(),
+                    self.keys.len() + other.keys.len(),
+                );
+                let mut ours = self.iter().peekable();
+                for (key, version) in other.iter() {
+                    let mut old = Version::default();
+                    while let Some(&(our_key, our_version)) = ours.peek() {
+                        match our_key.cmp(key) {
+                            Ordering::Less => joined.push(our_key, our_version),
+                            Ordering::Equal => old = our_version,
+                            Ordering::Greater => break,
+                        }
+                        ours.next();
+                    }
+                    joined.push(key, version.join(old));
+                    previous.push(old);
+                }
+                ours.for_each(|(key, version)| joined.push(key, version));
+                *self = joined;
+                previous
+            }
+
+            /// Returns the amounts by which the sums of counters rise when these versions replace `previous`.
+            fn increases_over(&self, previous: &[Version]) -> Vec<((Direction, DataKey), u64)> {
+                let mut increases: Vec<((Direction, DataKey), u64)> = Vec::new();
+                // The sub-counters of a counter are mostly adjacent, so its key is parsed once.
+                let mut prefix = None;
+                for ((key, new), old) in self.iter().zip(previous) {
+                    let increase = new.total.wrapping_sub(old.total);
+                    let writer = prefix.and_then(|prefix| key.strip_prefix(prefix));
+                    if let (Some(writer), Some((_, sum))) = (writer, increases.last_mut())
+                        && has_one_slash(writer)
+                    {
+                        *sum = sum.wrapping_add(increase);
+                    } else if let Some(counter) = counter_of(key) {
+                        prefix = prefix_of(key);
+                        increases.push((counter, increase));
+                    }
+                }
+                increases
+            }
         }
     }
+);
 
-    /// Returns the number of sub-counters.
-    pub fn len(&self) -> usize {
-        self.ends.len()
-    }
-
+impl Entries {
     /// Returns whether there is no sub-counter.
     pub fn is_empty(&self) -> bool {
         self.ends.is_empty()
@@ -109,15 +219,6 @@ impl Entries {
     /// Returns the approximate size of the entries in bytes, in memory and in a message.
     pub(super) fn bytes(&self) -> usize {
         self.keys.len() + self.len() * ENTRY_OVERHEAD
-    }
-
-    /// Returns the sub-counters in ascending order.
-    pub fn iter(&self) -> impl Iterator<Item = (&str, Version)> {
-        let mut start = 0;
-        let ends = self.ends.iter().zip(&self.versions);
-        ends.map(move |(&end, &version)| {
-            (&self.keys[std::mem::replace(&mut start, end)..end], version)
-        })
     }
 
     /// Returns the sub-counters whose keys are at least `first`, in ascending order.
@@ -175,76 +276,6 @@ impl Entries {
         ascends
     }
 
-    /// Appends a sub-counter whose key the caller knows to be above all others.
-    pub(super) fn push(&mut self, key: &str, version: Version) {
-        self.keys.push_str(key);
-        self.ends.push(self.keys.len());
-        self.versions.push(version);
-    }
-
-    /// Joins `other` into these entries: each sub-counter gets the greater version (CTR-22). The join is commutative,
-    /// associative and idempotent. O(n + m).
-    ///
-    /// ```
-    /// use concord_systems::counter::transfer::{Entries, Version};
-    ///
-    /// let entry = |node: &str, total| (format!("/STATS/incr/k/{node}/0"), Version { priority: total, total });
-    /// let mut ours = Entries::from_iter([entry("a", 5), entry("b", 1)]);
-    /// let changes = ours.merge(Entries::from_iter([entry("a", 4), entry("b", 3)]));
-    /// assert_eq!(ours, Entries::from_iter([entry("a", 5), entry("b", 3)]));
-    /// assert_eq!(changes.entries, Entries::from_iter([entry("b", 3)]));
-    /// assert_eq!(changes.increases[0].1, 2);
-    /// ```
-    pub fn merge(&mut self, mut other: Self) -> Changes {
-        let mut previous = self.join(&other);
-        let is_newer = |(new, old): (&Version, &Version)| new > old;
-        if !other.versions.iter().zip(&previous).all(is_newer) {
-            let mut newer = Self::default();
-            let mut entries = other.iter();
-            previous.retain(|old| {
-                let entry = entries.next().filter(|(_, new)| new > old);
-                entry.map(|(key, new)| newer.push(key, new)).is_some()
-            });
-            drop(entries);
-            other = newer;
-        }
-        Changes {
-            increases: other.increases_over(&previous),
-            entries: other,
-        }
-    }
-
-    /// Joins `other` into these entries, and returns the version that each of its keys had here.
-    pub(super) fn join(&mut self, other: &Self) -> Vec<Version> {
-        if self.ends == other.ends && self.keys == other.keys {
-            let previous = self.versions.clone();
-            for (ours, theirs) in self.versions.iter_mut().zip(&other.versions) {
-                *ours = ours.join(*theirs);
-            }
-            return previous;
-        }
-        let mut previous = Vec::with_capacity(other.len());
-        let mut joined =
-            Self::with_capacity(self.len() + other.len(), self.keys.len() + other.keys.len());
-        let mut ours = self.iter().peekable();
-        for (key, version) in other.iter() {
-            let mut old = Version::default();
-            while let Some(&(our_key, our_version)) = ours.peek() {
-                match our_key.cmp(key) {
-                    Ordering::Less => joined.push(our_key, our_version),
-                    Ordering::Equal => old = our_version,
-                    Ordering::Greater => break,
-                }
-                ours.next();
-            }
-            joined.push(key, version.join(old));
-            previous.push(old);
-        }
-        ours.for_each(|(key, version)| joined.push(key, version));
-        *self = joined;
-        previous
-    }
-
     /// Returns the number of commits by which these versions are ahead of `stored`, which has the same keys.
     ///
     /// A commit raises both the priority and the total by at least 1, so the result is never too low. It is exact if
@@ -256,25 +287,6 @@ impl Entries {
             increase.min(new.priority - old.priority).max(1)
         });
         commits.fold(0, u64::saturating_add)
-    }
-
-    fn increases_over(&self, previous: &[Version]) -> Vec<((Direction, DataKey), u64)> {
-        let mut increases: Vec<((Direction, DataKey), u64)> = Vec::new();
-        // The sub-counters of a counter are mostly adjacent, so its key is parsed once.
-        let mut prefix = None;
-        for ((key, new), old) in self.iter().zip(previous) {
-            let increase = new.total.wrapping_sub(old.total);
-            let writer = prefix.and_then(|prefix| key.strip_prefix(prefix));
-            if let (Some(writer), Some((_, sum))) = (writer, increases.last_mut())
-                && has_one_slash(writer)
-            {
-                *sum = sum.wrapping_add(increase);
-            } else if let Some(counter) = Text::<()>::counter_of(key) {
-                prefix = prefix_of(key);
-                increases.push((counter, increase));
-            }
-        }
-        increases
     }
 }
 
@@ -364,7 +376,7 @@ pub(super) mod tests {
             let mut newer = theirs.clone();
             newer.retain(|key, version| *version > old(key));
             let increases = newer.iter().filter_map(|(key, new)| {
-                Some((Text::<()>::counter_of(key)?, new.total.wrapping_sub(old(key).total)))
+                Some((counter_of(key)?, new.total.wrapping_sub(old(key).total)))
             });
 
             let mut merged = Entries::from_iter(ours.clone());

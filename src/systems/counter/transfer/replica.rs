@@ -14,6 +14,7 @@ use super::repair::KeyRange;
 use super::sender::Sender;
 use super::summary::Summary;
 use super::table::{self, Table};
+use crate::counter::space::{place, push_writer};
 use crate::counter::{DataKey, Direction, Generation, Place, Space, Text, saturate};
 use crate::map::SortedMap;
 use crate::merkle::{Disk, Write};
@@ -181,7 +182,7 @@ impl<A: BlockAddress> Replica<A> {
         let prefix = Text::<A>::view(direction, key);
         let mut sum = 0;
         table.scan(&prefix, &mut |full, version| {
-            match crate::counter::space::place(&prefix, full) {
+            match place(&prefix, full) {
                 Place::Outside => return ControlFlow::Break(()),
                 Place::Nested => {}
                 Place::Own => sum += u128::from(version.total),
@@ -289,7 +290,9 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Returns the end of the store keys that this generation writes.
     fn own_suffix(&self) -> String {
-        format!("/{}/{}", self.config.node, self.config.generation)
+        let mut suffix = "/".to_owned();
+        push_writer(&self.config.node, &self.config.generation, &mut suffix);
+        suffix
     }
 
     /// Returns the greatest height of a head of the block log, above which a commit raises its priorities.

@@ -19,9 +19,10 @@ use std::{iter, mem, slice};
 
 use serde::{Serialize, Serializer};
 
+use crate::provable::provable;
 use bits::Bits;
 use blocks::{Blocks, CAPACITY};
-use list::Range;
+use list::{Range, add};
 use union::union;
 
 pub use text::ParseError;
@@ -84,49 +85,6 @@ impl IntervalSet {
         }
         self.insert(from, to);
         Ok(())
-    }
-
-    /// Adds all ranges of `other`, ignoring numbers below this set's start limit. O(n + m), or O(m log n) if `other` is
-    /// small.
-    pub fn merge(&mut self, other: &Self) {
-        if let (Form::Dense(bits), Form::Dense(others)) = (&mut self.form, &other.form)
-            && bits.merge(others)
-        {
-            return self.settle();
-        }
-        // At most one range straddles the start limit.
-        let cut = other
-            .ranges()
-            .take_while(|(from, _)| *from < self.start)
-            .last();
-        if let Some((from, to)) = cut {
-            self.insert(from, to);
-        }
-        if matches!(self.form, Form::Dense(_)) || 8 * other.count() <= self.count() {
-            for (from, to) in other.ranges() {
-                self.insert(from, to);
-            }
-            return;
-        }
-        let listed: Vec<Range> = match &other.form {
-            Form::Dense(bits) => bits.ranges().collect(),
-            _ => Vec::new(),
-        };
-        let others = other.slices().chain(iter::once(&listed[..]));
-        let (mut blocks, last) = union(
-            self.slices(),
-            others.map(|ranges| {
-                let below = ranges.partition_point(|range| range.0 < self.start);
-                &ranges[below..]
-            }),
-        );
-        self.form = if blocks.is_empty() {
-            Form::Flat(last)
-        } else {
-            blocks.push(last);
-            Form::Blocked(Box::new(Blocks::of(blocks)))
-        };
-        self.condense();
     }
 
     /// Returns the first gap up to `ceiling`, where 0 means no ceiling. Costs as much as [`Self::gap_from`], but O(1)
@@ -204,33 +162,15 @@ impl IntervalSet {
         text::decode(text)
     }
 
-    /// Adds a range that is not inverted, ignoring numbers below the start limit.
-    #[inline]
-    fn insert(&mut self, from: u64, to: u64) {
-        if to < self.start {
-            return;
-        }
-        let from = from.max(self.start);
-        match &mut self.form {
-            Form::Flat(ranges) => {
-                list::add(ranges, from, to);
-                if ranges.len() > CAPACITY {
-                    self.form = Form::of(self.start, mem::take(ranges));
-                }
-            }
-            _ => self.insert_into_many(from, to),
-        }
-    }
-
     /// The slow path of `insert`, kept apart so that small sets stay fast.
     #[inline(never)]
     fn insert_into_many(&mut self, from: u64, to: u64) {
         match &mut self.form {
-            Form::Flat(ranges) => list::add(ranges, from, to),
+            Form::Flat(ranges) => add(ranges, from, to),
             Form::Dense(bits) => {
                 if !bits.add(from, to) {
                     let mut ranges = bits.ranges().collect();
-                    list::add(&mut ranges, from, to);
+                    add(&mut ranges, from, to);
                     self.form = Form::of(self.start, ranges);
                 } else if bits.is_sparse() {
                     self.settle();
@@ -283,6 +223,73 @@ impl IntervalSet {
         }
     }
 }
+
+provable!(
+    mod pullsync_limit {
+        impl IntervalSet {
+            /// Adds all ranges of `other`, ignoring numbers below this set's start limit. O(n + m), or O(m log n) if `other` is
+            /// small.
+            pub fn merge(&mut self, other: &Self) {
+                if let (Form::Dense(bits), Form::Dense(others)) = (&mut self.form, &other.form)
+                    && bits.merge(others)
+                {
+                    return self.settle();
+                }
+                // At most one range straddles the start limit.
+                let cut = other
+                    .ranges()
+                    .take_while(|(from, _)| *from < self.start)
+                    .last();
+                if let Some((from, to)) = cut {
+                    self.insert(from, to);
+                }
+                if matches!(self.form, Form::Dense(_)) || 8 * other.count() <= self.count() {
+                    for (from, to) in other.ranges() {
+                        self.insert(from, to);
+                    }
+                    return;
+                }
+                let listed: Vec<Range> = match &other.form {
+                    Form::Dense(bits) => bits.ranges().collect(),
+                    _ => Vec::new(),
+                };
+                let others = other.slices().chain(iter::once(&listed[..]));
+                let (mut blocks, last) = union(
+                    self.slices(),
+                    others.map(|ranges| {
+                        let below = ranges.partition_point(|range| range.0 < self.start);
+                        &ranges[below..]
+                    }),
+                );
+                self.form = if blocks.is_empty() {
+                    Form::Flat(last)
+                } else {
+                    blocks.push(last);
+                    Form::Blocked(Box::new(Blocks::of(blocks)))
+                };
+                self.condense();
+            }
+
+            /// Adds a range that is not inverted, ignoring numbers below the start limit.
+            #[inline]
+            fn insert(&mut self, from: u64, to: u64) {
+                if to < self.start {
+                    return;
+                }
+                let from = from.max(self.start);
+                match &mut self.form {
+                    Form::Flat(ranges) => {
+                        add(ranges, from, to);
+                        if ranges.len() > CAPACITY {
+                            self.form = Form::of(self.start, mem::take(ranges));
+                        }
+                    }
+                    _ => self.insert_into_many(from, to),
+                }
+            }
+        }
+    }
+);
 
 impl Form {
     /// Returns the representation (vector, bitmap or blocks) that suits these canonical ranges.

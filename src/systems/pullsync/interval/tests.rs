@@ -25,23 +25,29 @@ impl IntervalSet {
 
 proptest! {
     #[test]
-    fn large_sets_keep_their_representation_invariants(
+    fn large_sets_keep_their_invariants_and_match_the_proved_list(
         // Covers both dense and sparse ranges.
         spread in prop_oneof![Just(1_u64), Just(5), Just(1_000)],
         limits in [0..200_u64, 0..200_u64],
         adds in prop::collection::vec((0..20_000_u64, prop_oneof![4 => 0..3_u64, 1 => 0..3_000_u64]), 1..1_500),
     ) {
         let [mut set, mut other] = limits.map(IntervalSet::new);
+        let mut listed = Vec::new();
         for (at, (from, length)) in adds.into_iter().enumerate() {
             let target = if at % 3 == 0 { &mut other } else { &mut set };
             let from = from * spread;
             target.add(from, from + length).expect("it is not inverted");
+            let first = from.max(target.start).max(limits[0]);
+            if first <= from + length {
+                add(&mut listed, first, from + length);
+            }
             prop_assert_eq!(target.held(), Ok(()));
             prop_assert!(target.is_canonical());
         }
         set.merge(&other);
         prop_assert_eq!(set.held(), Ok(()));
         prop_assert!(set.is_canonical());
+        prop_assert!(set.ranges().eq(listed));
     }
 }
 

@@ -1,6 +1,6 @@
 //! The addition and the union of lists of ranges (spec 4).
 
-use std::time::Duration;
+mod limit;
 
 use concord_prove::{Proof, provable};
 
@@ -16,9 +16,8 @@ pub(crate) fn proofs() -> Vec<Proof> {
         Proof::new::<union::Intervals>("pullsync/merge")
             .with_summary("Merging two lists is set union, and the result is canonical.")
             .restriction("at most 5 ranges in both lists together, 3 in the second, and 2 instead of 48 in a block")
-            // Its queries take several seconds, which a slow machine can multiply.
-            .query_timeout(Duration::from_secs(60))
             .restriction(LARGE_SETS),
+        limit::proof().restriction(LARGE_SETS),
     ]
 }
 

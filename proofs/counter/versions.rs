@@ -5,26 +5,29 @@
 
 use concord_prove::{Proof, provable};
 
-pub(crate) fn proofs() -> Vec<Proof> {
-    let proof = Proof::new::<versions::Counter>("counter/versions")
+pub(super) fn proof() -> Proof {
+    Proof::new::<converging::Counter>("counter/versions")
         .with_summary("Versions converge, and an increment counts exactly once wherever a copy of it arrives.")
         .restriction("one direction of one counter; generations are unique; amounts fit (CTR-30)")
-        .restriction("a commit enters the map at once, and reads sum the map (nodes use a cache: see `counter/cache`)")
-        .restriction("the packed `Entries` are compared with the proved map in lockstep");
-    vec![proof]
+        .restriction("one letter stands for a node, and one for a generation (see `counter/keys`)")
+        .restriction("retyped: a map stands for `Entries` (see `counter/entries`), and a commit enters it at once (nodes use a cache: see `counter/cache`)")
 }
 
-concord_systems::counter_version!(
+concord_systems::counter_version!(counter_writer;
     #[variant(node_keyed, "Every generation of a node writes the same entry, so a node that lost its disk loses counts.",
-        { (me.node, me.generation) } => { (me.node, 0) })]
+        { push_digits(generation, out); } => {})]
     #[variant(total_wraps, "A commit keeps only the low 32 bits of the total.",
         { self.total.saturating_add(amount) } => { self.total.saturating_add(amount) % (1 << 32) })]
     #[variant(priority_wraps, "The priority after the greatest one is 0.",
         { self.priority.max(height).saturating_add(1) } => { self.priority.max(height).wrapping_add(1) })]
     #[variant(no_tie_break, "A merge compares only priorities, which are equal once they saturate.",
         { self.max(other) } => { if other.priority > self.priority { other } else { self } })]
-    pub mod versions {
+    pub mod converging {
         use concord_prove::prelude::*;
+
+        use crate::counter::strings::{Char, Generation, PushStr, SLASH, String, push_digits, str};
+
+        pub type Shipped = Version;
 
         /// The version of each node's and generation's sub-counter.
         #[derive(Clone, Default, PartialEq)]
@@ -43,8 +46,15 @@ concord_systems::counter_version!(
             pub height: u64,
         }
 
+        /// Returns the letters of a writer's store key.
         fn key(me: Writer) -> (u64, u64) {
-            (me.node, me.generation)
+            let mut text = String::new();
+            push_writer(&[Char::Letter(me.node)], &me.generation, &mut text);
+            let mut letters = text.into_iter().filter_map(|any| match any {
+                Char::Letter(letter) => Some(letter),
+                Char::Slash => None,
+            });
+            (letters.next().unwrap_or_default(), letters.next().unwrap_or_default())
         }
 
         impl Counter {
@@ -88,10 +98,15 @@ concord_systems::counter_version!(
                 copy.priority <= own.priority
             }
 
-            fn effect(&self, _: Writer, commit: &Commit, before: &Self, after: &Self) -> bool {
+            fn effect(&self, me: Writer, commit: &Commit, before: &Self, after: &Self) -> bool {
                 ensure(
                     "counted_exactly_once",
                     after.value() == before.value() + i128::from(commit.amount),
+                );
+                let exceeded = self.0.get(key(me)).priority.max(commit.height);
+                ensure(
+                    "priority_rises",
+                    exceeded == u64::MAX || after.0.get(key(me)).priority > exceeded,
                 );
                 true
             }
