@@ -61,7 +61,7 @@ struct Arguments {
     path: Vec<PathBuf>,
 
     /// Mutate the proved texts instead, and check that no mutant that fails natively is proved. Needs z3.
-    #[arg(long, conflicts_with_all = ["system", "path", "coverage", "only", "list", "format"])]
+    #[arg(long, conflicts_with_all = ["system", "coverage", "only", "list", "format"])]
     proofs: bool,
 
     /// Number of mutants per core, or in all with --proofs.
@@ -133,7 +133,13 @@ fn run(arguments: &Arguments) -> Result<bool> {
         let jobs = arguments
             .jobs
             .map_or_else(thread::available_parallelism, Ok)?;
-        return proofs::run(&folders, &arguments.seed, arguments.count, jobs);
+        return proofs::run(
+            &folders,
+            &arguments.path,
+            &arguments.seed,
+            arguments.count,
+            jobs,
+        );
     }
     let drawn = draw(arguments, &folders)?;
     if arguments.list {

@@ -1,10 +1,10 @@
 //! `--proofs`: tests the prover's soundness on mutants of the proved texts. None that fails natively may be proved.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fs, iter};
 
 use anyhow::{Context, Result, ensure};
 
@@ -19,17 +19,21 @@ const PROOFS: &System = &System {
     judges: &[],
 };
 
+const SURVIVED: &str = "proved, and passes natively";
+
 const DRIVER: &str = include_str!("driver.rs");
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Evaluates `count` mutants for each seed, prints the results, and returns whether the prover was sound.
+/// Evaluates `count` mutants for each seed, of the files below `paths` if there are any. Prints the results, and returns whether the prover was sound.
 pub(crate) fn run(
     folders: &Folders,
+    paths: &[PathBuf],
     seeds: &[u64],
     count: usize,
     jobs: NonZeroUsize,
 ) -> Result<bool> {
     let (folders, mut all) = prepare(folders)?;
+    all.retain(|mutant| paths.is_empty() || paths.iter().any(|path| mutant.file.starts_with(path)));
     let arguments = [
         "build",
         "--package",
@@ -69,16 +73,7 @@ pub(crate) fn run(
             .enumerate()
             .map(|(number, mutant)| (mutant.id.clone(), number)),
     );
-    let proof_of = |number| {
-        names
-            .iter()
-            .zip(&reached)
-            .find(|(_, reached)| reached.contains(&number))
-            .map(|(name, _)| name)
-    };
-    all.retain(|mutant| {
-        !unviable.contains(&numbers[&mutant.id]) && proof_of(numbers[&mutant.id]).is_some()
-    });
+    all.retain(|mutant| !unviable.contains(&numbers[&mutant.id]));
     seeds
         .iter()
         .for_each(|seed| mutants::draw(&mut all, *seed, count));
@@ -87,8 +82,18 @@ pub(crate) fn run(
 
     let results = parallel::each(jobs, &all, |mutant| {
         let number = numbers[&mutant.id];
-        let ended = run(Vec::from_iter(proof_of(number).cloned()), Some(number))?;
-        let result = classify(&ended.output, ended.end);
+        let mut result = "not reached by a proof";
+        for (name, _) in names
+            .iter()
+            .zip(&reached)
+            .filter(|(_, reached)| reached.contains(&number))
+        {
+            let ended = run(vec![name.clone()], Some(number))?;
+            result = classify(&ended.output, ended.end);
+            if result != SURVIVED {
+                break;
+            }
+        }
         println!("{result}: {mutant}");
         Ok(result)
     })?;
@@ -106,7 +111,7 @@ pub(crate) fn run(
 fn classify(output: &str, end: End) -> &'static str {
     match &Vec::from_iter(output.lines())[..] {
         _ if output.contains("form differ") => "UNSOUND: the two forms differ",
-        ["inductive", "proved"] => "proved, and passes natively",
+        ["inductive", "proved", ..] => SURVIVED,
         [_, error] if error.contains("contradictory") => "contradictory precondition",
         ["inductive", ..] => "UNSOUND: proved by the solver, but not by the whole run",
         ["open", "violated"] => "not proved, and fails natively",
@@ -119,6 +124,7 @@ fn classify(output: &str, end: End) -> &'static str {
 /// Copies the workspace with the driver, without variants, and with the switch imported into every proved text.
 /// Returns the folders for that copy, and the mutants of those texts.
 fn prepare(folders: &Folders) -> Result<(Folders, Vec<Mutant>)> {
+    const TEXT: &str = "\nprovable!(";
     const IMPORT: &str = " use crate::mutant::is_mutant;";
     let mut changed = BTreeMap::from([(
         PathBuf::from("proofs/examples/driver.rs"),
@@ -130,17 +136,24 @@ fn prepare(folders: &Folders) -> Result<(Folders, Vec<Mutant>)> {
         systems::collect(&folders.root, Path::new(folder), &mut files)?;
         for file in files {
             let mut source = without_variants(&fs::read_to_string(folders.root.join(&file))?);
-            if let Some(start) = source.find("\nprovable!(") {
-                let open = start + source[start..].find('{').context("expected a module")?;
-                source.insert_str(open + 1, IMPORT);
-                let end = start
-                    + source[start..]
-                        .find("\n);")
-                        .context("expected the end of `provable!`")?;
-                texts.insert(file.clone(), start..end);
-            } else if folder.starts_with("examples") {
+            if folder == "src/systems" {
+                if !source.contains(TEXT) {
+                    continue;
+                }
+                // A `const fn` could not call the switch.
+                source = source.replace("            pub const fn", "            pub fn");
+                source += "use crate::mutant::is_mutant;\n";
+                let starts = source.match_indices(TEXT).map(|(start, _)| start);
+                let ranges = starts.map(|start| Some(start..start + source[start..].find("\n);")?));
+                let ranges = ranges
+                    .collect::<Option<_>>()
+                    .context("expected the end of `provable!`")?;
+                texts.insert(file.clone(), ranges);
+            } else {
                 source = source.replace("prelude::*;", &format!("prelude::*;{IMPORT}"));
-                texts.insert(file.clone(), 0..source.len());
+            }
+            if folder.starts_with("examples") {
+                texts.insert(file.clone(), Vec::from_iter(iter::once(0..source.len())));
             } else if file == Path::new("proofs/lib.rs") {
                 source += "use concord_systems::mutant;\n";
             }
@@ -154,7 +167,11 @@ fn prepare(folders: &Folders) -> Result<(Folders, Vec<Mutant>)> {
     };
     copy::copy(&folders.root, &prepared.root, &changed)?;
     let mut all = mutants::of_files(&prepared.root, PROOFS, texts.keys().cloned().collect())?;
-    all.retain(|mutant| texts[&mutant.file].contains(&mutant.place.range.start));
+    all.retain(|mutant| {
+        texts[&mutant.file]
+            .iter()
+            .any(|text| text.contains(&mutant.place.range.start))
+    });
     Ok((prepared, all))
 }
 
