@@ -30,6 +30,8 @@ pub use crate::engine::simulation::{Coverage, Simulated, Walks};
 pub use crate::graph::drawing::{Drawing, Edge, Node};
 #[cfg(feature = "graphs")]
 pub use crate::graph::picture::{Picture, Pictured};
+#[doc(hidden)]
+pub use crate::group::ProcessGroup;
 pub use concord_counterexample::explanation::{Explained, Explanation, Saved};
 pub use concord_counterexample::format::{CORRECT, Counterexample, SCHEMA, Step};
 pub use concord_counterexample::rerun::{Reproduction, Rerun, RerunVerdict, Trial};

@@ -43,6 +43,7 @@ pub mod crdt;
 mod engine;
 #[cfg(feature = "graphs")]
 mod graph;
+mod group;
 pub mod laws;
 pub mod processes;
 #[cfg(feature = "registry")]
