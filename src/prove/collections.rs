@@ -64,17 +64,13 @@ impl<K: Key, V: Data + Default> Map<K, V> {
 
     /// Returns whether every entry satisfies the predicate.
     pub fn all(&self, predicate: impl Fn(K, &V) -> bool) -> bool {
-        self.iter()
-            .filter(|(key, value)| !predicate(*key, value))
-            .count()
-            == 0
+        self.sum(|key, value| u64::from(!predicate(key, value))) == 0
     }
 
     /// Returns the exact sum of a term over all entries.
     pub fn sum(&self, term: impl Fn(K, &V) -> u64) -> i128 {
-        self.iter()
-            .map(|(key, value)| i128::from(term(key, value)))
-            .sum()
+        let terms = self.iter().map(|(key, value)| term(key, value));
+        terms.map(i128::from).sum()
     }
 
     /// Returns the number of entries.
@@ -130,10 +126,8 @@ impl<K: Key, V: Data + Default> Data for Map<K, V> {
     }
 
     fn to_value(&self) -> Value {
-        Value::of_entries(
-            self.iter()
-                .map(|(key, value)| (key.to_value(), value.to_value())),
-        )
+        let entries = self.iter();
+        Value::of_entries(entries.map(|(key, value)| (key.to_value(), value.to_value())))
     }
 
     fn from_value(value: &Value) -> Self {
@@ -256,11 +250,8 @@ impl<T, const N: usize> List<T, N> {
     ///
     /// If there are more than `N` items.
     pub fn new(items: Vec<T>) -> Self {
-        assert!(
-            items.len() <= N,
-            "a list of at most {N} items has {}",
-            items.len()
-        );
+        let length = items.len();
+        assert!(length <= N, "a list of at most {N} items has {length}");
         Self(items)
     }
 }
@@ -281,11 +272,8 @@ impl<T, const N: usize> Deref for List<T, N> {
 
 impl<T: Data, const N: usize> Data for List<T, N> {
     fn shape() -> Shape {
-        Shape::of_cases(
-            (0..=N)
-                .map(|length| (LIST, vec![("", T::shape()); length]))
-                .collect(),
-        )
+        let case = |length| (LIST, vec![("", T::shape()); length]);
+        Shape::of_cases((0..=N).map(case).collect())
     }
 
     fn to_value(&self) -> Value {

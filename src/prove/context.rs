@@ -4,6 +4,7 @@
 //! queries and the native replay of their models.
 
 use std::cell::RefCell;
+use std::iter::zip;
 
 use concord_checker::checker::{abort_check, catch_mistake, catch_panic};
 
@@ -88,13 +89,11 @@ impl<'a> Context<'a> {
             Inputs::Unbounded => None,
             Inputs::Finite(entries) => Some(*entries),
             Inputs::Native(entries, model) => {
-                let value = shape.generate(*entries, &mut |_, min, max| {
-                    model.next().unwrap_or(0).clamp(min, max)
-                });
+                let choose = &mut |_, min, max| model.next().unwrap_or(0).clamp(min, max);
+                let value = shape.generate(*entries, choose);
                 // Inputs after a failure have no part in it.
-                if self.is_active() {
-                    self.shown
-                        .push((name.to_owned(), format!("{:?}", shape.show(&value))));
+                if self.is_active() && !name.is_empty() {
+                    self.shown.push((name.to_owned(), shape.text(&value)));
                 }
                 return value;
             }
@@ -106,17 +105,21 @@ impl<'a> Context<'a> {
             family += 1;
             // Witnesses take their ids from the other end.
             let id = usize::MAX - self.unknowns.len();
-            *self.unknowns.push_mut(
-                Input {
-                    id,
-                    family,
-                    min,
-                    max,
-                }
-                .applied(arity),
-            )
+            let input = Input::applied(id, family, (min, max), arity);
+            *self.unknowns.push_mut(input)
         });
         Value::Leaves(leaves.into())
+    }
+
+    /// Returns an arbitrary value for each parameter.
+    pub(crate) fn any_arguments(&mut self, parameters: &[(&str, Shape)]) -> Vec<Value> {
+        parameters.iter().map(|it| self.any(it.0, &it.1)).collect()
+    }
+
+    /// Runs a symbolic function on arbitrary arguments.
+    pub(crate) fn summarize(&mut self, function: &Function) -> Summary {
+        let arguments = self.any_arguments(&function.parameters);
+        call_symbolically(function, &arguments.iter().collect::<Vec<_>>())
     }
 
     /// Runs `run` under a condition.
@@ -169,47 +172,21 @@ impl<'a> Context<'a> {
         });
     }
 
-    /// Checks that two states are equal, or equivalent if the type defines that. `about` has the states that they were computed from.
-    pub(crate) fn ensure_equal(
-        &mut self,
-        property: Property,
-        results: [&Value; 2],
-        about: &[&Value],
-    ) {
+    /// Checks that two states are equal, or equivalent if the type defines that. `from` has the states that they were
+    /// computed from.
+    pub(crate) fn ensure_equal(&mut self, law: Property, results: [&Value; 2], from: &[&Value]) {
         let shape = &self.program.state;
-        let show = |states: &[&Value]| {
-            Vec::from_iter(
-                states
-                    .iter()
-                    .map(|state| format!("{:?}", shape.show(state))),
-            )
-            .join(" and ")
-        };
-        let differ = if self.program.is_written(property::EQUIVALENT) {
-            self.test(property::EQUIVALENT, &results).not()
+        let are_equal = if self.program.written.contains(&property::EQUIVALENT) {
+            self.test(property::EQUIVALENT, &results)
         } else {
-            self.equal(shape, results[0], results[1]).not()
+            self.equal(shape, results[0], results[1])
         };
-        self.fail(property, differ, || {
-            let [about, results] = [about, &results].map(show);
-            match property {
-                property::IDEMPOTENT => format!("a state and its merge with itself are {results}"),
-                property::COMMUTATIVE => {
-                    format!("{about} merge to {results}, depending on the order")
-                }
-                property::ASSOCIATIVE => {
-                    format!("{about} merge to {results}, depending on the grouping")
-                }
-                property::INFLATES => {
-                    format!("the new state and its merge with the old state {about} are {results}")
-                }
-                _ if about.is_empty() => {
-                    format!("replicas with the same operations have the states {results}")
-                }
-                _ => format!(
-                    "two concurrent operations turn {about} into {results}, depending on the order"
-                ),
-            }
+        self.fail(law, are_equal.not(), || {
+            let [from, results] = [from, &results].map(|states| {
+                let texts: Vec<_> = states.iter().map(|state| shape.text(state)).collect();
+                texts.join(" and ")
+            });
+            property::inequality(law, &from, &results)
         });
     }
 
@@ -217,18 +194,20 @@ impl<'a> Context<'a> {
         self.checked.insert(property);
         let condition = self.guard.and(condition);
         if self.is_active() && condition != Term::FALSE {
-            let cause = if self.is_native() {
-                cause()
-            } else {
-                String::new()
-            };
             self.failures.push(Failure {
                 property,
                 assumed: self.assumed,
                 condition,
-                cause,
+                cause: self.is_native().then(cause).unwrap_or_default(),
             });
         }
+    }
+
+    /// Returns whether one of the checks so far fails, among those of a property or of all.
+    pub(crate) fn fails(&self, property: Option<Property>) -> Term {
+        let is_wanted = |it: &&Failure| property.is_none_or(|name| name == it.property);
+        let failures = self.failures.iter().filter(is_wanted);
+        Term::any(failures.map(|failure| failure.assumed.and(failure.condition)))
     }
 
     pub(crate) fn equal(&self, shape: &Shape, left: &Value, right: &Value) -> Term {
@@ -250,15 +229,10 @@ impl<'a> Context<'a> {
 
     /// Returns the result of a function, which is meaningless if it panics or the statement does not run.
     pub(crate) fn call(&mut self, name: &str, arguments: &[&Value]) -> Value {
-        let program = self.program;
-        let function = find(
-            if self.is_native() {
-                &program.native
-            } else {
-                &program.symbolic
-            },
-            name,
-        );
+        let function = match self.inputs {
+            Inputs::Native(..) => find(&self.program.native, name),
+            _ => find(&self.program.symbolic, name),
+        };
         let nothing = || Value::Leaves(function.result.zeros().into());
         if !self.is_active() {
             return nothing();
@@ -280,51 +254,37 @@ impl<'a> Context<'a> {
 
 /// Returns the result of a native function, or the message of its panic.
 pub(crate) fn call_natively(function: &Function, arguments: &[&Value]) -> Result<Value, String> {
-    catch_panic(|| (function.call)(&Vec::from_iter(arguments.iter().copied().cloned())))
+    let arguments: Vec<_> = arguments.iter().copied().cloned().collect();
+    catch_panic(|| (function.call)(&arguments))
 }
 
 /// Returns the summary of a symbolic function. Each context numbers its inputs anew, so many calls repeat an earlier one.
-pub(crate) fn call_symbolically(function: &Function, arguments: &[&Value]) -> Summary {
+fn call_symbolically(function: &Function, arguments: &[&Value]) -> Summary {
     type Call = (&'static str, usize, Vec<Vec<Term>>);
     thread_local!(static SUMMARIES: RefCell<HashMap<Call, Summary>> = RefCell::default());
 
-    let shapes = || function.parameters.iter().map(|(_, shape)| shape);
-    let leaves: Vec<_> = shapes()
-        .zip(arguments)
-        .map(|(shape, value)| shape.flatten(value))
-        .collect();
-    let call = (function.name, function.call as usize, leaves.clone());
+    let leaves = zip(function.shapes(), arguments).map(|(shape, value)| shape.flatten(value));
+    let call: Call = (function.name, function.call as usize, leaves.collect());
     if let Some(known) = SUMMARIES.with_borrow(|summaries| summaries.get(&call).cloned()) {
         return known;
     }
     let run = |_: &[Term]| {
-        let arguments: Vec<_> = shapes()
-            .zip(&leaves)
-            .map(|(shape, leaves)| shape.unflatten(leaves))
-            .collect();
-        function.result.flatten(&(function.call)(&arguments))
+        let values = zip(function.shapes(), &call.2).map(|(shape, it)| shape.unflatten(it));
+        let result = (function.call)(&values.collect::<Vec<_>>());
+        function.result.flatten(&result)
     };
-    let summary = catch_mistake(|| paths::explore(0, &run));
-    let summary =
-        summary.unwrap_or_else(|why| abort_check(format_args!("{why} (in `{}`)", function.name)));
+    let summary = catch_mistake(|| paths::explore(0, &run))
+        .unwrap_or_else(|why| abort_check(format_args!("{why} (in `{}`)", function.name)));
     SUMMARIES.with_borrow_mut(|summaries| summaries.insert(call, summary.clone()));
     summary
 }
 
 /// Formats a call with its native arguments.
 pub(crate) fn show_call(function: &Function, arguments: &[&Value]) -> String {
-    let arguments = function
-        .parameters
-        .iter()
-        .zip(arguments)
-        .filter(|((name, _), _)| !name.starts_with('_'));
-    let arguments =
-        arguments.map(|((name, shape), value)| format!("{name} = {:?}", shape.show(value)));
-    format!(
-        "{}({})",
-        function.name,
-        Vec::from_iter(arguments).join(", ")
-    )
+    let named = zip(&function.parameters, arguments).filter(|it| !it.0.0.starts_with('_'));
+    let shown = named.map(|((name, shape), value)| format!("{name} = {}", shape.text(value)));
+    let shown: Vec<_> = shown.collect();
+    format!("{}({})", function.name, shown.join(", "))
 }
 
 /// Returns one of two values of the same shape.

@@ -1,7 +1,7 @@
 //! Records which functions the symbolic form has run, and concludes what a proof does not cover.
 
 use std::any::type_name;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::marker::PhantomData;
 use std::ptr;
 
@@ -22,9 +22,8 @@ const UNCHECKED_OVERFLOW: &str = "this build has no overflow checks, so an overf
 
 /// The description of a provable module, which the attribute generates.
 pub struct Module {
-    /// The name of each function, and whether code outside of the module can call it. The methods of proof rules are
-    /// left to their own proofs, and have `None`.
-    pub functions: &'static [(&'static str, Option<bool>)],
+    /// The name of each function that is not the method of a proof rule, and whether other modules can call it.
+    pub functions: &'static [(&'static str, bool)],
     /// The names of the structs and enums.
     pub types: &'static [&'static str],
     /// The names after a dot or a path separator.
@@ -38,74 +37,67 @@ pub struct Module {
 
 /// A type, a member that it gets from a trait, whether the module has that member's body, and whether the native type
 /// also has an inherent member of this name.
-type Member = (&'static str, &'static str, bool, bool);
+pub type Member = (&'static str, &'static str, bool, bool);
 
-/// A call of a function of the symbolic form.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-struct Call {
-    /// The index in [`Trace::modules`].
-    module: usize,
-    /// The index in [`Module::functions`].
-    function: usize,
-    /// For a trait's method that other provable code has called, the name of the type `Self`.
-    receiver: Option<&'static str>,
+/// The names of the type `Self` and of a trait's method.
+type Method = (&'static str, &'static str);
+
+/// A module that the proof has used.
+struct Used {
+    module: &'static Module,
+    /// The indices of the functions that have run.
+    functions: IndexSet<usize>,
+    /// The methods of traits that provable code has called.
+    dispatched: IndexSet<Method>,
 }
 
-#[derive(Default)]
-struct Trace {
-    modules: Vec<&'static Module>,
-    calls: IndexSet<Call>,
-    depth: usize,
+thread_local! {
+    static USED: RefCell<Vec<Used>> = RefCell::default();
+    static DEPTH: Cell<usize> = Cell::default();
 }
-
-thread_local!(static TRACE: RefCell<Trace> = RefCell::default());
 
 /// A running call, which ends when this value is dropped.
-pub struct Running(());
+pub struct Running(usize);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        TRACE.with_borrow_mut(|trace| trace.depth -= 1);
+        DEPTH.set(self.0);
     }
 }
 
 impl Module {
-    /// Records a call of the function at this index. Without such a function, only the use of the module is recorded.
-    pub fn enter(&'static self, function: usize, receiver: &'static str) -> Running {
-        let depth = TRACE.with_borrow_mut(|trace| {
-            let known = trace.modules.iter().position(|known| ptr::eq(*known, self));
-            let module = known.unwrap_or(trace.modules.len());
-            trace.modules.extend(known.is_none().then_some(self));
-            if function < self.functions.len() {
-                // The prover itself calls methods through their trait, so nothing can hide those.
-                let receiver =
-                    (trace.depth > 0 && !receiver.is_empty()).then(|| short_name(receiver));
-                trace.calls.insert(Call {
-                    module,
-                    function,
-                    receiver,
-                });
-            }
-            trace.depth += 1;
-            trace.depth
-        });
-        let running = Running(());
-        if depth > MAX_DEPTH {
+    /// Records the use of this module, and a call of the function at this index if there is one. That function is
+    /// among `methods` if it belongs to a trait.
+    pub fn enter(&'static self, index: usize, methods: &[Method]) -> Running {
+        let running = Running(DEPTH.replace(DEPTH.get() + 1));
+        if running.0 == MAX_DEPTH {
             abort_check("a type contains itself, or a recursion never ends");
         }
+        USED.with_borrow_mut(|all| {
+            let used = match all.iter().position(|used| ptr::eq(used.module, self)) {
+                Some(known) => &mut all[known],
+                None => all.push_mut(Used {
+                    module: self,
+                    functions: IndexSet::default(),
+                    dispatched: IndexSet::default(),
+                }),
+            };
+            used.functions.insert(index);
+            // The prover itself calls methods through their trait, so nothing can hide those.
+            for (receiver, name) in methods.iter().filter(|_| running.0 > 0) {
+                used.dispatched.insert((short_name(receiver), name));
+            }
+        });
         running
-    }
-
-    fn defines(&self, suffix: &str) -> bool {
-        self.functions
-            .iter()
-            .any(|function| function.0.ends_with(suffix))
     }
 }
 
-/// Returns whether a module that the proof has used implements `Clone` by hand.
-pub(crate) fn has_handwritten_clone() -> bool {
-    TRACE.with_borrow(|trace| trace.modules.iter().any(|module| module.defines("::clone")))
+/// Returns whether a module that the proof has used has a function whose name ends in this suffix.
+pub(crate) fn defines(suffix: &str) -> bool {
+    USED.with_borrow(|all| {
+        let mut functions = all.iter().flat_map(|used| used.module.functions);
+        functions.any(|(name, _)| name.ends_with(suffix))
+    })
 }
 
 /// Returns the last segment of a path, without references and arguments.
@@ -129,96 +121,86 @@ pub(crate) struct Coverage {
 impl Coverage {
     /// Returns the coverage of the proof that has run on this thread, for a type of `own`.
     pub(crate) fn of(own: &Module) -> Self {
-        let Trace { modules, calls, .. } = TRACE.take();
         let mut coverage = Self::default();
-        let is_called = |name| modules.iter().any(|module| module.called.contains(&name));
-        let dispatched: Vec<_> = calls
-            .iter()
-            .filter_map(|call| {
-                let module = modules[call.module];
-                Some((
-                    module,
-                    call.receiver?,
-                    module.functions[call.function].0.rsplit("::").next()?,
-                ))
-            })
-            .collect();
-        for (index, module) in modules.iter().enumerate() {
-            for (function, (name, is_public)) in module.functions.iter().enumerate() {
-                let Some(is_public) = is_public else { continue };
-                let has_run = calls
-                    .iter()
-                    .any(|call| (call.module, call.function) == (index, function));
-                // A private function can leave its module as a pointer.
-                if !has_run && (*is_public || ptr::eq(*module, own)) {
-                    coverage.unproved.insert(format!("`{name}`"));
-                } else if *is_public {
-                    coverage.called.insert(format!("`{name}`"));
-                }
+        USED.with_borrow(|all| {
+            for used in all {
+                coverage.add_functions(used, ptr::eq(used.module, own));
+                coverage.add_hidden(used, all);
+                coverage.add_assumptions(used.module);
             }
-            for (owner, member, is_written, _) in
-                (module.probes)().into_iter().filter(|probe| probe.3)
-            {
-                let has_run = dispatched
-                    .iter()
-                    .any(|call| (call.1, call.2) == (owner, member));
-                if is_called(member) && (has_run || !is_written) {
-                    coverage.object(owner, member);
-                } else if is_written && owner != "Int" {
-                    coverage
-                        .unproved
-                        .insert(format!("`{owner}::{member}` outside of the module"));
-                }
-            }
-            coverage
-                .assumptions
-                .extend(module.assumptions.iter().map(|it| (*it).to_owned()));
-            if catch_panic(module.overflow).is_ok() {
-                coverage.assumptions.insert(UNCHECKED_OVERFLOW.to_owned());
+        });
+        coverage
+    }
+
+    fn add_functions(&mut self, used: &Used, is_own: bool) {
+        for (index, &(name, is_public)) in used.module.functions.iter().enumerate() {
+            // A private function can leave its module as a pointer.
+            if !used.functions.contains(&index) && (is_public || is_own) {
+                self.unproved.insert(format!("`{name}`"));
+            } else if is_public {
+                self.called.insert(format!("`{name}`"));
             }
         }
-        for (module, owner, member) in dispatched {
-            if ["Map", "Set"].contains(&owner) && member == "iter" && !module.types.contains(&owner)
-            {
-                coverage.object(owner, member);
-            } else if !module.types.contains(&owner)
-                && modules.iter().any(|other| other.types.contains(&owner))
-            {
-                // The module of the type has probed only for the traits that it knows.
-                coverage.assumptions.insert(format!(
-                    "no `impl {owner}` outside of its module defines `{member}`"
-                ));
+    }
+
+    /// Accounts for the inherent members that hide those of traits, or could do so.
+    fn add_hidden(&mut self, used: &Used, all: &[Used]) {
+        for (owner, member, is_written, is_hidden) in (used.module.probes)() {
+            let is_called = all.iter().any(|it| it.module.called.contains(&member));
+            let has_run = all
+                .iter()
+                .any(|it| it.dispatched.contains(&(owner, member)));
+            if is_hidden && is_called && (has_run || !is_written) {
+                self.object(owner, member);
+            } else if is_hidden && is_written && owner != "Int" {
+                let name = format!("`{owner}::{member}` outside of the module");
+                self.unproved.insert(name);
             }
+        }
+        // The module of a type has probed only for the traits that it knows.
+        let foreign = used.dispatched.iter();
+        for &(owner, member) in foreign.filter(|it| !used.module.types.contains(&it.0)) {
+            if ["Map", "Set"].contains(&owner) && member == "iter" {
+                self.object(owner, member);
+            } else if all.iter().any(|it| it.module.types.contains(&owner)) {
+                let assumed = format!("no `impl {owner}` outside of its module defines `{member}`");
+                self.assumptions.insert(assumed);
+            }
+        }
+    }
+
+    fn add_assumptions(&mut self, module: &Module) {
+        let all = &mut self.assumptions;
+        all.extend(module.assumptions.iter().map(|it| (*it).to_owned()));
+        if catch_panic(module.overflow).is_ok() {
+            all.insert(UNCHECKED_OVERFLOW.to_owned());
         }
         for name in LAYOUT_DEPENDENT {
-            if is_called(name) && !modules.iter().any(|module| module.defines(name)) {
-                coverage.assumptions.insert(format!(
+            if module.called.contains(name) && !defines(name) {
+                all.insert(format!(
                     "no result depends on how `std` implements `{name}`"
                 ));
             }
         }
-        coverage
     }
 
     /// Records that a query is proved for all states and arguments, unless there is a reason why not.
     pub(crate) fn add_query(&mut self, name: &str, reason: Option<&str>) {
-        let name = format!("`{name}`");
-        self.called.shift_remove(&name);
-        self.unproved.shift_remove(&name);
-        self.unproved
-            .extend(reason.map(|reason| format!("{name} ({reason})")));
+        self.called.shift_remove(&format!("`{name}`"));
+        if let Some(reason) = reason {
+            self.unproved.insert(format!("`{name}` ({reason})"));
+        }
     }
 
     /// Returns the restrictions of the verdict.
-    pub(crate) fn into_restrictions(self) -> impl Iterator<Item = String> {
-        let lists = [
-            ("proved only as this proof calls them", self.called),
-            ("not covered by this proof", self.unproved),
-        ];
-        let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
-        let lists =
-            lists.map(|(title, names)| format!("{title}: {}", Vec::from_iter(names).join(", ")));
-        self.assumptions.into_iter().chain(lists)
+    pub(crate) fn into_restrictions(mut self) -> IndexSet<String> {
+        let called = ("proved only as this proof calls them", self.called);
+        for (title, names) in [called, ("not covered by this proof", self.unproved)] {
+            let names: Vec<_> = names.into_iter().collect();
+            let list = format!("{title}: {}", names.join(", "));
+            self.assumptions.extend(names.first().map(|_| list));
+        }
+        self.assumptions
     }
 
     fn object(&mut self, owner: &str, member: &str) {

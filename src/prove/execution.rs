@@ -24,7 +24,7 @@ pub(crate) struct Execution {
     pub(crate) program: Arc<Program>,
     pub(crate) ids: Vec<Value>,
     pub(crate) choices: Choices,
-    /// The name under which any violation is reported.
+    /// The name under which any violation is reported. Until one is found, it stands for all properties.
     pub(crate) property: Property,
 }
 
@@ -41,25 +41,77 @@ pub(crate) enum Choices {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Action {
-    Apply {
-        replica: usize,
-        op: Json,
-    },
-    Receive {
-        replica: usize,
-        author: usize,
-        number: usize,
-    },
+    Apply { replica: usize, op: Json },
+    Receive(Delivery),
+}
+
+/// The arrival at a replica of the message of `author` with this `number`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Delivery {
+    pub(crate) replica: usize,
+    pub(crate) author: usize,
+    pub(crate) number: usize,
+}
+
+impl Action {
+    pub(crate) fn receive(replica: usize, author: usize, number: usize) -> Self {
+        Self::Receive(Delivery {
+            replica,
+            author,
+            number,
+        })
+    }
+
+    /// Returns the action of a native step.
+    pub(crate) fn of(program: &Program, step: &Step) -> Self {
+        let replica = step.replica.to_index();
+        if step.is_operation == Term::FALSE {
+            return Self::receive(replica, step.author.to_index(), step.number.to_index());
+        }
+        let op = program.op.to_json(&step.op);
+        Self::Apply { replica, op }
+    }
+
+    /// Returns the native step, unless the operation has another type or a replica is not among the first `replicas`.
+    fn step(&self, program: &Program, replicas: usize) -> Option<Step> {
+        let (replica, op, author, number) = match self {
+            Self::Apply { replica, op } => (*replica, Some(program.op.parse(op)?), 0, 0),
+            Self::Receive(it) => (it.replica, None, it.author, it.number),
+        };
+        (replica.max(author) < replicas).then(|| Step {
+            replica: Term::index(replica),
+            is_operation: Term::Bool(op.is_some()),
+            op: op.unwrap_or(Value::Int(Term::ZERO)),
+            author: Term::index(author),
+            number: Term::index(number),
+        })
+    }
 }
 
 /// A native world, and its violation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub(crate) struct State {
-    pub(crate) world: World,
+    world: World,
     /// The number of steps of a script that were taken.
     position: usize,
     /// The violated property and its cause. An execution ends here.
     pub(crate) failure: Option<(Property, String)>,
+}
+
+impl State {
+    fn new(world: World, position: usize, mut context: Context<'_>) -> Self {
+        let failure = context.failures.pop().map(|it| (it.property, it.cause));
+        Self {
+            world,
+            position,
+            failure,
+        }
+    }
+
+    /// Returns the number of messages of `author` that a replica has counted.
+    pub(crate) fn count(&self, replica: usize, author: usize) -> usize {
+        self.world.replicas[replica].clock[author].to_index()
+    }
 }
 
 impl Execution {
@@ -68,136 +120,87 @@ impl Execution {
             program: Arc::clone(program),
             ids,
             choices: Choices::Script(script),
-            property: property::NO_PANIC,
+            property: "no_violation",
         }
     }
 
     /// Returns the execution that a counterexample records, or `None` if its ids or steps have other types.
     #[cfg(feature = "registry")]
     pub(crate) fn recorded(program: &Arc<Program>, recorded: &Counterexample) -> Option<Self> {
-        let ids: Vec<_> = match recorded.bounds.get("ids") {
-            Some(ids) => ids
-                .as_array()?
-                .iter()
-                .map(|id| program.id.parse(id))
-                .collect::<Option<_>>()?,
+        let ids = match recorded.bounds.get("ids") {
+            Some(ids) => {
+                let ids = ids.as_array()?.iter().map(|id| program.id.parse(id));
+                ids.collect::<Option<_>>()?
+            }
             None if program.rule == Rule::StateMachine => program.small_ids(),
             None => return None,
         };
         let script: Vec<Action> = serde_json::from_value(recorded.actions().into()).ok()?;
-        let is_valid = !ids.is_empty()
-            && script.iter().all(|action| match action {
-                Action::Apply { replica, op } => {
-                    *replica < ids.len() && program.op.parse(op).is_some()
-                }
-                Action::Receive {
-                    replica, author, ..
-                } => *replica.max(author) < ids.len(),
-            });
-        is_valid.then(|| Self {
+        let is_valid = |action: &Action| action.step(program, ids.len()).is_some();
+        (!ids.is_empty() && script.iter().all(is_valid)).then(|| Self {
             property: property::intern(&recorded.property),
             ..Self::scripted(program, ids, script)
         })
     }
 
+    /// Returns the actions of a scripted execution.
+    pub(crate) fn script(&self) -> &[Action] {
+        match &self.choices {
+            Choices::Script(script) => script,
+            Choices::Operations(..) => &[],
+        }
+    }
+
     pub(crate) fn start(&self) -> State {
         let mut context = Context::native(&self.program);
-        let world = World::new(&mut context, &self.ids);
-        State {
-            world,
-            position: 0,
-            failure: failure(context),
-        }
+        State::new(World::new(&mut context, &self.ids), 0, context)
     }
 
     /// Returns the state after an action, or `None` if the action is not possible.
     pub(crate) fn take(&self, state: &State, action: &Action) -> Option<State> {
-        let (replica, op, author, number) = match action {
-            Action::Apply { replica, op } => (replica, Some(self.program.op.parse(op)?), 0, 0),
-            Action::Receive {
-                replica,
-                author,
-                number,
-            } => (replica, None, *author, *number),
-        };
-        let step = Step {
-            replica: Term::index(*replica),
-            is_operation: Term::Bool(op.is_some()),
-            op: op.unwrap_or(Value::Int(Term::ZERO)),
-            author: Term::index(author),
-            number: Term::index(number),
-        };
+        let step = action.step(&self.program, self.ids.len())?;
         let mut context = Context::native(&self.program);
         let mut world = state.world.clone();
         world.take(&mut context, &self.ids, &step);
-        let is_possible = context.assumed == Term::TRUE;
-        is_possible.then(|| State {
-            world,
-            position: state.position,
-            failure: failure(context),
-        })
+        (context.assumed == Term::TRUE).then(|| State::new(world, state.position, context))
     }
 
-    /// Takes the possible actions of a script until one violates a property. Returns them with the property.
-    pub(crate) fn violation(&self, script: &[Action]) -> Option<(Vec<Action>, Property)> {
+    /// Takes the possible actions of a script until one violates a property. Returns that execution, and the cause.
+    pub(crate) fn violation(&self, script: &[Action]) -> Option<(Self, String)> {
         let mut state = self.start();
         let mut taken = Vec::new();
         for action in script {
-            if let Some(next) = state
-                .failure
-                .is_none()
-                .then(|| self.take(&state, action))
-                .flatten()
+            if state.failure.is_none()
+                && let Some(next) = self.take(&state, action)
             {
                 state = next;
                 taken.push(action.clone());
             }
         }
-        Some((taken, state.failure?.0))
-    }
-
-    /// Follows the script as far as possible, and returns the number of its steps and the violation at its end.
-    pub(crate) fn last_state(&self) -> (usize, Option<(Property, String)>) {
-        let mut state = self.start();
-        while let Some((_, next)) = self.next_steps(&state).pop() {
-            state = next;
-        }
-        (state.position, state.failure)
+        let (property, cause) = state.failure?;
+        let found = Self::scripted(&self.program, self.ids.clone(), taken);
+        Some((Self { property, ..found }, cause))
     }
 
     /// Returns the states and the diagram of a counterexample, with its cause.
     pub(crate) fn explain(&self, found: &Counterexample) -> Option<Explanation> {
         let mut explanation = checker::explain_found(self, found)?;
-        explanation.cause = self
-            .last_state()
-            .1
-            .map(|(_, cause)| cause)
-            .unwrap_or_default();
+        let violation = self.violation(self.script());
+        explanation.cause = violation.map(|(_, cause)| cause).unwrap_or_default();
         property::statement(&found.property).clone_into(&mut explanation.statement);
         Some(explanation)
     }
 
-    fn name(&self, replica: usize) -> String {
-        char::from_u32(u32::from('a') + replica as u32)
-            .unwrap_or('?')
-            .into()
-    }
-
     /// Names a replica with its id.
     fn title(&self, replica: usize) -> String {
-        format!(
-            "{} (id {:?})",
-            self.name(replica),
-            self.program.id.show(&self.ids[replica])
-        )
+        let id = self.program.id.text(&self.ids[replica]);
+        format!("{} (id {id})", name(replica))
     }
 }
 
-fn failure(mut context: Context<'_>) -> Option<(Property, String)> {
-    context
-        .failures
-        .pop()
-        .map(|failure| (failure.property, failure.cause))
+fn name(replica: usize) -> String {
+    let letter = char::from_u32(u32::from('a') + replica as u32);
+    letter.unwrap_or('?').into()
 }
 
 impl Model for Execution {
@@ -215,23 +218,11 @@ impl Model for Execution {
             Choices::Operations(_, should_stop) if should_stop.load(Ordering::Relaxed) => {}
             Choices::Operations(ops, _) => {
                 for replica in 0..self.ids.len() {
-                    actions.extend(ops.iter().map(|op| Action::Apply {
-                        replica,
-                        op: op.clone(),
-                    }));
-                    for (author, sender) in state
-                        .world
-                        .replicas
-                        .iter()
-                        .enumerate()
-                        .filter(|(author, _)| *author != replica)
-                    {
-                        let numbers = 1..=sender.clock[author].int().unwrap_or(0) as usize;
-                        actions.extend(numbers.map(|number| Action::Receive {
-                            replica,
-                            author,
-                            number,
-                        }));
+                    let apply = |op| Action::Apply { replica, op };
+                    actions.extend(ops.iter().cloned().map(apply));
+                    for author in (0..self.ids.len()).filter(|author| *author != replica) {
+                        let numbers = 1..=state.count(author, author);
+                        actions.extend(numbers.map(|it| Action::receive(replica, author, it)));
                     }
                 }
             }
@@ -264,10 +255,9 @@ impl Checkable for Execution {
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {
-        if matches!(action, Action::Apply { .. }) {
-            "apply"
-        } else {
-            "receive"
+        match action {
+            Action::Apply { .. } => "apply",
+            Action::Receive(_) => "receive",
         }
     }
 
@@ -276,75 +266,54 @@ impl Checkable for Execution {
     }
 
     fn describe(&self, action: &Action) -> String {
+        let rule = self.program.rule;
+        let shape = &self.program.op;
         match action {
             Action::Apply { replica, op } => {
-                let shape = &self.program.op;
-                let op = shape
-                    .parse(op)
-                    .map_or_else(|| op.to_string(), |op| format!("{:?}", shape.show(&op)));
-                match self.program.rule {
+                let op = shape.parse(op).map_or(op.to_string(), |op| shape.text(&op));
+                match rule {
                     Rule::StateMachine => op,
                     _ => format!("{} applies {op}", self.title(*replica)),
                 }
             }
-            Action::Receive {
-                replica,
-                author,
-                number,
-            } => match self.program.rule {
-                Rule::OpBased => format!(
-                    "{} receives operation {number} of {}",
-                    self.title(*replica),
-                    self.name(*author)
-                ),
-                _ => format!(
-                    "{} merges state {number} of {}",
-                    self.title(*replica),
-                    self.name(*author)
-                ),
-            },
+            Action::Receive(it) => {
+                let verb = match rule {
+                    Rule::OpBased => "receives operation",
+                    _ => "merges state",
+                };
+                let replica = self.title(it.replica);
+                format!("{replica} {verb} {} of {}", it.number, name(it.author))
+            }
         }
     }
 
     fn claims(&self) -> Vec<Claim<Self>> {
-        vec![Claim::always(self.property, |_, state: &State| {
-            state.failure.is_none()
-        })]
+        let holds = |_: &Self, state: &State| state.failure.is_none();
+        vec![Claim::always(self.property, holds)]
     }
 
     fn readable(&self, state: &State) -> Json {
-        let states = state
-            .world
-            .replicas
-            .iter()
-            .map(|replica| match &replica.value {
-                Value::Leaves(_) => Json::from("panicked"),
-                value => readable::of(&self.program.state.show(value)),
-            });
-        let mut states = states
-            .enumerate()
-            .map(|(replica, state)| (self.name(replica), state));
+        let of = |replica: usize| match &state.world.replicas[replica].value {
+            Value::Leaves(_) => Json::from("panicked"),
+            value => readable::of(&self.program.state.show(value)),
+        };
         match self.program.rule {
-            Rule::StateMachine => states.next().unwrap_or_default().1,
-            _ => readable::parts(states),
+            Rule::StateMachine => of(0),
+            _ => readable::parts((0..self.ids.len()).map(|replica| (name(replica), of(replica)))),
         }
     }
 
     fn lanes(&self, _: &State) -> Vec<Lane> {
-        (0..self.ids.len())
-            .map(|replica| Lane {
-                name: self.name(replica),
-                runs: true,
-            })
-            .collect()
+        let names = (0..self.ids.len()).map(name);
+        names.map(|name| Lane { name, runs: true }).collect()
     }
 
     fn mark(&self, action: &Action) -> Option<Mark> {
         Some(match *action {
-            Action::Apply { replica, .. } => Mark::new(MarkKind::Local, self.name(replica)),
-            Action::Receive {
-                replica, author, ..
-            } => Mark::new(MarkKind::Message, self.name(replica)).from(self.name(author)),
+            Action::Apply { replica, .. } => Mark::new(MarkKind::Local, name(replica)),
+            Action::Receive(it) => {
+                Mark::new(MarkKind::Message, name(it.replica)).from(name(it.author))
+            }
         })
     }
 }

@@ -1,30 +1,24 @@
 //! Decides the obligations of a proof rule with the solver.
 
-use crate::context::{Context, Failure, Inputs};
+use crate::context::{Failure, Inputs};
 use crate::property::{NO_OVERFLOW, Property};
 use crate::rules::Obligation;
-use crate::smt::{Answer, Solver, expand, instantiate};
-use crate::symbolic::term::{IndexSet, Term};
+use crate::smt::{Answer, Solver, instantiate};
+use crate::symbolic::term::IndexSet;
 use crate::text::Program;
 
 /// The maximum number of rounds of instantiation, and of entries in a map of a counterexample to induction.
 const MAX_EFFORT: usize = 4;
-/// The maximum number of nodes of a query about finite maps.
-pub(crate) const MAX_NODES: usize = 400_000;
 
-/// A check that could not be proved.
-pub(crate) struct Open {
-    pub(crate) reason: String,
-    /// The inputs on which the check fails natively, if any were found.
-    pub(crate) states: Option<Vec<(String, String)>>,
-}
-
-/// The result of an induction.
+/// The result of an induction. Each failure has the reason for the first check that cannot be proved.
 pub(crate) enum Conclusion {
     /// Every check holds. The obligations with these names hold only because their assumptions are contradictory.
-    Proved { vacuous: Vec<&'static str> },
-    /// This is the first check that cannot be proved.
-    Open(Open),
+    Proved {
+        vacuous: Vec<&'static str>,
+    },
+    /// A check fails natively on the inputs with these names and values.
+    NotInductive(String, Vec<(String, String)>),
+    Unknown(String),
 }
 
 /// Decides obligations, and adds the properties of all their checks to `checked`.
@@ -37,8 +31,7 @@ pub(crate) fn prove(
     let mut open = None;
     let mut vacuous = Vec::new();
     for obligation in obligations {
-        let mut context = Context::new(program, Inputs::Unbounded);
-        (obligation.run)(&mut context);
+        let context = obligation.run(program, Inputs::Unbounded);
         checked.extend(context.checked);
         // A repeated check only has more assumptions.
         let mut conditions = IndexSet::default();
@@ -47,42 +40,22 @@ pub(crate) fn prove(
                 open = decide(program, solver, obligation, check)?;
             }
         }
-        if open.is_none() && is_contradictory(solver, obligation.name, context.assumed)? {
+        if open.is_none() && solver.refutes(obligation.name, context.assumed)? {
             vacuous.push(obligation.name);
         }
     }
-    Ok(open.map_or(Conclusion::Proved { vacuous }, Conclusion::Open))
+    Ok(open.unwrap_or(Conclusion::Proved { vacuous }))
 }
 
-/// Returns whether the solver shows that assumptions cannot be met.
-pub(crate) fn is_contradictory(
-    solver: &mut Solver,
-    topic: &str,
-    assumed: Term,
-) -> Result<bool, String> {
-    if assumed == Term::TRUE {
-        return Ok(false);
-    }
-    let assertions = instantiate(assumed, Term::TRUE, 1);
-    let answer = solver.check(&format!("{topic} assumptions"), &assertions, &[])?;
-    Ok(matches!(answer, Answer::Unsatisfiable))
-}
-
-/// Alternates between attempts to prove a check and attempts to refute it.
+/// Alternates between attempts to prove a check and attempts to refute it. Returns `None` if it is proved.
 fn decide(
     program: &Program,
     solver: &mut Solver,
     obligation: &Obligation,
     check: &Failure,
-) -> Result<Option<Open>, String> {
-    let Failure {
-        property,
-        assumed,
-        condition,
-        ..
-    } = *check;
+) -> Result<Option<Conclusion>, String> {
     let name = obligation.name;
-    let topic = format!("{name} {property}");
+    let topic = format!("{name} {}", check.property);
     let mut cause = "the solver has found neither a proof nor a counterexample";
     let mut rounds = 0;
     let mut lemmas = 0;
@@ -91,7 +64,7 @@ fn decide(
         // Many true checks need two rounds, and a search for small maps takes long to find nothing.
         while rounds < effort.max(2) && !has_given_up {
             rounds += 1;
-            let assertions = instantiate(assumed, condition, rounds);
+            let assertions = instantiate(check.assumed, check.condition, rounds);
             // A further round often adds no lemma.
             if assertions.len() != std::mem::replace(&mut lemmas, assertions.len()) {
                 match solver.check(&topic, &assertions, &[])? {
@@ -108,60 +81,28 @@ fn decide(
                 break;
             }
         }
-        let mut context = Context::new(program, Inputs::Finite(effort));
-        (obligation.run)(&mut context);
-        let Answer::Satisfiable(model) = solve(
-            solver,
-            &format!("{topic} states"),
-            &context,
-            fails(&context, 0, Some(property)),
-        )?
-        else {
+        let finite = obligation.run(program, Inputs::Finite(effort));
+        let goal = finite.fails(Some(check.property));
+        let answer = solver.solve(&format!("{topic} states"), goal, &finite.unknowns)?;
+        let Answer::Satisfiable(model) = answer else {
             continue;
         };
-        let mut native = Context::new(program, Inputs::Native(effort, model.into_iter()));
-        (obligation.run)(&mut native);
-        if let Some(failure) = native.failures.pop() {
-            native.shown.retain(|(name, _)| !name.is_empty());
+        let native = obligation.run(program, Inputs::Native(effort, model.into_iter()));
+        if let Some(failure) = native.failures.last() {
             let reason = format!(
                 "{name} violates {} on these inputs, which may be unreachable: {}",
                 failure.property, failure.cause
             );
-            return Ok(Some(Open {
-                reason,
-                states: Some(native.shown),
-            }));
+            return Ok(Some(Conclusion::NotInductive(reason, native.shown)));
         }
-        cause = if property == NO_OVERFLOW {
-            "an operator can overflow; build with `overflow-checks = true` to replay that"
-        } else {
-            "the solver's counterexample does not replay natively"
+        cause = match check.property {
+            NO_OVERFLOW => {
+                "an operator can overflow; build with `overflow-checks = true` to replay that"
+            }
+            _ => "the solver's counterexample does not replay natively",
         };
         break;
     }
-    Ok(Some(Open {
-        reason: format!("{property} for {name}: {cause}"),
-        states: None,
-    }))
-}
-
-/// Returns whether a check fails, among those of a property or of all, after the first `skipped`.
-pub(crate) fn fails(context: &Context<'_>, skipped: usize, property: Option<Property>) -> Term {
-    let failures = context.failures[skipped..]
-        .iter()
-        .filter(|failure| property.is_none_or(|name| name == failure.property));
-    Term::any(failures.map(|failure| failure.assumed.and(failure.condition)))
-}
-
-/// Asks for finite inputs that satisfy a goal.
-pub(crate) fn solve(
-    solver: &mut Solver,
-    topic: &str,
-    context: &Context<'_>,
-    goal: Term,
-) -> Result<Answer, String> {
-    match expand(goal, MAX_NODES) {
-        Some(goal) => solver.check(topic, &[goal], &context.unknowns),
-        None => Ok(Answer::Unknown),
-    }
+    let reason = format!("{} for {name}: {cause}", check.property);
+    Ok(Some(Conclusion::Unknown(reason)))
 }

@@ -8,22 +8,19 @@ pub use crate::traits::{OpBased, StateBased, StateMachine};
 /// The names that generated code uses.
 #[doc(hidden)]
 pub mod __prove {
-    pub use crate::coverage::{Absent, Module, Probe, Unsupported, is_inherent};
+    pub use crate::coverage::{Absent, Member, Module, Probe, Unsupported, is_inherent};
     pub use crate::data::{Data, Key};
     pub use crate::shape::Shape;
     pub use crate::symbolic::int::literal;
     pub use crate::symbolic::lazy::{Lazy, copy};
     pub use crate::symbolic::map::joined;
-    pub use crate::text::{Function, Provable, Queries, QueryList, Text};
+    pub use crate::text::*;
     pub use crate::value::Value;
 }
 
 /// The prelude of the symbolic form.
 #[doc(hidden)]
-#[expect(
-    non_camel_case_types,
-    reason = "these names shadow the primitive types"
-)]
+#[expect(non_camel_case_types, reason = "they shadow primitive types")]
 pub mod symbolic {
     pub use super::{__prove, Data, Key, List, OpBased, StateBased, StateMachine, ensure};
     pub use crate::symbolic::map::{Map, Set, joined};

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use concord_checker::checker::Limits;
+use concord_checker::checker::{CORRECT, Limits};
 
 use crate::prover;
 use crate::report::Report;
@@ -19,14 +19,9 @@ pub struct Proof {
     )]
     pub(crate) summary: &'static str,
     pub(crate) text: Text,
-    /// The name of the variant that `text` belongs to.
-    pub(crate) variant: Option<&'static str>,
+    /// The name of the variant that `text` belongs to, or `CORRECT`.
+    pub(crate) variant: &'static str,
     pub(crate) restrictions: Vec<String>,
-    pub(crate) settings: Settings,
-}
-
-#[derive(Clone)]
-pub(crate) struct Settings {
     pub(crate) solver: Option<PathBuf>,
     pub(crate) query_timeout: Duration,
     pub(crate) queries: Option<PathBuf>,
@@ -38,20 +33,17 @@ impl Proof {
     /// Creates the proof of a type. Reports and the command line call it `name`.
     #[must_use]
     pub fn new<T: Provable>(name: &'static str) -> Self {
-        let settings = Settings {
+        Self {
+            name,
+            summary: "",
+            text: T::text(),
+            variant: CORRECT,
+            restrictions: Vec::new(),
             solver: None,
             query_timeout: Duration::from_secs(10),
             queries: None,
             seed: 0,
             effort: 1,
-        };
-        Self {
-            name,
-            summary: "",
-            text: T::text(),
-            variant: None,
-            restrictions: Vec::new(),
-            settings,
         }
     }
 
@@ -71,59 +63,57 @@ impl Proof {
     /// Sets the name or the path of z3 or cvc5. By default, the first of them in `PATH` is used.
     #[must_use]
     pub fn solver(mut self, program: impl Into<PathBuf>) -> Self {
-        self.settings.solver = Some(program.into());
+        self.solver = Some(program.into());
         self
     }
 
     /// Sets the solver's maximum CPU time for one query, rounded up to seconds. The default is 10 seconds.
     #[must_use]
     pub fn query_timeout(mut self, timeout: Duration) -> Self {
-        self.settings.query_timeout = timeout;
+        self.query_timeout = timeout;
         self
     }
 
     /// Saves every query as an SMT-LIB file in this directory, with the solver's answer as its `:status`.
     #[must_use]
     pub fn save_queries(mut self, directory: impl Into<PathBuf>) -> Self {
-        self.settings.queries = Some(directory.into());
+        self.queries = Some(directory.into());
         self
     }
 
     /// Sets the seed of the comparison and of the random walks, 0 by default.
     #[must_use]
     pub fn seed(mut self, seed: u64) -> Self {
-        self.settings.seed = seed;
+        self.seed = seed;
         self
     }
 
     /// Multiplies the sizes of the bounded search, the random walks and the comparison. The default is 1.
     #[must_use]
     pub fn effort(mut self, factor: usize) -> Self {
-        self.settings.effort = factor.clamp(1, 1_000_000);
+        self.effort = factor.clamp(1, 1_000_000);
         self
     }
 
     /// Returns the name of the proof, followed by `@` and the name of its variant if it has a seeded bug.
     #[must_use]
     pub fn name(&self) -> String {
-        self.variant.map_or_else(
-            || self.name.to_owned(),
-            |variant| format!("{}@{variant}", self.name),
-        )
+        match self.variant {
+            CORRECT => self.name.to_owned(),
+            variant => format!("{}@{variant}", self.name),
+        }
     }
 
     /// Returns the proof of each `#[variant]` of the type's module. None of them should succeed.
     #[must_use]
     pub fn variants(&self) -> Vec<Proof> {
-        let variants = self.text.variants.iter();
-        variants
-            .map(|(name, summary, text)| Self {
-                summary,
-                text: text.clone(),
-                variant: Some(name),
-                ..self.clone()
-            })
-            .collect()
+        let of_variant = |(variant, summary, text)| Self {
+            summary,
+            text,
+            variant,
+            ..self.clone()
+        };
+        self.text.variants.iter().cloned().map(of_variant).collect()
     }
 
     /// Compares the two forms of the type, searches its executions, and attempts the proof.

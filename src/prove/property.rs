@@ -6,19 +6,36 @@ use std::sync::{Mutex, PoisonError};
 /// The name of a property.
 pub(crate) type Property = &'static str;
 
-pub(crate) const NO_PANIC: Property = "no_panic";
-pub(crate) const NO_OVERFLOW: Property = "no_overflow";
-pub(crate) const INVARIANT: Property = "invariant";
-pub(crate) const AGREES: Property = "agrees";
-pub(crate) const LEADS: Property = "leads";
-pub(crate) const SUBSUMES: Property = "subsumes";
-pub(crate) const EQUIVALENT: Property = "is_equivalent";
-pub(crate) const EFFECT: Property = "effect";
-pub(crate) const IDEMPOTENT: Property = "merge_is_idempotent";
-pub(crate) const COMMUTATIVE: Property = "merge_is_commutative";
-pub(crate) const ASSOCIATIVE: Property = "merge_is_associative";
-pub(crate) const INFLATES: Property = "update_inflates";
-pub(crate) const CONVERGES: Property = "converges";
+/// Declares the name of each built-in property, with the sentence that describes it.
+macro_rules! properties {
+    ($($constant:ident = $name:literal: $statement:literal;)*) => {
+        $(pub(crate) const $constant: Property = $name;)*
+
+        /// Returns a sentence that describes a property.
+        pub(crate) fn statement(property: &str) -> &'static str {
+            match property {
+                $($name => $statement,)*
+                _ => "The condition of this `ensure` holds.",
+            }
+        }
+    };
+}
+
+properties! {
+    NO_PANIC = "no_panic": "No call panics.";
+    NO_OVERFLOW = "no_overflow": "No arithmetic operator overflows.";
+    INVARIANT = "invariant": "`invariant` holds in every state.";
+    AGREES = "agrees": "`agrees` holds for any two states of an execution.";
+    LEADS = "leads": "`leads` holds for a replica's current state and any state of the execution.";
+    SUBSUMES = "subsumes": "`subsumes` holds for a state and any state whose operations it has.";
+    EQUIVALENT = "is_equivalent": "`is_equivalent` is an equivalence, and every step preserves it.";
+    EFFECT = "effect": "`effect` holds for every operation.";
+    IDEMPOTENT = "merge_is_idempotent": "Merging a state into itself changes nothing.";
+    COMMUTATIVE = "merge_is_commutative": "Two states merge to the same state in either order.";
+    ASSOCIATIVE = "merge_is_associative": "Three states merge to the same state in either grouping.";
+    INFLATES = "update_inflates": "Merging the state before an operation does not undo the operation.";
+    CONVERGES = "converges": "Concurrent operations commute, so replicas with the same operations have equal states.";
+}
 
 const PREFIX: &str = "violated property `";
 
@@ -40,14 +57,11 @@ pub(crate) fn message(property: Property) -> String {
 
 /// Returns the property that a panic violates.
 pub(crate) fn of_panic(message: &str) -> Property {
-    match message
-        .strip_prefix(PREFIX)
-        .and_then(|rest| rest.split_once('`'))
-    {
+    let is_overflow = message.starts_with("attempt to") && message.contains("with overflow");
+    let rest = message.strip_prefix(PREFIX).unwrap_or_default();
+    match rest.split_once('`') {
         Some((name, _)) => intern(name),
-        None if message.starts_with("attempt to") && message.contains("with overflow") => {
-            NO_OVERFLOW
-        }
+        None if is_overflow => NO_OVERFLOW,
         None => NO_PANIC,
     }
 }
@@ -56,32 +70,24 @@ pub(crate) fn of_panic(message: &str) -> Property {
 pub(crate) fn intern(name: &str) -> Property {
     static NAMES: Mutex<BTreeSet<Property>> = Mutex::new(BTreeSet::new());
     let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
-    let name = names
-        .get(name)
-        .copied()
-        .unwrap_or_else(|| name.to_owned().leak());
+    let known = names.get(name).copied();
+    let name = known.unwrap_or_else(|| name.to_owned().leak());
     names.insert(name);
     name
 }
 
-/// Returns a sentence that describes a property.
-pub(crate) fn statement(property: &str) -> &'static str {
-    match property {
-        NO_PANIC => "No call panics.",
-        NO_OVERFLOW => "No arithmetic operator overflows.",
-        INVARIANT => "`invariant` holds in every state.",
-        AGREES => "`agrees` holds for any two states of an execution.",
-        LEADS => "`leads` holds for a replica's current state and any state of the execution.",
-        SUBSUMES => "`subsumes` holds for a state and any state whose operations it has.",
-        EQUIVALENT => "`is_equivalent` is an equivalence, and every step preserves it.",
-        EFFECT => "`effect` holds for every operation.",
-        IDEMPOTENT => "Merging a state into itself changes nothing.",
-        COMMUTATIVE => "Two states merge to the same state in either order.",
-        ASSOCIATIVE => "Three states merge to the same state in either grouping.",
-        INFLATES => "Merging the state before an operation does not undo the operation.",
-        CONVERGES => {
-            "Concurrent operations commute, so replicas with the same operations have equal states."
+/// Describes the unequal `results` that violate a law, and the states that they were computed `from`.
+pub(crate) fn inequality(law: Property, from: &str, results: &str) -> String {
+    match law {
+        IDEMPOTENT => format!("a state and its merge with itself are {results}"),
+        COMMUTATIVE => format!("{from} merge to {results}, depending on the order"),
+        ASSOCIATIVE => format!("{from} merge to {results}, depending on the grouping"),
+        INFLATES => format!("the new state and its merge with the old state {from} are {results}"),
+        _ if from.is_empty() => {
+            format!("replicas with the same operations have the states {results}")
         }
-        _ => "The condition of this `ensure` holds.",
+        _ => {
+            format!("two concurrent operations turn {from} into {results}, depending on the order")
+        }
     }
 }

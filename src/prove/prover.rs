@@ -10,15 +10,15 @@ use rand_chacha::ChaCha8Rng;
 use crate::comparison::compare;
 use crate::coverage::Coverage;
 use crate::execution::Execution;
-use crate::induction::{self, Conclusion, Open};
+use crate::induction::{self, Conclusion};
 use crate::proof::Proof;
 use crate::property::EQUIVALENT;
 use crate::report::{Report, Verdict};
 use crate::rules::{CONCURRENT, Obligation};
-use crate::search::{self, Found, Walks};
+use crate::search::{self, Walks};
 use crate::smt::Solver;
 use crate::symbolic::paths;
-use crate::text::{Program, Query};
+use crate::text::Program;
 use crate::unrolling::{self, MAX_STEPS};
 use crate::{vacuity, watch};
 
@@ -27,56 +27,55 @@ const STATES: usize = 2_000;
 const WALKS: usize = 8;
 const SAMPLES: usize = 100;
 
+const STOPPED: &str = "a timeout or an interrupt has ended the proof";
 const CONTRADICTION: &str =
     "the solver has proved what this execution violates; please report that as a bug in concord";
 
 /// Runs all parts of a proof.
 pub(crate) fn run(proof: &Proof, limits: &Limits) -> Report {
-    let owned = proof.clone();
-    let supervised = watch::supervise(limits, move || {
-        let mut report = Report::new(&owned);
-        report.error = catch_abort(|| attempt(&owned, &mut report)).flatten().err();
-        report
-    });
-    let (report, stop) = match supervised {
-        Ok(result) => result,
-        Err(error) => {
-            let mut report = Report::new(proof);
-            report.error = Some(format!("cannot start a thread: {error}"));
-            return report;
-        }
-    };
-    let mut report = report.unwrap_or_else(|| Report::new(proof));
-    // Stopping aborts whatever is running, so no conclusion holds but a violation that has been replayed.
-    if stop.is_some() && report.violation.is_none() {
-        report.error = None;
-        report.induction.states.clear();
-        report.conclude(
-            Verdict::Unknown,
-            "a timeout or an interrupt has ended the proof",
-        );
-    }
-    report.stop = stop;
-    report
+    supervise(proof, limits, |prover| prover.attempt())
 }
 
 /// Returns whether the solver proves every obligation, without the native checks.
 pub(crate) fn is_inductive(proof: &Proof) -> bool {
-    let proof = proof.clone();
-    let is_proved = move || {
-        let concluded = catch_abort(|| {
-            let mut solver = Solver::find(&proof.settings, &proof.name())?;
-            let program = proof.text.program();
-            let mut obligations = program.obligations();
-            obligations.extend(program.queries.iter().map(Query::obligation));
-            induction::prove(&program, &mut solver, &obligations, &mut Default::default())
-        });
-        matches!(concluded, Ok(Ok(Conclusion::Proved { .. })))
-    };
-    matches!(
-        watch::supervise(&Limits::default(), is_proved),
-        Ok((Some(true), _))
-    )
+    let report = supervise(proof, &Limits::default(), |prover| {
+        let mut obligations = prover.program.obligations();
+        let queries = prover.program.queries.iter();
+        obligations.extend(queries.map(|(name, _)| Obligation::query(name)));
+        if let Conclusion::Proved { .. } = prover.induce(&obligations)? {
+            prover.report.conclude(Verdict::Proved, "");
+        }
+        Ok(())
+    });
+    report.verdict() == Verdict::Proved
+}
+
+/// An error is a sentence for the user.
+type Done = Result<(), String>;
+
+/// Does some work on a proof within the limits, and returns its report.
+fn supervise(proof: &Proof, limits: &Limits, work: fn(&mut Prover<'_>) -> Done) -> Report {
+    let owned = proof.clone();
+    let supervised = watch::supervise(limits, move || {
+        let mut report = Report::new(&owned);
+        let result = catch_abort(|| work(&mut Prover::new(&owned, &mut report)?));
+        report.error = result.flatten().err();
+        report
+    });
+    let mut report = Report::new(proof);
+    match supervised {
+        Ok((finished, stop)) => {
+            report = finished.unwrap_or(report);
+            report.stop = stop;
+        }
+        Err(error) => report.error = Some(format!("cannot start a thread: {error}")),
+    }
+    // Stopping aborts whatever is running, so no conclusion holds but a violation that has been replayed.
+    if report.stop.is_some() && report.violation.is_none() {
+        report.error = None;
+        report.conclude(Verdict::Unknown, STOPPED);
+    }
+    report
 }
 
 /// Returns the result of `run`, or the reason with which it has aborted the check.
@@ -86,59 +85,60 @@ pub(crate) fn catch_abort<T>(run: impl FnOnce() -> T) -> Result<T, String> {
     result
 }
 
-fn attempt(proof: &Proof, report: &mut Report) -> Result<(), String> {
-    let settings = &proof.settings;
-    let solver = Solver::find(settings, &proof.name())?;
-    solver.version.clone_into(&mut report.induction.solver);
-    let program = Arc::new(proof.text.program());
-    let random = &mut ChaCha8Rng::seed_from_u64(settings.seed);
-    // The symbolic form runs first, because it rejects the loops that the native form might never leave.
-    let compared = catch_abort(|| compare(&program, SAMPLES * settings.effort, random));
-    let model = if compared.is_ok() {
-        Execution::bounded(&program)
-    } else {
-        Execution::scripted(&program, program.small_ids(), Vec::new())
-    };
-    let (checked, found) = search::search(&model, STATES * settings.effort);
-    if let Some(why) = checked.error() {
-        return Err(why.to_owned());
-    }
-    report.record_search(&checked);
-    let mut prover = Prover {
-        proof,
-        program,
-        solver,
-        report,
-        found: found.map(|found| (found, "the bounded search")),
-    };
-    let result = compared.and_then(|compared| catch_abort(|| prover.prove(compared, random)));
-    prover.report.induction.queries = prover.solver.queries;
-    // A native violation stands, whatever has happened to the proof.
-    if let Some((found, origin)) = prover.found.take() {
-        return prover.report_violation(found, origin);
-    }
-    result.unwrap_or_else(|unsupported| {
-        report.conclude(Verdict::Unknown, unsupported);
-        Ok(())
-    })
-}
-
 struct Prover<'a> {
     proof: &'a Proof,
     program: Arc<Program>,
     solver: Solver,
+    random: ChaCha8Rng,
     report: &'a mut Report,
     /// The best violation so far, and the part of the proof that has found it.
-    found: Option<(Found, &'static str)>,
+    found: Option<(Execution, &'static str)>,
 }
 
-impl Prover<'_> {
+impl<'a> Prover<'a> {
+    fn new(proof: &'a Proof, report: &'a mut Report) -> Result<Self, String> {
+        let solver = Solver::find(proof)?;
+        solver.version.clone_into(&mut report.induction.solver);
+        Ok(Self {
+            proof,
+            program: Arc::new(Program::new(&proof.text)),
+            solver,
+            random: ChaCha8Rng::seed_from_u64(proof.seed),
+            report,
+            found: None,
+        })
+    }
+
+    fn attempt(&mut self) -> Done {
+        let effort = self.proof.effort;
+        // The symbolic form runs first, because it rejects the loops that the native form might never leave.
+        let compared = catch_abort(|| compare(&self.program, SAMPLES * effort, &mut self.random));
+        let model = match compared {
+            Ok(_) => Execution::bounded(&self.program),
+            Err(_) => Execution::scripted(&self.program, self.program.small_ids(), Vec::new()),
+        };
+        let (checked, found) = model.search(STATES * effort);
+        if let Some(why) = checked.error() {
+            return Err(why.to_owned());
+        }
+        self.report.induction.searched = checked.states();
+        self.report.assurance = checked.assurance().cloned();
+        self.report.transitions = checked.transitions();
+        self.report.depth = checked.depth();
+        self.found = found.map(|found| (found, "the bounded search"));
+        let result = compared.and_then(|compared| catch_abort(|| self.prove(compared)));
+        self.report.induction.queries = self.solver.queries;
+        match (self.found.take(), result) {
+            // A native violation stands, whatever has happened to the proof.
+            (Some((found, origin)), _) => self.report_violation(&found, origin)?,
+            (None, Ok(result)) => result?,
+            (None, Err(unsupported)) => self.report.conclude(Verdict::Unknown, unsupported),
+        }
+        Ok(())
+    }
+
     /// Continues after the search and the comparison of the two forms.
-    fn prove(
-        &mut self,
-        compared: Result<usize, String>,
-        random: &mut ChaCha8Rng,
-    ) -> Result<(), String> {
+    fn prove(&mut self, compared: Result<usize, String>) -> Done {
         self.report.induction.compared = *compared.as_ref().unwrap_or(&0);
         // The comparison has run every function, so the coverage is complete.
         let coverage = Coverage::of(self.proof.text.module);
@@ -147,125 +147,103 @@ impl Prover<'_> {
         if self.found.is_some() {
             return Ok(());
         }
-        let mut walks = search::walk(&self.program, WALKS * self.proof.settings.effort, random);
+        let count = WALKS * self.proof.effort;
+        let mut walks = search::walk(&self.program, count, &mut self.random);
         self.report.induction.walked = walks.steps;
         self.found = walks.found.take().map(|found| (found, "a random walk"));
         if let Some(difference) = difference {
             return Err(difference);
         }
         // A variant is expected to fail, so it needs no induction unless it escapes.
-        let is_variant = self.proof.variant.is_some();
+        let is_variant = self.proof.variant != CORRECT;
         if is_variant && self.refute()? {
             return Ok(());
         }
         match self.induce(&self.program.obligations())? {
-            Conclusion::Proved { vacuous } => self.confirm(&walks, &vacuous, coverage),
-            Conclusion::Open(Open { reason, states }) => {
-                if !is_variant {
-                    self.refute()?;
-                }
-                let verdict = states
-                    .as_ref()
-                    .map_or(Verdict::Unknown, |_| Verdict::NotInductive);
-                self.report.conclude(verdict, reason);
-                self.report.induction.states = states.unwrap_or_default();
-                Ok(())
+            Conclusion::Proved { vacuous } => return self.confirm(&walks, &vacuous, coverage),
+            Conclusion::Unknown(reason) => self.report.conclude(Verdict::Unknown, reason),
+            Conclusion::NotInductive(reason, states) => {
+                self.report.conclude(Verdict::NotInductive, reason);
+                self.report.induction.states = states;
             }
         }
+        if !is_variant {
+            self.refute()?;
+        }
+        Ok(())
     }
 
     fn induce(&mut self, obligations: &[Obligation]) -> Result<Conclusion, String> {
-        induction::prove(
-            &self.program,
-            &mut self.solver,
-            obligations,
-            &mut self.report.properties,
-        )
+        let checked = &mut self.report.properties;
+        induction::prove(&self.program, &mut self.solver, obligations, checked)
     }
 
     /// Asks the solver for a violating execution, and returns whether one is known.
     fn refute(&mut self) -> Result<bool, String> {
         // After a walk has found a violation, only a quick search for a shorter one is worthwhile.
-        let shorter = |(found, _): &(Found, _)| found.script.len().min(MAX_STEPS).saturating_sub(1);
-        let max_steps = self.found.as_ref().map_or(MAX_STEPS, shorter);
-        if let Some(found) = unrolling::find_violation(&self.program, &mut self.solver, max_steps)?
-        {
+        let known = self.found.as_ref().map(|(found, _)| found.script().len());
+        let steps = known.map_or(MAX_STEPS, |steps| steps.min(MAX_STEPS).saturating_sub(1));
+        let solver = &mut self.solver;
+        let solved = unrolling::find(&self.program, solver, steps, &|it, _| it.fails(None))?;
+        if let Some(found) = solved.and_then(|it| it.shrink(it.script())) {
             self.found = Some((found, "the solver"));
         }
         Ok(self.found.is_some())
     }
 
     /// Concludes a proof of the rule, unless a query fails, an execution contradicts it, or it is empty.
-    fn confirm(
-        &mut self,
-        walks: &Walks,
-        vacuous: &[&str],
-        mut coverage: Coverage,
-    ) -> Result<(), String> {
+    fn confirm(&mut self, walks: &Walks, vacuous: &[&str], mut coverage: Coverage) -> Done {
         let program = Arc::clone(&self.program);
-        let mut has_open_query = false;
-        for query in &program.queries {
-            let is_open = matches!(self.induce(&[query.obligation()])?, Conclusion::Open(_));
-            coverage.add_query(query.name, is_open.then_some("it may panic or overflow"));
-            has_open_query |= is_open;
+        for name in &program.skipped {
+            coverage.add_query(name, Some("it has too many paths"));
         }
-        for (name, reason) in &program.skipped {
-            coverage.add_query(name, Some(reason));
+        let mut has_open_query = false;
+        for (name, _) in &program.queries {
+            let conclusion = self.induce(&[Obligation::query(name)])?;
+            let is_open = !matches!(conclusion, Conclusion::Proved { .. });
+            coverage.add_query(name, is_open.then_some("it may panic or overflow"));
+            has_open_query |= is_open;
         }
         if has_open_query && self.refute()? {
             return Ok(());
         }
+        let report = &mut *self.report;
         if self.found.is_some() {
-            self.report.warnings.push(CONTRADICTION.to_owned());
+            report.warnings.push(CONTRADICTION.to_owned());
             return Ok(());
         }
         let warnings = vacuity::check_operations(&program, &mut self.solver, &walks.applied)?;
         if let Some(name) = vacuous.iter().find(|name| **name != CONCURRENT) {
             return Err(format!("the assumptions about {name} are contradictory"));
         }
-        self.report.warnings.extend(warnings);
-        let restrictions = &mut self.report.restrictions;
-        if program.is_written("precondition") {
+        report.warnings.extend(warnings);
+        let restrictions = &mut report.restrictions;
+        if program.written.contains(&"precondition") {
             restrictions.push("clients respect `precondition`".to_owned());
         }
-        if program.is_written(EQUIVALENT) {
+        if program.written.contains(&EQUIVALENT) {
             restrictions.push(vacuity::check_equivalence(&program, &mut self.solver)?);
         }
         restrictions.extend(coverage.into_restrictions());
-        self.report
-            .conclude(Verdict::Proved, program.scope(vacuous.is_empty()));
+        report.conclude(Verdict::Proved, program.scope(vacuous.is_empty()));
         Ok(())
     }
 
     /// Replays a violation through the checker, which records it as a counterexample.
-    fn report_violation(&mut self, found: Found, origin: &str) -> Result<(), String> {
+    fn report_violation(&mut self, found: &Execution, origin: &str) -> Done {
         let property = found.property;
-        let model = Execution {
-            property,
-            ..Execution::scripted(&self.program, found.ids, found.script)
-        };
-        let checked = Check::declared(model.clone())
-            .named(self.proof.name)
-            .threads(1)
-            .run();
-        let counterexample = checked.counterexample(property).cloned();
+        let check = Check::declared(found.clone()).named(self.proof.name);
+        let replayed = check.threads(1).run().counterexample(property).cloned();
         let mut counterexample =
-            counterexample.ok_or("the code is not deterministic: a violation does not replay")?;
-        self.proof
-            .variant
-            .unwrap_or(CORRECT)
-            .clone_into(&mut counterexample.variant);
-        let explanation = model.explain(&counterexample);
+            replayed.ok_or("the code is not deterministic: a violation does not replay")?;
+        self.proof.variant.clone_into(&mut counterexample.variant);
         self.report.properties.insert(property);
-        self.report.induction.states.clear();
         self.report.violation = Some(Saved {
+            explanation: found.explain(&counterexample),
             counterexample,
-            explanation,
         });
-        self.report.conclude(
-            Verdict::Violated,
-            format!("{property}, found by {origin} and replayed natively"),
-        );
+        let reason = format!("{property}, found by {origin} and replayed natively");
+        self.report.conclude(Verdict::Violated, reason);
         Ok(())
     }
 }

@@ -51,18 +51,12 @@ impl<T: Default, I: Data, O: Data, M> Replica<T, I, O, M> {
         apply: fn(&mut T, I, &O) -> M,
         receive: fn(&mut T, &M),
     ) -> Self {
-        let me = I::shape()
-            .nth(index)
-            .expect("the type of ids has a value for every replica");
-        let ops = O::shape()
-            .small_values(8, 3)
-            .iter()
-            .map(O::from_value)
-            .collect();
+        let me = I::shape().nth(index);
+        let ops = O::shape().small_values(8, 3);
         Self {
             state: T::default(),
-            me: I::from_value(&me),
-            ops,
+            me: I::from_value(&me.expect("the type of ids has a value for every replica")),
+            ops: ops.iter().map(O::from_value).collect(),
             precondition,
             apply,
             receive,
@@ -78,11 +72,8 @@ impl<T: Clone + Eq + Hash + Debug, I: Copy, O: Clone + Eq + Hash + Debug, M> Rep
     type Value = T;
 
     fn ops(&self, _fresh: char) -> Vec<O> {
-        let allowed = self
-            .ops
-            .iter()
-            .filter(|op| (self.precondition)(&self.state, self.me, op));
-        allowed.cloned().collect()
+        let is_allowed = |op: &&O| (self.precondition)(&self.state, self.me, op);
+        self.ops.iter().filter(is_allowed).cloned().collect()
     }
 
     fn apply(&mut self, op: &O) -> Option<M> {

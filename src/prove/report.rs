@@ -2,11 +2,9 @@
 
 use std::fmt::{self, Debug, Display};
 
-use concord_checker::Checked;
 use concord_checker::checker::{Assurance, Induction, Saved, States, Stop, tell};
 use concord_checker::readable::visible;
 
-use crate::execution::Execution;
 use crate::proof::Proof;
 use crate::property::{NO_OVERFLOW, NO_PANIC, Property};
 use crate::symbolic::term::IndexSet;
@@ -39,13 +37,15 @@ pub struct Report {
     pub(crate) restrictions: Vec<String>,
     pub(crate) warnings: Vec<String>,
     /// The settings, the number of transitions and the depth of the bounded search.
-    pub(crate) search: Option<(Assurance, u64, usize)>,
+    pub(crate) assurance: Option<Assurance>,
+    pub(crate) transitions: u64,
+    pub(crate) depth: usize,
 }
 
 impl Report {
     pub(crate) fn new(proof: &Proof) -> Self {
         let mut induction = Induction::default();
-        induction.seed = proof.settings.seed;
+        induction.seed = proof.seed;
         Self {
             name: proof.name(),
             verdict: Verdict::Unknown,
@@ -56,20 +56,16 @@ impl Report {
             stop: None,
             restrictions: proof.restrictions.clone(),
             warnings: Vec::new(),
-            search: None,
+            assurance: None,
+            transitions: 0,
+            depth: 0,
         }
-    }
-
-    pub(crate) fn record_search(&mut self, checked: &Checked<Execution>) {
-        self.induction.searched = checked.states();
-        self.search = checked
-            .assurance()
-            .map(|assurance| (assurance.clone(), checked.transitions(), checked.depth()));
     }
 
     pub(crate) fn conclude(&mut self, verdict: Verdict, reason: impl Into<String>) {
         self.verdict = verdict;
         self.induction.reason = reason.into();
+        self.induction.states.clear();
         self.induction.verdict = match verdict {
             Verdict::Proved => "proved",
             Verdict::Violated => "violated",
@@ -137,23 +133,15 @@ impl Display for Report {
         for warning in &self.warnings {
             writeln!(f, "  warning: {warning}")?;
         }
-        let Some(Saved {
-            counterexample,
-            explanation,
-        }) = &self.violation
-        else {
+        let Some(saved) = &self.violation else {
             return Ok(());
         };
-        if let Some(explanation) = explanation {
-            writeln!(
-                f,
-                "  {}\n  {}: {}",
-                visible(&explanation.cause),
-                counterexample.property,
-                explanation.statement
-            )?;
+        let explanation = saved.explanation.as_ref();
+        if let Some(it) = explanation {
+            writeln!(f, "  {}", visible(&it.cause))?;
+            writeln!(f, "  {}: {}", saved.counterexample.property, it.statement)?;
         }
-        let lines = tell(counterexample, explanation.as_ref(), States::Changes);
+        let lines = tell(&saved.counterexample, explanation, States::Changes);
         lines.iter().try_for_each(|line| writeln!(f, "{line}"))
     }
 }

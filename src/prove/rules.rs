@@ -3,12 +3,13 @@
 //! `docs/internals/prover.md` argues their soundness. The conditions for convergence are those of Shapiro, Preguiça,
 //! Baquero and Zawirski, "Conflict-free replicated data types" (2011), theorems 1 and 2.
 
-use crate::context::Context;
+use crate::context::{Context, Inputs};
 use crate::property::{
     AGREES, ASSOCIATIVE, COMMUTATIVE, CONVERGES, EFFECT, EQUIVALENT, IDEMPOTENT, INFLATES,
     INVARIANT, LEADS, SUBSUMES,
 };
-use crate::text::{Program, Query, Rule, find};
+use crate::text::Rule::{OpBased, StateBased, StateMachine};
+use crate::text::{Program, find};
 use crate::value::Value;
 
 /// The name of the only obligation whose assumptions a sensible precondition can contradict.
@@ -17,43 +18,52 @@ pub(crate) const CONCURRENT: &str = "concurrent operations";
 /// A step of the induction. Its checks must hold for all inputs that satisfy the preceding assumptions.
 pub(crate) struct Obligation {
     pub(crate) name: &'static str,
-    pub(crate) run: Box<dyn Fn(&mut Context<'_>)>,
+    step: Step,
 }
 
+/// The text of an obligation, which gets its name.
+type Step = fn(&mut Context<'_>, &str);
+
 impl Obligation {
-    fn new(name: &'static str, run: impl Fn(&mut Context<'_>) + 'static) -> Self {
-        let run = Box::new(run);
-        Self { name, run }
+    /// Returns the obligation that a query neither panics nor overflows, in any state and for any arguments.
+    pub(crate) fn query(name: &'static str) -> Self {
+        Self { name, step: query }
+    }
+
+    /// Returns the assumptions and the failures of this obligation.
+    pub(crate) fn run<'a>(&self, program: &'a Program, inputs: Inputs) -> Context<'a> {
+        let mut context = Context::new(program, inputs);
+        (self.step)(&mut context, self.name);
+        context
     }
 }
 
 impl Program {
     /// Returns the obligations of the type's rule.
     pub(crate) fn obligations(&self) -> Vec<Obligation> {
-        let steps: &[(_, fn(&mut Context<'_>))] = match self.rule {
-            Rule::StateBased => &[("a merge", merge), ("an update", update)],
-            Rule::OpBased => &[
-                ("an operation", operation),
-                (CONCURRENT, concurrent),
-                ("a delivery", delivery),
-            ],
-            Rule::StateMachine => &[("an update", transition)],
-        };
-        let mut obligations = vec![Obligation::new("the initial state", initial)];
-        obligations.extend(steps.iter().map(|&(name, run)| Obligation::new(name, run)));
-        if self.rule == Rule::StateBased && self.is_written("precondition") {
-            obligations.push(Obligation::new(CONCURRENT, two_writers));
-        }
-        if self.is_written(EQUIVALENT) {
-            obligations.push(Obligation::new("a pair of equivalent states", equivalence));
-        }
-        obligations
+        let is = |rule| self.rule == rule;
+        let has = |method| self.written.contains(&method);
+        let all: [(bool, _, Step); _] = [
+            (true, "the initial state", initial),
+            (is(StateBased), "a merge", merge),
+            (is(StateBased), "an update", update),
+            (is(StateBased) && has("precondition"), CONCURRENT, writers),
+            (is(OpBased), "an operation", operation),
+            (is(OpBased), CONCURRENT, concurrent),
+            (is(OpBased), "a delivery", delivery),
+            (is(StateMachine), "an update", transition),
+            (has(EQUIVALENT), "a pair of equivalent states", equivalence),
+        ];
+        let needed = all.into_iter().filter(|(is_needed, ..)| *is_needed);
+        needed
+            .map(|(_, name, step)| Obligation { name, step })
+            .collect()
     }
 
     /// Describes the executions that a proof covers.
     pub(crate) fn scope(&self, has_concurrency: bool) -> String {
         let size = match self.id.cardinality() {
-            1 | u64::MAX => "any number of replicas and operations".to_owned(),
+            1 | usize::MAX => "any number of replicas and operations".to_owned(),
             ids => format!("up to {ids} replicas and any number of operations"),
         };
         match self.rule {
@@ -61,37 +71,29 @@ impl Program {
                 "for one writer at a time, since `precondition` rules out concurrent operations"
                     .to_owned()
             }
-            Rule::StateBased => {
+            StateBased => {
                 format!("for {size}, and states that are lost, delayed or repeated")
             }
-            Rule::OpBased => format!("for {size}, under causal delivery without duplicates"),
-            Rule::StateMachine => "for any number of operations".to_owned(),
+            OpBased => format!("for {size}, under causal delivery without duplicates"),
+            StateMachine => "for any number of operations".to_owned(),
         }
     }
 }
 
-impl Query {
-    /// Returns the obligation that the query neither panics nor overflows, in any state and for any arguments.
-    pub(crate) fn obligation(&self) -> Obligation {
-        let name = self.name;
-        Obligation::new(name, move |context| {
-            let mut arguments = vec![context.any_state("state", &[])];
-            for (parameter, shape) in &find(&context.program.native, name).parameters[1..] {
-                arguments.push(context.any(parameter, shape));
-            }
-            context.call(name, &Vec::from_iter(&arguments));
-        })
-    }
+fn query(context: &mut Context<'_>, name: &str) {
+    let state = context.any_state("state", &[]);
+    let arguments = context.any_arguments(&find(&context.program.native, name).parameters[1..]);
+    context.call_query(name, &state, &arguments);
 }
 
-fn initial(context: &mut Context<'_>) {
+fn initial(context: &mut Context<'_>, _: &str) {
     let me = context.any_id("me");
     let state = context.call("default", &[]);
     context.check_hints(&state, &me, &state);
 }
 
 /// Any merge of states of an execution satisfies the hints, so the laws hold on their closure.
-fn merge(context: &mut Context<'_>) {
+fn merge(context: &mut Context<'_>, _: &str) {
     let a = context.any_state("a", &[]);
     let b = context.any_state("b", &[&a]);
     let ab = context.call("merge", &[&a, &b]);
@@ -110,16 +112,16 @@ fn merge(context: &mut Context<'_>) {
     context.ensure(LEADS, &[&received, &me, &b]);
 }
 
-fn update(context: &mut Context<'_>) {
+fn update(context: &mut Context<'_>, _: &str) {
     let state = &context.any_state("state", &[]);
     let me = context.any_id("me");
     context.assume_that(LEADS, &[state, &me, state]);
     let op = context.any_op("op");
-    let new = context.updated(state, &me, &op);
+    let new = context.call_allowed("update", [state, &me, &op]);
     context.ensure(INVARIANT, &[&new]);
     let other = &context.any_state("other", &[state]);
     context.assume_that(LEADS, &[state, &me, other]);
-    context.check_effect(state, &me, &op, &new, other);
+    context.check_effect([state, &me, &op], &new, other);
     context.check_hints(&new, &me, other);
     // From here on, `other` is the current state of another replica.
     let peer = context.any_id("replica with the other state");
@@ -131,7 +133,7 @@ fn update(context: &mut Context<'_>) {
 }
 
 /// This has no checks. Its assumptions tell whether the precondition lets two replicas apply operations.
-fn two_writers(context: &mut Context<'_>) {
+fn writers(context: &mut Context<'_>, _: &str) {
     let a = context.any_state("a", &[]);
     let b = context.any_state("b", &[&a]);
     let [first, second] = [(&a, &b), (&b, &a)].map(|(state, other)| {
@@ -145,7 +147,7 @@ fn two_writers(context: &mut Context<'_>) {
 }
 
 /// The author of an operation applies its message at once. Each state is related to itself and to the initial one.
-fn operation(context: &mut Context<'_>) {
+fn operation(context: &mut Context<'_>, _: &str) {
     let state = context.any_state("state", &[]);
     let me = context.any_id("me");
     let initial = context.call("default", &[]);
@@ -153,12 +155,12 @@ fn operation(context: &mut Context<'_>) {
     context.ensure(LEADS, &[&state, &me, &state]);
     context.ensure(SUBSUMES, &[&state, &state]);
     let op = context.any_op("op");
-    let message = context.prepared(&state, &me, &op);
+    let message = context.call_allowed("prepare", [&state, &me, &op]);
     let new = context.call("apply", &[&state, &message]);
-    context.check_effect(&state, &me, &op, &new, &state);
+    context.check_effect([&state, &me, &op], &new, &state);
 }
 
-fn concurrent(context: &mut Context<'_>) {
+fn concurrent(context: &mut Context<'_>, _: &str) {
     let x = context.any_message(["a", "replica with state a", "op at a"]);
     let y = context.any_message(["b", "replica with state b", "op at b"]);
     context.assume_distinct(&x.author, &y.author);
@@ -180,7 +182,7 @@ fn concurrent(context: &mut Context<'_>) {
 }
 
 /// A message whose causes have arrived preserves the invariant, `subsumes`, and `leads` in either of its states.
-fn delivery(context: &mut Context<'_>) {
+fn delivery(context: &mut Context<'_>, _: &str) {
     let sent = context.any_message(SENT);
     let state = context.any_state("state", &[]);
     context.assume_ready(&state, &sent);
@@ -205,7 +207,7 @@ fn delivery(context: &mut Context<'_>) {
 }
 
 /// `is_equivalent` is an equivalence, and nothing that convergence depends on tells equivalent states apart.
-fn equivalence(context: &mut Context<'_>) {
+fn equivalence(context: &mut Context<'_>, _: &str) {
     let a = context.any_state("a", &[]);
     context.ensure(EQUIVALENT, &[&a, &a]);
     let b = context.any_state("b", &[&a]);
@@ -213,7 +215,7 @@ fn equivalence(context: &mut Context<'_>) {
     context.ensure(EQUIVALENT, &[&b, &a]);
     let c = context.any_state("c", &[&a, &b]);
     context.ensure_preserved(EQUIVALENT, &[&b, &c], &[&a, &c]);
-    let [new_a, new_b] = if context.program.rule == Rule::StateBased {
+    let [new_a, new_b] = if context.program.rule == StateBased {
         [&a, &b].map(|state| context.call("merge", &[state, &c]))
     } else {
         context.ensure_preserved(SUBSUMES, &[&b, &c], &[&a, &c]);
@@ -225,12 +227,12 @@ fn equivalence(context: &mut Context<'_>) {
     context.ensure(EQUIVALENT, &[&new_a, &new_b]);
 }
 
-fn transition(context: &mut Context<'_>) {
+fn transition(context: &mut Context<'_>, _: &str) {
     let state = context.any_state("state", &[]);
     let me = context.any_id("");
     let op = context.any_op("op");
-    let new = context.updated(&state, &me, &op);
-    context.check_effect(&state, &me, &op, &new, &state);
+    let new = context.call_allowed("update", [&state, &me, &op]);
+    context.check_effect([&state, &me, &op], &new, &state);
     context.check_hints(&new, &me, &new);
 }
 
@@ -240,6 +242,9 @@ struct Sent {
     author: Value,
     message: Value,
 }
+
+/// A state, the id of its replica, and an operation there.
+type Call<'a> = [&'a Value; 3];
 
 /// The names of the inputs of a [`Sent`].
 const SENT: [&str; 3] = ["source", "replica with the source state", "op"];
@@ -265,7 +270,7 @@ impl Context<'_> {
         let source = self.any_state(source, &[]);
         let author = self.any_id(author);
         let op = self.any_op(op);
-        let message = self.prepared(&source, &author, &op);
+        let message = self.call_allowed("prepare", [&source, &author, &op]);
         Sent {
             source,
             author,
@@ -283,7 +288,7 @@ impl Context<'_> {
     pub(crate) fn any_state(&mut self, name: &str, earlier: &[&Value]) -> Value {
         let state = self.any(name, &self.program.state);
         self.assume_that(INVARIANT, &[&state]);
-        if self.program.rule == Rule::StateBased {
+        if self.program.rule == StateBased {
             self.assume_that(AGREES, &[&state, &state]);
             for other in earlier {
                 self.assume_that(AGREES, &[&state, other]);
@@ -293,33 +298,16 @@ impl Context<'_> {
         state
     }
 
-    pub(crate) fn assume_precondition(&mut self, state: &Value, me: &Value, op: &Value) {
-        let is_allowed = self.test("precondition", &[state, me, op]);
+    /// Returns the result of `prepare` or `update`, for an operation that satisfies the precondition.
+    pub(crate) fn call_allowed(&mut self, method: &str, call: Call<'_>) -> Value {
+        let is_allowed = self.test("precondition", &call);
         self.assume(is_allowed);
-    }
-
-    /// Returns the message of an operation that satisfies the precondition.
-    pub(crate) fn prepared(&mut self, state: &Value, me: &Value, op: &Value) -> Value {
-        self.assume_precondition(state, me, op);
-        self.call("prepare", &[state, me, op])
-    }
-
-    /// Returns the state after an operation that satisfies the precondition.
-    pub(crate) fn updated(&mut self, state: &Value, me: &Value, op: &Value) -> Value {
-        self.assume_precondition(state, me, op);
-        self.call("update", &[state, me, op])
+        self.call(method, &call)
     }
 
     /// Checks an operation that has turned `state` into `new`. `other` is any state of a state-based execution.
-    pub(crate) fn check_effect(
-        &mut self,
-        state: &Value,
-        me: &Value,
-        op: &Value,
-        new: &Value,
-        other: &Value,
-    ) {
-        if self.program.rule != Rule::StateBased {
+    pub(crate) fn check_effect(&mut self, [state, me, op]: Call<'_>, new: &Value, other: &Value) {
+        if self.program.rule != StateBased {
             return self.ensure(EFFECT, &[state, me, op, new]);
         }
         let merged = self.call("merge", &[new, state]);
@@ -341,30 +329,30 @@ impl Context<'_> {
     /// Checks the hints for the current state of `me`, and any state of the execution.
     pub(crate) fn check_hints(&mut self, state: &Value, me: &Value, other: &Value) {
         self.check_compatible(state, other);
-        for any in [state, other]
-            .into_iter()
-            .filter(|_| self.program.rule != Rule::StateMachine)
-        {
-            self.ensure(LEADS, &[state, me, any]);
+        if self.program.rule != StateMachine {
+            self.ensure(LEADS, &[state, me, state]);
+            self.ensure(LEADS, &[state, me, other]);
         }
     }
 
     /// Calls each query with its sample arguments.
     pub(crate) fn check_queries(&mut self, state: &Value) {
-        for query in &self.program.queries {
-            for sample in &query.samples {
-                self.call(
-                    query.name,
-                    &Vec::from_iter([state].into_iter().chain(sample)),
-                );
+        for (name, samples) in &self.program.queries {
+            for sample in samples {
+                self.call_query(name, state, sample);
             }
         }
+    }
+
+    fn call_query(&mut self, name: &str, state: &Value, arguments: &[Value]) {
+        let arguments: Vec<_> = [state].into_iter().chain(arguments).collect();
+        self.call(name, &arguments);
     }
 
     /// Checks the hints that let a state join the states of an execution.
     fn check_compatible(&mut self, state: &Value, other: &Value) {
         self.ensure(INVARIANT, &[state]);
-        if self.program.rule == Rule::StateBased {
+        if self.program.rule == StateBased {
             for pair in [[state, state], [state, other], [other, state]] {
                 self.ensure(AGREES, &pair);
             }

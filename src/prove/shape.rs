@@ -1,7 +1,6 @@
 //! The structure of a type at run time, and the generation of its values.
 
 use std::collections::BTreeSet;
-use std::slice;
 use std::sync::Arc;
 
 use concord_checker::checker::abort_check;
@@ -28,7 +27,8 @@ pub enum Shape {
     },
     /// An enum. A struct or a tuple has one variant.
     Cases(Arc<[Case]>),
-    Map(Arc<Entry>),
+    /// The shapes of the keys and of the values.
+    Map(Arc<Shape>, Arc<Shape>),
 }
 
 /// A variant of an enum.
@@ -37,13 +37,6 @@ pub struct Case {
     pub(crate) name: &'static str,
     /// The name and the shape of each field. The fields of a tuple have empty names.
     pub(crate) fields: Vec<(&'static str, Shape)>,
-}
-
-/// The shapes of a map's keys and values.
-#[derive(Debug, PartialEq)]
-pub struct Entry {
-    pub(crate) key: Shape,
-    pub(crate) value: Shape,
 }
 
 /// The values that random integers take.
@@ -55,21 +48,25 @@ pub(crate) enum Spread {
     Extreme,
 }
 
+/// Returns an integer within a range, and is told whether it is a tag.
+type Choose<'a> = &'a mut dyn FnMut(bool, i128, i128) -> i128;
+
 impl Case {
     pub(crate) fn shapes(&self) -> impl Iterator<Item = &Shape> {
         self.fields.iter().map(|(_, shape)| shape)
+    }
+
+    fn cardinality(&self) -> usize {
+        let fields = self.shapes().map(Shape::cardinality);
+        fields.fold(1, usize::saturating_mul)
     }
 }
 
 impl Shape {
     /// Returns the shape of an enum, from the name and the fields of each variant.
     pub fn of_cases(cases: Vec<(&'static str, Vec<(&'static str, Shape)>)>) -> Self {
-        Shape::Cases(
-            cases
-                .into_iter()
-                .map(|(name, fields)| Case { name, fields })
-                .collect(),
-        )
+        let case = |(name, fields)| Case { name, fields };
+        Shape::Cases(cases.into_iter().map(case).collect())
     }
 
     pub(crate) fn of_map<K: Data, V: Data + Default>() -> Self {
@@ -79,25 +76,17 @@ impl Shape {
                 std::any::type_name::<V>()
             ));
         }
-        Shape::Map(Arc::new(Entry {
-            key: K::shape(),
-            value: V::shape(),
-        }))
+        Shape::Map(K::shape().into(), V::shape().into())
     }
 
     /// Returns the number of values, which saturates.
-    pub(crate) fn cardinality(&self) -> u64 {
+    pub(crate) fn cardinality(&self) -> usize {
         match self {
-            Shape::Int { min, max } => u64::try_from(max - min + 1).unwrap_or(u64::MAX),
-            Shape::Map(_) => u64::MAX,
-            Shape::Cases(cases) => {
-                let of_case = |case: &Case| {
-                    case.shapes()
-                        .map(Self::cardinality)
-                        .fold(1, u64::saturating_mul)
-                };
-                cases.iter().map(of_case).fold(0, u64::saturating_add)
-            }
+            Shape::Int { min, max } => usize::try_from(max - min + 1).unwrap_or(usize::MAX),
+            Shape::Map(..) => usize::MAX,
+            Shape::Cases(cases) => cases
+                .iter()
+                .fold(0, |sum, it| it.cardinality().saturating_add(sum)),
         }
     }
 
@@ -111,99 +100,68 @@ impl Shape {
         }
     }
 
-    /// Builds a value whose maps have at most `entries` entries. `choose` returns an integer within a range, and is
-    /// told whether it is a tag.
-    pub(crate) fn generate(
-        &self,
-        entries: usize,
-        choose: &mut dyn FnMut(bool, i128, i128) -> i128,
-    ) -> Value {
+    /// Builds a value whose maps have at most `entries` entries.
+    pub(crate) fn generate(&self, entries: usize, choose: Choose<'_>) -> Value {
         match self {
             Shape::Int { min, max } => Value::Int(Term::Int(choose(false, *min, *max))),
-            Shape::Map(entry) => Value::of_entries((0..entries).map(|_| {
-                (
-                    entry.key.generate(entries, choose),
-                    entry.value.generate(entries, choose),
-                )
-            })),
+            Shape::Map(keys, values) => {
+                let entry = |_| [keys, values].map(|it| it.generate(entries, choose)).into();
+                Value::of_entries((0..entries).map(entry))
+            }
             Shape::Cases(cases) => {
-                let tag = if cases.len() > 1 {
-                    choose(true, 0, cases.len() as i128 - 1) as usize
-                } else {
-                    0
-                };
-                let all = cases.iter().map(|case| {
-                    case.shapes()
-                        .map(|shape| shape.generate(entries, choose))
-                        .collect()
-                });
-                Value::Case(tag, Vec::from_iter(all).swap_remove(tag))
+                let last = cases.len() as i128 - 1;
+                let tag = if last > 0 { choose(true, 0, last) } else { 0 } as usize;
+                // The other variants are built too, because a model has inputs for their fields.
+                let mut field = |shape: &Shape| shape.generate(entries, choose);
+                let all = cases.iter().map(|it| it.shapes().map(&mut field).collect());
+                Value::Case(tag, all.collect::<Vec<_>>().swap_remove(tag))
             }
         }
     }
 
-    pub(crate) fn random(
-        &self,
-        max_entries: usize,
-        spread: Spread,
-        random: &mut ChaCha8Rng,
-    ) -> Value {
-        let entries = random.random_range(0..=max_entries);
+    /// Returns a random value whose maps have at most `entries` entries.
+    pub(crate) fn random(&self, entries: usize, spread: Spread, random: &mut ChaCha8Rng) -> Value {
+        let entries = random.random_range(0..=entries);
         self.generate(entries, &mut |is_tag, min, max| match spread {
             _ if is_tag => random.random_range(min..=max),
             Spread::Below(end) => random.random_range(0..end as i128).min(max),
             Spread::Extreme if random.random_ratio(3, 4) => random.random_range(0..4),
             Spread::Extreme => {
                 let power = 1 << random.random_range(2..64);
-                let extremes = [
-                    min,
-                    min + 1,
-                    -1,
-                    max - 1,
-                    max,
-                    max,
-                    power - 1,
-                    power,
-                    power + 1,
-                ];
+                let ends = [min, min + 1, -1, max - 1, max, max];
+                let extremes = [&ends[..], &[power - 1, power, power + 1]].concat();
                 extremes
                     .choose(random)
-                    .map_or(0, |value| *value)
-                    .clamp(min, max)
+                    .map_or(0, |it| min.max(*it).min(max))
             }
         })
     }
 
-    /// Returns the value at this position in an enumeration of those without maps and negative integers. The only value
-    /// of a type is at every position, because it is the id of all anonymous replicas.
+    /// Returns the value at this position in an enumeration, in which maps are empty and negative integers come last.
+    /// The only value of a type is at every position, because it is the id of all anonymous replicas.
     pub(crate) fn nth(&self, index: usize) -> Option<Value> {
-        let index = if self.cardinality() == 1 { 0 } else { index };
-        self.first_values(index + 1).into_iter().nth(index)
-    }
-
-    fn first_values(&self, count: usize) -> Vec<Value> {
-        match self {
-            Shape::Int { max, .. } => (0..=*max)
-                .take(count)
-                .map(|int| Value::Int(Term::Int(int)))
-                .collect(),
-            Shape::Map(_) => vec![Value::of_entries([].into_iter())],
-            Shape::Cases(cases) => {
-                let values = cases.iter().enumerate().flat_map(|(tag, case)| {
-                    let all = case.shapes().fold(vec![Vec::new()], |all, shape| {
-                        let last = shape.first_values(count);
-                        let longer = all.iter().flat_map(|first| {
-                            last.iter()
-                                .map(|last| [first, slice::from_ref(last)].concat())
-                        });
-                        longer.take(count).collect()
-                    });
-                    all.into_iter()
-                        .map(move |fields| Value::Case(tag, fields.into()))
-                });
-                values.take(count).collect()
+        let count = self.cardinality();
+        let mut rest = (index < count || count == 1).then(|| index % count)?;
+        let cases = match self {
+            Shape::Int { min, max } => {
+                let int = (rest as i128 - min) % (max - min + 1) + min;
+                return Some(Value::Int(Term::Int(int)));
             }
+            Shape::Map(..) => return Some(Value::of_entries([])),
+            Shape::Cases(cases) => cases,
+        };
+        let mut tag = 0;
+        while rest >= cases[tag].cardinality() {
+            rest -= cases[tag].cardinality();
+            tag += 1;
         }
+        // The fields are the digits of the rest.
+        let mut fields = Vec::new();
+        for (_, shape) in cases[tag].fields.iter().rev() {
+            fields.insert(0, shape.nth(rest % shape.cardinality())?);
+            rest /= shape.cardinality();
+        }
+        Some(Value::Case(tag, fields.into()))
     }
 
     /// Returns the operations of a bounded search: up to `count` values whose integers are below `end`.
@@ -224,6 +182,6 @@ impl Shape {
                 values.insert(self.random(1, spread, random));
             }
         }
-        Vec::from_iter(values)
+        values.into_iter().collect()
     }
 }

@@ -18,9 +18,12 @@ use crate::execution::Execution;
 use crate::proof::Proof;
 use crate::prover::{self, catch_abort};
 use crate::report::{Report, Verdict};
+use crate::text::Program;
 
 /// The factor by which `--budget full` enlarges the native checks.
 const FULL_EFFORT: usize = 50;
+
+const LISTED: &str = "the caller names a listed variant";
 
 /// A proof with the documentation of its variants.
 struct Registered {
@@ -30,48 +33,34 @@ struct Registered {
 
 impl From<Proof> for Box<dyn Subject> {
     fn from(proof: Proof) -> Self {
-        let variants = proof
-            .text
-            .variants
-            .iter()
-            .map(|(name, statement, _)| Variant::mutant(name, &[], statement));
-        Box::new(Registered {
-            variants: variants.collect(),
-            proof,
-        })
+        let variants = proof.text.variants.iter();
+        let variants = variants.map(|(name, summary, _)| Variant::mutant(name, &[], summary));
+        let variants = variants.collect();
+        Box::new(Registered { proof, variants })
     }
 }
 
 impl Registered {
-    fn proof(&self, variant: Option<&str>) -> Option<Proof> {
-        let mut all = self
-            .proof
-            .variants()
+    fn proof(&self, variant: Option<&str>) -> Result<Proof, String> {
+        let variant = variant.unwrap_or(CORRECT);
+        let mut all = [self.proof.clone()]
             .into_iter()
-            .chain([self.proof.clone()]);
-        all.find(|proof| proof.variant.unwrap_or(CORRECT) == variant.unwrap_or(CORRECT))
+            .chain(self.proof.variants());
+        let found = all.find(|proof| proof.variant == variant);
+        found.ok_or_else(|| format!("{} has no variant `{variant}`", self.proof.name))
     }
 
     /// Returns the model of the bounded search, for the commands that need a state space.
     fn model(&self, variant: Option<&str>) -> Named {
-        let text = self
-            .proof(variant)
-            .expect("the caller names a listed variant")
-            .text;
-        erased_model_with(
-            self.proof.name,
-            move |_| Check::declared(Execution::bounded(&Arc::new(text.program()))),
-            Vec::new(),
-        )
+        let text = self.proof(variant).expect(LISTED).text;
+        let check = move |_| Check::declared(Execution::bounded(&Arc::new(Program::new(&text))));
+        erased_model_with(self.proof.name, check, Vec::new())
     }
 
     fn execution(&self, recorded: &Counterexample) -> Result<Execution, String> {
-        let proof = self.proof(Some(&recorded.variant));
-        let proof = proof
-            .ok_or_else(|| format!("{} has no variant `{}`", self.proof.name, recorded.variant))?;
-        let execution =
-            Execution::recorded(&Arc::new(catch_abort(|| proof.text.program())?), recorded);
-        execution
+        let text = self.proof(Some(&recorded.variant))?.text;
+        let program = Arc::new(catch_abort(|| Program::new(&text))?);
+        Execution::recorded(&program, recorded)
             .ok_or_else(|| "the saved ids or operations do not have the current types".to_owned())
     }
 }
@@ -111,32 +100,24 @@ impl Subject for Registered {
         observer: &dyn Observer,
     ) -> Outcome {
         let started = Instant::now();
-        let mut proof = self
-            .proof(variant)
-            .expect("the caller names a listed variant");
-        proof.settings.effort *= if budget == Budget::Full {
-            FULL_EFFORT
-        } else {
-            1
-        };
+        let mut proof = self.proof(variant).expect(LISTED);
+        if budget == Budget::Full {
+            proof.effort *= FULL_EFFORT;
+        }
         let report = prover::run(&proof, limits);
         if let Some(why) = &report.error {
             observer.notice(&Notice::Invalid(why.clone()));
         }
-        let searched = report.search.clone().map(|(assurance, ..)| assurance);
         // A proof can be stopped before its search has ended.
-        let stopped = report
-            .stop
-            .map(|_| Assurance::new(Default::default(), Comparison::Exact));
-        if let Some(mut assurance) = searched.or(stopped) {
+        let stopped = |_| Assurance::new(Default::default(), Comparison::Exact);
+        if let Some(mut assurance) = report.assurance.clone().or(report.stop.map(stopped)) {
             assurance.restrictions.clone_from(&report.restrictions);
             assurance.warnings.clone_from(&report.warnings);
             assurance.induction = Some(report.induction.clone());
             observer.finished(&assurance);
         }
-        let run = run_of(&proof, &report, started.elapsed().as_secs_f64());
         Outcome {
-            run,
+            run: run_of(&proof, &report, started.elapsed().as_secs_f64()),
             counterexamples: Vec::from_iter(report.violation.map(|saved| saved.counterexample)),
             stop: report.stop,
         }
@@ -155,11 +136,13 @@ impl Subject for Registered {
             Ok(execution) => execution,
             Err(why) => return Reproduction::unusable(why),
         };
-        match execution.last_state() {
-            (steps, Some((property, cause))) if property != recorded.property => {
+        let script = execution.script();
+        let violation = execution.violation(script);
+        match violation.filter(|(found, _)| script.starts_with(found.script())) {
+            Some((found, cause)) if found.property != recorded.property => {
                 Reproduction::OtherViolation {
-                    step: steps.checked_sub(1),
-                    property: property.to_owned(),
+                    step: found.script().len().checked_sub(1),
+                    property: found.property.to_owned(),
                     cause: Some(cause),
                 }
             }
@@ -207,8 +190,8 @@ fn run_of(proof: &Proof, report: &Report, seconds: f64) -> Run {
             fairness: None,
             verdict: found.map_or(if is_proved { Holds } else { Unknown }, |_| Violated),
             expected: match proof.variant {
-                None => Some(Holds),
-                Some(_) => (found.is_some() || violation.is_none()).then_some(Violated),
+                CORRECT => Some(Holds),
+                _ => (found.is_some() || violation.is_none()).then_some(Violated),
             },
             counterexample: found.map(|found| Reference {
                 length: found.steps.len(),
@@ -216,20 +199,16 @@ fn run_of(proof: &Proof, report: &Report, seconds: f64) -> Run {
             }),
         }
     });
-    let (transitions, depth) = report
-        .search
-        .as_ref()
-        .map_or((0, 0), |search| (search.1, search.2));
     Run {
         system: proof.name.split('/').next().unwrap_or_default().to_owned(),
         model: proof.name.to_owned(),
-        variant: proof.variant.unwrap_or(CORRECT).to_owned(),
+        variant: proof.variant.to_owned(),
         bounds: Bounds::new(),
         strategy: Strategy::Induction.name().to_owned(),
         threads: 1,
         states: report.induction.searched,
-        transitions,
-        depth,
+        transitions: report.transitions,
+        depth: report.depth,
         complete: is_proved,
         seconds,
         states_per_second: (report.induction.searched as f64 / seconds) as u64,

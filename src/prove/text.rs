@@ -5,14 +5,13 @@ use std::collections::BTreeSet;
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 
-use crate::comparison::summarize;
+use crate::context::{Context, Inputs};
 use crate::coverage::Module;
 use crate::data::Data;
 use crate::property::EQUIVALENT;
 use crate::prover::catch_abort;
 use crate::search::REPLICAS;
 use crate::shape::{Shape, Spread};
-use crate::symbolic::term::Term;
 use crate::traits::{OpBased, StateBased, StateMachine};
 use crate::value::Value;
 
@@ -29,223 +28,117 @@ pub trait Provable {
     fn text() -> Text;
 }
 
-/// The methods of a provable type that other modules can call without changing a state.
-pub trait Queries {
-    fn all_queries() -> QueryList;
+/// The native or the symbolic form of a provable type.
+pub trait Form {
+    fn form() -> Functions;
 }
 
-type Names = &'static [&'static str];
-
-/// The name of each query, and its function if a proof can call it.
-pub type QueryList = Vec<(&'static str, Option<Function>)>;
+/// The methods of a rule's trait, and each query if its parameters are `Data`.
+pub type Functions = (Vec<Function>, Vec<Option<Function>>);
 
 /// The proof rule of a type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Rule {
+pub enum Rule {
     StateBased,
     OpBased,
     StateMachine,
 }
 
-/// The native and the symbolic form of a type. They are built within a proof, because an unsupported type aborts it.
+/// The description of a provable type, which the attribute generates.
 #[derive(Clone)]
 pub struct Text {
-    pub(crate) rule: Rule,
-    pub(crate) module: &'static Module,
+    pub rule: Rule,
+    pub module: &'static Module,
     /// The methods of the rule's trait that the type defines.
-    written: Names,
-    forms: [fn() -> Vec<Function>; 2],
-    queries: [fn() -> QueryList; 2],
+    pub written: &'static [&'static str],
+    /// The native and the symbolic form. They are built within a proof, because an unsupported type aborts it.
+    pub forms: [fn() -> Functions; 2],
     /// The name, the description and the text of each variant.
-    pub(crate) variants: Vec<(&'static str, &'static str, Text)>,
+    pub variants: Vec<(&'static str, &'static str, Text)>,
 }
 
 /// One form of a method.
 pub struct Function {
-    pub(crate) name: &'static str,
-    pub(crate) parameters: Vec<(&'static str, Shape)>,
-    pub(crate) result: Shape,
-    pub(crate) call: fn(&[Value]) -> Value,
+    pub name: &'static str,
+    pub parameters: Vec<(&'static str, Shape)>,
+    pub result: Shape,
+    pub call: fn(&[Value]) -> Value,
 }
 
 /// The functions of a [`Text`].
 pub(crate) struct Program {
     pub(crate) rule: Rule,
+    pub(crate) written: &'static [&'static str],
     pub(crate) native: Vec<Function>,
     pub(crate) symbolic: Vec<Function>,
     pub(crate) state: Shape,
     pub(crate) id: Shape,
     pub(crate) op: Shape,
-    written: Names,
-    pub(crate) queries: Vec<Query>,
-    /// The queries that a proof does not run, each with the reason.
-    pub(crate) skipped: Vec<(&'static str, &'static str)>,
-}
-
-/// A query whose functions are among those of a [`Program`].
-pub(crate) struct Query {
-    pub(crate) name: &'static str,
-    /// The arguments, after the state, with which executions call it.
-    pub(crate) samples: BTreeSet<Vec<Value>>,
+    /// The name of each query, and the arguments after the state with which executions call it.
+    pub(crate) queries: Vec<(&'static str, BTreeSet<Vec<Value>>)>,
+    /// The queries that have too many paths.
+    pub(crate) skipped: Vec<&'static str>,
 }
 
 impl Function {
-    /// Returns the function of a query, if all of its parameters have shapes. Its result is not needed.
-    pub fn query(
-        name: &'static str,
-        parameters: Vec<(&'static str, Option<Shape>)>,
-        call: fn(&[Value]) -> Value,
-    ) -> Option<Self> {
-        let parameters = parameters
-            .into_iter()
-            .map(|(name, shape)| Some((name, shape?)));
-        Some(Self {
-            name,
-            parameters: parameters.collect::<Option<_>>()?,
-            result: <()>::shape(),
-            call,
-        })
+    pub(crate) fn shapes(&self) -> impl Iterator<Item = &Shape> {
+        self.parameters.iter().map(|(_, shape)| shape)
     }
 }
 
 impl Program {
-    /// Returns whether the type defines this method of its rule's trait.
-    pub(crate) fn is_written(&self, method: &str) -> bool {
-        self.written.contains(&method)
+    pub(crate) fn new(text: &Text) -> Self {
+        let [(native, native_queries), (symbolic, queries)] = text.forms.map(|form| form());
+        let parameters = &find(&native, "precondition").parameters;
+        let [state, id, op] = [0, 1, 2].map(|at| parameters[at].1.clone());
+        let mut program = Self {
+            rule: text.rule,
+            written: text.written,
+            native,
+            symbolic,
+            state,
+            id,
+            op,
+            queries: Vec::new(),
+            skipped: Vec::new(),
+        };
+        if !text.written.contains(&EQUIVALENT) {
+            // States are then compared directly, which needs no paths.
+            program.native.retain(|it| it.name != EQUIVALENT);
+            program.symbolic.retain(|it| it.name != EQUIVALENT);
+        }
+        let queries = native_queries.into_iter().zip(queries);
+        for (native, symbolic) in queries.filter_map(|(native, symbolic)| native.zip(symbolic)) {
+            // A query whose symbolic form does not end may not end natively either.
+            let mut context = Context::new(&program, Inputs::Unbounded);
+            if catch_abort(|| context.summarize(&symbolic)).is_err() {
+                program.skipped.push(native.name);
+                continue;
+            }
+            program.queries.push((native.name, samples(&native)));
+            program.native.push(native);
+            program.symbolic.push(symbolic);
+        }
+        program
     }
 
     /// Returns whether replicas have no ids to tell them apart.
     pub(crate) fn is_anonymous(&self) -> bool {
         self.id.cardinality() == 1
     }
-
-    /// Returns whether an operation has this tag, if one is given.
-    pub(crate) fn has_tag(&self, op: &Value, tag: Option<usize>) -> Term {
-        tag.map_or(Term::TRUE, |tag| {
-            self.op.flatten(op)[0].equals(Term::index(tag))
-        })
-    }
 }
 
-impl Query {
-    fn of(function: &Function) -> Self {
-        let random = &mut ChaCha8Rng::seed_from_u64(0);
-        let mut samples = BTreeSet::new();
-        for index in 0..SAMPLES {
-            let arguments = function.parameters[1..].iter().map(|(_, shape)| {
-                // The small values are the ids of a bounded search.
-                let small = shape.nth(index).filter(|_| index < REPLICAS);
-                small.unwrap_or_else(|| shape.random(2, Spread::Extreme, random))
-            });
-            samples.insert(arguments.collect());
-        }
-        Self {
-            name: function.name,
-            samples,
-        }
-    }
-}
-
-impl Text {
-    /// Returns the text of a state-based type `N`, whose symbolic form is `S`.
-    pub fn state_based<N: StateBased + Queries, S: StateBased + Queries>(
-        module: &'static Module,
-        written: Names,
-    ) -> Self {
-        Self::new::<N, S>(
-            Rule::StateBased,
-            module,
-            written,
-            [state_based::<N>, state_based::<S>],
-        )
-    }
-
-    /// Returns the text of an operation-based type `N`, whose symbolic form is `S`.
-    pub fn op_based<N: OpBased + Queries, S: OpBased + Queries>(
-        module: &'static Module,
-        written: Names,
-    ) -> Self {
-        Self::new::<N, S>(
-            Rule::OpBased,
-            module,
-            written,
-            [op_based::<N>, op_based::<S>],
-        )
-    }
-
-    /// Returns the text of a state machine `N`, whose symbolic form is `S`.
-    pub fn state_machine<N: StateMachine + Queries, S: StateMachine + Queries>(
-        module: &'static Module,
-        written: Names,
-    ) -> Self {
-        Self::new::<N, S>(
-            Rule::StateMachine,
-            module,
-            written,
-            [state_machine::<N>, state_machine::<S>],
-        )
-    }
-
-    fn new<N: Queries, S: Queries>(
-        rule: Rule,
-        module: &'static Module,
-        written: Names,
-        forms: [fn() -> Vec<Function>; 2],
-    ) -> Self {
-        Self {
-            rule,
-            module,
-            written,
-            forms,
-            queries: [N::all_queries, S::all_queries],
-            variants: Vec::new(),
-        }
-    }
-
-    /// Sets the name, the description and the text of each variant.
-    #[must_use]
-    pub fn with_variants(self, variants: Vec<(&'static str, &'static str, Text)>) -> Self {
-        Self { variants, ..self }
-    }
-
-    pub(crate) fn program(&self) -> Program {
-        let [mut native, mut symbolic] = self.forms.map(|form| form());
-        for form in [&mut native, &mut symbolic] {
-            // States are then compared directly, which needs no paths.
-            form.retain(|function| {
-                function.name != EQUIVALENT || self.written.contains(&EQUIVALENT)
-            });
-        }
-        let parameters = &find(&native, "precondition").parameters;
-        let [state, id, op] = [0, 1, 2].map(|at| parameters[at].1.clone());
-        let mut program = Program {
-            rule: self.rule,
-            native,
-            symbolic,
-            state,
-            id,
-            op,
-            written: self.written,
-            queries: Vec::new(),
-            skipped: Vec::new(),
-        };
-        let [native, symbolic] = self.queries.map(|queries| queries());
-        for ((name, native), (_, symbolic)) in native.into_iter().zip(symbolic) {
-            let Some((native, symbolic)) = native.zip(symbolic) else {
-                program.skipped.push((name, "a proof cannot call it"));
-                continue;
-            };
-            // A query whose symbolic form does not end may not end natively either.
-            if catch_abort(|| summarize(&program, &symbolic)).is_err() {
-                program.skipped.push((name, "it has too many paths"));
-                continue;
-            }
-            program.queries.push(Query::of(&native));
-            program.native.push(native);
-            program.symbolic.push(symbolic);
-        }
-        program
-    }
+fn samples(query: &Function) -> BTreeSet<Vec<Value>> {
+    let random = &mut ChaCha8Rng::seed_from_u64(0);
+    let sample = |index| {
+        let arguments = query.shapes().skip(1).map(|shape| {
+            // The small values are the ids of a bounded search.
+            let small = shape.nth(index).filter(|_| index < REPLICAS);
+            small.unwrap_or_else(|| shape.random(2, Spread::Extreme, random))
+        });
+        arguments.collect()
+    };
+    (0..SAMPLES).map(sample).collect()
 }
 
 pub(crate) fn find<'a>(form: &'a [Function], name: &str) -> &'a Function {
@@ -273,7 +166,8 @@ fn changed<T>(mut state: T, change: impl FnOnce(&mut T)) -> T {
     state
 }
 
-fn state_based<T: StateBased>() -> Vec<Function> {
+/// Returns the methods of a state-based type.
+pub fn state_based<T: StateBased>() -> Vec<Function> {
     functions! {
         default() -> T = T::default();
         update(state: T, me: T::Id, op: T::Op) -> T = changed(state, |state| state.update(me, &op));
@@ -287,7 +181,8 @@ fn state_based<T: StateBased>() -> Vec<Function> {
     }
 }
 
-fn op_based<T: OpBased>() -> Vec<Function> {
+/// Returns the methods of an operation-based type.
+pub fn op_based<T: OpBased>() -> Vec<Function> {
     functions! {
         default() -> T = T::default();
         prepare(state: T, me: T::Id, op: T::Op) -> T::Message = state.prepare(me, &op);
@@ -301,8 +196,8 @@ fn op_based<T: OpBased>() -> Vec<Function> {
     }
 }
 
-/// A state machine is one replica, whose id is the empty tuple.
-fn state_machine<T: StateMachine>() -> Vec<Function> {
+/// Returns the methods of a state machine, which is one replica whose id is the empty tuple.
+pub fn state_machine<T: StateMachine>() -> Vec<Function> {
     functions! {
         default() -> T = T::default();
         update(state: T, _me: (), op: T::Op) -> T = changed(state, |state| state.update(&op));

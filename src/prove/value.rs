@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
+use std::iter::zip;
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 
 use crate::data::Data;
-use crate::shape::{LIST, Shape};
+use crate::shape::{Case, LIST, Shape};
 use crate::symbolic::term::Term;
 
 /// A value of some [`Shape`]. A native value has only constant terms, and no `Leaves`.
@@ -24,14 +25,11 @@ pub enum Value {
 
 impl Value {
     /// Returns the map with these entries. A later entry replaces an earlier one with its key.
-    pub(crate) fn of_entries(entries: impl Iterator<Item = (Value, Value)>) -> Self {
+    pub(crate) fn of_entries(entries: impl IntoIterator<Item = (Value, Value)>) -> Self {
         let mut map = BTreeMap::new();
         map.extend(entries);
-        Value::Entries(
-            map.into_iter()
-                .filter(|(_, value)| !value.is_zero())
-                .collect(),
-        )
+        map.retain(|_, value: &mut Value| !value.is_zero());
+        Value::Entries(map.into_iter().collect())
     }
 
     /// Returns the tag and the fields of a variant.
@@ -72,43 +70,38 @@ impl Shape {
         fmt::from_fn(move |f| self.format(value, f))
     }
 
+    pub(crate) fn text(&self, value: &Value) -> String {
+        format!("{:?}", self.show(value))
+    }
+
     fn format(&self, value: &Value, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let entries = value.entries().iter();
-        match self {
-            Shape::Int { .. } => value.int().unwrap_or_default().fmt(f),
-            Shape::Map(entry) if entry.value == bool::shape() => f
-                .debug_set()
-                .entries(entries.map(|(key, _)| entry.key.show(key)))
-                .finish(),
-            Shape::Map(entry) => {
-                let entries =
-                    entries.map(|(key, value)| (entry.key.show(key), entry.value.show(value)));
-                f.debug_map().entries(entries).finish()
-            }
-            Shape::Cases(cases) => {
-                let (tag, values) = value.case();
-                let case = &cases[tag];
-                let fields = case.fields.iter().zip(values);
-                let fields = fields.map(|((name, shape), value)| (*name, shape.show(value)));
-                if case.name == LIST {
-                    f.debug_list()
-                        .entries(fields.map(|(_, value)| value))
-                        .finish()
-                } else if case.name.is_empty() && values.is_empty() {
-                    ().fmt(f)
-                } else if case.fields.iter().all(|(name, _)| name.is_empty()) {
-                    fields
-                        .fold(&mut f.debug_tuple(case.name), |all, (_, value)| {
-                            all.field(&value)
-                        })
-                        .finish()
-                } else {
-                    fields
-                        .fold(&mut f.debug_struct(case.name), |all, (name, value)| {
-                            all.field(name, &value)
-                        })
-                        .finish()
+        let (tag, values) = value.case();
+        let case = match self {
+            Shape::Int { .. } => return value.int().unwrap_or_default().fmt(f),
+            Shape::Map(keys, values) => {
+                let entries = value.entries().iter();
+                let entries = entries.map(|(key, value)| (keys.show(key), values.show(value)));
+                if **values == bool::shape() {
+                    return f.debug_set().entries(entries.map(|it| it.0)).finish();
                 }
+                return f.debug_map().entries(entries).finish();
+            }
+            Shape::Cases(cases) => &cases[tag],
+        };
+        let shown = zip(case.shapes(), values).map(|(shape, value)| shape.show(value));
+        match (case.name, case.fields.first()) {
+            (LIST, _) => f.debug_list().entries(shown).finish(),
+            ("", None) => ().fmt(f),
+            (name, None | Some(("", _))) => {
+                let tuple = &mut f.debug_tuple(name);
+                shown.fold(tuple, |all, value| all.field(&value)).finish()
+            }
+            (name, _) => {
+                let record = &mut f.debug_struct(name);
+                let fields = zip(&case.fields, shown);
+                fields
+                    .fold(record, |all, it| all.field(it.0.0, &it.1))
+                    .finish()
             }
         }
     }
@@ -118,18 +111,13 @@ impl Shape {
     pub(crate) fn to_json(&self, value: &Value) -> Json {
         match self {
             Shape::Int { .. } => json!(value.int()),
-            Shape::Map(entry) => {
-                let entries = value.entries().iter();
-                entries
-                    .map(|(key, value)| json!([entry.key.to_json(key), entry.value.to_json(value)]))
-                    .collect()
+            Shape::Map(keys, values) => {
+                let pair = |(key, value): &_| json!([keys.to_json(key), values.to_json(value)]);
+                value.entries().iter().map(pair).collect()
             }
             Shape::Cases(cases) => {
                 let (tag, values) = value.case();
-                let fields = cases[tag]
-                    .shapes()
-                    .zip(values)
-                    .map(|(shape, value)| shape.to_json(value));
+                let fields = zip(cases[tag].shapes(), values).map(|(shape, it)| shape.to_json(it));
                 [json!(cases[tag].name)].into_iter().chain(fields).collect()
             }
         }
@@ -139,27 +127,19 @@ impl Shape {
     pub(crate) fn parse(&self, json: &Json) -> Option<Value> {
         Some(match self {
             Shape::Int { min, max } => {
-                let int = json
-                    .as_number()?
-                    .as_i128()
-                    .filter(|int| (min..=max).contains(&int))?;
-                Value::Int(Term::Int(int))
+                let int = json.as_number()?.as_i128();
+                Value::Int(Term::Int(int.filter(|int| (min..=max).contains(&int))?))
             }
-            Shape::Map(entry) => {
-                let entries = json.as_array()?.iter();
-                let entries =
-                    entries.map(|pair| entry.key.parse(&pair[0]).zip(entry.value.parse(&pair[1])));
-                Value::of_entries(entries.collect::<Option<Vec<_>>>()?.into_iter())
+            Shape::Map(keys, values) => {
+                let entry = |pair: &Json| keys.parse(&pair[0]).zip(values.parse(&pair[1]));
+                let entries: Option<Vec<_>> = json.as_array()?.iter().map(entry).collect();
+                Value::of_entries(entries?)
             }
             Shape::Cases(cases) => {
                 let (name, fields) = json.as_array()?.split_first()?;
-                let tag = cases
-                    .iter()
-                    .position(|case| *name == case.name && case.fields.len() == fields.len())?;
-                let fields = cases[tag]
-                    .shapes()
-                    .zip(fields)
-                    .map(|(shape, json)| shape.parse(json));
+                let fits = |case: &Case| *name == case.name && case.fields.len() == fields.len();
+                let tag = cases.iter().position(fits)?;
+                let fields = zip(cases[tag].shapes(), fields).map(|(shape, it)| shape.parse(it));
                 Value::Case(tag, fields.collect::<Option<_>>()?)
             }
         })

@@ -53,9 +53,8 @@ impl Stamped {
     /// Counts one more message of `replica`.
     fn tick(&mut self, replica: Term) {
         for (at, count) in self.clock.iter_mut().enumerate() {
-            *count = replica
-                .equals(Term::index(at))
-                .select(count.plus(Term::Int(1)), *count);
+            let is_author = replica.equals(Term::index(at));
+            *count = is_author.select(count.plus(Term::Int(1)), *count);
         }
     }
 }
@@ -63,15 +62,13 @@ impl Stamped {
 impl World {
     pub(crate) fn new(context: &mut Context<'_>, ids: &[Value]) -> Self {
         let value = context.call("default", &[]);
-        ids.iter()
-            .for_each(|id| context.check_hints(&value, id, &value));
+        for id in ids {
+            context.check_hints(&value, id, &value);
+        }
         context.check_queries(&value);
-        let replica = Stamped {
-            clock: vec![Term::ZERO; ids.len()],
-            value,
-        };
+        let clock = vec![Term::ZERO; ids.len()];
         Self {
-            replicas: vec![replica; ids.len()],
+            replicas: vec![Stamped { clock, value }; ids.len()],
             sent: Vec::new(),
         }
     }
@@ -86,110 +83,72 @@ impl World {
             self.receive(context, &replica, step)
         });
         let (applied, message) = context.when(step.is_operation, |context| {
-            let message =
-                (rule == Rule::OpBased).then(|| context.prepared(&replica.value, &me, &step.op));
+            let call = [&replica.value, &me, &step.op];
+            let message = (rule == Rule::OpBased).then(|| context.call_allowed("prepare", call));
             let applied = match &message {
                 Some(message) => context.call("apply", &[&replica.value, message]),
-                None => context.updated(&replica.value, &me, &step.op),
+                None => context.call_allowed("update", call),
             };
-            context.check_effect(&replica.value, &me, &step.op, &applied, &next.value);
+            context.check_effect(call, &applied, &next.value);
             if let Some(message) = &message {
-                let peer = pick(
-                    step.replica,
-                    1,
-                    &Vec::from_iter((0..ids.len()).map(Term::index)),
-                    select_term,
-                );
-                self.check_commutes(context, &replica, peer, message, &applied);
+                self.check_commutes(context, step.replica, &replica, message, &applied);
             }
             (applied, message)
         });
         replica.value = select(step.is_operation, &applied, &received);
-        if let Some(message) = message {
+        if let Some(value) = message {
             replica.tick(step.is_operation.select(step.replica, step.author));
             let author = step.is_operation.select(step.replica, NOBODY);
-            self.send(
-                author,
-                Stamped {
-                    value: message,
-                    ..replica.clone()
-                },
-            );
+            let clock = replica.clock.clone();
+            self.sent.push((author, Stamped { clock, value }));
         } else if rule == Rule::StateBased {
             replica.tick(step.replica);
-            self.send(step.replica, replica.clone());
+            self.sent.push((step.replica, replica.clone()));
         }
+        self.sent.retain(|(author, _)| *author != NOBODY);
+        // The order of sending does not distinguish worlds.
+        self.sent.sort();
+        let other = if ids.len() > 1 { &next } else { &replica };
         if ids.len() > 1 {
             check(context, &replica, [&next, &last]);
             context.ensure(LEADS, &[&next.value, &peer, &replica.value]);
         }
-        context.check_hints(
-            &replica.value,
-            &me,
-            if ids.len() > 1 {
-                &next.value
-            } else {
-                &replica.value
-            },
-        );
+        context.check_hints(&replica.value, &me, &other.value);
         context.check_queries(&replica.value);
         for (at, old) in self.replicas.iter_mut().enumerate() {
             *old = Stamped::select(step.replica.equals(Term::index(at)), &replica, old);
         }
     }
 
-    fn send(&mut self, author: Term, message: Stamped) {
-        self.sent
-            .extend((author != NOBODY).then_some((author, message)));
-        // The order of sending does not distinguish worlds.
-        self.sent.sort();
-    }
-
     /// Assumes that the step's message can arrive, and returns the state after it.
     fn receive(&self, context: &mut Context<'_>, replica: &Stamped, step: &Step) -> Value {
         let rule = context.program.rule;
-        let (can_arrive, message) = self.message(rule, replica, step.author, step.number);
+        let (can_arrive, message) = self.message(rule, replica, [step.author, step.number]);
         context.assume(can_arrive);
-        let function = if rule == Rule::OpBased {
-            "apply"
-        } else {
-            "merge"
-        };
-        message.map_or_else(
-            || replica.value.clone(),
-            |message| context.call(function, &[&replica.value, &message]),
-        )
+        match (message, rule) {
+            (None, _) => replica.value.clone(),
+            (Some(message), Rule::OpBased) => context.call("apply", &[&replica.value, &message]),
+            (Some(state), _) => context.call("merge", &[&replica.value, &state]),
+        }
     }
 
-    /// Returns whether a message exists and can arrive at a replica, and its contents.
-    fn message(
-        &self,
-        rule: Rule,
-        replica: &Stamped,
-        author: Term,
-        number: Term,
-    ) -> (Term, Option<Value>) {
+    /// Returns whether the message with an author and a number exists and can arrive at a replica, and its contents.
+    fn message(&self, rule: Rule, replica: &Stamped, id: [Term; 2]) -> (Term, Option<Value>) {
         let mut can_arrive = Term::FALSE;
         let mut message = None;
         for (sender, sent) in &self.sent {
-            let is_chosen = sender
-                .equals(author)
-                .and(sent.count(*sender).equals(number));
+            let is_chosen = Term::are_equal(&[*sender, sent.count(*sender)], &id);
             can_arrive = can_arrive.or(is_chosen);
             if is_chosen != Term::FALSE {
-                message = Some(Stamped::select(
-                    is_chosen,
-                    sent,
-                    message.as_ref().unwrap_or(sent),
-                ));
+                let earlier = message.as_ref().unwrap_or(sent);
+                message = Some(Stamped::select(is_chosen, sent, earlier));
             }
         }
-        if let (Some(message), Rule::OpBased) = (&message, rule) {
+        if let (Some(message), Rule::OpBased, [author, number]) = (&message, rule, id) {
             let mut after = replica.clone();
             after.tick(author);
-            can_arrive = can_arrive
-                .and(after.has_all_of(message))
-                .and(after.count(author).equals(number));
+            let is_next = after.count(author).equals(number);
+            can_arrive = can_arrive.and(after.has_all_of(message)).and(is_next);
         }
         (can_arrive, message.map(|message| message.value))
     }
@@ -199,13 +158,15 @@ impl World {
     fn check_commutes(
         &self,
         context: &mut Context<'_>,
+        index: Term,
         replica: &Stamped,
-        peer: Term,
         ours: &Value,
         applied: &Value,
     ) {
-        let number = replica.count(peer).plus(Term::Int(1));
-        let (can_arrive, Some(theirs)) = self.message(Rule::OpBased, replica, peer, number) else {
+        let indices: Vec<_> = (0..self.replicas.len()).map(Term::index).collect();
+        let peer = pick(index, 1, &indices, select_term);
+        let next = [peer, replica.count(peer).plus(Term::Int(1))];
+        let (can_arrive, Some(theirs)) = self.message(Rule::OpBased, replica, next) else {
             return;
         };
         context.when(can_arrive, |context| {

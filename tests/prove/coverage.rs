@@ -93,9 +93,8 @@ fn functions_that_a_proof_does_not_run_are_named() {
         report.assert_proved();
         let restrictions = [
             "proved only as this proof calls them: `Cell::store`",
-            "not covered by this proof: `Cell::reset`, `<Cell as From>::from`, `Cell::before` (a proof cannot call it), \
-             `Cell::digits` (it has too many paths), `Cell::is_in` (a proof cannot call it), \
-             `Cell::test` (a proof cannot call it)",
+            "not covered by this proof: `Cell::before`, `Cell::is_in`, `Cell::test`, `Cell::reset`, \
+             `<Cell as From>::from`, `Cell::digits` (it has too many paths)",
         ];
         assert_eq!(report.restrictions(), restrictions);
     }
@@ -382,7 +381,7 @@ mod unchecked {
     };
 
     pub fn call() {
-        MODULE.enter(0, "");
+        MODULE.enter(0, &[]);
     }
 
     pub mod symbolic {

@@ -3,69 +3,66 @@
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
 use syn::punctuated::Punctuated;
-use syn::{Attribute, Fields, Generics, Ident, Item, Path, Token, parse_quote};
+use syn::{Attribute, Data, DeriveInput, Item, Path, Token, parse_quote};
 
-/// Returns the path of each derived trait.
-pub(crate) fn derive_paths(attributes: &[Attribute]) -> impl Iterator<Item = Path> {
-    let lists = attributes
-        .iter()
-        .filter(|attribute| attribute.path().is_ident("derive"));
-    let lists = lists.filter_map(|list| {
-        list.parse_args_with(Punctuated::<Path, Token![,]>::parse_terminated)
-            .ok()
-    });
-    lists.flatten()
-}
+use crate::tokens::{mentions, text_of};
 
-/// Returns the last segment of each derived trait's path.
-pub(crate) fn derives(attributes: &[Attribute]) -> Vec<Ident> {
-    derive_paths(attributes)
-        .filter_map(|path| Some(path.segments.last()?.ident.clone()))
-        .collect()
-}
-
-/// Returns the name, the parameters and the derived traits of a struct or an enum.
-pub(crate) fn declaration(item: &Item) -> Option<(&Ident, &Generics, Vec<Ident>)> {
-    match item {
-        Item::Struct(item) => Some((&item.ident, &item.generics, derives(&item.attrs))),
-        Item::Enum(item) => Some((&item.ident, &item.generics, derives(&item.attrs))),
+/// Returns the declaration of a struct or an enum.
+pub(crate) fn declaration(item: &Item) -> Option<DeriveInput> {
+    match item.clone() {
+        Item::Struct(item) => Some(item.into()),
+        Item::Enum(item) => Some(item.into()),
         _ => None,
     }
 }
 
+/// Returns the path of each derived trait.
+pub(crate) fn derived(attributes: &[Attribute]) -> impl Iterator<Item = Path> {
+    let lists = attributes.iter().filter(|it| it.path().is_ident("derive"));
+    let parser = Punctuated::<Path, Token![,]>::parse_terminated;
+    lists.flat_map(move |list| list.parse_args_with(parser).unwrap_or_default())
+}
+
+pub(crate) fn derives(declared: &DeriveInput, name: &str) -> bool {
+    derived(&declared.attrs).any(|path| mentions(&path.segments.last(), &[name]))
+}
+
 /// Returns the implementations for a type that derives `PartialEq`. The prover compares values field by field, so a
 /// handwritten equality or order would disagree with it.
-pub(crate) fn implement(item: &Item) -> TokenStream {
-    let Some((name, generics, derived)) = declaration(item) else {
-        return TokenStream::new();
-    };
-    let cases = match item {
-        Item::Struct(item) => vec![(quote!(Self), name, &item.fields)],
-        Item::Enum(item) => {
-            let cases = item.variants.iter().map(|variant| {
-                let name = &variant.ident;
-                (quote!(Self::#name), name, &variant.fields)
-            });
-            cases.collect()
+pub(crate) fn implement(item: &Item) -> Option<TokenStream> {
+    let declared = declaration(item).filter(|it| derives(it, "PartialEq"))?;
+    let mut cases = Vec::new();
+    if let Data::Struct(data) = &declared.data {
+        cases.push((quote!(Self), &declared.ident, &data.fields));
+    } else if let Data::Enum(data) = &declared.data {
+        for syn::Variant { ident, fields, .. } in &data.variants {
+            cases.push((quote!(Self::#ident), ident, fields));
         }
-        _ => Vec::new(),
-    };
-    let has = |name: &str| derived.iter().any(|derived| derived == name);
-    if !has("PartialEq") {
-        return TokenStream::new();
     }
-    let cases = Vec::from_iter(cases.into_iter().enumerate().map(Case::new));
-    let shapes = cases.iter().map(|case| &case.shape);
-    let encoders = cases.iter().map(|case| &case.encoder);
-    let decoders = cases.iter().map(|case| &case.decoder);
-    let data = header(name, generics, &quote!(__prove::Data));
-    let is_key = has("Copy") && has("Ord") && has("PartialOrd");
-    let key = is_key.then(|| header(name, generics, &quote!(__prove::Key)));
-    let key = key.iter();
-    quote! {
+    let [mut shapes, mut encoders, mut decoders] = [const { Vec::new() }; 3];
+    for (tag, (path, name, fields)) in cases.into_iter().enumerate() {
+        let members: Vec<_> = fields.members().collect();
+        let binding = |at| format_ident!("field{at}");
+        let bindings: Vec<_> = (0..fields.len()).map(binding).collect();
+        let labels = fields.iter().map(|field| text_of(&field.ident));
+        let types = fields.iter().map(|field| &field.ty);
+        let values = quote!([#(__prove::Data::to_value(#bindings)),*].into());
+        let decoded = quote!(#path { #(#members: __prove::Data::from_value(#bindings)),* });
+        let fields = quote!(vec![#((#labels, <#types as __prove::Data>::shape())),*]);
+        shapes.push(quote!((stringify!(#name), #fields)));
+        encoders.push(quote! {
+            #path { #(#members: #bindings),* } => __prove::Value::Case(#tag, #values)
+        });
+        decoders.push(quote!((#tag, [#(#bindings),*]) => #decoded));
+    }
+    let data = header(&declared, &quote!(__prove::Data));
+    let key = header(&declared, &quote!(__prove::Key));
+    let is_key = ["Copy", "Ord", "PartialOrd"].map(|it| derives(&declared, it)) == [true; 3];
+    let key = is_key.then(|| quote!(#key {}));
+    Some(quote! {
         #data {
             fn shape() -> __prove::Shape {
-                let __call = __MODULE.enter(usize::MAX, "");
+                let __call = __MODULE.enter(usize::MAX, &[]);
                 __prove::Shape::of_cases(vec![#(#shapes),*])
             }
 
@@ -78,49 +75,17 @@ pub(crate) fn implement(item: &Item) -> TokenStream {
             }
         }
 
-        #(#key {})*
-    }
+        #key
+    })
 }
 
 /// Returns `impl Trait for Name`, which requires the trait of every type parameter.
-fn header(name: &Ident, generics: &Generics, bound: &TokenStream) -> TokenStream {
-    let mut generics = generics.clone();
+fn header(declared: &DeriveInput, bound: &TokenStream) -> TokenStream {
+    let name = &declared.ident;
+    let mut generics = declared.generics.clone();
     for parameter in generics.type_params_mut() {
         parameter.bounds.push(parse_quote!(#bound));
     }
     let (parameters, arguments, conditions) = generics.split_for_impl();
     quote!(impl #parameters #bound for #name #arguments #conditions)
-}
-
-/// The code for one variant.
-struct Case {
-    shape: TokenStream,
-    encoder: TokenStream,
-    decoder: TokenStream,
-}
-
-impl Case {
-    fn new((tag, (path, name, fields)): (usize, (TokenStream, &Ident, &Fields))) -> Self {
-        let members = Vec::from_iter(fields.members());
-        let bindings = Vec::from_iter((0..fields.len()).map(|at| format_ident!("field{at}")));
-        let types = fields.iter().map(|field| &field.ty);
-        let labels = fields.iter().map(|field| {
-            field
-                .ident
-                .as_ref()
-                .map_or_else(String::new, Ident::to_string)
-        });
-        Self {
-            shape: quote!((
-                stringify!(#name),
-                vec![#((#labels, <#types as __prove::Data>::shape())),*]
-            )),
-            encoder: quote! {
-                #path { #(#members: #bindings),* } => __prove::Value::Case(#tag, [#(__prove::Data::to_value(#bindings)),*].into())
-            },
-            decoder: quote! {
-                (#tag, [#(#bindings),*]) => #path { #(#members: __prove::Data::from_value(#bindings)),* }
-            },
-        }
-    }
 }

@@ -8,13 +8,14 @@ mod queries;
 mod symbolic;
 #[cfg(test)]
 mod tests;
+mod tokens;
 mod variant;
 
-use proc_macro2::{Ident, TokenStream, TokenTree};
+use proc_macro2::TokenStream;
 use quote::{ToTokens as _, format_ident, quote};
-use syn::{Error, File, ImplItem, Item, ItemImpl, ItemMod, Result, parse2};
+use syn::{Error, File, ImplItem, ImplItemFn, Item, ItemImpl, ItemMod, Result, Type, Visibility};
 
-use inventory::Inventory;
+use tokens::text_of;
 use variant::Variant;
 
 /// Compiles an inline module twice: unchanged, and in a hidden submodule whose integers and maps are solver terms.
@@ -36,31 +37,25 @@ pub fn provable(
 }
 
 fn expand(mut text: TokenStream, module: TokenStream) -> Result<TokenStream> {
-    let mut module: ItemMod = parse2(module)?;
+    let mut module: ItemMod = syn::parse2(module)?;
     let Some((_, items)) = &mut module.content else {
         let message = "#[provable] needs an inline module: `mod name { ... }`";
         return Err(Error::new_spanned(module, message));
     };
-    for included in module
-        .attrs
-        .extract_if(.., |attribute| attribute.path().is_ident("provable"))
-    {
-        text.extend(included.meta.require_list()?.tokens.clone());
+    let mut variants: Vec<Variant> = Vec::new();
+    for attribute in std::mem::take(&mut module.attrs) {
+        match &*text_of(attribute.path()) {
+            "provable" => text.extend(attribute.meta.require_list()?.tokens.clone()),
+            "variant" => variants.push(attribute.parse_args()?),
+            _ => module.attrs.push(attribute),
+        }
     }
     text.extend(items.drain(..).map(Item::into_token_stream));
-    let variants = module
-        .attrs
-        .extract_if(.., |attribute| attribute.path().is_ident("variant"));
-    let variants = variants.map(|attribute| attribute.parse_args());
-    let variants: Vec<Variant> = variants.collect::<Result<_>>()?;
-    items.push(Item::Verbatim(both_forms(text.clone(), 0, &variants)?));
-    for variant in &variants {
-        let Variant {
-            name, statement, ..
-        } = variant;
-        let copy = both_forms(variant.apply(text.clone())?, 1, &[])?;
+    items.push(Item::Verbatim(all_forms(text.clone(), 0, &variants)?));
+    for variant @ Variant { name, summary, .. } in &variants {
+        let copy = all_forms(variant.apply(text.clone())?, 1, &[])?;
         items.push(Item::Verbatim(quote! {
-            #[doc = #statement]
+            #[doc = #summary]
             #[allow(unused, unreachable_pub, clippy::all, reason = "a copy with a seeded bug")]
             pub mod #name { #copy }
         }));
@@ -69,120 +64,126 @@ fn expand(mut text: TokenStream, module: TokenStream) -> Result<TokenStream> {
 }
 
 /// Returns the native items and the hidden submodules, for a module `depth` levels below the one that the user wrote.
-fn both_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<TokenStream> {
-    let mut items = parse2::<File>(text)?.items;
+fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<TokenStream> {
+    let mut items = syn::parse2::<File>(text)?.items;
     purity::check(&items)?;
-    let mut rules = Vec::new();
     for item in &mut items {
-        match item {
-            Item::Impl(item) if item.generics.params.is_empty() && rule_of(item).is_some() => {
-                rules.push(item.clone())
-            }
-            Item::Use(item) => symbolic::nest_import(&mut item.tree, depth),
-            _ => {}
+        if let Item::Use(import) = item {
+            symbolic::nest_import(&mut import.tree, depth);
         }
     }
-    let queries: TokenStream = rules
-        .iter()
-        .map(|rule| queries::implement(&rule.self_ty, &items))
-        .collect();
-    let complete = |items: &[Item]| {
-        let data = items.iter().map(data::implement);
+    let is_rule = |block: &&ItemImpl| block.generics.params.is_empty() && rule_of(block).is_some();
+    let rules: Vec<_> = blocks(&items).filter(is_rule).collect();
+    let macros: TokenStream = purity::MACROS.parse()?;
+    let complete = |form: &[Item]| {
+        let data = form.iter().map(data::implement);
+        let queries = rules.iter().map(|rule| queries::implement(rule, &items));
         quote! {
             // A macro of the same name from outside of the module is now ambiguous, instead of replacing one of these.
             #[allow(unused_imports, reason = "most modules use few macros")]
-            use ::std::{assert, assert_eq, assert_ne, matches, panic, unreachable, vec};
-            #(#items)*
-            #(#data)*
-            #queries
+            use ::std::{#macros};
+            #(#form)* #(#data)* #(#queries)*
         }
     };
+    let mut output = complete(&items);
     let mut symbolic = items.clone();
+    let mut import = None;
     // Without the prelude, a module has neither symbolic values nor the names that generated code uses.
-    let text = complete(&items).to_string().replace(' ', "");
-    let has_prelude = text.contains("prelude::*") || text.contains("__prove");
-    let module = has_prelude.then(|| Inventory::instrument(&mut symbolic).describe(&items));
+    if text_of(&output).contains("prelude::*") || tokens::mentions(&output, &["__prove"]) {
+        output.extend(inventory::describe(&items, &mut symbolic));
+        import = Some(quote! { use super::__MODULE; });
+    }
     let symbolic: Vec<_> = symbolic.into_iter().map(symbolic::convert).collect();
-    let lazy = (!rules.is_empty())
-        .then(|| lazy::convert(symbolic.clone()))
-        .flatten();
-    let proved = if lazy.is_some() {
-        quote!(__lazy)
-    } else {
-        quote!(symbolic)
-    };
+    let lazy = rules.first().and_then(|_| lazy::convert(symbolic.clone()));
+    let proved = lazy.as_ref().map_or(quote!(symbolic), |_| quote!(__lazy));
     // An alias lets each form resolve the arguments of a generic type to its own integers.
-    let aliases: Vec<_> = (0..rules.len())
-        .map(|at| format_ident!("__Proved{at}"))
-        .collect();
-    let provable = rules.iter().zip(&aliases);
-    let provable =
-        provable.map(|(rule, alias)| implement_provable(rule, &quote!(#proved::#alias), variants));
-    let import = has_prelude.then(|| {
-        quote!(
-            use super::__MODULE;
-        )
-    });
-    let forms = [(quote!(symbolic), Some(symbolic)), (quote!(__lazy), lazy)];
-    let forms = forms.into_iter().filter_map(|(name, items)| {
-        let items = complete(&items?);
-        let types = rules.iter().map(|rule| &rule.self_ty);
-        Some(quote! {
+    let mut aliases = Vec::new();
+    for (at, rule @ ItemImpl { self_ty, .. }) in rules.iter().enumerate() {
+        let alias = format_ident!("__Proved{at}");
+        aliases.push(quote!(pub(super) type #alias = #self_ty;));
+        output.extend(implement_provable(rule, &quote!(#proved::#alias), variants));
+    }
+    for (name, form) in [(quote!(symbolic), Some(symbolic)), (quote!(__lazy), lazy)] {
+        output.extend(form.as_deref().map(complete).map(|form| quote! {
             #[doc(hidden)]
             #[allow(unused, unreachable_pub, nonstandard_style, clippy::all, reason = "the native form is linted")]
-            pub mod #name { #import #items #(pub(super) type #aliases = #types;)* }
-        })
-    });
-    let native = complete(&items);
-    Ok(quote!(#native #module #(#provable)* #(#forms)*))
+            pub mod #name { #import #form #(#aliases)* }
+        }));
+    }
+    Ok(output)
 }
 
-/// Implements `Provable` for a type that implements the trait of a proof rule. `form` is the type that the prover runs.
-fn implement_provable(item: &ItemImpl, form: &TokenStream, variants: &[Variant]) -> TokenStream {
-    let rule = rule_of(item);
-    let name = &item.self_ty;
-    let written = item.items.iter().filter_map(|member| match member {
-        ImplItem::Fn(method) => Some(method.sig.ident.to_string()),
-        _ => None,
-    });
-    let variants = variants.iter().map(|variant| {
-        let Variant {
-            name: module,
-            statement,
-            ..
-        } = variant;
-        quote!((stringify!(#module), #statement, <#module::#name as __prove::Provable>::text()))
+/// Implements `Provable` for the type of a rule's block. `form` is the type that the prover runs.
+fn implement_provable(block: &ItemImpl, form: &TokenStream, variants: &[Variant]) -> TokenStream {
+    let state = &block.self_ty;
+    let rule = format_ident!("{}", trait_of(block));
+    let written = methods(block).map(|method| method.sig.ident.to_string());
+    let variants = variants.iter().map(|Variant { name, summary, .. }| {
+        quote!((stringify!(#name), #summary, <#name::#state as __prove::Provable>::text()))
     });
     quote! {
-        impl __prove::Provable for #name {
+        impl __prove::Provable for #state {
             fn text() -> __prove::Text {
-                let text = __prove::Text::#rule::<Self, #form>(&__MODULE, &[#(#written),*]);
-                text.with_variants(vec![#(#variants),*])
+                __prove::Text {
+                    rule: __prove::Rule::#rule,
+                    module: &__MODULE,
+                    written: &[#(#written),*],
+                    forms: [<Self as __prove::Form>::form, <#form as __prove::Form>::form],
+                    variants: vec![#(#variants),*],
+                }
             }
         }
     }
 }
 
-/// Returns the name of the trait that a block implements.
-fn trait_of(item: &ItemImpl) -> Option<&Ident> {
-    Some(&item.trait_.as_ref()?.1.segments.last()?.ident)
+fn blocks(items: &[Item]) -> impl Iterator<Item = &ItemImpl> {
+    items.iter().filter_map(|item| match item {
+        Item::Impl(block) => Some(block),
+        _ => None,
+    })
 }
 
-/// Returns the constructor of `Text` for the proof rule whose trait a block implements.
-fn rule_of(item: &ItemImpl) -> Option<TokenStream> {
-    match trait_of(item)?.to_string().as_str() {
+fn methods(block: &ItemImpl) -> impl Iterator<Item = &ImplItemFn> {
+    block.items.iter().filter_map(|member| match member {
+        ImplItem::Fn(method) => Some(method),
+        _ => None,
+    })
+}
+
+fn is_public(visibility: &Visibility) -> bool {
+    !matches!(visibility, Visibility::Inherited)
+}
+
+/// Returns the name of a type without its path, references and arguments.
+fn name_of(kind: &Type) -> String {
+    match kind {
+        Type::Path(path) => text_of(&path.path.segments.last().map(|last| &last.ident)),
+        Type::Reference(reference) => name_of(&reference.elem),
+        Type::Group(group) => name_of(&group.elem),
+        _ => text_of(kind),
+    }
+}
+
+/// Returns the name of the trait that a block implements, which is empty for an inherent block.
+fn trait_of(block: &ItemImpl) -> String {
+    let last = block.trait_.as_ref().and_then(|it| it.1.segments.last());
+    text_of(&last.map(|last| &last.ident))
+}
+
+/// Returns the name under which reports list the functions of a block.
+fn owner_of(block: &ItemImpl) -> String {
+    match block.trait_ {
+        Some(_) => format!("<{} as {}>", name_of(&block.self_ty), trait_of(block)),
+        None => name_of(&block.self_ty),
+    }
+}
+
+/// Returns the function that lists the methods of the proof rule whose trait a block implements.
+fn rule_of(block: &ItemImpl) -> Option<TokenStream> {
+    match &*trait_of(block) {
         "StateBased" => Some(quote!(state_based)),
         "OpBased" => Some(quote!(op_based)),
         "StateMachine" => Some(quote!(state_machine)),
         _ => None,
     }
-}
-
-/// Returns whether one of the words occurs in the tokens.
-fn mentions(tokens: TokenStream, words: &[&str]) -> bool {
-    tokens.into_iter().any(|token| match token {
-        TokenTree::Group(group) => mentions(group.stream(), words),
-        TokenTree::Ident(name) => words.iter().any(|word| name == word),
-        _ => false,
-    })
 }

@@ -3,117 +3,87 @@
 //! The prover calls a closure over a map once, for an arbitrary key. That is sound only if the closure is pure. The
 //! bound `Fn` rules out `&mut`, and this check rules out every way to name a static or a type with interior mutability.
 
-use proc_macro2::{Ident, Spacing, TokenStream, TokenTree};
+use proc_macro2::{Ident, TokenStream, TokenTree};
 use quote::ToTokens as _;
 use syn::{Error, Item, Path, Result, UseTree};
 
+use crate::tokens::flatten;
 use crate::{data, symbolic};
 
+const STD: &str = "core, std";
+
 /// The modules of `std` that a provable module may use.
-const MODULES: &[&str] = &[
-    "array", "cmp", "convert", "hint", "iter", "mem", "ops", "slice",
-];
+const MODULES: &str = "array, cmp, convert, hint, iter, mem, ops, slice";
 
-const PRIMITIVES: &[&str] = &[
-    "bool", "i8", "i16", "i32", "i64", "i128", "u8", "u16", "u32", "u64", "usize",
-];
+const PRIMITIVES: &str = "bool, i8, i16, i32, i64, i128, u8, u16, u32, u64, usize";
 
-const MACROS: &[&str] = &[
-    "assert",
-    "assert_eq",
-    "assert_ne",
-    "matches",
-    "panic",
-    "unreachable",
-    "vec",
-];
+/// The macros of `std` that a provable module may use.
+pub(crate) const MACROS: &str = "assert, assert_eq, assert_ne, matches, panic, unreachable, vec";
 
 /// Other attributes could be macros, which add code after this check.
-const ATTRIBUTES: &[&str] = &[
-    "allow",
-    "cold",
-    "default",
-    "deprecated",
-    "derive",
-    "doc",
-    "expect",
-    "inline",
-    "must_use",
-    "non_exhaustive",
-    "serde",
-];
+const ATTRIBUTES: &str = "allow, cold, default, deprecated, derive, doc, expect, inline, must_use, non_exhaustive, serde";
 
 /// The keywords after which `!` is a negation.
-const KEYWORDS: &[&str] = &["break", "else", "if", "in", "match", "return", "while"];
+const KEYWORDS: &str = "break, else, if, in, match, return, while";
 
 /// Fails at the first impure code.
 pub(crate) fn check(items: &[Item]) -> Result<()> {
-    items.iter().try_for_each(|item| match item {
-        Item::Use(item) if is_from_std(&item.tree) => check_import(&item.tree, 0),
-        // The symbolic form imports from the submodule `symbolic`, which only provable modules have.
-        Item::Use(_) => Ok(()),
-        Item::Struct(syn::ItemStruct { attrs, .. }) | Item::Enum(syn::ItemEnum { attrs, .. }) => {
-            data::derive_paths(attrs).try_for_each(|path| check_derive(&path))?;
-            check_tokens(item.to_token_stream())
+    for item in items {
+        for declared in data::declaration(item).iter() {
+            data::derived(&declared.attrs).try_for_each(|path| check_derive(&path))?;
         }
-        _ => check_tokens(item.to_token_stream()),
-    })
+        match item {
+            Item::Use(item) => after_std(&item.tree).map_or(Ok(()), check_import)?,
+            _ => check_tokens(item.to_token_stream())?,
+        }
+    }
+    Ok(())
 }
 
 /// The symbolic form derives the traits of `std`, so the native one must not use another macro of the same name.
 fn check_derive(path: &Path) -> Result<()> {
-    match &Vec::from_iter(path.segments.iter().map(|segment| &segment.ident))[..] {
-        [first, .., last] if !is_std(first) && is_one_of(last, symbolic::DERIVES) => {
+    let names: Vec<_> = path.segments.iter().map(|it| &it.ident).collect();
+    match &names[..] {
+        [first, .., last] if !is_one_of(first, STD) && symbolic::is_kept(last) => {
             Err(refusal(first, &format!("derive the `{last}` of `std`")))
         }
         _ => Ok(()),
     }
 }
 
-pub(crate) fn is_from_std(tree: &UseTree) -> bool {
-    matches!(tree, UseTree::Path(path) if is_std(&path.ident))
-}
-
-fn is_std(name: &Ident) -> bool {
-    name == "std" || name == "core"
-}
-
-/// Checks the part of an import from `std` that begins at this segment.
-fn check_import(tree: &UseTree, segment: usize) -> Result<()> {
-    let name = match tree {
-        UseTree::Group(group) => {
-            return group
-                .items
-                .iter()
-                .try_for_each(|tree| check_import(tree, segment));
-        }
-        UseTree::Glob(_) | UseTree::Rename(_) => {
-            return Err(Error::new_spanned(
-                tree,
-                "a provable module imports from `std` by name",
-            ));
-        }
-        UseTree::Name(leaf) => &leaf.ident,
-        UseTree::Path(path) => {
-            check_import(&path.tree, segment + 1)?;
-            &path.ident
-        }
-    };
-    if segment == 1 {
-        check_module(name)
-    } else {
-        check_name(name)
+/// Returns the rest of an import from `std`. Any other import needs no check: the symbolic form takes it from the
+/// submodule `symbolic`, which only provable modules have.
+pub(crate) fn after_std(tree: &UseTree) -> Option<&UseTree> {
+    match tree {
+        UseTree::Path(path) if is_one_of(&path.ident, STD) => Some(&path.tree),
+        _ => None,
     }
+}
+
+fn check_import(tree: &UseTree) -> Result<()> {
+    if let UseTree::Group(group) = tree {
+        return group.items.iter().try_for_each(check_import);
+    }
+    for (at, token) in flatten(tree).iter().enumerate() {
+        match token {
+            _ if ["*", "as"].contains(&&*token.to_string()) => {
+                let message = "a provable module imports from `std` by name";
+                return Err(Error::new_spanned(tree, message));
+            }
+            TokenTree::Ident(name) if at == 0 => check_module(name)?,
+            TokenTree::Ident(name) => check_name(name)?,
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 fn check_module(name: &Ident) -> Result<()> {
     if is_one_of(name, MODULES) {
         return Ok(());
     }
-    Err(refusal(
-        name,
-        &format!("of `std`, it may use only {}", MODULES.join(", ")),
-    ))
+    let reason = format!("of `std`, it may use only {MODULES}");
+    Err(refusal(name, &reason))
 }
 
 fn check_name(name: &Ident) -> Result<()> {
@@ -140,7 +110,8 @@ fn check_tokens(tokens: TokenStream) -> Result<()> {
                 if let Some(TokenTree::Ident(name)) = group.stream().into_iter().next()
                     && !is_one_of(&name, ATTRIBUTES)
                 {
-                    return Err(refusal(&name, "this attribute could change the code"));
+                    let reason = format!("the only attributes are {ATTRIBUTES}");
+                    return Err(refusal(&name, &reason));
                 }
             }
             TokenTree::Group(group) => check_tokens(group.stream())?,
@@ -158,34 +129,23 @@ fn check_word(name: &Ident, rest: &[TokenTree]) -> Result<()> {
     if name != "use" || !punctuation(rest.iter()).starts_with('<') {
         check_name(name)?;
     }
-    match rest {
-        [
-            TokenTree::Punct(bang),
-            TokenTree::Group(_) | TokenTree::Ident(_),
-            ..,
-        ] if bang.as_char() == '!' && !is_one_of(name, KEYWORDS) && !is_one_of(name, MACROS) => {
-            Err(refusal(
-                name,
-                &format!("the only macros are {}", MACROS.join(", ")),
-            ))
+    let is_type = name.to_string().starts_with(char::is_uppercase) || is_one_of(name, PRIMITIVES);
+    let reason = match (&*punctuation(rest.iter()), rest) {
+        ("!", _) if is_one_of(name, KEYWORDS) || is_one_of(name, MACROS) => {
+            return Ok(());
         }
-        [TokenTree::Punct(first), _, TokenTree::Ident(next), ..]
-            if first.spacing() == Spacing::Joint && punctuation(rest.iter()) == "::" =>
-        {
-            let is_type = name.to_string().starts_with(char::is_uppercase);
-            if is_std(name) {
-                check_module(next)
-            } else if is_type || is_one_of(name, PRIMITIVES) || is_one_of(name, MODULES) {
-                Ok(())
-            } else {
-                Err(refusal(
-                    name,
-                    "import the item from another provable module with `use`",
-                ))
-            }
+        ("!", [_, TokenTree::Group(_) | TokenTree::Ident(_), ..]) => {
+            &format!("the only macros are {MACROS}")
         }
-        _ => Ok(()),
-    }
+        ("::", [_, _, TokenTree::Ident(next), ..]) if is_one_of(name, STD) => {
+            return check_module(next);
+        }
+        ("::", [_, _, TokenTree::Ident(_), ..]) if !is_type && !is_one_of(name, MODULES) => {
+            "import the item from another provable module with `use`"
+        }
+        _ => return Ok(()),
+    };
+    Err(refusal(name, reason))
 }
 
 /// Returns the leading punctuation characters.
@@ -197,13 +157,11 @@ fn punctuation<'a>(tokens: impl Iterator<Item = &'a TokenTree>) -> String {
     characters.collect()
 }
 
-fn is_one_of(name: &Ident, names: &[&str]) -> bool {
-    names.iter().any(|known| name == known)
+fn is_one_of(name: &Ident, names: &str) -> bool {
+    names.split(", ").any(|known| name == known)
 }
 
 fn refusal(name: &Ident, reason: &str) -> Error {
-    Error::new(
-        name.span(),
-        format!("a provable module cannot use `{name}`: {reason}"),
-    )
+    let message = format!("a provable module cannot use `{name}`: {reason}");
+    Error::new(name.span(), message)
 }

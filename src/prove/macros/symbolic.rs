@@ -4,38 +4,25 @@ use quote::ToTokens as _;
 use syn::punctuated::Punctuated;
 use syn::spanned::Spanned as _;
 use syn::visit_mut::{self, VisitMut};
-use syn::{
-    Attribute, Block, Expr, Item, Lit, Macro, Stmt, Token, Type, UseTree, parse_quote,
-    parse_quote_spanned,
-};
+use syn::{Block, Expr, Item, Lit, Stmt, Token, Type, UseTree, parse_quote, parse_quote_spanned};
 
+use crate::inventory::DERIVES;
+use crate::tokens::text_of;
 use crate::{data, purity};
-
-/// The derives that the symbolic form keeps.
-pub(crate) const DERIVES: &[&str] = &[
-    "Clone",
-    "Copy",
-    "Debug",
-    "Default",
-    "Eq",
-    "Ord",
-    "PartialEq",
-    "PartialOrd",
-];
 
 /// Returns the symbolic form of an item.
 pub(crate) fn convert(mut item: Item) -> Item {
     match &mut item {
         Item::Use(item) => {
             nest_import(&mut item.tree, 1);
-            if !purity::is_from_std(&item.tree) {
+            if purity::after_std(&item.tree).is_none() {
                 import_symbolic(&mut item.tree, true);
             }
         }
         Item::Struct(syn::ItemStruct { attrs, vis, .. })
         | Item::Enum(syn::ItemEnum { attrs, vis, .. }) => {
-            let mut derives = data::derives(attrs);
-            derives.retain(|name| DERIVES.iter().any(|kept| name == kept));
+            let names = data::derived(attrs).filter_map(|mut path| path.segments.pop());
+            let derives: Vec<_> = names.filter(|name| is_kept(&name.value().ident)).collect();
             *attrs = vec![parse_quote!(#[derive(#(#derives),*)])];
             *vis = parse_quote!(pub);
         }
@@ -48,6 +35,11 @@ pub(crate) fn convert(mut item: Item) -> Item {
     }
     Converter.visit_item_mut(&mut item);
     item
+}
+
+/// Returns whether the symbolic form keeps a derive.
+pub(crate) fn is_kept(derive: &syn::Ident) -> bool {
+    DERIVES.iter().any(|(name, _)| derive == name)
 }
 
 /// Adjusts a relative import for a module that is `depth` levels deeper.
@@ -85,43 +77,17 @@ struct Converter;
 impl Converter {
     /// Converts an expression, unless it is a literal. Then only the conditions that choose its value are converted.
     fn visit_operand(&mut self, operand: &mut Expr) {
-        if !is_literal(operand) {
+        let Some(conditions) = literal(operand) else {
             return self.visit_expr_mut(operand);
-        }
-        match operand {
-            Expr::If(choice) => {
-                self.visit_expr_mut(&mut choice.cond);
-                self.visit_branch(&mut choice.then_branch);
-                choice
-                    .else_branch
-                    .iter_mut()
-                    .for_each(|(_, other)| self.visit_operand(other));
-            }
-            Expr::Block(block) => self.visit_branch(&mut block.block),
-            Expr::Paren(syn::ExprParen { expr, .. }) | Expr::Unary(syn::ExprUnary { expr, .. }) => {
-                self.visit_operand(expr)
-            }
-            Expr::Binary(binary) => {
-                self.visit_operand(&mut binary.left);
-                self.visit_operand(&mut binary.right);
-            }
-            Expr::Tuple(tuple) => tuple
-                .elems
-                .iter_mut()
-                .for_each(|item| self.visit_operand(item)),
-            _ => {}
-        }
-    }
-
-    fn visit_branch(&mut self, branch: &mut Block) {
-        if let [Stmt::Expr(value, None)] = &mut branch.stmts[..] {
-            self.visit_operand(value);
+        };
+        for condition in conditions {
+            self.visit_expr_mut(condition);
         }
     }
 
     /// Trait methods are not `const`, so a constant needs the inherent constructor.
     fn visit_constant(&mut self, kind: &Type, value: &mut Expr) {
-        if is_literal(value) && kind.to_token_stream().to_string() != "usize" {
+        if literal(value).is_some() && text_of(kind) != "usize" {
             *value = parse_quote_spanned!(value.span()=> <#kind>::new(#value));
         }
     }
@@ -129,11 +95,12 @@ impl Converter {
 
 impl VisitMut for Converter {
     fn visit_expr_mut(&mut self, expression: &mut Expr) {
+        let is_literal = literal(expression).is_some();
         match expression {
             Expr::Tuple(_) | Expr::If(_) | Expr::Block(_) | Expr::Paren(_) => {
                 visit_mut::visit_expr_mut(self, expression)
             }
-            _ if is_literal(expression) => {
+            _ if is_literal => {
                 self.visit_operand(expression);
                 *expression =
                     parse_quote_spanned!(expression.span()=> __prove::literal(#expression));
@@ -164,20 +131,17 @@ impl VisitMut for Converter {
         }
     }
 
-    fn visit_macro_mut(&mut self, call: &mut Macro) {
-        let Ok(mut arguments) =
-            call.parse_body_with(Punctuated::<Expr, Token![,]>::parse_terminated)
-        else {
+    fn visit_macro_mut(&mut self, call: &mut syn::Macro) {
+        let parser = Punctuated::<Expr, Token![,]>::parse_terminated;
+        let Ok(mut arguments) = call.parse_body_with(parser) else {
             return;
         };
-        if call.path.is_ident("vec") {
-            arguments
-                .iter_mut()
-                .for_each(|item| self.visit_expr_mut(item));
-        } else if !call.path.is_ident("matches") {
-            arguments
-                .iter_mut()
-                .for_each(|item| self.visit_operand(item));
+        for argument in &mut arguments {
+            match &*text_of(&call.path) {
+                "matches" => {}
+                "vec" => self.visit_expr_mut(argument),
+                _ => self.visit_operand(argument),
+            }
         }
         call.tokens = arguments.into_token_stream();
     }
@@ -207,13 +171,11 @@ impl VisitMut for Converter {
     }
 
     fn visit_variant_mut(&mut self, variant: &mut syn::Variant) {
-        variant
-            .attrs
-            .retain(|attribute| attribute.path().is_ident("default"));
+        variant.attrs.retain(|it| it.path().is_ident("default"));
         self.visit_fields_mut(&mut variant.fields);
     }
 
-    fn visit_attributes_mut(&mut self, attributes: &mut Vec<Attribute>) {
+    fn visit_attributes_mut(&mut self, attributes: &mut Vec<syn::Attribute>) {
         attributes.retain(|attribute| !attribute.path().is_ident("expect"));
     }
 
@@ -222,29 +184,34 @@ impl VisitMut for Converter {
     fn visit_path_mut(&mut self, _: &mut syn::Path) {}
 }
 
-/// Returns whether the value of an expression consists only of integer literals without a suffix.
-fn is_literal(expression: &Expr) -> bool {
-    let is_literal_block =
-        |block: &Block| matches!(&block.stmts[..], [Stmt::Expr(value, None)] if is_literal(value));
-    match expression {
+/// If the value of an expression consists only of integer literals without a suffix, returns the conditions in it.
+fn literal(expression: &mut Expr) -> Option<Vec<&mut Expr>> {
+    let mut conditions = Vec::new();
+    let parts = match expression {
+        Expr::Lit(it) if matches!(&it.lit, Lit::Int(int) if int.suffix().is_empty()) => vec![],
         Expr::If(choice) => {
-            is_literal_block(&choice.then_branch)
-                && choice
-                    .else_branch
-                    .as_ref()
-                    .is_some_and(|(_, other)| is_literal(other))
+            conditions.push(&mut *choice.cond);
+            let other = &mut *choice.else_branch.as_mut()?.1;
+            vec![only_value(&mut choice.then_branch)?, other]
         }
-        Expr::Block(block) => is_literal_block(&block.block),
-        Expr::Lit(literal) => matches!(&literal.lit, Lit::Int(int) if int.suffix().is_empty()),
-        Expr::Binary(binary) => {
-            use syn::BinOp::{Add, Mul, Shl, Sub};
-            matches!(binary.op, Add(_) | Sub(_) | Mul(_) | Shl(_))
-                && is_literal(&binary.left)
-                && is_literal(&binary.right)
+        Expr::Block(block) => vec![only_value(&mut block.block)?],
+        Expr::Paren(inner) => vec![&mut *inner.expr],
+        Expr::Unary(unary) if text_of(&unary.op) == "-" => vec![&mut *unary.expr],
+        Expr::Binary(binary) if ["+", "-", "*", "<<"].contains(&&*text_of(&binary.op)) => {
+            vec![&mut *binary.left, &mut *binary.right]
         }
-        Expr::Paren(inner) => is_literal(&inner.expr),
-        Expr::Unary(unary) => matches!(unary.op, syn::UnOp::Neg(_)) && is_literal(&unary.expr),
-        Expr::Tuple(tuple) => !tuple.elems.is_empty() && tuple.elems.iter().all(is_literal),
-        _ => false,
+        Expr::Tuple(tuple) if !tuple.elems.is_empty() => tuple.elems.iter_mut().collect(),
+        _ => return None,
+    };
+    for part in parts {
+        conditions.extend(literal(part)?);
+    }
+    Some(conditions)
+}
+
+fn only_value(block: &mut Block) -> Option<&mut Expr> {
+    match &mut block.stmts[..] {
+        [Stmt::Expr(value, None)] => Some(value),
+        _ => None,
     }
 }

@@ -16,18 +16,14 @@ pub(crate) fn instantiate(assumed: Term, goal: Term, rounds: usize) -> Vec<Term>
     let mut lemmas = Lemmas::default();
     lemmas.add(Term::TRUE, goal);
     // Each pair of sums needs a witness, so at first only those of the goal are compared with the others.
-    let compared = if rounds < 3 {
-        lemmas.sums.len()
-    } else {
-        usize::MAX
-    };
+    let of_goal = lemmas.sums.len();
     lemmas.add(Term::TRUE, assumed);
     (0..rounds).for_each(|_| lemmas.instantiate_universals());
     if !lemmas.sums.is_empty() {
-        lemmas.relate_sums(compared);
+        lemmas.relate_sums(if rounds < 3 { of_goal } else { usize::MAX });
         (0..rounds).for_each(|_| lemmas.instantiate_universals());
     }
-    Vec::from_iter(lemmas.asserted)
+    lemmas.asserted.into_iter().collect()
 }
 
 #[derive(Default)]
@@ -37,6 +33,8 @@ struct Lemmas {
     visited: IndexSet<(Term, bool)>,
     /// The quantifiers that occur positively.
     universals: Vec<Binder>,
+    /// The index of each quantifier with each key at which it has been instantiated.
+    instantiated: IndexSet<(usize, Vec<Term>)>,
     sums: Vec<Binder>,
     /// The arguments at which the inputs of each family are read.
     reads: HashMap<usize, IndexSet<Vec<Term>>>,
@@ -47,8 +45,6 @@ struct Binder {
     term: Term,
     body: Term,
     triggers: Triggers,
-    /// The keys at which a quantifier has been instantiated.
-    instantiated: IndexSet<Vec<Term>>,
 }
 
 impl Lemmas {
@@ -59,20 +55,14 @@ impl Lemmas {
     }
 
     fn visit(&mut self, term: Term, is_positive: bool) {
-        let Some((head, operands)) = term
-            .node()
-            .filter(|_| self.visited.insert((term, is_positive)))
-        else {
+        let is_new = self.visited.insert((term, is_positive));
+        let Some((head, operands)) = term.node().filter(|_| is_new) else {
             return;
         };
-        let binder = || {
-            let triggers = Triggers::of(operands[0], head.width());
-            Binder {
-                term,
-                body: operands[0],
-                triggers,
-                instantiated: IndexSet::default(),
-            }
+        let binder = || Binder {
+            term,
+            body: operands[0],
+            triggers: Triggers::of(operands[0], head.width()),
         };
         match head {
             Head::All(_) if is_positive => self.universals.push(binder()),
@@ -81,43 +71,32 @@ impl Lemmas {
             }
             Head::Sum { max, .. } => {
                 self.sums.push(binder());
-                self.asserted
-                    .insert(term.is_within(0, MAX_ENTRIES * i128::from(max)));
+                let is_bounded = term.is_within(0, MAX_ENTRIES * i128::from(max));
+                self.asserted.insert(is_bounded);
             }
-            Head::Not => self.visit(operands[0], !is_positive),
-            Head::And | Head::Ite => {
-                if head == Head::Ite {
-                    self.visit(operands[0], !is_positive);
-                }
-                operands
-                    .iter()
-                    .for_each(|operand| self.visit(*operand, is_positive));
+            Head::Not | Head::Ite => self.visit(operands[0], !is_positive),
+            Head::Input(input) => {
+                let reads = self.reads.entry(input.family).or_default();
+                reads.insert(operands.to_vec());
             }
-            _ => {
-                if let Head::Input(input) = head {
-                    self.reads
-                        .entry(input.family)
-                        .or_default()
-                        .insert(operands.to_vec());
-                }
-                operands
-                    .iter()
-                    .for_each(|operand| self.visit(*operand, true));
+            _ => {}
+        }
+        // The condition of an `Ite` occurs in both polarities.
+        if head.width() == 0 && head != Head::Not {
+            let is_boolean = matches!(head, Head::And | Head::Ite);
+            for operand in operands.iter() {
+                self.visit(*operand, is_positive || !is_boolean);
             }
         }
     }
 
     /// Returns the keys at which the assertions read or set the maps that a binder ranges over.
     fn keys(&self, Binder { triggers, .. }: &Binder) -> Vec<Vec<Term>> {
-        let mut keys = triggers
-            .compared
-            .iter()
-            .fold(vec![Vec::new()], |keys, terms| {
-                let longer = keys
-                    .iter()
-                    .flat_map(|key| terms.iter().map(|term| [&key[..], &[*term]].concat()));
-                longer.collect()
-            });
+        let mut keys = vec![Vec::new()];
+        for terms in &triggers.compared {
+            let longer = |key: Vec<_>| terms.iter().map(move |it| [&key[..], &[*it]].concat());
+            keys = keys.into_iter().flat_map(longer).collect();
+        }
         for (family, positions) in &triggers.reads {
             let reads = self.reads.get(family).into_iter().flatten();
             keys.extend(reads.map(|arguments| positions.iter().map(|at| arguments[*at]).collect()));
@@ -126,16 +105,11 @@ impl Lemmas {
     }
 
     fn instantiate_universals(&mut self) {
-        let keys = Vec::from_iter(self.universals.iter().map(|universal| self.keys(universal)));
+        let keys: Vec<_> = self.universals.iter().map(|it| self.keys(it)).collect();
         for (at, keys) in keys.into_iter().enumerate() {
+            let Binder { term, body, .. } = self.universals[at];
             for key in keys {
-                let Binder {
-                    term,
-                    body,
-                    ref mut instantiated,
-                    ..
-                } = self.universals[at];
-                if self.asserted.len() < MAX_LEMMAS && instantiated.insert(key.clone()) {
+                if self.asserted.len() < MAX_LEMMAS && self.instantiated.insert((at, key.clone())) {
                     self.add(term, body.instantiate(&key));
                 }
             }
@@ -146,35 +120,24 @@ impl Lemmas {
     /// one of its terms does. One sum of each such pair is among the first `compared`.
     fn relate_sums(&mut self, compared: usize) {
         let all: IndexSet<_> = self.sums.iter().flat_map(|sum| self.keys(sum)).collect();
-        let parts = self.sums.iter().map(|sum| {
+        let mut parts = Vec::new();
+        for sum in &self.sums {
             let width = sum.triggers.compared.len();
-            let keys = Vec::from_iter(all.iter().filter(|key| key.len() == width).cloned());
-            let rest = sum
-                .term
-                .minus(sum_at(&keys, |key| sum.body.instantiate(key)));
-            (sum.body, width, keys, rest)
-        });
-        let parts = Vec::from_iter(parts);
-        for (first, (body, width, keys, rest)) in parts.iter().enumerate() {
+            let keys: Vec<_> = all.iter().filter(|it| it.len() == width).cloned().collect();
+            let known = sum_at(&keys, |key| sum.body.instantiate(key));
+            parts.push((width, keys, [sum.body, sum.term.minus(known)]));
+        }
+        for (first, (width, keys, [body, rest])) in parts.iter().enumerate() {
             self.add(Term::TRUE, Term::ZERO.at_most(*rest));
-            for (second, other) in parts.iter().enumerate() {
+            for (second, other) in parts.iter().enumerate().filter(|it| it.1.0 == *width) {
                 // In place of itself, a sum is compared with zero.
-                let (other_body, other_rest) = if first == second {
-                    (Term::ZERO, Term::ZERO)
-                } else {
-                    (other.0, other.3)
-                };
-                if first.min(second) < compared
-                    && *width == other.1
-                    && self.asserted.len() < MAX_LEMMAS
-                {
+                let is_itself = first == second;
+                let [other_body, other_rest] = if is_itself { [Term::ZERO; 2] } else { other.2 };
+                if first.min(second) < compared && self.asserted.len() < MAX_LEMMAS {
                     let key = witness(*width);
                     let exceeds = other_body.instantiate(&key).less(body.instantiate(&key));
-                    self.add(
-                        Term::TRUE,
-                        rest.at_most(other_rest)
-                            .or(exceeds.and(is_among(&key, keys).not())),
-                    );
+                    let is_witness = exceeds.and(is_among(&key, keys).not());
+                    self.add(Term::TRUE, rest.at_most(other_rest).or(is_witness));
                 }
             }
         }
@@ -183,11 +146,7 @@ impl Lemmas {
 
 /// Returns a new arbitrary key.
 fn witness(width: usize) -> Vec<Term> {
-    let input = || Input {
-        id: Term::arena_size(),
-        family: usize::MAX,
-        min: i64::MIN.into(),
-        max: u64::MAX.into(),
-    };
-    (0..width).map(|_| input().applied(0)).collect()
+    let range = (i64::MIN.into(), u64::MAX.into());
+    let input = |_| Input::applied(Term::arena_size(), usize::MAX, range, 0);
+    (0..width).map(input).collect()
 }

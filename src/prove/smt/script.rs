@@ -7,20 +7,16 @@ use crate::symbolic::term::{HashMap, Head, Term};
 /// Returns the commands that check whether the assertions are satisfiable, and then ask for the `wanted` inputs.
 pub(super) fn write(assertions: &[Term], wanted: &[Term]) -> String {
     let mut script = Script::default();
-    assertions
-        .iter()
-        .chain(wanted)
-        .for_each(|term| _ = script.define(*term));
+    for term in assertions.iter().chain(wanted) {
+        script.define(*term);
+    }
     let mut text = String::from("(set-option :produce-models true)\n(set-logic ALL)\n");
     text.extend(script.declarations.into_values());
     text += "(assert\n";
     // One `let` for each height keeps the nesting shallow, and is faster to read than `define-fun`.
-    text.extend(
-        script
-            .layers
-            .iter()
-            .map(|layer| format!("(let ({layer})\n")),
-    );
+    for layer in &script.layers {
+        text += &format!("(let ({layer})\n");
+    }
     text += "(and true true\n";
     text.extend(script.ranges);
     text.extend(assertions.iter().map(|term| name(*term) + "\n"));
@@ -35,10 +31,8 @@ pub(super) fn write(assertions: &[Term], wanted: &[Term]) -> String {
 /// Returns the numbers in the answer to `get-value`.
 pub(super) fn read_values(answer: &str) -> Vec<i128> {
     let answer = answer.replace("(- ", "(-");
-    answer
-        .split(['(', ')', ' ', '\n', '\r'])
-        .filter_map(|word| word.parse().ok())
-        .collect()
+    let words = answer.split(['(', ')', ' ', '\n', '\r']);
+    words.filter_map(|word| word.parse().ok()).collect()
 }
 
 #[derive(Default)]
@@ -62,7 +56,7 @@ impl Script {
         }
         let own = name(term);
         if let Head::Input(input) = head {
-            let [min, max] = [input.min, input.max].map(|end| name(Term::Int(end)));
+            let [min, max] = [input.range.0, input.range.1].map(|end| name(Term::Int(end)));
             self.ranges.push(format!("(<= {min} {own} {max})\n"));
         }
         let operator = match head {
@@ -81,13 +75,11 @@ impl Script {
             Head::Mul => "*",
             Head::Div => "div",
         };
-        let layer = operands
-            .iter()
-            .map(|operand| self.define(*operand))
-            .max()
-            .unwrap_or(0);
-        self.layers
-            .resize(self.layers.len().max(layer + 1), String::new());
+        let heights = operands.iter().map(|operand| self.define(*operand));
+        let layer = heights.max().unwrap_or(0);
+        if layer == self.layers.len() {
+            self.layers.push(String::new());
+        }
         self.layers[layer] += &format!("\n({own} ({operator} {}))", names(&operands));
         self.heights.insert(term, layer + 1);
         layer + 1
@@ -100,10 +92,8 @@ impl Script {
     }
 
     fn declare(&mut self, name: String, arity: usize, sort: &str) -> String {
-        let declaration = format!(
-            "(declare-fun {name} ({}) {sort})\n",
-            vec!["Int"; arity].join(" ")
-        );
+        let parameters = vec!["Int"; arity].join(" ");
+        let declaration = format!("(declare-fun {name} ({parameters}) {sort})\n");
         self.declarations.insert(name.clone(), declaration);
         name
     }

@@ -21,23 +21,18 @@ impl Triggers {
     }
 
     fn visit(&mut self, term: Term, depth: usize, visited: &mut IndexSet<(Term, usize)>) {
-        let Some((head, operands)) = term
-            .node()
-            .filter(|_| term.loose() > depth && visited.insert((term, depth)))
-        else {
+        let is_new = term.loose() > depth && visited.insert((term, depth));
+        let Some((head, operands)) = term.node().filter(|_| is_new) else {
             return;
         };
-        let indices = 0..self.compared.len();
         let position = |index| {
-            operands
-                .iter()
-                .position(|operand| *operand == Head::Bound(depth + index).of(&[]))
+            let variable = Head::Bound(depth + index).of(&[]);
+            operands.iter().position(|operand| *operand == variable)
         };
         match head {
             Head::Input(input) => {
-                let positions: Option<_> = indices.map(position).collect();
-                self.reads
-                    .extend(positions.map(|positions| (input.family, positions)));
+                let positions: Option<_> = (0..self.compared.len()).map(position).collect();
+                self.reads.extend(positions.map(|it| (input.family, it)));
             }
             Head::Equal => {
                 for (index, compared) in self.compared.iter_mut().enumerate() {

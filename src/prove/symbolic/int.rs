@@ -27,46 +27,29 @@ struct Exact {
 }
 
 impl Exact {
-    fn plus(self, other: Self) -> Self {
-        self.combined(Head::Add, other, i128::checked_add)
-    }
-
-    fn minus(self, other: Self) -> Self {
-        self.combined(Head::Sub, other, i128::checked_sub)
-    }
-
-    fn times(self, other: Self) -> Self {
-        self.combined(Head::Mul, other, i128::checked_mul)
-    }
-
-    fn combined(self, head: Head, other: Self, operator: fn(i128, i128) -> Option<i128>) -> Self {
-        let corners = [self.min, self.max]
-            .map(|left| [other.min, other.max].map(|right| operator(left, right)));
-        let corners: Option<Vec<_>> = corners.into_iter().flatten().collect();
-        let ends =
-            corners.and_then(|corners| Some((*corners.iter().min()?, *corners.iter().max()?)));
-        let (min, max) = ends.unwrap_or((i128::MIN, i128::MAX));
-        Self {
-            term: head.of(&[self.term, other.term]),
-            min,
-            max,
+    /// Returns the sum, the difference or the product.
+    fn combined(self, head: Head, other: Self) -> Self {
+        let term = head.of(&[self.term, other.term]);
+        let [mut min, mut max] = [i128::MAX, i128::MIN];
+        for left in [self.min, self.max] {
+            for right in [other.min, other.max] {
+                // A result beyond 128 bits is no constant.
+                let corner = head.of(&[left, right].map(Term::Int)).int();
+                min = min.min(corner.unwrap_or(i128::MIN));
+                max = max.max(corner.unwrap_or(i128::MAX));
+            }
         }
+        Self { term, min, max }
     }
 
     fn is_below(self, min: i128) -> Term {
-        if self.min >= min && self.min != i128::MIN {
-            Term::FALSE
-        } else {
-            self.term.less(Term::Int(min))
-        }
+        let is_possible = self.min < min || self.min == i128::MIN;
+        Term::Bool(is_possible).and(self.term.less(Term::Int(min)))
     }
 
     fn is_above(self, max: i128) -> Term {
-        if self.max <= max && self.max != i128::MAX {
-            Term::FALSE
-        } else {
-            Term::Int(max).less(self.term)
-        }
+        let is_possible = self.max > max || self.max == i128::MAX;
+        Term::Bool(is_possible).and(Term::Int(max).less(self.term))
     }
 }
 
@@ -124,30 +107,18 @@ impl<T: Primitive> Int<T> {
 
     /// Returns the exact result, or the replacement for the end of the range that it exceeds.
     fn unless_outside(exact: Exact, below: Term, above: Term) -> Self {
-        Self::of(
-            exact
-                .is_below(T::MIN)
-                .select(below, exact.is_above(T::MAX).select(above, exact.term)),
-        )
-    }
-
-    fn saturating(exact: Exact) -> Self {
-        Self::unless_outside(exact, Term::Int(T::MIN), Term::Int(T::MAX))
+        let inner = exact.is_above(T::MAX).select(above, exact.term);
+        Self::of(exact.is_below(T::MIN).select(below, inner))
     }
 
     fn modulus() -> Term {
-        Term::Int(T::MAX)
-            .minus(Term::Int(T::MIN))
-            .plus(Term::Int(1))
+        Self::MAX.term().minus(Self::MIN.term()).plus(Term::Int(1))
     }
 
     /// Wraps a sum or a difference, which is less than one modulus out of range.
     fn wrapped_once(exact: Exact) -> Self {
-        Self::unless_outside(
-            exact,
-            exact.term.plus(Self::modulus()),
-            exact.term.minus(Self::modulus()),
-        )
+        let modulus = Self::modulus();
+        Self::unless_outside(exact, exact.term.plus(modulus), exact.term.minus(modulus))
     }
 
     fn wrapped(exact: Exact) -> Self {
@@ -162,19 +133,12 @@ impl<T: Primitive> Int<T> {
         }
         let negative = |term| Term::ZERO.minus(term);
         let divided = |term| Head::Div.of(&[term, divisor.term()]);
-        let term = self.0.is_below(0).select(
-            negative(divided(negative(self.term()))),
-            divided(self.term()),
-        );
-        if T::MIN == 0 {
-            Self::of(term)
-        } else {
-            Self::strict(Exact {
-                term,
-                min: i128::MIN,
-                max: i128::MAX,
-            })
-        }
+        let mirrored = negative(divided(negative(self.term())));
+        let term = self.0.is_below(0).select(mirrored, divided(self.term()));
+        // Only a signed quotient can overflow, and only upwards.
+        let max = if T::MIN == 0 { T::MAX } else { i128::MAX };
+        let min = T::MIN;
+        Self::strict(Exact { term, min, max })
     }
 
     /// Returns the greater value, without a branch.
@@ -189,27 +153,28 @@ impl<T: Primitive> Int<T> {
 }
 
 macro_rules! methods {
-    ($($exact:path: $checked:ident $saturating:ident $wrapping:ident $wrap:ident;)*) => {$(
+    ($($head:ident: $checked:ident $saturating:ident $wrapping:ident $wrap:ident;)*) => {$(
         impl<T: Primitive> Int<T> {
             pub fn $checked(self, other: Self) -> Option<Self> {
-                Self::checked($exact(self.0, other.0))
+                Self::checked(self.0.combined(Head::$head, other.0))
             }
 
             pub fn $saturating(self, other: Self) -> Self {
-                Self::saturating($exact(self.0, other.0))
+                let exact = self.0.combined(Head::$head, other.0);
+                Self::unless_outside(exact, Self::MIN.term(), Self::MAX.term())
             }
 
             pub fn $wrapping(self, other: Self) -> Self {
-                Self::$wrap($exact(self.0, other.0))
+                Self::$wrap(self.0.combined(Head::$head, other.0))
             }
         }
     )*};
 }
 
 methods! {
-    Exact::plus: checked_add saturating_add wrapping_add wrapped_once;
-    Exact::minus: checked_sub saturating_sub wrapping_sub wrapped_once;
-    Exact::times: checked_mul saturating_mul wrapping_mul wrapped;
+    Add: checked_add saturating_add wrapping_add wrapped_once;
+    Sub: checked_sub saturating_sub wrapping_sub wrapped_once;
+    Mul: checked_mul saturating_mul wrapping_mul wrapped;
 }
 
 /// The right operand of an operator: a symbolic integer, a reference to one, or a literal.
@@ -257,11 +222,11 @@ macro_rules! operators {
 }
 
 operators! {
-    Add add AddAssign add_assign |left, right| Self::strict(left.0.plus(right.0));
-    Sub sub SubAssign sub_assign |left, right| Self::strict(left.0.minus(right.0));
-    Mul mul MulAssign mul_assign |left, right| Self::strict(left.0.times(right.0));
+    Add add AddAssign add_assign |left, right| Self::strict(left.0.combined(Head::Add, right.0));
+    Sub sub SubAssign sub_assign |left, right| Self::strict(left.0.combined(Head::Sub, right.0));
+    Mul mul MulAssign mul_assign |left, right| Self::strict(left.0.combined(Head::Mul, right.0));
     Div div DivAssign div_assign |left, right| left.quotient(right);
-    Rem rem RemAssign rem_assign |left, right| Self::of(left.0.minus(left.quotient(right).0.times(right.0)).term);
+    Rem rem RemAssign rem_assign |left, right| Self::of(left.term().minus(Head::Mul.of(&[left.quotient(right).term(), right.term()])));
 }
 
 impl<T: Primitive + Neg> Neg for Int<T> {

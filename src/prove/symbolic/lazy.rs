@@ -70,11 +70,7 @@ impl<T: Data + Eq> Eq for Lazy<T> {}
 impl<T: Data + PartialOrd> PartialOrd for Lazy<T> {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         // Each case of two equal fields would otherwise be a path of its own into the next field's comparison.
-        let sign = joined(|| {
-            (**self)
-                .partial_cmp(other)
-                .map(|order| Int::<i8>::new(order as i8))
-        });
+        let sign = joined(|| Some(Int::<i8>::new((**self).partial_cmp(other)? as i8)));
         sign.map(|sign| sign.cmp(&Int::default()))
     }
 }

@@ -3,6 +3,8 @@
 //! An enum is its tag followed by the fields of every variant, of which the inactive ones are zero. A map has the leaves
 //! of its values, as functions of the key. Values are therefore equal exactly if their leaves are.
 
+use std::iter::zip;
+
 use super::paths::{self, branch};
 use super::term::{Head, Term};
 use crate::shape::{Case, LAZY, Shape};
@@ -13,9 +15,10 @@ impl Shape {
     pub(crate) fn width(&self) -> usize {
         match self {
             Shape::Int { .. } => 1,
-            Shape::Map(entry) => entry.value.width(),
+            Shape::Map(_, values) => values.width(),
             Shape::Cases(cases) => {
-                usize::from(cases.len() > 1) + cases.iter().map(Case::width).sum::<usize>()
+                let fields = cases.iter().flat_map(Case::shapes);
+                usize::from(cases.len() > 1) + fields.map(Shape::width).sum::<usize>()
             }
         }
     }
@@ -32,20 +35,17 @@ impl Shape {
             (Shape::Cases(cases), _) if cases[0].name == LAZY => {
                 cases[0].fields[0].1.flatten(value)
             }
-            (Shape::Map(entry), Value::Entries(entries)) => {
+            (Shape::Map(keys, values), Value::Entries(entries)) => {
                 entries.iter().fold(self.zeros(), |map, (key, value)| {
-                    store(&map, &entry.key.flatten(key), &entry.value.flatten(value))
+                    store(&map, &keys.flatten(key), &values.flatten(value))
                 })
             }
             (Shape::Cases(cases), Value::Case(tag, fields)) => {
                 let mut leaves = Vec::from_iter((cases.len() > 1).then(|| Term::index(*tag)));
                 for (at, case) in cases.iter().enumerate() {
                     for (index, shape) in case.shapes().enumerate() {
-                        leaves.extend(if at == *tag {
-                            shape.flatten(&fields[index])
-                        } else {
-                            shape.zeros()
-                        });
+                        let field = (at == *tag).then(|| shape.flatten(&fields[index]));
+                        leaves.extend(field.unwrap_or_else(|| shape.zeros()));
                     }
                 }
                 leaves
@@ -58,21 +58,15 @@ impl Shape {
     pub(crate) fn unflatten(&self, leaves: &[Term]) -> Value {
         match self {
             Shape::Int { .. } => Value::Int(leaves[0]),
-            Shape::Map(_) => Value::Leaves(leaves.into()),
-            Shape::Cases(cases) if cases[0].name == LAZY => Value::Leaves(leaves.into()),
-            Shape::Cases(cases) => {
+            Shape::Cases(cases) if cases[0].name != LAZY => {
                 let last = cases.len() - 1;
-                let tag = (0..last)
-                    .find(|tag| branch(leaves[0].equals(Term::index(*tag))))
-                    .unwrap_or(last);
+                let tag = (0..last).find(|tag| branch(leaves[0].equals(Term::index(*tag))));
+                let tag = tag.unwrap_or(last);
                 let fields = fields(cases, leaves).filter(|field| field.0 == tag);
-                Value::Case(
-                    tag,
-                    fields
-                        .map(|(_, shape, leaves)| shape.unflatten(leaves))
-                        .collect(),
-                )
+                let values = fields.map(|(_, shape, leaves)| shape.unflatten(leaves));
+                Value::Case(tag, values.collect())
             }
+            _ => Value::Leaves(leaves.into()),
         }
     }
 
@@ -80,21 +74,16 @@ impl Shape {
     pub(crate) fn is_valid(&self, leaves: &[Term]) -> Term {
         match self {
             Shape::Int { min, max } => leaves[0].is_within(*min, *max),
-            Shape::Map(_) => unreachable!("keys are `Copy`"),
-            Shape::Cases(cases) if cases.len() == 1 => {
-                Term::all(fields(cases, leaves).map(|(_, shape, leaves)| shape.is_valid(leaves)))
-            }
+            Shape::Map(..) => unreachable!("keys are `Copy`"),
             Shape::Cases(cases) => {
-                let fields = fields(cases, leaves).map(|(tag, shape, field)| {
-                    let is_active = leaves[0].equals(Term::index(tag));
-                    is_active.select(
-                        shape.is_valid(field),
-                        Term::are_equal(field, &shape.zeros()),
-                    )
+                let tag = tag_of(cases, leaves);
+                let fields = fields(cases, leaves).map(|(at, shape, field)| {
+                    let is_zero = Term::are_equal(field, &shape.zeros());
+                    let is_active = tag.equals(Term::index(at));
+                    is_active.select(shape.is_valid(field), is_zero)
                 });
-                leaves[0]
-                    .is_within(0, cases.len() as i128 - 1)
-                    .and(Term::all(fields))
+                let is_known = tag.is_within(0, cases.len() as i128 - 1);
+                is_known.and(Term::all(fields))
             }
         }
     }
@@ -110,17 +99,13 @@ impl Shape {
             Shape::Cases(cases) if cases.len() == 1 => cases,
             _ => return Vec::new(),
         };
-        let [left, right] = [left, right].map(|value| self.flatten(value));
-        let pairs = fields(cases, &left).zip(fields(cases, &right));
-        let equal = pairs.map(|((_, shape, left), (.., right))| shape.are_equal(left, right));
-        let names = cases[0].fields.iter().enumerate();
-        let names = names.map(|(at, (name, _))| {
-            if name.is_empty() {
-                at.to_string()
-            } else {
-                (*name).to_owned()
-            }
+        let names = cases[0].fields.iter().enumerate().map(|field| match field {
+            (at, ("", _)) => at.to_string(),
+            (_, (name, _)) => (*name).to_owned(),
         });
+        let [left, right] = [left, right].map(|value| self.flatten(value));
+        let pairs = zip(fields(cases, &left), fields(cases, &right));
+        let equal = pairs.map(|((_, shape, left), right)| shape.are_equal(left, right.2));
         names.zip(equal).collect()
     }
 
@@ -129,49 +114,43 @@ impl Shape {
             _ if left == right => Term::TRUE,
             Shape::Int { .. } => left[0].equals(right[0]),
             Shape::Cases(cases) => {
-                let tags = (cases.len() > 1).then(|| left[0].equals(right[0]));
-                let pairs = fields(cases, left).zip(fields(cases, right));
-                let fields = pairs
-                    .map(|((_, shape, left), (.., right))| shape.are_equal_at(level, left, right));
-                Term::all(tags.into_iter().chain(fields))
+                let tags = tag_of(cases, left).equals(tag_of(cases, right));
+                let pairs = zip(fields(cases, left), fields(cases, right));
+                pairs.fold(tags, |all, ((_, shape, left), right)| {
+                    all.and(shape.are_equal_at(level, left, right.2))
+                })
             }
-            Shape::Map(entry) => {
-                let width = entry.key.width();
+            Shape::Map(keys, values) => {
+                let width = keys.width();
                 let key = paths::variables(level..level + width, Head::Free);
                 let body =
-                    entry
-                        .value
-                        .are_equal_at(level + width, &load(left, &key), &load(right, &key));
-                Head::All(width).of(&[entry.key.is_valid(&key).implies(body).bind(level, width)])
+                    values.are_equal_at(level + width, &load(left, &key), &load(right, &key));
+                Head::All(width).of(&[keys.is_valid(&key).implies(body).bind(level, width)])
             }
         }
     }
 
-    /// Returns the leaves of an arbitrary value. `input` gets the number of enclosing key leaves and an integer's range.
+    /// Returns the leaves of an arbitrary value, within maps whose keys have `arity` leaves.
     ///
     /// With `entries`, each map has at most this many, and `input` is called in the order of [`Shape::generate`].
     pub(crate) fn arbitrary(
         &self,
         entries: Option<usize>,
         arity: usize,
-        input: &mut dyn FnMut(usize, i128, i128) -> Term,
+        input: New<'_>,
     ) -> Vec<Term> {
         match (self, entries) {
             (Shape::Int { min, max }, _) => vec![input(arity, *min, *max)],
-            (Shape::Map(entry), None) => {
-                entry
-                    .value
-                    .arbitrary(None, arity + entry.key.width(), input)
-            }
-            (Shape::Map(entry), Some(count)) => (0..count).fold(self.zeros(), |map, _| {
-                let key = entry.key.arbitrary(entries, 0, input);
-                store(&map, &key, &entry.value.arbitrary(entries, 0, input))
+            (Shape::Map(keys, values), None) => values.arbitrary(None, arity + keys.width(), input),
+            (Shape::Map(keys, values), Some(count)) => (0..count).fold(self.zeros(), |map, _| {
+                let key = keys.arbitrary(entries, 0, input);
+                store(&map, &key, &values.arbitrary(entries, 0, input))
             }),
             (Shape::Cases(cases), _) => {
                 let tag = (cases.len() > 1).then(|| input(arity, 0, cases.len() as i128 - 1));
                 let mut leaves = Vec::from_iter(tag);
                 for (at, case) in cases.iter().enumerate() {
-                    let is_active = tag.map_or(Term::TRUE, |tag| tag.equals(Term::index(at)));
+                    let is_active = tag_of(cases, &leaves).equals(Term::index(at));
                     for shape in case.shapes() {
                         let field = shape.arbitrary(entries, arity, input);
                         leaves.extend(paths::select(is_active, &field, &shape.zeros()));
@@ -183,10 +162,13 @@ impl Shape {
     }
 }
 
-impl Case {
-    fn width(&self) -> usize {
-        self.shapes().map(Shape::width).sum()
-    }
+/// Returns a new input with this arity and this range.
+type New<'a> = &'a mut dyn FnMut(usize, i128, i128) -> Term;
+
+/// Returns the tag, which has no leaf if there is only one variant.
+fn tag_of(cases: &[Case], leaves: &[Term]) -> Term {
+    let tag = leaves.first().filter(|_| cases.len() > 1);
+    tag.copied().unwrap_or(Term::ZERO)
 }
 
 /// Returns the tag, the shape and the leaves of every field of every variant.
@@ -194,14 +176,10 @@ fn fields<'a>(
     cases: &'a [Case],
     leaves: &'a [Term],
 ) -> impl Iterator<Item = (usize, &'a Shape, &'a [Term])> {
-    let shapes = cases
-        .iter()
-        .enumerate()
-        .flat_map(|(tag, case)| case.shapes().map(move |shape| (tag, shape)));
-    shapes.scan(
-        &leaves[usize::from(cases.len() > 1)..],
-        |rest, (tag, shape)| Some((tag, shape, rest.split_off(..shape.width())?)),
-    )
+    let mut rest = &leaves[usize::from(cases.len() > 1)..];
+    let tagged = cases.iter().enumerate();
+    let shapes = tagged.flat_map(|(tag, case)| case.shapes().map(move |shape| (tag, shape)));
+    shapes.map_while(move |(tag, shape)| Some((tag, shape, rest.split_off(..shape.width())?)))
 }
 
 /// Returns the leaves of a map's value at `key`.

@@ -38,11 +38,9 @@ impl<K: Key, V: Data + Default> Map<K, V> {
     /// The native map clones its keys and values. This one does not, so a handwritten `clone` must return an equal value.
     #[expect(clippy::clone_on_copy, reason = "the native map clones")]
     fn check_clones(&self) {
-        if coverage::has_handwritten_clone() {
-            ensure(
-                "clone_is_equal",
-                self.all(|key, value| key.clone() == key && value.clone() == *value),
-            );
+        if coverage::defines("::clone") {
+            let are_equal = self.all(|key, value| key.clone() == key && value.clone() == *value);
+            ensure("clone_is_equal", are_equal);
         }
     }
 

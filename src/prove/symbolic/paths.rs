@@ -41,17 +41,15 @@ pub(crate) struct Summary {
 }
 
 impl Summary {
+    /// Returns the condition under which a property is violated.
+    pub(crate) fn failure(&self, property: Property) -> Term {
+        *self.failures.get(property).unwrap_or(&Term::FALSE)
+    }
+
     fn select(condition: Term, yes: Self, no: Self) -> Self {
-        let failure =
-            |summary: &Self, property| *summary.failures.get(property).unwrap_or(&Term::FALSE);
         let properties = yes.failures.keys().chain(no.failures.keys());
-        let failures = properties.map(|property| {
-            (
-                *property,
-                condition.select(failure(&yes, property), failure(&no, property)),
-            )
-        });
-        let failures = failures.collect();
+        let select_failure = |&it| (it, condition.select(yes.failure(it), no.failure(it)));
+        let failures = properties.map(select_failure).collect();
         let leaves = match (yes.leaves, no.leaves) {
             (Some(yes), Some(no)) => Some(select(condition, &yes, &no)),
             (yes, no) => yes.or(no),
@@ -76,20 +74,15 @@ pub(crate) fn branch(condition: Term) -> bool {
 
 /// Returns the value of a comparison if the current path has decided it, and otherwise the comparison.
 pub(crate) fn resolved(comparison: Term) -> Term {
-    FRAMES
-        .with_borrow(|frames| known(frames, comparison))
-        .map_or(comparison, Term::Bool)
+    let known = FRAMES.with_borrow(|frames| known(frames, comparison));
+    known.map_or(comparison, Term::Bool)
 }
 
 fn known(frames: &[Frame], condition: Term) -> Option<bool> {
-    let mut taken = frames
-        .iter()
-        .flat_map(|frame| &frame.branches[..frame.taken]);
+    let mut taken = frames.iter().flat_map(|it| &it.branches[..it.taken]);
     match condition {
         Term::Bool(value) => Some(value),
-        _ => taken
-            .find(|branch| branch.0 == condition)
-            .map(|branch| branch.1),
+        _ => Some(taken.find(|branch| branch.0 == condition)?.1),
     }
 }
 
@@ -110,9 +103,10 @@ fn decide(frames: &mut [Frame], condition: Term) -> Result<bool, &'static str> {
     }
     let (replayed, value) = frame.branches[frame.taken];
     frame.taken += 1;
-    (replayed == condition)
-        .then_some(value)
-        .ok_or(NONDETERMINISTIC)
+    if replayed != condition {
+        return Err(NONDETERMINISTIC);
+    }
+    Ok(value)
 }
 
 const NONDETERMINISTIC: &str = "the code is not deterministic";

@@ -4,6 +4,7 @@
 //! the closures that are running. A map is a term with *loose* indices, the lowest of which stand for its key.
 
 use std::cell::RefCell;
+use std::iter::zip;
 use std::rc::Rc;
 
 use foldhash::fast::FixedState;
@@ -28,8 +29,8 @@ pub(crate) struct Input {
     pub(crate) id: usize,
     /// Equal for the same field of different values. Quantifiers are instantiated within a family.
     pub(crate) family: usize,
-    pub(crate) min: i128,
-    pub(crate) max: i128,
+    /// The least and the greatest value.
+    pub(crate) range: (i128, i128),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -59,9 +60,6 @@ pub(crate) enum Head {
 /// A head with its operands.
 type Node = (Head, Rc<[Term]>);
 
-/// A rule of [`Term::rewrite`].
-type Replace<'a> = &'a dyn Fn(Term, Head, usize) -> Option<Term>;
-
 /// Properties of a node that depend on its descendants.
 #[derive(Clone, Copy, Default)]
 struct Scope {
@@ -76,10 +74,10 @@ thread_local! {
 }
 
 impl Input {
-    /// Returns this input, applied to the `arity` lowest indices.
-    pub(crate) fn applied(self, arity: usize) -> Term {
+    /// Returns an input that is applied to the `arity` lowest indices.
+    pub(crate) fn applied(id: usize, family: usize, range: (i128, i128), arity: usize) -> Term {
         let keys: Vec<_> = (0..arity).map(|index| Head::Bound(index).of(&[])).collect();
-        Head::Input(self).of(&keys)
+        Head::Input(Self { id, family, range }).of(&keys)
     }
 }
 
@@ -94,20 +92,8 @@ impl Head {
 
     /// Applies this head to operands, and simplifies the result.
     pub(crate) fn of(self, operands: &[Term]) -> Term {
-        self.simplified(operands)
-            .unwrap_or_else(|| self.intern(operands))
-    }
-
-    /// Applies this head to the results of `map`. Operands that cannot affect the result are skipped.
-    pub(crate) fn rebuilt(self, operands: &[Term], mut map: impl FnMut(Term) -> Term) -> Term {
-        let mut operands = operands.iter().copied();
-        match (self, operands.next().map(&mut map)) {
-            (Head::And, Some(Term::FALSE)) => Term::FALSE,
-            (Head::Ite, Some(Term::Bool(is_first))) => {
-                operands.nth(usize::from(!is_first)).map_or(Term::ZERO, map)
-            }
-            (_, first) => self.of(&Vec::from_iter(first.into_iter().chain(operands.map(map)))),
-        }
+        let simplified = self.simplified(operands);
+        simplified.unwrap_or_else(|| self.intern(operands))
     }
 
     fn simplified(self, operands: &[Term]) -> Option<Term> {
@@ -151,28 +137,18 @@ impl Head {
     fn intern(self, operands: &[Term]) -> Term {
         // Every symbolic phase of a proof builds terms.
         watch::poll();
-        let scopes = operands.iter().map(|operand| operand.scope());
-        let inner = scopes.fold(Scope::default(), |all, one| Scope {
-            loose: all.loose.max(one.loose),
-            free: all.free.max(one.free),
-        });
-        let scope = match self {
-            Head::Bound(index) => Scope {
-                loose: index + 1,
-                free: 0,
-            },
-            Head::Free(level) => Scope {
-                loose: 0,
-                free: level + 1,
-            },
-            _ => Scope {
-                loose: inner.loose.saturating_sub(self.width()),
-                ..inner
-            },
-        };
-        Term::Node(
-            ARENA.with_borrow_mut(|arena| arena.insert_full((self, operands.into()), scope).0),
-        )
+        let mut scope = Scope::default();
+        for inner in operands.iter().map(|operand| operand.scope()) {
+            scope.loose = scope.loose.max(inner.loose.saturating_sub(self.width()));
+            scope.free = scope.free.max(inner.free);
+        }
+        match self {
+            Head::Bound(index) => scope.loose = index + 1,
+            Head::Free(level) => scope.free = level + 1,
+            _ => {}
+        }
+        let node = (self, operands.into());
+        Term::Node(ARENA.with_borrow_mut(|arena| arena.insert_full(node, scope).0))
     }
 }
 
@@ -187,6 +163,11 @@ impl Term {
 
     pub(crate) fn index(index: usize) -> Self {
         Term::Int(index as i128)
+    }
+
+    /// Returns the value of a constant from [`Term::index`].
+    pub(crate) fn to_index(self) -> usize {
+        self.int().unwrap_or(0) as usize
     }
 
     pub(crate) fn int(self) -> Option<i128> {
@@ -253,9 +234,8 @@ impl Term {
     }
 
     pub(crate) fn is_within(self, min: i128, max: i128) -> Self {
-        Term::Int(min)
-            .at_most(self)
-            .and(self.at_most(Term::Int(max)))
+        let [min, max] = [min, max].map(Term::Int);
+        min.at_most(self).and(self.at_most(max))
     }
 
     pub(crate) fn plus(self, other: Self) -> Self {
@@ -275,57 +255,78 @@ impl Term {
     }
 
     pub(crate) fn are_equal(left: &[Self], right: &[Self]) -> Self {
-        Term::all(
-            left.iter()
-                .zip(right)
-                .map(|(left, right)| left.equals(*right)),
-        )
+        Term::all(zip(left, right).map(|(left, right)| left.equals(*right)))
     }
 
     /// Replaces the lowest loose indices by `key`, whose terms have none.
     pub(crate) fn instantiate(self, key: &[Term]) -> Self {
-        let replace = |term: Term, head, depth| match head {
-            _ if term.loose() <= depth => Some(term),
-            Head::Bound(index) => Some(match key.get(index - depth) {
-                Some(term) => *term,
-                None => Head::Bound(index - key.len()).of(&[]),
-            }),
+        self.rewrite(&|at, term, head, _| match head {
+            _ if term.loose() <= at.depth => Some(term),
+            Head::Bound(index) if index - at.depth < key.len() => Some(key[index - at.depth]),
+            Head::Bound(index) => Some(Head::Bound(index - key.len()).of(&[])),
             _ => None,
-        };
-        self.rewrite(0, &replace, &mut HashMap::default())
+        })
     }
 
     /// Turns the `width` free variables from `level` on into the lowest loose indices.
     pub(crate) fn bind(self, level: usize, width: usize) -> Self {
-        let replace = |term: Term, head, depth| match head {
-            _ if term.loose() <= depth && term.scope().free <= level => Some(term),
+        self.rewrite(&|at, term, head, _| match head {
+            _ if term.loose() <= at.depth && term.scope().free <= level => Some(term),
             Head::Bound(index) => Some(Head::Bound(index + width).of(&[])),
-            Head::Free(free) => Some(Head::Bound(depth + free - level).of(&[])),
+            Head::Free(free) => Some(Head::Bound(at.depth + free - level).of(&[])),
             _ => None,
-        };
-        self.rewrite(0, &replace, &mut HashMap::default())
+        })
     }
 
-    /// Replaces each outermost subterm for which `replace` returns a term, given its head and the number
-    /// of variables that are bound around it.
-    fn rewrite(
-        self,
-        depth: usize,
-        replace: Replace<'_>,
-        memo: &mut HashMap<(Term, usize), Term>,
-    ) -> Self {
-        let Some((head, operands)) = self.node() else {
-            return self;
+    pub(crate) fn rewrite(self, rule: Rule<'_>) -> Self {
+        Rewriter::new(rule).rewrite(self)
+    }
+}
+
+/// Returns the replacement of a term with this head and these operands, or `None` to rewrite only its operands.
+pub(crate) type Rule<'a> = &'a dyn Fn(&mut Rewriter<'_>, Term, Head, &[Term]) -> Option<Term>;
+
+/// Applies a rule from the root of a term downwards, and once to each distinct subterm.
+pub(crate) struct Rewriter<'a> {
+    rule: Rule<'a>,
+    memo: HashMap<(Term, usize), Term>,
+    /// The number of variables that are bound around the current subterm.
+    depth: usize,
+}
+
+impl<'a> Rewriter<'a> {
+    pub(crate) fn new(rule: Rule<'a>) -> Self {
+        Self {
+            rule,
+            memo: HashMap::default(),
+            depth: 0,
+        }
+    }
+
+    pub(crate) fn rewrite(&mut self, term: Term) -> Term {
+        let Some((head, operands)) = term.node() else {
+            return term;
         };
-        if let Some(known) = memo.get(&(self, depth)) {
+        if let Some(known) = self.memo.get(&(term, self.depth)) {
             return *known;
         }
-        let result = replace(self, head, depth).unwrap_or_else(|| {
-            head.rebuilt(&operands, |operand| {
-                operand.rewrite(depth + head.width(), replace, memo)
-            })
-        });
-        memo.insert((self, depth), result);
+        let replaced = (self.rule)(self, term, head, &operands);
+        self.depth += head.width();
+        let result = replaced.unwrap_or_else(|| self.rebuild(head, &operands));
+        self.depth -= head.width();
+        self.memo.insert((term, self.depth), result);
         result
+    }
+
+    /// Applies a head to its rewritten operands. Those that cannot affect the result are skipped.
+    fn rebuild(&mut self, head: Head, operands: &[Term]) -> Term {
+        let mut operands = operands.to_vec();
+        for at in 0..operands.len() {
+            operands[at] = match (head, operands[0], at) {
+                (Head::And | Head::Ite, Term::FALSE, 1) | (Head::Ite, Term::TRUE, 2) => continue,
+                _ => self.rewrite(operands[at]),
+            };
+        }
+        head.of(&operands)
     }
 }

@@ -3,14 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proc_macro2::TokenStream;
-use quote::ToTokens as _;
+use quote::ToTokens;
+use syn::parse::ParseStream;
 use syn::visit_mut::{self, VisitMut};
-use syn::{Expr, GenericArgument, Item, Member, Path, PathArguments, Type, parse_quote};
+use syn::{Expr, Item, Path, Type, parse_quote};
 
-use crate::inventory::name_of;
-use crate::{data, mentions, purity};
+use crate::tokens::{mentions, text_of, words};
+use crate::{data, name_of, purity};
 
-pub(super) const INTEGERS: &[&str] = &["u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64"];
+pub(super) const INTEGERS: [&str; 8] = ["u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64"];
 
 /// The number of lazy fields, in one record and those within it, from which a module needs the lazy form.
 const MIN_LAZY_FIELDS: usize = 4;
@@ -20,21 +21,27 @@ const MUTATORS: &str = "apply as_mut as_mut_slice clone_from get_or_insert get_o
                         insert iter_mut merge remove replace retain set take take_if update";
 
 /// What is known about the type of a field. Each kind implies the earlier ones.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
+    #[default]
+    Unknown,
     Data,
     Copy,
     Lazy,
 }
 
 /// The named fields of a module's structs.
+#[derive(Default)]
 pub(super) struct Fields {
-    items: Vec<Item>,
-    /// The kind that all fields with a name have, or `None` if one of them may not be `Data`.
-    kinds: BTreeMap<String, Option<Kind>>,
+    /// The kind that all fields with a name have.
+    kinds: BTreeMap<String, Kind>,
+    /// The kind of each type that is `Copy`.
+    types: BTreeMap<String, Kind>,
+    /// The fields of each struct.
+    records: BTreeMap<String, syn::Fields>,
     /// The names of the methods that take `&mut self`.
     pub(super) mutators: BTreeSet<String>,
-    /// The parameters whose types are the module's own.
+    /// The parameters whose types are the module's structs.
     own_parameters: BTreeSet<String>,
     /// Whether a field can belong to a type of another provable module.
     has_imports: bool,
@@ -43,98 +50,86 @@ pub(super) struct Fields {
 impl Fields {
     /// Returns the fields of a module if it needs the lazy form. Expands `matches!` in its items.
     pub(super) fn of(items: &mut [Item]) -> Option<Self> {
-        let is_import = |item: &Item| {
-            matches!(item, Item::Use(import) if !purity::is_from_std(&import.tree)
-                && !mentions(item.to_token_stream(), &["prelude"]))
-        };
-        let mut fields = Self {
-            items: items.to_vec(),
-            kinds: BTreeMap::new(),
-            mutators: MUTATORS.split(' ').map(str::to_owned).collect(),
-            own_parameters: BTreeSet::from(["self".to_owned()]),
-            has_imports: items.iter().any(is_import),
-        };
+        let mut this = Self::default();
+        this.mutators.extend(MUTATORS.split(' ').map(str::to_owned));
+        let integers = INTEGERS.map(|name| (name.to_owned(), Kind::Copy));
+        let tagged = ["bool", "Option"].map(|name| (name.to_owned(), Kind::Lazy));
+        this.types.extend(integers.into_iter().chain(tagged));
+        // An alias can name a type that is declared after it.
+        for item in items.iter().chain(&*items) {
+            this.add_type(item);
+        }
         for item in &*items {
             let Item::Struct(record) = item else { continue };
-            let is_data = record.generics.params.is_empty() && derives(item, "PartialEq");
-            for field in &record.fields {
-                let Some(name) = &field.ident else { continue };
-                let kind = is_data.then(|| fields.kind_of(&field.ty));
-                let known = fields.kinds.entry(name.to_string()).or_insert(kind);
+            for field in record.fields.iter().filter(|it| it.ident.is_some()) {
+                let kind = derives(item, "PartialEq").then(|| this.kind_of(&field.ty));
+                let kind = kind.unwrap_or(Kind::Unknown);
+                let known = this.kinds.entry(text_of(&field.ident)).or_insert(kind);
                 *known = kind.min(*known);
             }
         }
-        for item in &mut *items {
-            fields.visit_item_mut(item);
+        for item in items {
+            this.visit_item_mut(item);
         }
-        let widths = items.iter().map(|item| fields.width(item, 0));
-        (widths.max()? >= MIN_LAZY_FIELDS).then_some(fields)
+        let widths = this.records.keys().map(|name| this.width(name, 0));
+        (widths.max()? >= MIN_LAZY_FIELDS).then_some(this)
     }
 
-    pub(super) fn kind(&self, member: &Member) -> Option<Kind> {
-        *self.kinds.get(&member.to_token_stream().to_string())?
+    fn add_type(&mut self, item: &Item) {
+        let (name, kind) = match item {
+            Item::Type(alias) => (&alias.ident, self.kind_of(&alias.ty)),
+            Item::Enum(declared) => (&declared.ident, Kind::Lazy),
+            Item::Struct(syn::ItemStruct { ident, fields, .. }) => {
+                self.records.insert(text_of(ident), fields.clone());
+                (ident, Kind::Copy)
+            }
+            Item::Use(import) if purity::after_std(&import.tree).is_none() => {
+                self.has_imports |= !mentions(item, &["prelude"]);
+                return;
+            }
+            _ => return,
+        };
+        if matches!(item, Item::Type(_)) || derives(item, "PartialEq") && derives(item, "Copy") {
+            self.types.insert(text_of(name), kind);
+        }
     }
 
-    /// Returns whether a path in a literal or a pattern names one of the module's structs.
-    pub(super) fn is_record(&self, path: &Path) -> bool {
-        let is_struct = |name| matches!(self.declared(&format!("{name}")), Some(Item::Struct(_)));
-        path.get_ident()
-            .is_some_and(|name| name == "Self" || is_struct(name))
-    }
-
-    fn declared(&self, name: &str) -> Option<&Item> {
-        self.items.iter().find(|item| match item {
-            Item::Type(alias) => alias.ident == name,
-            _ => data::declaration(item)
-                .is_some_and(|(own, generics, _)| own == name && generics.params.is_empty()),
-        })
+    /// Returns the kind of the fields with this name.
+    pub(super) fn kind(&self, name: &impl ToTokens) -> Kind {
+        self.kinds.get(&text_of(name)).copied().unwrap_or_default()
     }
 
     /// Returns the kind of a type, which is `Data` unless it is known to be more.
     pub(super) fn kind_of(&self, kind: &Type) -> Kind {
-        let name = name_of(kind);
-        let is_copy = |kind| self.kind_of(kind) >= Kind::Copy;
-        match (kind, self.declared(&name)) {
-            (Type::Reference(_), _) => Kind::Data,
-            (_, Some(Item::Type(alias))) if name_of(&alias.ty) != name => self.kind_of(&alias.ty),
-            (_, Some(item)) if !derives(item, "PartialEq") => Kind::Data,
-            (_, Some(item @ Item::Enum(_))) if derives(item, "Copy") => Kind::Lazy,
-            (_, Some(item)) if derives(item, "Copy") => Kind::Copy,
-            (Type::Tuple(tuple), _) if tuple.elems.iter().all(is_copy) => Kind::Copy,
-            (_, None) if INTEGERS.contains(&&*name) => Kind::Copy,
-            (_, None)
-                if name == "bool" || name == "Option" && argument(kind).is_some_and(is_copy) =>
-            {
-                Kind::Lazy
-            }
-            _ => Kind::Data,
+        let of_name = |name: &String| self.types.get(name).copied().unwrap_or(Kind::Data);
+        let names = words(kind);
+        if text_of(kind).contains(['&', '[']) || names.iter().any(|it| of_name(it) == Kind::Data) {
+            return Kind::Data;
         }
+        let outermost = names.first().filter(|_| !matches!(kind, Type::Tuple(_)));
+        outermost.map_or(Kind::Copy, of_name)
+    }
+
+    /// Returns whether a path in a literal or a pattern names one of the module's structs.
+    pub(super) fn is_record(&self, path: &Path) -> bool {
+        path.is_ident("Self") || self.records.contains_key(&text_of(path))
     }
 
     /// Returns the number of lazy fields of a struct, including those of the structs within it.
-    fn width(&self, item: &Item, depth: usize) -> usize {
-        let Item::Struct(record) = item else { return 0 };
-        let widths = record
-            .fields
-            .iter()
-            .zip(record.fields.members())
-            .map(|(field, member)| {
-                match self.declared(&name_of(&field.ty)) {
-                    _ if self.kind(&member) == Some(Kind::Lazy) => 1,
-                    // The compiler has not yet rejected a struct that contains itself.
-                    Some(inner) if depth < MIN_LAZY_FIELDS => self.width(inner, depth + 1),
-                    _ => 0,
-                }
-            });
-        widths.sum()
+    fn width(&self, name: &str, depth: usize) -> usize {
+        // The compiler has not yet rejected a struct that contains itself.
+        let fields = self.records.get(name).filter(|_| depth <= MIN_LAZY_FIELDS);
+        let width = |field: &syn::Field| match self.kind(&field.ident) {
+            Kind::Lazy => 1,
+            _ => self.width(&text_of(&field.ty), depth + 1),
+        };
+        fields.into_iter().flatten().map(width).sum()
     }
 
-    /// Makes the fields with these names at most `limit`.
-    fn restrict(&mut self, names: &TokenStream, limit: Option<Kind>) {
-        for (name, kind) in &mut self.kinds {
-            if mentions(names.clone(), &[name]) {
-                *kind = limit.min(*kind);
-            }
+    /// Limits the kinds of the fields whose names occur in some code.
+    fn restrict(&mut self, code: &impl ToTokens, limit: Kind) {
+        for name in words(code) {
+            self.kinds.entry(name).and_modify(|it| *it = limit.min(*it));
         }
     }
 }
@@ -142,46 +137,39 @@ impl Fields {
 /// Finds the uses of fields that the lazy form cannot convert.
 impl VisitMut for Fields {
     fn visit_signature_mut(&mut self, signature: &mut syn::Signature) {
-        for parameter in &signature.inputs {
-            match parameter {
-                syn::FnArg::Receiver(receiver) if receiver.mutability.is_some() => {
-                    self.mutators.insert(signature.ident.to_string());
-                }
-                syn::FnArg::Typed(typed) => {
-                    let name = name_of(&typed.ty);
-                    if name == "Self" || matches!(self.declared(&name), Some(Item::Struct(_))) {
-                        self.own_parameters
-                            .insert(typed.pat.to_token_stream().to_string());
-                    }
-                }
-                syn::FnArg::Receiver(_) => {}
-            }
+        if signature.receiver().and_then(|it| it.mutability).is_some() {
+            self.mutators.insert(signature.ident.to_string());
         }
         visit_mut::visit_signature_mut(self, signature);
+    }
+
+    fn visit_pat_type_mut(&mut self, typed: &mut syn::PatType) {
+        let name = name_of(&typed.ty);
+        if name == "Self" || self.records.contains_key(&name) {
+            self.own_parameters.insert(text_of(&typed.pat));
+        }
+        self.visit_pat_mut(&mut typed.pat);
     }
 
     fn visit_expr_mut(&mut self, expression: &mut Expr) {
         match expression {
             Expr::Macro(call) if call.mac.path.is_ident("matches") => {
-                if let Ok((value, arm)) = call.mac.parse_body_with(parse_matches) {
-                    *expression = parse_quote!((match (#value) { #arm => true, _ => false }));
+                if let Ok(expanded) = call.mac.parse_body_with(expand_matches) {
+                    *expression = expanded;
                 }
             }
             Expr::Field(access) => {
-                let name = access.member.to_token_stream();
-                let is_own = self
-                    .own_parameters
-                    .contains(&access.base.to_token_stream().to_string());
+                let base = text_of(&access.base);
                 // Ranges are the only types of `std` with named fields that a provable module can use.
-                if !is_own && (self.has_imports || mentions(name.clone(), &["start", "end"])) {
-                    self.restrict(&name, None);
+                let may_be_foreign =
+                    self.has_imports || mentions(&access.member, &["start", "end"]);
+                if may_be_foreign && base != "self" && !self.own_parameters.contains(&base) {
+                    self.restrict(&access.member, Kind::Unknown);
                 }
             }
             // A path of several segments is a variant. Another name may be an alias of a record.
-            Expr::Struct(literal)
-                if literal.path.get_ident().is_some() && !self.is_record(&literal.path) =>
-            {
-                self.restrict(&literal.fields.to_token_stream(), Some(Kind::Copy));
+            Expr::Struct(it) if it.path.segments.len() == 1 && !self.is_record(&it.path) => {
+                self.restrict(&it.fields, Kind::Copy);
             }
             _ => {}
         }
@@ -189,38 +177,28 @@ impl VisitMut for Fields {
     }
 
     fn visit_pat_struct_mut(&mut self, pattern: &mut syn::PatStruct) {
-        if pattern.path.get_ident().is_some() {
-            self.restrict(&pattern.fields.to_token_stream(), Some(Kind::Copy));
+        if pattern.path.segments.len() == 1 {
+            self.restrict(&pattern.fields, Kind::Copy);
         }
         visit_mut::visit_pat_struct_mut(self, pattern);
     }
 
     fn visit_macro_mut(&mut self, call: &mut syn::Macro) {
-        self.restrict(&call.tokens, Some(Kind::Copy));
+        self.restrict(&call.tokens, Kind::Copy);
     }
 }
 
-/// Parses the arguments of `matches!`: a value, and a pattern with its guard.
-fn parse_matches(input: syn::parse::ParseStream<'_>) -> syn::Result<(Expr, TokenStream)> {
-    let value = input.parse()?;
+/// Returns whether an item is a type without parameters that derives this trait.
+fn derives(item: &Item, name: &str) -> bool {
+    data::declaration(item)
+        .is_some_and(|it| it.generics.params.is_empty() && data::derives(&it, name))
+}
+
+/// Turns the arguments of `matches!` into a `match`.
+fn expand_matches(input: ParseStream<'_>) -> syn::Result<Expr> {
+    let value: Expr = input.parse()?;
     input.parse::<syn::Token![,]>()?;
     let mut arm: Vec<_> = input.parse::<TokenStream>()?.into_iter().collect();
     arm.pop_if(|last| last.to_string() == ",");
-    Ok((value, arm.into_iter().collect()))
-}
-
-fn derives(item: &Item, name: &str) -> bool {
-    data::declaration(item)
-        .is_some_and(|(.., derives)| derives.iter().any(|derived| derived == name))
-}
-
-/// Returns the first argument of a generic type.
-fn argument(kind: &Type) -> Option<&Type> {
-    if let Type::Path(path) = kind
-        && let PathArguments::AngleBracketed(arguments) = &path.path.segments.last()?.arguments
-        && let GenericArgument::Type(argument) = arguments.args.first()?
-    {
-        return Some(argument);
-    }
-    None
+    Ok(parse_quote!((match (#value) { #(#arm)* => true, _ => false })))
 }
