@@ -73,8 +73,6 @@ fn agree(native: &Function, summary: &Summary, inputs: &[Term], values: &[&Value
 
 /// Returns the value of a condition without inputs, unless an intermediate result exceeds 128 bits.
 fn evaluate(condition: Term) -> Option<bool> {
-    match expand(condition, MAX_NODES)? {
-        Term::Bool(value) => Some(value),
-        _ => None,
-    }
+    let value = expand(condition, MAX_NODES)?;
+    value.node().is_none().then_some(value == Term::TRUE)
 }

@@ -111,14 +111,9 @@ impl<'a> Context<'a> {
         Value::Leaves(leaves.into())
     }
 
-    /// Returns an arbitrary value for each parameter.
-    pub(crate) fn any_arguments(&mut self, parameters: &[(&str, Shape)]) -> Vec<Value> {
-        parameters.iter().map(|it| self.any(it.0, &it.1)).collect()
-    }
-
     /// Runs a symbolic function on arbitrary arguments.
     pub(crate) fn summarize(&mut self, function: &Function) -> Summary {
-        let arguments = self.any_arguments(&function.parameters);
+        let arguments: Vec<_> = function.shapes().map(|it| self.any("", it)).collect();
         call_symbolically(function, &arguments.iter().collect::<Vec<_>>())
     }
 
@@ -166,10 +161,9 @@ impl<'a> Context<'a> {
     /// Checks the predicate that has the name of this property.
     pub(crate) fn ensure(&mut self, property: Property, arguments: &[&Value]) {
         let holds = self.test(property, arguments);
-        let function = find(&self.program.native, property);
-        self.fail(property, holds.not(), || {
-            format!("{} is false", show_call(function, arguments))
-        });
+        let native = &self.program.native;
+        let cause = || format!("{} is false", show_call(find(native, property), arguments));
+        self.fail(property, holds.not(), cause);
     }
 
     /// Checks that two states are equal, or equivalent if the type defines that. `from` has the states that they were
@@ -219,8 +213,11 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Returns the result of a predicate.
+    /// Returns the result of a predicate, which is true unless the type defines it.
     pub(crate) fn test(&mut self, predicate: &str, arguments: &[&Value]) -> Term {
+        if !self.program.written.contains(&predicate) {
+            return Term::TRUE;
+        }
         match self.call(predicate, arguments) {
             Value::Leaves(leaves) => leaves[0].equals(Term::Int(1)),
             native => Term::Bool(native.case().0 == 1),

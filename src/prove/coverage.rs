@@ -147,9 +147,8 @@ impl Coverage {
     fn add_hidden(&mut self, used: &Used, all: &[Used]) {
         for (owner, member, is_written, is_hidden) in (used.module.probes)() {
             let is_called = all.iter().any(|it| it.module.called.contains(&member));
-            let has_run = all
-                .iter()
-                .any(|it| it.dispatched.contains(&(owner, member)));
+            let method = (owner, member);
+            let has_run = all.iter().any(|it| it.dispatched.contains(&method));
             if is_hidden && is_called && (has_run || !is_written) {
                 self.object(owner, member);
             } else if is_hidden && is_written && owner != "Int" {
@@ -177,9 +176,8 @@ impl Coverage {
         }
         for name in LAYOUT_DEPENDENT {
             if module.called.contains(name) && !defines(name) {
-                all.insert(format!(
-                    "no result depends on how `std` implements `{name}`"
-                ));
+                let assumed = format!("no result depends on how `std` implements `{name}`");
+                all.insert(assumed);
             }
         }
     }

@@ -67,10 +67,8 @@ impl<T: Data> Data for Option<T> {
     }
 
     fn to_value(&self) -> Value {
-        Value::Case(
-            usize::from(self.is_some()),
-            self.iter().map(T::to_value).collect(),
-        )
+        let fields = self.iter().map(T::to_value).collect();
+        Value::Case(usize::from(self.is_some()), fields)
     }
 
     fn from_value(value: &Value) -> Self {

@@ -13,10 +13,7 @@ use crate::text::{Provable, Text};
 #[derive(Clone)]
 pub struct Proof {
     pub(crate) name: &'static str,
-    #[cfg_attr(
-        not(feature = "registry"),
-        expect(dead_code, reason = "only the command prints it")
-    )]
+    #[allow(dead_code, reason = "only the command prints it")]
     pub(crate) summary: &'static str,
     pub(crate) text: Text,
     /// The name of the variant that `text` belongs to, or `CORRECT`.

@@ -82,7 +82,8 @@ impl Program {
 
 fn query(context: &mut Context<'_>, name: &str) {
     let state = context.any_state("state", &[]);
-    let arguments = context.any_arguments(&find(&context.program.native, name).parameters[1..]);
+    let shapes = find(&context.program.native, name).shapes().skip(1);
+    let arguments: Vec<_> = shapes.map(|shape| context.any("", shape)).collect();
     context.call_query(name, &state, &arguments);
 }
 
@@ -288,12 +289,10 @@ impl Context<'_> {
     pub(crate) fn any_state(&mut self, name: &str, earlier: &[&Value]) -> Value {
         let state = self.any(name, &self.program.state);
         self.assume_that(INVARIANT, &[&state]);
-        if self.program.rule == StateBased {
-            self.assume_that(AGREES, &[&state, &state]);
-            for other in earlier {
-                self.assume_that(AGREES, &[&state, other]);
-                self.assume_that(AGREES, &[other, &state]);
-            }
+        self.assume_that(AGREES, &[&state, &state]);
+        for other in earlier {
+            self.assume_that(AGREES, &[&state, other]);
+            self.assume_that(AGREES, &[other, &state]);
         }
         state
     }

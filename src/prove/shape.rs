@@ -90,13 +90,11 @@ impl Shape {
         }
     }
 
-    /// Returns the names of the variants.
-    pub(crate) fn case_names(&self) -> Vec<&'static str> {
+    /// Returns the variants of an enum.
+    pub(crate) fn variants(&self) -> &[Case] {
         match self {
-            Shape::Cases(cases) if cases.len() > 1 && cases[0].name != LIST => {
-                cases.iter().map(|case| case.name).collect()
-            }
-            _ => Vec::new(),
+            Shape::Cases(cases) if cases.len() > 1 && cases[0].name != LIST => cases,
+            _ => &[],
         }
     }
 

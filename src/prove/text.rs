@@ -8,7 +8,6 @@ use rand_chacha::ChaCha8Rng;
 use crate::context::{Context, Inputs};
 use crate::coverage::Module;
 use crate::data::Data;
-use crate::property::EQUIVALENT;
 use crate::prover::catch_abort;
 use crate::search::REPLICAS;
 use crate::shape::{Shape, Spread};
@@ -102,10 +101,9 @@ impl Program {
             queries: Vec::new(),
             skipped: Vec::new(),
         };
-        if !text.written.contains(&EQUIVALENT) {
-            // States are then compared directly, which needs no paths.
-            program.native.retain(|it| it.name != EQUIVALENT);
-            program.symbolic.retain(|it| it.name != EQUIVALENT);
+        // A provided method is a constant, but decoding its arguments would multiply their paths.
+        for form in [&mut program.native, &mut program.symbolic] {
+            form.retain(|it| it.name == "default" || text.written.contains(&it.name));
         }
         let queries = native_queries.into_iter().zip(queries);
         for (native, symbolic) in queries.filter_map(|(native, symbolic)| native.zip(symbolic)) {

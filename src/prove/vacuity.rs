@@ -41,7 +41,7 @@ pub(crate) fn check_operations(
     applied: &BTreeSet<usize>,
 ) -> Result<Vec<String>, String> {
     let any = (None, "any operation".to_owned());
-    let names = program.op.case_names().into_iter().enumerate();
+    let names = program.op.variants().iter().map(|it| it.name).enumerate();
     let missing = names.filter(|(tag, _)| !applied.contains(tag));
     let missing = missing.map(|(tag, name)| (Some(Term::index(tag)), format!("`{name}`")));
     let mut warnings = Vec::new();

@@ -343,6 +343,10 @@ mod assumed {
         }
     }
 
+    impl Clear for &mut Inbox {
+        fn clear(&mut self) {}
+    }
+
     impl StateMachine for Inbox {
         type Op = ();
 
@@ -360,6 +364,7 @@ fn unchecked_assumptions_are_restrictions() {
         for part in [
             "the `serde` attributes of `Inbox` lose no data",
             "no `impl Items` outside of its module defines `clear`",
+            "no other trait of `Inbox` hides a proved method",
             "how `std` implements `capacity`",
         ] {
             assert_report(&report, Verdict::Proved, part);

@@ -442,3 +442,43 @@ fn lazy_form_accepts_code_that_it_cannot_join() {
         proof::<awkward::Switches>().run().assert_proved();
     }
 }
+
+#[provable]
+mod destructured {
+    use concord_prove::prelude::*;
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Marks {
+        a: bool,
+        b: bool,
+        c: bool,
+        d: bool,
+        e: bool,
+        f: bool,
+    }
+
+    impl StateBased for Marks {
+        type Id = u64;
+        type Op = bool;
+
+        fn update(&mut self, _: u64, mark: &bool) {
+            self.a |= mark;
+        }
+
+        fn merge(&mut self, Self { a, b, c, d, e, f }: &Self) {
+            self.a |= a;
+            self.b |= b;
+            self.c |= c;
+            self.d |= d;
+            self.e |= e;
+            self.f |= f;
+        }
+    }
+}
+
+#[test]
+fn hints_that_a_type_does_not_define_add_no_paths() {
+    if is_installed("z3") {
+        proof::<destructured::Marks>().run().assert_proved();
+    }
+}

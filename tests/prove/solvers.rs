@@ -76,7 +76,7 @@ fn solver_that_gives_up_or_exceeds_its_cpu_limit_leaves_the_verdict_unknown() {
             Verdict::Unknown,
             "given up or reached its CPU limit",
         );
-        assert!(report.details().compared > 500, "{report}");
+        assert!(report.details().compared > 300, "{report}");
     }
 }
 

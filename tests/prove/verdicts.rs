@@ -18,7 +18,7 @@ fn both_solvers_prove_and_refute() {
         assert_report(&report, Verdict::Proved, solver);
         let details = report.details();
         assert!(
-            details.compared > 500 && details.searched > 500 && details.walked > 100,
+            details.compared > 300 && details.searched > 500 && details.walked > 100,
             "{report}"
         );
         let report = variant::<Counter>("one_bad_amount").solver(solver).run();

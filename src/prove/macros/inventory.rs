@@ -11,7 +11,7 @@ use syn::visit_mut::{self, VisitMut};
 use syn::{Block, DeriveInput, Ident, ImplItem, Item, TraitItem, parse_quote};
 
 use crate::tokens::{flatten, text_of};
-use crate::{blocks, data, is_public, name_of, owner_of, rule_of, trait_of};
+use crate::{blocks, data, is_public, methods, name_of, owner_of, rule_of, trait_of};
 
 /// The traits that the symbolic form can derive, with their methods.
 pub(crate) const DERIVES: &[(&str, &str)] = &[
@@ -90,7 +90,7 @@ pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> TokenStream {
     let mut assumptions = Vec::new();
     for declared in items.iter().filter_map(data::declaration) {
         let name = &declared.ident;
-        let members = trait_members(&declared, items, &called);
+        let members = trait_members(&declared, items, &called, &mut guards);
         types.push(quote!(stringify!(#name)));
         if text_of(&declared).contains("#[serde(") {
             assumptions.push(format!("the `serde` attributes of `{name}` lose no data"));
@@ -103,14 +103,15 @@ pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> TokenStream {
             }
             probes.push(quote!((stringify!(#name), "drop", true, <Probe<super::#name>>::HAS_DROP)));
         } else {
-            // A generic type cannot be probed for all of its arguments. These private functions hide nothing, but
-            // conflict with any inherent item of their name.
+            // A generic type cannot be probed for all of its arguments. These items hide nothing, but conflict with
+            // any inherent item of their name, and with an implementation of `Drop`.
             let (parameters, arguments, conditions) = declared.generics.split_for_impl();
             let located = |it| format_ident!("{it}", span = name.span());
             let members = members.into_keys().map(located);
-            guards.push(
-                quote!(impl #parameters #name #arguments #conditions { #(fn #members() {})* }),
-            );
+            guards.push(quote! {
+                impl #parameters #name #arguments #conditions { #(fn #members() {})* }
+                impl #parameters MustNotImplementDrop for #name #arguments #conditions {}
+            });
         }
     }
     // Native integers have many inherent methods that symbolic ones lack.
@@ -119,11 +120,14 @@ pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> TokenStream {
         probes.push(quote!(("Int", stringify!(#member), true, #found)));
         names.insert(member.clone());
     }
-    for block in blocks(items).filter(|block| trait_of(block) == "Deref") {
-        assumptions.push(format!(
-            "no trait that is implemented for `{}` elsewhere hides a method of its `Deref` target",
-            name_of(&block.self_ty)
-        ));
+    // A call finds the methods of these blocks only after those of any other trait of the type.
+    for block in blocks(items).filter(|block| block.trait_.is_some()) {
+        let owners = |name| declared_members(items).filter(move |it| it.1 == name);
+        let is_shared = methods(block).any(|it| owners(&it.sig.ident).count() > 1);
+        if is_shared || trait_of(block) == "Deref" || text_of(&block.self_ty).starts_with('&') {
+            let name = name_of(&block.self_ty);
+            assumptions.push(format!("no other trait of `{name}` hides a proved method"));
+        }
     }
     let [called, names] = [called, names].map(BTreeSet::into_iter);
     quote! {
@@ -153,10 +157,11 @@ pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> TokenStream {
             }
         }
 
-        #[allow(unused, non_snake_case, clippy::all, reason = "generated")]
+        #[allow(unused, non_snake_case, drop_bounds, clippy::all, reason = "generated")]
         mod __guards {
             use super::*;
-
+            trait MustNotImplementDrop {}
+            impl<__T: ::std::ops::Drop> MustNotImplementDrop for __T {}
             #(#guards)*
         }
     }
@@ -173,11 +178,13 @@ fn called_names(items: &[Item]) -> BTreeSet<Ident> {
     names.collect()
 }
 
-/// Returns the names that a type gets from traits, each with whether this module has its body.
+/// Returns the names that a type gets from traits, each with whether this module has its body. Adds a guard for
+/// each other method that is called.
 fn trait_members(
     declared: &DeriveInput,
     items: &[Item],
     called: &BTreeSet<Ident>,
+    guards: &mut Vec<TokenStream>,
 ) -> BTreeMap<Ident, bool> {
     let applies = |block: &&syn::ItemImpl| {
         let owner = name_of(&block.self_ty);
@@ -212,13 +219,29 @@ fn trait_members(
                 ImplItem::Const(constant) => &constant.ident,
                 _ => continue,
             };
-            match block.trait_ {
-                Some(_) => members.insert(name.clone(), matches!(item, ImplItem::Fn(_))),
-                None => members.remove(name),
-            };
+            if block.trait_.is_some() {
+                members.insert(name.clone(), matches!(item, ImplItem::Fn(_)));
+            } else if let (None, ImplItem::Fn(method)) = (members.remove(name), item) {
+                guards.extend(guard(block, &method.sig).filter(|_| called.contains(name)));
+            }
         }
     }
     members
+}
+
+/// A trait's method hides an inherent one if it takes `self` by value instead of by reference, or by a shared
+/// reference instead of a mutable one. Returns calls that are ambiguous if the type has such a method from elsewhere.
+fn guard(block: &syn::ItemImpl, signature: &syn::Signature) -> Option<TokenStream> {
+    let receiver = signature.receiver().filter(|it| it.reference.is_some())?;
+    let (parameters, _, conditions) = block.generics.split_for_impl();
+    let kind = &block.self_ty;
+    let name = &signature.ident;
+    let shared = receiver.mutability.map(|_| quote!((&it).#name();));
+    Some(quote!(const _: () = {
+        trait __Hides: Sized { fn #name(self) {} }
+        impl<__T> __Hides for __T {}
+        fn guard #parameters (it: #kind) #conditions { #shared it.#name(); }
+    };))
 }
 
 /// Returns the functions and the constants of the module's traits, each after the name of its trait.

@@ -136,3 +136,33 @@ fn generic_type_reserves_the_names_of_its_trait_methods() {
     });
     assert!(text.contains("impl<T>Pair<T>{fnjoin(){}}"), "{text}");
 }
+
+#[test]
+fn generic_type_cannot_implement_drop_elsewhere() {
+    let text = expansion(quote! { struct Lent<'a>(&'a mut u64); });
+    assert!(
+        text.contains("impl<'a>MustNotImplementDropforLent<'a>{}"),
+        "{text}"
+    );
+}
+
+#[test]
+fn called_method_that_borrows_is_guarded_against_other_traits() {
+    let text = expansion(quote! {
+        #[derive(Ord)]
+        struct Tally;
+        impl Tally {
+            fn count(&self) { self.add(); self.max(); self.count(); self.consume() }
+            fn add(&mut self) {}
+            fn max(&self) {}
+            fn consume(self) {}
+            fn uncalled(&self) {}
+        }
+    });
+    assert!(text.contains("fnguard(it:Tally){it.count();}"), "{text}");
+    assert!(
+        text.contains("fnguard(it:Tally){(&it).add();it.add();}"),
+        "{text}"
+    );
+    assert_eq!(text.matches("fnguard(").count(), 2, "{text}");
+}

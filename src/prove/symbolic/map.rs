@@ -69,11 +69,8 @@ impl<K: Key, V: Data + Default> Map<K, V> {
     /// Keeps the entries for which `keep` returns true.
     pub fn retain(&mut self, keep: impl Fn(K, &mut V) -> bool) {
         let kept = self.for_each(&|_| V::shape().zeros(), &|key, mut value| {
-            if keep(key, &mut value) {
-                encode(&value)
-            } else {
-                V::shape().zeros()
-            }
+            let kept = keep(key, &mut value).then_some(value);
+            encode(&kept.unwrap_or_default())
         });
         *self = Self::of(kept);
     }

@@ -37,8 +37,8 @@ pub(super) struct Fields {
     kinds: BTreeMap<String, Kind>,
     /// The kind of each type that is `Copy`.
     types: BTreeMap<String, Kind>,
-    /// The fields of each struct.
-    records: BTreeMap<String, syn::Fields>,
+    /// The number of lazy fields of each struct, including those of the structs within it.
+    records: BTreeMap<String, usize>,
     /// The names of the methods that take `&mut self`.
     pub(super) mutators: BTreeSet<String>,
     /// The parameters whose types are the module's structs.
@@ -55,7 +55,7 @@ impl Fields {
         let integers = INTEGERS.map(|name| (name.to_owned(), Kind::Copy));
         let tagged = ["bool", "Option"].map(|name| (name.to_owned(), Kind::Lazy));
         this.types.extend(integers.into_iter().chain(tagged));
-        // An alias can name a type that is declared after it.
+        // A type can name one that is declared after it.
         for item in items.iter().chain(&*items) {
             this.add_type(item);
         }
@@ -71,8 +71,7 @@ impl Fields {
         for item in items {
             this.visit_item_mut(item);
         }
-        let widths = this.records.keys().map(|name| this.width(name, 0));
-        (widths.max()? >= MIN_LAZY_FIELDS).then_some(this)
+        (*this.records.values().max()? >= MIN_LAZY_FIELDS).then_some(this)
     }
 
     fn add_type(&mut self, item: &Item) {
@@ -80,7 +79,11 @@ impl Fields {
             Item::Type(alias) => (&alias.ident, self.kind_of(&alias.ty)),
             Item::Enum(declared) => (&declared.ident, Kind::Lazy),
             Item::Struct(syn::ItemStruct { ident, fields, .. }) => {
-                self.records.insert(text_of(ident), fields.clone());
+                let widths = fields.iter().map(|it| match self.kind_of(&it.ty) {
+                    Kind::Lazy if it.ident.is_some() => 1,
+                    _ => *self.records.get(&text_of(&it.ty)).unwrap_or(&0),
+                });
+                self.records.insert(text_of(ident), widths.sum());
                 (ident, Kind::Copy)
             }
             Item::Use(import) if purity::after_std(&import.tree).is_none() => {
@@ -113,17 +116,6 @@ impl Fields {
     /// Returns whether a path in a literal or a pattern names one of the module's structs.
     pub(super) fn is_record(&self, path: &Path) -> bool {
         path.is_ident("Self") || self.records.contains_key(&text_of(path))
-    }
-
-    /// Returns the number of lazy fields of a struct, including those of the structs within it.
-    fn width(&self, name: &str, depth: usize) -> usize {
-        // The compiler has not yet rejected a struct that contains itself.
-        let fields = self.records.get(name).filter(|_| depth <= MIN_LAZY_FIELDS);
-        let width = |field: &syn::Field| match self.kind(&field.ident) {
-            Kind::Lazy => 1,
-            _ => self.width(&text_of(&field.ty), depth + 1),
-        };
-        fields.into_iter().flatten().map(width).sum()
     }
 
     /// Limits the kinds of the fields whose names occur in some code.
