@@ -1,7 +1,7 @@
 //! Lists the functions of a module, and probes for code outside of it that changes what its native form calls.
 //!
 //! An inherent method hides a trait's method with its name, and any module of the crate can add one to a native type.
-//! The symbolic type would not have it.
+//! The symbolic type would not have it, nor a trait that is implemented outside of the module.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,11 +35,12 @@ const BLANKET: &[&str] = &["into", "try_into", "to_owned"];
 struct Functions(Vec<TokenStream>);
 
 impl Functions {
-    /// Lists a function under a name if it has one, and makes it record its calls. A trait's function has a `method`.
-    fn add(&mut self, name: Option<(String, bool)>, method: Option<&Ident>, body: &mut Block) {
-        let index = name.as_ref().map_or(usize::MAX, |_| self.0.len());
-        self.0
-            .extend(name.map(|(name, is_public)| quote!((#name, #is_public))));
+    /// Makes a function record its calls. `listed` has its label and whether it is public, and `method` its name in a trait.
+    fn add(&mut self, listed: Option<(String, bool)>, method: Option<&Ident>, body: &mut Block) {
+        let index = listed.as_ref().map_or(usize::MAX, |_| self.0.len());
+        if let Some((name, is_public)) = listed {
+            self.0.push(quote!((#name, #is_public)));
+        }
         let method = method.map(Ident::to_string).into_iter();
         let method = quote!([#((::std::any::type_name::<Self>(), #method))*]);
         let enter = parse_quote!(let __call = __MODULE.enter(#index, &#method););
