@@ -343,10 +343,6 @@ mod assumed {
         }
     }
 
-    impl Clear for &mut Inbox {
-        fn clear(&mut self) {}
-    }
-
     impl StateMachine for Inbox {
         type Op = ();
 
@@ -364,7 +360,7 @@ fn unchecked_assumptions_are_restrictions() {
         for part in [
             "the `serde` attributes of `Inbox` lose no data",
             "no `impl Items` outside of its module defines `clear`",
-            "no other trait of `Inbox` hides a proved method",
+            "no trait that is implemented elsewhere hides a proved method",
             "how `std` implements `capacity`",
         ] {
             assert_report(&report, Verdict::Proved, part);

@@ -121,14 +121,14 @@ pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> TokenStream {
         probes.push(quote!(("Int", stringify!(#member), true, #found)));
         names.insert(member.clone());
     }
-    // A call finds the methods of these blocks only after those of any other trait of the type.
-    for block in blocks(items).filter(|block| block.trait_.is_some()) {
-        let owners = |name| declared_members(items).filter(move |it| it.1 == name);
-        let is_shared = methods(block).any(|it| owners(&it.sig.ident).count() > 1);
-        if is_shared || trait_of(block) == "Deref" || text_of(&block.self_ty).starts_with('&') {
-            let name = name_of(&block.self_ty);
-            assumptions.push(format!("no other trait of `{name}` hides a proved method"));
-        }
+    // The method of one trait can hide that of another, or of a `Deref` target. No guard can detect that, because the
+    // module itself may make such a call ambiguous.
+    let traited = blocks(items).filter(|it| it.trait_.is_some() && rule_of(it).is_none());
+    let signatures = traited.flat_map(methods).map(|method| &method.sig);
+    let written = signatures.filter_map(|it| it.receiver().map(|_| &it.ident));
+    let mut exposed = written.chain(declared_members(items).map(|(_, name)| name));
+    if exposed.any(|name| called.contains(name) || name == "deref") {
+        assumptions.push("no trait that is implemented elsewhere hides a proved method".to_owned());
     }
     let [called, names] = [called, names].map(BTreeSet::into_iter);
     quote! {
