@@ -187,8 +187,14 @@ fn trait_members(
     called: &BTreeSet<Ident>,
     guards: &mut Vec<TokenStream>,
 ) -> BTreeMap<Ident, bool> {
+    let resolve = |name: String, item: &Item| match item {
+        Item::Type(alias) if alias.ident == name => name_of(&alias.ty),
+        _ => name,
+    };
     let applies = |block: &&syn::ItemImpl| {
-        let owner = name_of(&block.self_ty);
+        // An alias may name one that is declared before or after it.
+        let both_ways = items.iter().rev().chain(items);
+        let owner = both_ways.fold(name_of(&block.self_ty), resolve);
         declared.ident == owner || block.generics.type_params().any(|it| it.ident == owner)
     };
     let mut own: Vec<_> = blocks(items).filter(applies).collect();

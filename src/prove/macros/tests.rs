@@ -151,7 +151,8 @@ fn called_method_that_borrows_is_guarded_against_other_traits() {
     let text = expansion(quote! {
         #[derive(Ord)]
         struct Tally;
-        impl Tally {
+        type Alias = Tally;
+        impl Alias {
             fn count(&self) { self.add(); self.max(); self.count(); self.consume() }
             fn add(&mut self) {}
             fn max(&self) {}
@@ -159,9 +160,9 @@ fn called_method_that_borrows_is_guarded_against_other_traits() {
             fn uncalled(&self) {}
         }
     });
-    assert!(text.contains("fnguard(it:Tally){it.count();}"), "{text}");
+    assert!(text.contains("fnguard(it:Alias){it.count();}"), "{text}");
     assert!(
-        text.contains("fnguard(it:Tally){(&it).add();it.add();}"),
+        text.contains("fnguard(it:Alias){(&it).add();it.add();}"),
         "{text}"
     );
     assert_eq!(text.matches("fnguard(").count(), 2, "{text}");
