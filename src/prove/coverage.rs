@@ -28,7 +28,7 @@ pub struct Module {
     pub types: &'static [&'static str],
     /// The names after a dot or a path separator.
     pub called: &'static [&'static str],
-    /// What every proof that uses the module must assume.
+    /// The restrictions that the text of the module adds to every proof that uses it.
     pub assumptions: &'static [&'static str],
     pub probes: fn() -> Vec<Member>,
     /// Overflows natively.

@@ -29,7 +29,7 @@ const KEYWORDS: &str = "break, else, if, in, match, return, while";
 /// Fails at the first impure code.
 pub(crate) fn check(items: &[Item]) -> Result<()> {
     for item in items {
-        for declared in data::declaration(item).iter() {
+        if let Some(declared) = data::declaration(item) {
             data::derived(&declared.attrs).try_for_each(|path| check_derive(&path))?;
         }
         match item {

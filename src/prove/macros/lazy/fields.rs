@@ -20,7 +20,7 @@ const MIN_LAZY_FIELDS: usize = 4;
 const MUTATORS: &str = "apply as_mut as_mut_slice clone_from get_or_insert get_or_insert_default get_or_insert_with \
                         insert iter_mut merge remove replace retain set take take_if update";
 
-/// What is known about the type of a field. Each kind implies the earlier ones.
+/// The strongest known property of a field's type. Each kind implies the earlier ones.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
     #[default]

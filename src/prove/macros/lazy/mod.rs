@@ -46,7 +46,7 @@ struct Converter {
     copies: usize,
 }
 
-/// What is known about a variable.
+/// The mutability of a variable, if its type is known to be `Copy`.
 #[derive(Clone, Copy)]
 enum Binding {
     /// It is immutable and `Copy`, as a shared reference is.
