@@ -77,6 +77,10 @@ impl Authority {
                     .push(SanType::DnsName(host.try_into()?));
             }
             params.distinguished_name.push(DnType::CommonName, name);
+            // Strict verifiers require the issuer's key identifier. `ExplicitNoCa` adds the subject's.
+            params.use_authority_key_identifier_extension = true;
+            params.is_ca = IsCa::ExplicitNoCa;
+            params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
             params.extended_key_usages = vec![
                 ExtendedKeyUsagePurpose::ServerAuth,
                 ExtendedKeyUsagePurpose::ClientAuth,

@@ -538,6 +538,47 @@ fn closed_connections_leak_no_file_descriptors() {
     b.shutdown();
 }
 
+/// These are the rules of RFC 5280 that OpenSSL checks with `X509_V_FLAG_X509_STRICT`.
+#[test]
+fn generated_certificates_pass_strict_verification() {
+    use x509_parser::extensions::ParsedExtension;
+    use x509_parser::pem::parse_x509_pem;
+
+    let authority = Authority::new().expect("a root");
+    let issued = authority.certify("a").expect("a certificate").certificate;
+    let pems = [authority.certificate(), issued]
+        .map(|text| parse_x509_pem(text.as_bytes()).expect("PEM").1);
+    let [root, leaf] = pems.each_ref().map(|pem| pem.parse_x509().expect("X.509"));
+
+    let root_id = root
+        .iter_extensions()
+        .find_map(|it| match it.parsed_extension() {
+            ParsedExtension::SubjectKeyIdentifier(id) => Some(id),
+            _ => None,
+        });
+    let issuer_id = leaf
+        .iter_extensions()
+        .find_map(|it| match it.parsed_extension() {
+            ParsedExtension::AuthorityKeyIdentifier(id) => id.key_identifier.as_ref(),
+            _ => None,
+        });
+    assert!(root_id.is_some());
+    assert_eq!(issuer_id, root_id);
+
+    let constraints = root
+        .basic_constraints()
+        .ok()
+        .flatten()
+        .expect("constraints");
+    assert!(constraints.critical && constraints.value.ca && !leaf.is_ca());
+    let [root_usage, leaf_usage] =
+        [&root, &leaf].map(|it| *it.key_usage().ok().flatten().expect("a key usage").value);
+    assert!(root_usage.key_cert_sign());
+    assert!(leaf_usage.digital_signature() && !leaf_usage.key_cert_sign());
+    let purposes = leaf.extended_key_usage().ok().flatten().expect("purposes");
+    assert!(purposes.value.server_auth && purposes.value.client_auth);
+}
+
 #[test]
 fn a_root_of_two_certificates_is_refused() {
     let folder = tempfile::tempdir().expect("a directory");
