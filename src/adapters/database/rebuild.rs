@@ -39,7 +39,7 @@ pub(crate) fn rebuild<K: Kind>(
         None
     };
     let path = target.as_deref().unwrap_or(path);
-    let old = match Salvage::open(path, File::try_lock) {
+    let old = match Salvage::open_exclusive(path) {
         Ok(old) => old,
         Err(Error::NotADatabase { .. }) => return Err(cause),
         Err(error) => return Err(error),

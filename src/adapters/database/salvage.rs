@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::fs::{File, TryLockError};
+use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::ops::Range;
 use std::path::Path;
@@ -64,12 +64,19 @@ pub(crate) struct Salvage {
 impl Salvage {
     /// Opens a file that no process writes to.
     pub(crate) fn open_shared(path: &Path) -> Result<Self, Error> {
-        Self::open(path, File::try_lock_shared)
+        Self::open(path, File::options().read(true), File::try_lock_shared)
     }
 
-    /// Opens a file, and locks it with `lock`. Fails unless it looks like a database, however damaged.
-    pub(super) fn open(
+    /// Opens a file, and excludes all other processes from it.
+    pub(super) fn open_exclusive(path: &Path) -> Result<Self, Error> {
+        // Nothing is written, but NFS grants an exclusive lock only on a file that is open for writing.
+        Self::open(path, File::options().read(true).write(true), File::try_lock)
+    }
+
+    /// Opens a file, and locks it with `lock`. Fails unless it looks like a database, however damaged, of a known format.
+    fn open(
         path: &Path,
+        options: &OpenOptions,
         lock: fn(&File) -> Result<(), TryLockError>,
     ) -> Result<Self, Error> {
         let name = path.display().to_string();
@@ -87,7 +94,7 @@ impl Salvage {
         if !path.metadata().map_err(failed)?.is_file() {
             return Err(foreign("no file"));
         }
-        let file = File::open(path).map_err(failed)?;
+        let file = options.open(path).map_err(failed)?;
         match lock(&file) {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => return Err(Error::InUse { file: name }),

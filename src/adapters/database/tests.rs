@@ -348,6 +348,35 @@ fn rebuild_never_replaces_a_foreign_file() {
     }
 }
 
+/// NFS grants an exclusive lock only on a descriptor that is open for writing.
+#[cfg(target_os = "linux")]
+#[test]
+fn rebuild_locks_a_descriptor_that_is_open_for_writing() {
+    let fixture = Fixture::closed();
+    fixture.flip(0, 1);
+    let path = fixture.path.canonicalize().expect("a file");
+    let cause = file::open(&path, &Sample).err().expect("a refusal");
+    let mut access_modes = Vec::new();
+    let rebuilt = rebuild(&path, &Sample, cause, &|_| {}, &mut |_, _| {
+        assert!(matches!(
+            Salvage::open_shared(&path),
+            Err(Error::InUse { .. })
+        ));
+        for entry in fs::read_dir("/proc/self/fd").expect("procfs").flatten() {
+            if fs::read_link(entry.path()).is_ok_and(|target| target == path) {
+                let info = Path::new("/proc/self/fdinfo").join(entry.file_name());
+                let info = fs::read_to_string(info).expect("procfs");
+                let flags = info.lines().find_map(|line| line.strip_prefix("flags:"));
+                let flags = u32::from_str_radix(flags.expect("flags").trim(), 8).expect("octal");
+                access_modes.push(flags & rustix::fs::OFlags::RWMODE.bits());
+            }
+        }
+        Ok(())
+    });
+    rebuilt.expect("a repair");
+    assert_eq!(access_modes, [rustix::fs::OFlags::RDWR.bits()]);
+}
+
 #[test]
 fn fuzz_pages() {
     let fixture = Fixture::closed();
