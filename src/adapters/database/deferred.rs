@@ -16,7 +16,7 @@ use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use redb::{BackendError, StorageBackend};
 
 use super::monitor::Monitor;
-use super::pages::{HEADER_SIZE, Header, MAGIC};
+use super::pages::{HEADER_SIZE, Header, MAGIC, VERSION};
 
 /// A storage wrapper that buffers writes in memory until they are released. Clones share it: the database holds one,
 /// and the code that opens the database holds another.
@@ -100,6 +100,13 @@ impl<B: StorageBackend> DeferredWrites<B> {
     /// Returns the header that the file had before it was opened.
     pub(super) fn stored_header(&self) -> Option<&Header> {
         self.0.stored_header.get()
+    }
+
+    /// Returns the header with the buffered operations applied.
+    pub(super) fn current_header(&self) -> io::Result<Header> {
+        let mut header = Header([0; HEADER_SIZE]);
+        self.read(0, &mut header.0)?;
+        Ok(header)
     }
 
     /// Rejects the damage in a stored header that redb would miss, and corrects the harmless kinds in `out`.
@@ -307,6 +314,14 @@ impl<B: StorageBackend> StorageBackend for DeferredWrites<B> {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        // A library user may build with a later redb, whose files could be neither verified nor repaired.
+        if offset == 0
+            && let Some(header) = data.first_chunk()
+            && let Some(version) = Header(*header).unknown_version()
+        {
+            let cause = format!("redb writes file format {version}, expected {VERSION}");
+            return Err(io::Error::new(io::ErrorKind::Unsupported, cause));
+        }
         self.0.monitor.record(offset, data);
         if self.holds(|| Op::Write(offset, data.to_vec())) {
             return Ok(());

@@ -15,7 +15,7 @@ use super::deferred::{DeferredWrites, Failure};
 use super::log;
 use super::logged_file::LoggedFile;
 use super::monitor::Monitor;
-use super::pages::{HEADER_SIZE, Header, MAGIC, SLOTS};
+use super::pages::{Header, MAGIC, SLOTS, VERSION};
 use super::salvage::Salvage;
 use super::schema::{Flaw, is_format, read_format, write_format};
 use crate::error::Error;
@@ -292,6 +292,10 @@ fn check<K: Kind>(
     if file.is_outdated().map_err(|error| lift(error.into()))? {
         return Err(lift(redb::Error::DatabaseAlreadyOpen));
     }
+    // redb reports a later format as damage, which a repair would then destroy.
+    if let Some(version) = held.stored_header().and_then(Header::unknown_version) {
+        return Err(unknown_version(name, version));
+    }
     let redb = opened.map_err(|error| lift(error.into()))?;
     let torn_commit = torn_tail(name, &held).map_err(|error| lift(error.into()))?;
     let has_torn_commit = torn_commit.is_some();
@@ -342,8 +346,7 @@ fn torn_tail(name: &str, held: &DeferredWrites<impl StorageBackend>) -> io::Resu
     let Some(stored) = held.stored_header() else {
         return Ok(None);
     };
-    let mut current = Header([0; HEADER_SIZE]);
-    held.read(0, &mut current.0)?;
+    let current = held.current_header()?;
     let primary = stored.primary_slot();
     let slot = match (
         stored.commit(primary).and(stored.newest()),
@@ -395,11 +398,7 @@ fn refused<K: Kind>(name: &str, error: redb::Error, kind: &K) -> Error {
         redb::Error::DatabaseAlreadyOpen | redb::Error::LockProtocolMismatch => {
             Error::InUse { file }
         }
-        redb::Error::UpgradeRequired(version) => Error::OtherFormat {
-            file,
-            found: format!("redb file format {version}"),
-            expected: kind.format(),
-        },
+        redb::Error::UpgradeRequired(version) => unknown_version(name, version),
         redb::Error::Io(source)
             if source.kind() == ErrorKind::InvalidData || is_media_error(&source) =>
         {
@@ -407,6 +406,15 @@ fn refused<K: Kind>(name: &str, error: redb::Error, kind: &K) -> Error {
         }
         redb::Error::Io(source) => io_error(file, "read", source),
         other => damaged(name, other.to_string(), kind),
+    }
+}
+
+/// Returns the error that refuses a file with another version of redb's format.
+pub(super) fn unknown_version(name: &str, version: u8) -> Error {
+    Error::OtherFormat {
+        file: name.to_owned(),
+        found: format!("redb file format {version}"),
+        expected: format!("redb file format {VERSION}"),
     }
 }
 

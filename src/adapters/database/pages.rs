@@ -7,6 +7,9 @@ use std::ops::Range;
 
 use xxhash_rust::xxh3::xxh3_128;
 
+/// The version of redb's file format that this module decodes. It is the first byte of a commit slot.
+pub(super) const VERSION: u8 = 3;
+
 pub(super) const PAGE_SIZE: usize = 4096;
 
 /// First bytes of every redb file.
@@ -59,6 +62,13 @@ impl Header {
             tables: PageRef::root(fields[1], &fields[8..]),
             system_tables: PageRef::root(fields[2], &fields[40..]),
         })
+    }
+
+    /// Returns the format version of an intact commit slot, if it is not [`VERSION`].
+    pub(super) fn unknown_version(&self) -> Option<u8> {
+        let intact = (0..SLOTS.len()).filter(|slot| self.commit(*slot).is_some());
+        let mut versions = intact.map(|slot| self.0[SLOTS[slot].start]);
+        versions.find(|version| *version != VERSION)
     }
 
     pub(super) fn primary_slot(&self) -> usize {

@@ -12,6 +12,7 @@ use concord_systems::counter::wal::Recovered;
 use data_encoding::HEXLOWER;
 use redb::{Key, StorageBackend, TableDefinition, TableHandle as _, Value, WriteTransaction};
 
+use super::file::unknown_version;
 use super::log;
 use super::logged_file::LoggedFile;
 use super::pages::{HEADER_SIZE, Header, MAGIC, PAGE_SIZE, Page, PageRef, SLOTS, Tree};
@@ -105,6 +106,9 @@ impl Salvage {
         let mut header = Header([0; HEADER_SIZE]);
         let stored = len.min(HEADER_SIZE as u64) as usize;
         let is_unreadable = file.read(0, &mut header.0[..stored]).is_err();
+        if let Some(version) = header.unknown_version() {
+            return Err(unknown_version(&name, version));
+        }
         let mut salvage = Self {
             name: name.clone(),
             file,

@@ -6,13 +6,17 @@ use std::fs::{self, File};
 use std::io::{Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
+use redb::backends::InMemoryBackend;
 use redb::{
-    Durability, ReadTransaction, ReadableTable as _, TableDefinition, TableHandle as _,
-    WriteTransaction,
+    Durability, ReadTransaction, ReadableTable as _, StorageBackend as _, TableDefinition,
+    TableHandle as _, WriteTransaction,
 };
 use tempfile::TempDir;
+use xxhash_rust::xxh3::xxh3_128;
 
+use super::deferred::DeferredWrites;
 use super::file::{self, Kind, begin};
+use super::monitor::Monitor;
 use super::pages::{HEADER_SIZE, Header, PAGE_SIZE, SLOTS, Tree};
 use super::rebuild::rebuild;
 use super::salvage::{Gap, Salvage};
@@ -375,6 +379,60 @@ fn rebuild_locks_a_descriptor_that_is_open_for_writing() {
     });
     rebuilt.expect("a repair");
     assert_eq!(access_modes, [rustix::fs::OFlags::RDWR.bits()]);
+}
+
+/// Returns a file in which one commit slot is intact, but has the given format version.
+fn with_version(file: &[u8], slot: usize, version: u8) -> Vec<u8> {
+    let mut bytes = file.to_vec();
+    let (fields, checksum) = bytes[SLOTS[slot].clone()]
+        .split_last_chunk_mut()
+        .expect("a slot");
+    fields[0] = version;
+    *checksum = xxh3_128(fields).to_le_bytes();
+    bytes
+}
+
+#[test]
+fn unknown_page_format_is_refused_and_never_repaired() {
+    let fixture = Fixture::closed();
+    for (slot, version) in [(0, 2), (1, 2), (0, 4), (1, 4)] {
+        // The magic number, the page size, and padding.
+        for damaged in [0, 13, 10] {
+            let mut bytes = with_version(&fixture.bytes, slot, version);
+            bytes[damaged] ^= 1;
+            fs::write(&fixture.path, &bytes).expect("room");
+            let mut refusals = vec![
+                fixture.rebuild(None).expect_err("a refusal").to_string(),
+                verify(&fixture.path).expect_err("no verdict").to_string(),
+            ];
+            if damaged > 0 {
+                refusals.extend(
+                    file::open(&fixture.path, &Sample)
+                        .err()
+                        .map(|it| it.to_string()),
+                );
+            }
+            let expected = format!("holds redb file format {version}, expected redb file format 3");
+            for refusal in refusals {
+                assert!(refusal.contains(&expected), "{refusal}");
+            }
+            assert!(fs::read(&fixture.path).expect("a file") == bytes);
+            assert_eq!(fixture.files(), 1);
+        }
+    }
+}
+
+#[test]
+fn header_of_an_unknown_page_format_is_not_written() {
+    let header = &Fixture::closed().bytes[..HEADER_SIZE];
+    let storage = DeferredWrites::new(InMemoryBackend::new(), None, Monitor::new("memory"));
+    let storage = storage.expect("memory does not fail");
+    storage.write(0, header).expect("a known format");
+    let refusal = storage
+        .write(0, &with_version(header, 1, 4))
+        .expect_err("a refusal");
+    assert_eq!(refusal.to_string(), "redb writes file format 4, expected 3");
+    assert_eq!(storage.current_header().expect("a header").0, header);
 }
 
 #[test]
