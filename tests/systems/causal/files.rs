@@ -289,6 +289,47 @@ fn writes_of_a_failed_sync_are_rewritten_on_recovery() {
     assert!(failures > 20, "{failures} syncs");
 }
 
+fn own_messages(state: &State) -> usize {
+    state.unconfirmed().count()
+}
+
+#[test]
+fn reference_node_keeps_acknowledged_messages_after_failed_syncs() {
+    sim::check_failed_syncs(|directory, counts| {
+        let mut node = Durable::open(directory.clone(), settings("a"), None).ok()?;
+        counts.push(own_messages(node.state()));
+        let mailbox = own_messages(node.state()).to_string();
+        node.step(create(&mailbox, "t")).ok()?;
+        counts.push(own_messages(node.state()));
+        node.close().ok()
+    });
+}
+
+#[test]
+fn files_keep_synced_writes_after_failed_syncs() {
+    sim::check_failed_syncs(|directory, counts| {
+        let (mut files, opened) = Files::open(directory.clone(), settings("a"), None).ok()?;
+        let mut effects = Vec::new();
+        let recovered = State::recover(settings("a"), opened.disk, &mut effects);
+        let (mut state, _) = recovered.expect("a crash point");
+        let mut perform = |effects: Vec<Output>, state: &State| {
+            for effect in effects {
+                match effect {
+                    Output::Write(write) => files.write(&write).ok()?,
+                    Output::Sync => files.sync().ok()?,
+                    _ => {}
+                }
+            }
+            files.sync().ok()?;
+            counts.push(own_messages(state));
+            Some(())
+        };
+        perform(effects, &state)?;
+        let mailbox = own_messages(&state).to_string();
+        perform(outputs(&mut state, create(&mailbox, "t")), &state)
+    });
+}
+
 /// Returns the offset of a trace's last line.
 fn last_line(trace: &[u8]) -> usize {
     let before = &trace[..trace.len() - 1];

@@ -30,7 +30,7 @@ use super::scan::{LiveLog, Scanned, scan};
 use crate::causal::directory::Directory;
 use crate::causal::error::StoreError;
 use crate::causal::journal::{self, Item};
-use crate::causal::layout::{LIVES, LIVES_NEW, SPARE_BYTES};
+use crate::causal::layout::{CHECKPOINT, CHECKPOINT_NEW, LIVES, LIVES_NEW, SPARE_BYTES};
 use crate::causal::reader::Scan;
 use crate::causal::recorder::{Mark, Since};
 use crate::causal::writer::Writer;
@@ -91,6 +91,8 @@ pub struct Files<D> {
     /// The new start of the send log, to be recorded in the next journal entry.
     truncated: Option<u64>,
     unsynced: Unsynced,
+    /// Whether the files may hold data of an earlier process that no sync would write, because one has failed.
+    needs_rewrite: bool,
     /// Length of the checkpoint.
     checkpoint: u64,
 }
@@ -195,6 +197,7 @@ impl<D: Directory> Files<D> {
     /// If the file system fails or has failed before, or if only a faulty variant makes this write.
     pub fn write(&mut self, write: &Write) -> Result<(), StoreError> {
         self.writer.check_running()?;
+        self.rewrite()?;
         match write {
             Write::Append { log, bytes } => self.append(*log, bytes),
             Write::Purge { id } => self.purge(*id),
@@ -213,6 +216,7 @@ impl<D: Directory> Files<D> {
     /// As [`Files::write`].
     pub fn sync(&mut self) -> Result<(), StoreError> {
         self.writer.check_running()?;
+        self.rewrite()?;
         self.journal(None)?;
         let unsynced = std::mem::take(&mut self.unsynced);
         for (name, end, is_due) in [
@@ -242,6 +246,7 @@ impl<D: Directory> Files<D> {
             return Ok((Incarnations::new(self.settings.group.size()), false));
         };
         let is_durable = lives.closed == Some(self.mark());
+        self.needs_rewrite &= !is_durable;
         Ok((lives.incarnations, is_durable))
     }
 
@@ -296,6 +301,8 @@ impl<D: Directory> Files<D> {
     /// # Errors
     /// As [`Files::write`].
     pub fn checkpoint(&mut self, disk: &Disk) -> Result<(), StoreError> {
+        // The new generation replaces all files.
+        self.needs_rewrite = false;
         self.sync()?;
         let record = &disk.record;
         let old = self.generation;
@@ -336,6 +343,7 @@ impl<D: Directory> Files<D> {
             receive: ReceiveLog::new(&found.receive),
             journal: found.journal,
             checkpoint: found.checkpoint,
+            needs_rewrite: true,
             ..Self::empty(directory, Arc::clone(&settings))
         };
         let name = files.journal_file();
@@ -351,6 +359,10 @@ impl<D: Directory> Files<D> {
                 let name = files.log_file(log);
                 files.writer.cut(&name, found.len)?;
             }
+        }
+        if !found.leftovers.is_empty() {
+            // The previous generation is needed until the checkpoint's rename is durable.
+            (files.writer).run(CHECKPOINT, "synced", 0, Directory::sync_names)?;
         }
         for name in found.leftovers {
             files.writer.remove(&name)?;
@@ -399,8 +411,22 @@ impl<D: Directory> Files<D> {
             purged: Vec::new(),
             truncated: None,
             unsynced: Unsynced::default(),
+            needs_rewrite: false,
             checkpoint: 0,
         }
+    }
+
+    /// Replaces the logs and the journal with durable copies, before the first write or sync builds on them.
+    fn rewrite(&mut self) -> Result<(), StoreError> {
+        if std::mem::take(&mut self.needs_rewrite) {
+            // The journal comes last, because it refers to the logs.
+            for name in layout::generation(self.generation) {
+                let content = self.writer.run(&name, "read", 0, |it| it.read(&name))?;
+                self.writer
+                    .replace(&name, CHECKPOINT_NEW, &content.unwrap_or_default())?;
+            }
+        }
+        Ok(())
     }
 
     fn append(&mut self, log: LogName, bytes: &Bytes) -> Result<(), StoreError> {

@@ -47,6 +47,8 @@ struct State {
 struct Content {
     names: BTreeMap<String, usize>,
     durable_names: BTreeMap<String, usize>,
+    /// Whether a sync of the names failed, after which no sync writes them until they change again.
+    are_names_forgotten: bool,
     files: Vec<File>,
 }
 
@@ -117,7 +119,12 @@ impl Sim {
         self.0.lock().expect("no panic").content.after(loss)
     }
 
-    /// Makes a sync fail after `syncs` successful ones.
+    /// Returns whether the failure that [`Self::fail_after`] has scheduled is still to come.
+    pub(crate) fn will_fail(&self) -> bool {
+        self.0.lock().expect("no panic").syncs.is_some()
+    }
+
+    /// Makes a sync of a file or of the names fail after `syncs` successful ones.
     pub(crate) fn fail_after(&self, syncs: usize) {
         self.0.lock().expect("no panic").syncs = Some(syncs);
     }
@@ -130,12 +137,17 @@ impl Sim {
 
     fn one(&self, operation: Operation) -> io::Result<()> {
         let mut state = self.0.lock().expect("no panic");
-        if let (Operation::Sync(name), Some(left)) = (&operation, &mut state.syncs) {
+        if let (Operation::Sync(_) | Operation::SyncNames, Some(left)) =
+            (&operation, &mut state.syncs)
+        {
             if let Some(fewer) = left.checked_sub(1) {
                 *left = fewer;
             } else {
                 state.syncs = None;
-                state.content.file(name)?.is_forgotten = true;
+                match &operation {
+                    Operation::Sync(name) => state.content.file(name)?.is_forgotten = true,
+                    _ => state.content.are_names_forgotten = true,
+                }
                 return Err(ErrorKind::StorageFull.into());
             }
         }
@@ -147,6 +159,9 @@ impl Sim {
 
 impl Content {
     fn perform(&mut self, operation: &Operation) -> io::Result<()> {
+        if let Operation::Create(..) | Operation::Rename(..) | Operation::Remove(_) = operation {
+            self.are_names_forgotten = false;
+        }
         match operation {
             Operation::Create(name, bytes) => {
                 self.create(name);
@@ -175,7 +190,9 @@ impl Content {
                 None => Err(ErrorKind::NotFound.into()),
             },
             Operation::SyncNames => {
-                self.durable_names.clone_from(&self.names);
+                if !self.are_names_forgotten {
+                    self.durable_names.clone_from(&self.names);
+                }
                 Ok(())
             }
         }
@@ -209,6 +226,7 @@ impl Content {
                     file.bytes.resize(len, 0);
                 }
                 file.durable.clone_from(&file.bytes);
+                file.is_forgotten = false;
             }
         }
         let operations = Vec::new();
@@ -261,5 +279,50 @@ impl Directory for Sim {
 
     fn sync_names(&mut self) -> io::Result<()> {
         self.one(Operation::SyncNames)
+    }
+}
+
+/// Fails each sync of a process in turn, and each sync of its successor. A third process runs without a failure, and
+/// then the power fails. `run` is a process: it pushes the number of messages after each result that promises them, and
+/// stops at the first error.
+pub(crate) fn check_failed_syncs(run: impl Fn(&Sim, &mut Vec<usize>) -> Option<()>) {
+    // Returns whether each of the two failures occurred.
+    let check = |failures: [usize; 2]| {
+        let mut directory = Sim::default();
+        let mut counts = Vec::new();
+        let have_occurred = failures.map(|syncs| {
+            directory.fail_after(syncs);
+            let has_failed = run(&directory, &mut counts).is_none();
+            assert_ne!(has_failed, directory.will_fail(), "{failures:?}");
+            directory = directory.after(Loss::Process);
+            // The power may also fail at once.
+            let mut later = counts.clone();
+            let recovered = run(&directory.after(Loss::Power), &mut later);
+            assert!(
+                recovered.is_some() && later.is_sorted(),
+                "{failures:?}: {later:?}"
+            );
+            has_failed
+        });
+        assert!(run(&directory, &mut counts).is_some(), "{failures:?}");
+        for loss in [Loss::Power, Loss::PowerOfGrownFiles] {
+            let mut later = counts.clone();
+            let recovered = run(&directory.after(loss), &mut later);
+            assert!(
+                recovered.is_some() && later.is_sorted(),
+                "{failures:?}: {later:?}"
+            );
+        }
+        have_occurred
+    };
+    for first in 0.. {
+        let mut second = 0;
+        while check([first, second]) == [true, true] {
+            second += 1;
+        }
+        if second == 0 {
+            assert!(first > 5, "only {first} syncs");
+            break;
+        }
     }
 }

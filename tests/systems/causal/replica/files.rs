@@ -121,6 +121,25 @@ fn a_failed_sync_stops_the_replica_and_is_rewritten() {
 }
 
 #[test]
+fn replica_keeps_acknowledged_messages_after_failed_syncs() {
+    for closes in [false, true] {
+        sim::check_failed_syncs(|directory, counts| {
+            let mut node = open(directory).ok()?;
+            let found = mailboxes(node.replica().store());
+            counts.push(found);
+            for count in found + 1..found + 3 {
+                node.submit(&create(&count.to_string())).ok()?.unwrap();
+                counts.push(count);
+            }
+            if closes {
+                node.close().ok()?;
+            }
+            Some(())
+        });
+    }
+}
+
+#[test]
 fn corrupt_or_foreign_directory_is_rejected_unmodified() {
     let directory = Sim::default();
     let mut node = open(&directory).unwrap();
