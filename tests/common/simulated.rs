@@ -1,13 +1,16 @@
-//! A simulated disk that keeps, drops or tears unflushed writes when the machine crashes.
+//! A simulated disk that keeps, drops or tears unflushed writes when the machine crashes, and whose flushes can fail.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::io;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
 use concord_adapters::StorageBackend;
-use rand::RngExt;
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
+
+use crate::{seed, soak};
 
 /// How the disk handles a flush.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -32,6 +35,16 @@ struct Platter {
     pending: Vec<Pending>,
     /// Writes, length changes and flushes left until the crash.
     left: u64,
+    failing_flush: Option<FailingFlush>,
+}
+
+/// A flush that will fail as on Linux: its writes stay readable, but no later flush makes them durable.
+#[derive(Debug)]
+struct FailingFlush {
+    /// The number of flushes that succeed first.
+    after: u64,
+    /// The writes that reach the disk anyway: one bit for each, repeated.
+    written: u64,
 }
 
 #[derive(Debug)]
@@ -48,6 +61,7 @@ impl Simulated {
             current: content,
             pending: Vec::new(),
             left,
+            failing_flush: None,
         })))
     }
 
@@ -124,6 +138,20 @@ impl Platter {
         if self.left == 0 { Err(dead()) } else { Ok(()) }
     }
 
+    /// Makes the pending length changes durable, and the writes that `written` selects. Forgets the other writes.
+    fn flush_some(&mut self, written: u64) {
+        for (index, change) in self.pending.drain(..).enumerate() {
+            match change {
+                Pending::Len(len) => self.flushed.resize(len, 0),
+                Pending::Write(at, data) if written >> (index % 64) & 1 == 1 => {
+                    put(&mut self.flushed, at, &data);
+                }
+                Pending::Write(..) => {}
+            }
+        }
+        self.flushed.resize(self.current.len(), 0);
+    }
+
     fn change(&mut self, change: Pending) -> io::Result<()> {
         if self.left == 0 {
             return Err(dead());
@@ -166,9 +194,15 @@ impl StorageBackend for Simulated {
     fn sync_data(&self) -> io::Result<()> {
         self.with(|platter| {
             platter.survives()?;
+            if let Some(failing) = platter.failing_flush.take_if(|it| it.after == 0) {
+                platter.flush_some(failing.written);
+                return Err(io::Error::other("the simulated flush has failed"));
+            }
+            if let Some(failing) = &mut platter.failing_flush {
+                failing.after -= 1;
+            }
             if platter.flush == Flush::Kept {
-                platter.flushed.clone_from(&platter.current);
-                platter.pending.clear();
+                platter.flush_some(u64::MAX);
             }
             Ok(())
         })
@@ -220,4 +254,99 @@ pub fn lives<T, E: Display>(
     }
     let simulated = Simulated::new(content, u64::MAX, Flush::Kept);
     open(simulated).map_err(|error| format!("does not open: {error}"))
+}
+
+/// A store of numbered records, for [`check_failed_syncs`]. Dropping it stops it.
+pub trait Records: Sized {
+    /// Opens or creates the store.
+    fn open(disk: Simulated, rng: &mut ChaCha8Rng) -> Result<Self, String>;
+
+    /// Writes a record, and returns whether it was acknowledged as durable.
+    fn insert(&mut self, id: u8) -> bool;
+
+    /// Returns whether the store has a record, or `None` if the store has failed.
+    fn contains(&mut self, id: u8) -> Option<bool>;
+}
+
+/// Fails each sync of a process in turn, and then syncs of its successor, including those of the recovery. Each restart
+/// keeps the page cache. Finally drops the cache, and checks every record that was acknowledged or read.
+pub fn check_failed_syncs<T: Records>() {
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed());
+    let stride = soak(5, 1);
+    for first in 0.. {
+        if !survives::<T>(&[first], rng) {
+            assert!(first > 8, "only {first} syncs");
+            break;
+        }
+        let mut second = rng.random_range(0..stride);
+        while survives::<T>(&[first, second], rng) {
+            second += stride;
+        }
+    }
+}
+
+/// Runs one process for each of `failures`, in which the sync with that index fails, and then a process without a
+/// failure. Panics if a record is lost. Returns whether all failures occurred.
+fn survives<T: Records>(failures: &[u64], rng: &mut ChaCha8Rng) -> bool {
+    let context = format!("seed {}, failed syncs {failures:?}", seed());
+    let disk = Simulated::new(Vec::new(), u64::MAX, Flush::Kept);
+    let mut history = History::default();
+    // A file gets its name only once it is complete, so its creation does not fail here.
+    history.run::<T>(&disk, 1, rng).expect("a new store");
+    let mut have_occurred = true;
+    for &after in failures {
+        let written = [0, rng.random()][rng.random_range(0..2)];
+        disk.with(|platter| platter.failing_flush = Some(FailingFlush { after, written }));
+        let result = history.run::<T>(&disk, 2, rng);
+        if disk.with(|platter| platter.failing_flush.take()).is_some() {
+            result.unwrap_or_else(|error| panic!("{context}: {error}"));
+            have_occurred = false;
+        }
+        assert_eq!(history.lost, [0; 0], "{context}");
+    }
+    // Further writes may replace the lost pages, so some runs have none.
+    let restarted = history.run::<T>(&disk, rng.random_range(0..3), rng);
+    let uncached = Simulated::new(disk.flushed(), u64::MAX, Flush::Kept);
+    let checked = restarted.and_then(|()| history.run::<T>(&uncached, 0, rng));
+    checked.unwrap_or_else(|error| panic!("{context}: {error}"));
+    assert_eq!(history.lost, [0; 0], "{context}");
+    have_occurred
+}
+
+/// The records of all processes on one disk.
+#[derive(Default)]
+struct History {
+    next_id: u8,
+    /// The records that were acknowledged or read.
+    promised: BTreeSet<u8>,
+    /// The promised records that a later process lacked.
+    lost: Vec<u8>,
+}
+
+impl History {
+    /// Opens the store, reads all records, and inserts `count` new ones.
+    fn run<T: Records>(
+        &mut self,
+        disk: &Simulated,
+        count: u8,
+        rng: &mut ChaCha8Rng,
+    ) -> Result<(), String> {
+        let mut store = T::open(disk.clone(), rng)?;
+        for id in 0..self.next_id {
+            if store.contains(id).ok_or("a read failed")? {
+                self.promised.insert(id);
+            } else if self.promised.contains(&id) {
+                self.lost.push(id);
+            }
+        }
+        for _ in 0..count {
+            let id = self.next_id;
+            self.next_id += 1;
+            if !store.insert(id) {
+                return Err("a write failed".to_owned());
+            }
+            self.promised.insert(id);
+        }
+        Ok(())
+    }
 }

@@ -16,6 +16,7 @@ use super::log;
 use super::logged_file::LoggedFile;
 use super::monitor::Monitor;
 use super::pages::{Header, MAGIC, SLOTS, VERSION};
+use super::rewrite::rewrite_unsynced;
 use super::salvage::Salvage;
 use super::schema::{Flaw, is_format, read_format, write_format};
 use crate::error::Error;
@@ -197,7 +198,23 @@ fn open_file<K: Kind>(path: &Path, name: String, kind: &K) -> Result<Opened<K::O
     }
     let storage = file_storage(file).map_err(|error| refused(&name, error, kind))?;
     let opened = unpanicked(|| start(&name, storage, kind, false));
-    opened.unwrap_or_else(|found| Err(damaged(&name, found, kind)))
+    let opened = opened.unwrap_or_else(|found| Err(damaged(&name, found, kind)))?;
+    sync_name(path).map_err(|source| io_error(name, "synced", source))?;
+    Ok(opened)
+}
+
+/// Makes the name of an existing file durable, in case the process that created or rebuilt the file failed to.
+fn sync_name(path: &Path) -> io::Result<()> {
+    use ErrorKind::{InvalidInput, PermissionDenied, Unsupported};
+
+    let synced = fs::canonicalize(path).and_then(|path| sync_folder(folder_of(&path)));
+    match synced {
+        // A store may have been copied to a directory that can never be synced.
+        Err(error) if matches!(error.kind(), PermissionDenied | InvalidInput | Unsupported) => {
+            Ok(())
+        }
+        synced => synced,
+    }
 }
 
 /// Creates the database under a temporary name and renames it, unless another process created the file first.
@@ -256,8 +273,10 @@ fn start<K: Kind>(
         held,
         recovered,
     } = check(name, storage, kind, create)?;
-    // These are the writes that redb makes on every open, so they can safely be interrupted.
-    let released = opened.file.adopt_log().and_then(|()| held.release());
+    // These writes repeat stored bytes, or are those that redb makes on every open, so they can safely be interrupted.
+    let adopted = opened.file.adopt_log();
+    let rewritten = adopted.and_then(|()| rewrite_unsynced(&opened.file, &held));
+    let released = rewritten.and_then(|()| held.release());
     released.map_err(|source| io_error(name.to_owned(), "marked as open", source))?;
     if let Some(recovered) = recovered {
         let folded = log::fold_recovered(&opened.redb, &opened.file, &recovered, kind);

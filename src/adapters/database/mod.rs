@@ -12,6 +12,7 @@ mod logged_file;
 pub(crate) mod monitor;
 mod pages;
 pub(crate) mod rebuild;
+mod rewrite;
 pub(crate) mod runs;
 pub(crate) mod salvage;
 pub(crate) mod schema;

@@ -83,6 +83,16 @@ impl Header {
         commits.max_by_key(|commit| commit.transaction)
     }
 
+    /// Returns the commit before the newest one, unless its slot is damaged.
+    pub(super) fn previous(&self) -> Option<Commit> {
+        self.commit(1 - self.newest()?.slot)
+    }
+
+    /// Returns whether the flags show that the pages of the newest commit were synced successfully.
+    pub(super) fn is_newest_synced(&self) -> bool {
+        self.corrected().0[FLAGS] & TWO_PHASE_COMMIT != 0
+    }
+
     /// Returns whether the slot of a complete commit is damaged, as opposed to torn by a crash.
     pub(super) fn has_lost_commit(&self) -> bool {
         let was_complete = self.0[FLAGS] & TWO_PHASE_COMMIT != 0;

@@ -1,9 +1,10 @@
 //! Tests catalogs on a simulated disk that keeps, drops or tears unflushed writes when it crashes.
 
-use common::simulated::{self, Crashes, Flush};
+use bytes::Bytes;
+use common::simulated::{self, Crashes, Flush, Records, Simulated};
 use common::{seed, soak};
 use concord_adapters::catalog::MvccStore;
-use concord_systems::catalog::{Error, Level};
+use concord_systems::catalog::{Error, Level, Store as _};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
@@ -94,4 +95,31 @@ fn power_loss_leaves_the_acknowledged_or_in_flight_catalog() {
 fn a_store_that_does_not_sync_is_caught() {
     let (_, losses) = run(soak(20, 100), Flush::Ignored);
     assert!(!losses.is_empty());
+}
+
+/// A store in which each record is one version that fills most of a page.
+struct Versions(MvccStore);
+
+impl Records for Versions {
+    fn open(disk: Simulated, _: &mut ChaCha8Rng) -> Result<Self, String> {
+        let store = MvccStore::with_backend("simulated", disk, CACHE);
+        store.map(Self).map_err(|error| error.to_string())
+    }
+
+    fn insert(&mut self, id: u8) -> bool {
+        let [key, value] = [1, 3000].map(|len| Bytes::from(vec![id; len]));
+        self.0.put_at(key, value, u64::from(id) + 1, 0).is_ok()
+    }
+
+    fn contains(&mut self, id: u8) -> Option<bool> {
+        match self.0.get_at(&[id], u64::from(id) + 1) {
+            Err(Error::Backend { .. }) => None,
+            found => Some(found.is_ok()),
+        }
+    }
+}
+
+#[test]
+fn acknowledged_versions_survive_failed_syncs() {
+    simulated::check_failed_syncs::<Versions>();
 }

@@ -6,6 +6,7 @@ mod cache;
 mod clusters;
 mod disk;
 mod durability;
+mod failed_syncs;
 mod kill;
 mod laws;
 mod live;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use common::cases;
+use common::simulated::{Records, Simulated, check_failed_syncs};
 use concord_adapters::Error;
 use concord_adapters::pullsync::{ChunkStore, Synced};
 use concord_systems::pullsync::limits::{BINS, MAX};
@@ -17,6 +18,7 @@ use concord_systems::pullsync::{
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
+use rand_chacha::ChaCha8Rng;
 use redb::TableHandle as _;
 
 const OVERLAY: Address = Address([0x5a; 32]);
@@ -434,4 +436,32 @@ mod failing {
             self.works()?.write(offset, data)
         }
     }
+}
+
+/// A store in which each record is one chunk that fills most of a page.
+struct Chunks(ChunkStore);
+
+impl Records for Chunks {
+    fn open(disk: Simulated, _: &mut ChaCha8Rng) -> Result<Self, String> {
+        let store = ChunkStore::with_backend("simulated", disk, OVERLAY, CACHE);
+        store.map(Self).map_err(|error| error.to_string())
+    }
+
+    fn insert(&mut self, id: u8) -> bool {
+        let chunk = Chunk {
+            address: Address([id; 32]),
+            data: Bytes::from(vec![id; 3000]),
+            stamp: Bytes::new(),
+        };
+        self.0.put(Mode::Upload, &[chunk]).is_ok()
+    }
+
+    fn contains(&mut self, id: u8) -> Option<bool> {
+        self.0.has(&Address([id; 32])).ok()
+    }
+}
+
+#[test]
+fn acknowledged_chunks_survive_failed_syncs() {
+    check_failed_syncs::<Chunks>();
 }

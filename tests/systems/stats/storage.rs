@@ -5,6 +5,7 @@ use std::io::Cursor;
 use std::path::Path;
 
 use common::reopening::Reopening;
+use common::simulated::{Records, Simulated, check_failed_syncs};
 use concord_adapters::{Database, Error, MerkleTables, StatsTables};
 use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{Memory, value};
@@ -13,6 +14,7 @@ use concord_systems::stats::{Change, Disk, Stat, Write};
 use concord_systems::{counter, merkle};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
+use rand_chacha::ChaCha8Rng;
 
 type Tables = StatsTables<Ids>;
 
@@ -93,4 +95,34 @@ fn the_database_of_a_counter_is_refused() {
     drop(made);
     let error = Database::<Tables>::open(&file).expect_err("the other system");
     assert!(matches!(error, Error::OtherFormat { .. }), "{error}");
+}
+
+/// A database in which each record is the counter of one tweet.
+struct Counters(Database<Tables>);
+
+impl Records for Counters {
+    fn open(disk: Simulated, _: &mut ChaCha8Rng) -> Result<Self, String> {
+        let database = Database::with_backend("simulated", disk);
+        database.map(Self).map_err(|error| error.to_string())
+    }
+
+    fn insert(&mut self, id: u8) -> bool {
+        let change = Change::Counter(Stat::ALL[0], id.to_string().into(), 1);
+        let written = self.0.write(&Write::Local(vec![change]));
+        written.and_then(|()| self.0.sync()).is_ok()
+    }
+
+    fn contains(&mut self, id: u8) -> Option<bool> {
+        let counters = self.0.load().ok()?.local.counters;
+        Some(
+            counters
+                .get(&(Stat::ALL[0], id.to_string().into()))
+                .is_some(),
+        )
+    }
+}
+
+#[test]
+fn synced_counters_survive_failed_syncs() {
+    check_failed_syncs::<Counters>();
 }
