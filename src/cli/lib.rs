@@ -38,7 +38,7 @@ pub mod internal {
     pub use crate::check::{Bar, Check, Resume, verdict};
     pub use crate::command::Inspect;
     pub use crate::console::with_process_console;
-    pub use crate::http::{Reply, respond};
+    pub use crate::http::{Reply, Server};
     pub use crate::list::List;
     pub use crate::options::{Format, cores, parse_seconds, parse_size};
     pub use crate::program::{EXIT_CODES, execute, renamed};

@@ -142,6 +142,42 @@ fn routes_ignore_queries_support_head_and_list_allowed_methods() {
     assert!(ask("GET /reports?/report").0.starts_with("HTTP/1.0 404"));
 }
 
+#[cfg(unix)]
+#[test]
+fn explorer_survives_a_lack_of_descriptors() {
+    use std::process::{Command, Stdio};
+    use std::time::Duration;
+
+    let mut explorer = Command::new("sh")
+        .args([
+            "-c",
+            "ulimit -n 32; exec \"$0\" \"$@\"",
+            env!("CARGO_BIN_EXE_concord"),
+        ])
+        .args(["explore", "counter/publication", "--addr", "127.0.0.1:0"])
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let output = explorer.stdout.take().unwrap();
+    // The thread catches a panic, so that the process is killed in any case.
+    let answer = thread::spawn(move || {
+        let mut url = String::new();
+        BufReader::new(output).read_line(&mut url).unwrap();
+        let address = url
+            .trim()
+            .trim_start_matches("http://")
+            .trim_end_matches('/');
+        let sockets = [(); 40].map(|()| TcpStream::connect(address).unwrap());
+        thread::sleep(Duration::from_millis(300));
+        drop(sockets);
+        ask(address, "GET /progress HTTP/1.0\r\n\r\n")
+    });
+    let answer = answer.join();
+    explorer.kill().unwrap();
+    explorer.wait().unwrap();
+    assert!(answer.unwrap().starts_with("HTTP/1.0 200"));
+}
+
 /// Sends a raw request and returns the response.
 pub(crate) fn ask(address: &str, request: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();

@@ -3,13 +3,12 @@
 mod saved;
 
 use std::io::Read;
-use std::net::TcpListener;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use clap::Args;
 use concord_checker::checker::{
     Assurance, CORRECT, Diagnosis, Judgement, Kind, Limits, Notice, Observer, Progress, Run,
@@ -17,9 +16,8 @@ use concord_checker::checker::{
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tiny_http::{Method, Server};
 
-use crate::http::{Reply, respond};
+use crate::http::{Reply, Server};
 use crate::options::{BudgetName, cores, parse_seconds};
 use crate::page::{self, Mode, ModelView};
 use crate::registry::{Registry, Selected, open};
@@ -65,8 +63,6 @@ pub struct Explore {
     seed: u64,
 }
 
-/// The number of request threads. Requests for `/report` and `/.status` block one until all checks finish.
-const WORKERS: usize = 4;
 /// The maximum size of a request body. A long walk takes a few kilobytes.
 const MAX_REQUEST_BYTES: u64 = 4 << 20;
 
@@ -133,12 +129,8 @@ impl Explore {
         // The timeout applies to each variant, so the runs share none.
         open(&mut models, None, self.timeout.is_none(), self.seed);
         let context = || format!("cannot listen at {}", self.addr);
-        let listener = TcpListener::bind(&self.addr).with_context(context)?;
-        let address = listener.local_addr().with_context(context)?;
-        let server = Server::from_listener(listener, None);
-        let server = server
-            .map_err(|error| anyhow!("{error}"))
-            .with_context(context)?;
+        let server = Server::bind(&self.addr).with_context(context)?;
+        let address = server.address();
         console.print(format_args!("{BOLD}http://{address}/{BOLD:#}\n"))?;
         let explorer = Explorer {
             program: &registry.program,
@@ -150,19 +142,11 @@ impl Explore {
             checked: OnceLock::new(),
         };
         thread::scope(|scope| {
-            for _ in 0..WORKERS {
-                scope.spawn(|| {
-                    for request in server.incoming_requests() {
-                        respond(request, |method, path, body| {
-                            explorer.route(method, path, body)
-                        });
-                    }
-                });
-            }
+            scope.spawn(|| server.serve(&|method, path, body| explorer.route(method, path, body)));
             let (checked, result) = match self.check(&explorer) {
                 Ok(checked) => (checked, Ok(())),
                 Err(error) => {
-                    (0..WORKERS).for_each(|_| server.unblock());
+                    server.stop();
                     let page = "No verdict: see the terminal.".into();
                     (
                         Checked {
@@ -259,20 +243,20 @@ const HTML: &str = "text/html; charset=utf-8";
 const JSON: &str = "application/json";
 
 impl Explorer<'_> {
-    fn route(&self, method: Method, path: &str, body: &mut dyn Read) -> Reply {
+    fn route(&self, method: &str, path: &str, body: &mut dyn Read) -> Reply {
         match (method, path) {
-            (Method::Get, "/") => match self.walk(&WalkRequest::empty(self.variant)) {
+            ("GET", "/") => match self.walk(&WalkRequest::empty(self.variant)) {
                 Ok(walk) => Reply::ok(HTML, page::explorer(self.program, self.models, &walk)),
                 Err(why) => Reply::error(500, why),
             },
-            (Method::Get, "/report") => Reply::ok(HTML, self.checked.wait().page.clone()),
-            (Method::Get, "/.status") => Reply::ok(JSON, self.status()),
-            (Method::Get, "/progress") => Reply::ok(JSON, self.progress_json()),
-            (Method::Get, "/partial") => Reply::ok(HTML, self.partial().page.clone()),
+            ("GET", "/report") => Reply::ok(HTML, self.checked.wait().page.clone()),
+            ("GET", "/.status") => Reply::ok(JSON, self.status()),
+            ("GET", "/progress") => Reply::ok(JSON, self.progress_json()),
+            ("GET", "/partial") => Reply::ok(HTML, self.partial().page.clone()),
             (_, "/" | "/report" | "/.status" | "/progress" | "/partial") => {
                 Reply::wrong_method("GET, HEAD")
             }
-            (Method::Post, "/walk") => match self.take(body) {
+            ("POST", "/walk") => match self.take(body) {
                 Ok(walk) => Reply::ok(HTML, walk.into_string()),
                 Err(why) => Reply::error(400, why),
             },

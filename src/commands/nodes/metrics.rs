@@ -2,16 +2,15 @@
 
 use std::thread;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use clap::Args;
-use concord_cli::internal::{Reply, respond};
+use concord_cli::internal::{Reply, Server};
 use prometheus::core::Collector;
 use prometheus::{
     Histogram, HistogramOpts, IntCounterVec, IntGaugeVec, Opts, Registry, TextEncoder,
     exponential_buckets,
 };
 use serde_json::Value;
-use tiny_http::{Method, Server};
 
 /// The content type of Prometheus's text format.
 const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -120,27 +119,22 @@ impl Metrics {
     pub(super) fn serve(
         &self,
         ready: &mut Value,
-        gather: impl Fn() -> Vec<Metric> + Send + 'static,
+        gather: impl Fn() -> Vec<Metric> + Send + Sync + 'static,
     ) -> Result<()> {
         let Some(address) = &self.address else {
             return Ok(());
         };
-        let server = Server::http(address)
-            .map_err(|error| anyhow!("{error}"))
-            .with_context(|| format!("{address}: cannot serve metrics"))?;
-        ready["metrics"] = server.server_addr().to_string().into();
-        thread::spawn(move || {
-            for request in server.incoming_requests() {
-                respond(request, |method, path, _| route(method, path, &gather));
-            }
-        });
+        let server =
+            Server::bind(address).with_context(|| format!("{address}: cannot serve metrics"))?;
+        ready["metrics"] = server.address().to_string().into();
+        thread::spawn(move || server.serve(&|method, path, _| route(method, path, &gather)));
         Ok(())
     }
 }
 
-fn route(method: Method, path: &str, gather: &impl Fn() -> Vec<Metric>) -> Reply {
+fn route(method: &str, path: &str, gather: &impl Fn() -> Vec<Metric>) -> Reply {
     match (method, path) {
-        (Method::Get, "/metrics") => match text(&gather()) {
+        ("GET", "/metrics") => match text(&gather()) {
             Ok(text) => Reply::ok(CONTENT_TYPE, text),
             Err(error) => Reply::error(500, error.to_string()),
         },
