@@ -54,9 +54,9 @@ fn models() -> Vec<Box<dyn Subject>> {
         checking(NODE, node::transfers()),
         checking(NODE, [node::crdt::model()]),
         checking(NODE, [node::network::model()]),
-        checking(NODE, [node::reconnections()]),
+        checking(NODE, node::reconnections()),
         checking(NODE, [node::cache::model()]),
-        checking(LOG, [log::model()]),
+        checking(LOG, log::models()),
     ];
     groups.into_iter().flatten().collect()
 }

@@ -1,6 +1,5 @@
 //! Disk lookups for the records that a counter does not keep in memory.
 
-use concord_systems::counter::transfer::Visitor;
 use concord_systems::counter::{DataKey, Direction, Place, Space};
 use concord_systems::merkle::{Lookups, Records};
 
@@ -21,10 +20,11 @@ pub(super) struct Archive<B, E> {
     pub(super) records: fn(&B, &Lookups<Ids>) -> Result<Records<Ids>, E>,
     /// Loads all sub-counters of one counter from the disk.
     pub(super) counter: fn(&B, &DataKey) -> Result<Records<Ids>, E>,
-    pub(super) scan: fn(&B, &str, &mut Visitor<'_>) -> Result<(), E>,
     /// The identity functions, which show generic code that `B` is a [`Store`].
     pub(super) store: fn(&mut B) -> &mut Store,
+    pub(super) store_ref: fn(&B) -> &Store,
     pub(super) error: fn(Error) -> E,
+    pub(super) error_ref: fn(&E) -> &Error,
 }
 
 type Tables = MerkleTables<Ids>;
@@ -38,9 +38,10 @@ impl Archive<Store, Error> {
         },
         records: |store, lookups| store.read(|from| Tables::records(from, lookups)),
         counter: sub_counters,
-        scan: |store, first, visit| store.read(|from| Tables::scan(from, first, visit)),
         store: |store| store,
+        store_ref: |store| store,
         error: |error| error,
+        error_ref: |error| error,
     };
 }
 

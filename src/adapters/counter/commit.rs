@@ -1,15 +1,22 @@
 //! Group commits and periodic commits of a shared counter, and their errors.
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use concord_systems::counter::shell::{Counted, GroupCommit};
+use concord_systems::merkle::driver::Backend;
+use concord_systems::merkle::{Disk, Write};
 use thiserror::Error;
 
+use super::archive::Store;
+use super::engine::Engine;
 use super::failure::CallError;
+use super::network::{Ids, Network};
 use crate::error::Error;
+use crate::threads::locked;
 
 /// A failure to commit counts, or the refusal of a count: see [`CommitError::is_counted`].
 #[derive(Debug, Error)]
@@ -54,6 +61,52 @@ impl<E: std::error::Error> Clone for CommitError<E> {
             is_counted: self.is_counted,
         }
     }
+}
+
+/// Writes these totals and all staged changes. If `syncs` is set, returns once they and all earlier ones are durable.
+/// `failure` has the error of the first failed commit, which later ones repeat.
+pub(super) fn commit<B: Backend<Disk<Ids>, Write<Ids>>, N: Network>(
+    shared: &Mutex<Engine<B, N>>,
+    failure: &OnceLock<CommitError<B::Error>>,
+    totals: &[Counted],
+    syncs: bool,
+) -> Result<(), CommitError<B::Error>> {
+    // The caller holds the lock, so that another caller who is refused finds the cause.
+    let fail = |engine: &Engine<B, N>, error| {
+        let cause = engine
+            .failed_write
+            .get()
+            .filter(|_| matches!(error, CallError::Stopped));
+        failure
+            .get_or_init(|| cause.cloned().unwrap_or_else(|| CommitError::failed(error)))
+            .clone()
+    };
+    let mut engine = locked(shared);
+    // A commit that fails or panics has lost the counts that it took.
+    if let Some(failure) = failure.get() {
+        return Err(failure.clone());
+    }
+    let committed = catch_unwind(AssertUnwindSafe(|| engine.commit(totals, syncs)));
+    let committed = committed.unwrap_or_else(|panic| {
+        engine.signals.stop();
+        fail(&engine, CallError::Stopped);
+        resume_unwind(panic)
+    });
+    committed.map_err(|error| fail(&engine, error))?;
+    let unsynced = engine
+        .storage
+        .store()
+        .filter(|_| syncs)
+        .and_then(Store::unsynced_log);
+    drop(engine);
+    let Some(Err(error)) = unsynced.map(|file| file.sync_log()) else {
+        return Ok(());
+    };
+    let mut engine = locked(shared);
+    let failed = engine.storage.on_store(|store| Err(store.fail_log(error)));
+    engine
+        .check_write(failed)
+        .map_err(|error| fail(&engine, error))
 }
 
 /// Makes the given totals and all staged changes durable.

@@ -2,8 +2,7 @@
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::sync::{Arc, OnceLock};
 
 use concord_systems::counter::shell::{Counted, Live};
 use concord_systems::counter::transfer::{
@@ -15,10 +14,13 @@ use concord_systems::machine::Machine as _;
 use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{self, Disk, Write};
 
+use super::archive::Store;
 use super::budget::Budget;
+use super::commit::CommitError;
 use super::compat::{Progress, Source, walk};
 use super::failure::{Applied, CallError, OpenError};
 use super::network::{Address, Ids, Network};
+use super::publication::Publication;
 use super::signals::{LARGE_TOTAL, Signals};
 use super::staging::Staging;
 use super::storage::Storage;
@@ -30,28 +32,22 @@ pub(super) type Sum = (Direction, DataKey);
 /// The reply to a message, and the number of remote updates that it merged.
 type Received = (Reply, u64);
 
-/// The bounds of the time between two publications of this process's commits to its peers.
-const MIN_PAUSE: Duration = Duration::from_millis(5);
-const MAX_PAUSE: Duration = Duration::from_secs(1);
-
-/// The pause after a publication for each of its entries. It is about ten times their cost, so that replication takes a
-/// small share of a busy node's time.
-const PAUSE_PER_ENTRY: Duration = Duration::from_micros(15);
-
 pub(super) struct Engine<B: Backend<Disk<Ids>, Write<Ids>>, N> {
     pub(super) replica: Replica<Address>,
     pub(super) storage: Storage<B>,
     pub(super) network: N,
-    staging: Arc<Staging>,
-    signals: Arc<Signals>,
-    budget: Budget,
+    pub(super) staging: Arc<Staging>,
+    pub(super) signals: Arc<Signals>,
+    pub(super) budget: Budget,
+    /// The first failed write, even if it was not part of a commit.
+    pub(super) failed_write: Arc<OnceLock<CommitError<B::Error>>>,
     /// The part of each handle's and writer's total that is already in the cache.
     committed: HashMap<Sum, u64>,
     /// The encoded actions of users that the next commit writes.
     staged_actions: Vec<Vec<u8>>,
     /// Whether this process has committed a count.
     pub(super) has_counted: bool,
-    next_publication: Instant,
+    pub(super) publication: Publication,
     pub(super) ticket: TicketState,
 }
 
@@ -63,7 +59,7 @@ pub(super) enum TicketState {
 }
 
 impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
-    /// Creates the engine of an opened replica. Reads every entry once.
+    /// Creates the engine of an opened replica. Reads every entry, and caches as many as fit.
     pub(super) fn new(
         (storage, mut replica): (Storage<B>, Replica<Address>),
         network: N,
@@ -74,11 +70,14 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         let mut cache = Cache::new(replica.config(), budget.counters());
         let mut summary = Summary::default();
         storage.scan("", &mut |key, version| {
-            cache.note_stored(key);
+            cache.preload(key, version);
             summary.replace(key, Version::default(), version);
             signals.note_total(version.total);
             ControlFlow::Continue(())
         })?;
+        if !cache.has_all() {
+            storage.fill_filters()?;
+        }
         replica.set_summary(summary);
         Ok(Self {
             replica,
@@ -87,49 +86,33 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
             staging: Arc::new(Staging::new(cache, budget.staged(), live)),
             signals,
             budget,
+            failed_write: Arc::default(),
             committed: HashMap::new(),
             staged_actions: Vec::new(),
             has_counted: false,
-            next_publication: Instant::now(),
+            publication: Publication::new(),
             ticket: TicketState::NotWanted,
         })
     }
 
-    /// Returns the parts that threads use without the engine's lock.
-    pub(super) fn unlocked_parts(&self) -> (Arc<Staging>, Arc<Signals>) {
-        (Arc::clone(&self.staging), Arc::clone(&self.signals))
-    }
-
-    pub(super) fn ensure_running(&self) -> Result<(), CallError<B::Error>> {
-        if self.signals.is_stopped() {
-            Err(CallError::Stopped)
-        } else {
-            Ok(())
-        }
-    }
-
-    fn stop(&self, applied: Applied, source: B::Error) -> CallError<B::Error> {
-        self.signals.stop();
-        CallError::Database { applied, source }
-    }
-
-    /// Passes `result` on. On an error, stops the counter and reports that nothing was applied.
-    fn check<T>(&self, result: Result<T, B::Error>) -> Result<T, CallError<B::Error>> {
-        result.map_err(|source| self.stop(Applied::No, source))
-    }
-
     /// Returns the sums of a counter, without the uncommitted counts of handles and writers.
-    pub(super) fn sums(&self, key: &DataKey) -> Result<[u128; 2], CallError<B::Error>> {
+    pub(super) fn sums(&mut self, key: &DataKey) -> Result<[u128; 2], CallError<B::Error>> {
+        self.make_room()?;
         self.sums_in(&mut self.staging.cache(), key)
     }
 
     fn sums_in(&self, cache: &mut Cache, key: &DataKey) -> Result<[u128; 2], CallError<B::Error>> {
+        // Reads of absent counters must not displace others.
+        if cache.is_absent(key) {
+            return Ok([0; 2]);
+        }
         let cached = self.check(cache.fetch(key, true, &self.storage))?;
         Ok(cached.sums().expect("the sums were requested"))
     }
 
     /// Loads a counter's sums into the in-memory counts, so that readers need no lock.
-    pub(super) fn load(&self, key: &DataKey) -> Result<(), CallError<B::Error>> {
+    pub(super) fn load(&mut self, key: &DataKey) -> Result<(), CallError<B::Error>> {
+        self.make_room()?;
         // The lock keeps a staged amount from being missed, or added twice.
         let mut cache = self.staging.cache();
         let mut sums = self.sums_in(&mut cache, key)?;
@@ -144,7 +127,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
 
     /// Checks that the counter is running, and that a sum has room for `amount` (CTR-30).
     pub(super) fn admit(
-        &self,
+        &mut self,
         (direction, key): &Sum,
         amount: u64,
     ) -> Result<(), CallError<B::Error>> {
@@ -171,15 +154,29 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(entries)
     }
 
-    /// Returns a page of the counters that have committed or merged counts.
+    /// Returns a page of the counters that have counts. The first page also has those whose counts are all staged.
     pub(super) fn list(
         &mut self,
         cursor: &str,
         count: usize,
     ) -> Result<Listing, CallError<B::Error>> {
-        self.ensure_running()?;
-        self.publish();
-        self.check(Listing::read(&self.storage, cursor, count))
+        self.publish()?;
+        let mut page = self.check(Listing::read(&self.storage, cursor, count))?;
+        if cursor.is_empty() {
+            page.paths
+                .extend(self.staging.cache().new_paths().map(str::to_owned));
+        }
+        Ok(page)
+    }
+
+    /// Returns the number of counters that have counts. Reads every entry, unless the cache has all counters.
+    pub(super) fn count_counters(&mut self) -> Result<u64, CallError<B::Error>> {
+        if self.staging.cache().has_all() {
+            return Ok(self.staging.cache().counters() as u64);
+        }
+        self.publish()?;
+        let stored = self.check(Listing::count(&self.storage, 1000))?;
+        Ok(stored + self.staging.cache().new_paths().count() as u64)
     }
 
     /// Adds an amount to a counter, visible to readers at once, and queues it and an encoded `action` for the next
@@ -190,6 +187,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         action: Option<Vec<u8>>,
     ) -> Result<(), CallError<B::Error>> {
         if let Some(((direction, key), amount)) = count {
+            self.make_room()?;
             let mut cache = self.staging.cache();
             let cached = self.check(cache.fetch(&key, false, &self.storage))?;
             let counter = (direction, key.as_str());
@@ -199,9 +197,13 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(())
     }
 
-    /// Makes these in-memory totals and all staged amounts and actions durable, atomically. If there are none,
-    /// succeeds even after a stop.
-    pub(super) fn commit(&mut self, totals: &[Counted]) -> Result<(), CallError<B::Error>> {
+    /// Writes these in-memory totals and all staged amounts and actions, atomically. If there are none, succeeds even
+    /// after a stop. If `syncs` is set, they are durable on return, unless the log [is unsynced](Store::unsynced_log).
+    pub(super) fn commit(
+        &mut self,
+        totals: &[Counted],
+        syncs: bool,
+    ) -> Result<(), CallError<B::Error>> {
         let has_staged = self.staging.cache().staged_bytes() > 0 || !self.staged_actions.is_empty();
         if totals.is_empty() && !has_staged {
             return Ok(());
@@ -220,6 +222,10 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
             let before = self.committed.insert(sum.clone(), *total).unwrap_or(0);
             self.signals.note_total(cached.add(sum.0, total - before));
         }
+        // A transaction in progress must reach the log in one record. None of the staged counts is acknowledged yet.
+        if self.staging.is_in_transaction() {
+            return Ok(());
+        }
         let has_counts = cache.staged_bytes() > 0;
         let had_unpublished = cache.unpublished_bytes() > 0;
         let mut record = Record::default();
@@ -227,13 +233,18 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         self.has_counted |= has_counts;
         let actions = std::mem::take(&mut self.staged_actions);
         if !self.uses_log() {
-            let update = self.replica.publish(cache.publish(), true, sha256);
+            let update = self
+                .replica
+                .publish(cache.publish(usize::MAX), true, sha256);
             drop(cache);
-            return self.write(update, actions).map(drop);
+            self.write(update, actions)?;
+            return self.make_room_after_commit();
         }
         drop(cache);
-        let appended = self.storage.append(record, actions);
-        appended.map_err(|source| self.stop(Applied::Unknown, source))?;
+        // The caller syncs several records without the lock, so that requests need not wait.
+        let syncs = syncs && self.storage.store().and_then(Store::unsynced_log).is_none();
+        let appended = self.storage.append(record, actions, syncs);
+        self.check_write(appended)?;
         if has_counts {
             self.network.note_change();
         }
@@ -241,36 +252,19 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         if !had_unpublished {
             self.signals.changed.notify_all();
         }
-        self.fold_if_due()
+        self.make_room_after_commit()?;
+        self.advance_checkpoint()
+    }
+
+    /// Evicts the counters that a commit has loaded beyond the capacity.
+    fn make_room_after_commit(&mut self) -> Result<(), CallError<B::Error>> {
+        self.make_room()
+            .map_err(|error| error.applied(Applied::Unknown))
     }
 
     /// Returns whether writes go to the write-ahead log. Blocks cannot, since peers fetch them from the database.
     fn uses_log(&self) -> bool {
         self.storage.has_log() && !self.replica.is_logging()
-    }
-
-    fn fold_if_due(&mut self) -> Result<(), CallError<B::Error>> {
-        let unpublished = self.staging.cache().unpublished_bytes();
-        let is_due = self
-            .storage
-            .is_fold_due(unpublished, self.budget.unfolded());
-        let begun = is_due.and_then(|is_due| {
-            // A fold must not pass over records that are still unpublished.
-            if is_due && self.publish() {
-                self.storage.begin_fold()?;
-            }
-            Ok(())
-        });
-        begun.map_err(|source| self.stop(Applied::Unknown, source))
-    }
-
-    /// Publishes the committed counts, unless the pause after the last publication lasts. Returns its end in that case.
-    pub(super) fn publish_if_due(&mut self) -> Option<Instant> {
-        if Instant::now() >= self.next_publication {
-            self.publish();
-            return None;
-        }
-        (self.staging.cache().unpublished_bytes() > 0).then_some(self.next_publication)
     }
 
     /// Checks that the counter is running, and prunes an unused block log before a write would add to it.
@@ -302,21 +296,17 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         actions: Vec<Vec<u8>>,
     ) -> Result<Changes, CallError<B::Error>> {
         let entries = &update.changes.entries;
-        let written = if self.uses_log() && !entries.is_empty() {
+        if self.uses_log() && !entries.is_empty() {
             let mut record = Record::default();
             record.push_entries(entries);
-            let appended = self.storage.append(record, actions);
-            appended
-                .map(|()| self.storage.insert(entries.clone()))
-                .map_err(|source| (Applied::Unknown, source))
-        } else if update.writes.is_empty() && actions.is_empty() {
-            Ok(())
-        } else if self.publish() {
-            self.storage.write(update.writes, actions)
-        } else {
-            return Err(CallError::Stopped);
-        };
-        written.map_err(|(applied, source)| self.stop(applied, source))?;
+            let appended = self.storage.append(record, actions, true);
+            self.check_write(appended)?;
+            self.storage.insert(entries.clone());
+        } else if !update.writes.is_empty() || !actions.is_empty() {
+            self.close_log()?;
+            let written = self.storage.write(update.writes, actions);
+            written.map_err(|(applied, source)| self.stop(applied, source))?;
+        }
         for (_, version) in update.changes.entries.iter() {
             self.signals.note_total(version.total);
         }
@@ -333,24 +323,20 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
 
     /// Makes a merge durable, then visible to readers. Returns the entries that changed.
     fn apply_merge(&mut self, update: Update<Address>) -> Result<Entries, CallError<B::Error>> {
-        let written = self.write(update, Vec::new());
-        let changes = written.map_err(CallError::partly_applied)?;
-        self.raise_sums(&changes)
-            .map_err(CallError::partly_applied)?;
+        let partly = |error: CallError<B::Error>| error.applied(Applied::Partly);
+        let changes = self.write(update, Vec::new()).map_err(partly)?;
+        self.raise_sums(&changes).map_err(partly)?;
         if self.replica.is_forked(&changes.entries) {
             self.signals.stop();
             return Err(CallError::Outdated);
         }
-        self.fold_if_due().map_err(CallError::partly_applied)?;
+        self.advance_checkpoint().map_err(partly)?;
         Ok(changes.entries)
     }
 
     /// Makes a durable merge visible to readers.
-    fn raise_sums(&self, changes: &Changes) -> Result<(), CallError<B::Error>> {
+    fn raise_sums(&mut self, changes: &Changes) -> Result<(), CallError<B::Error>> {
         let mut cache = self.staging.cache();
-        for (key, _) in changes.entries.iter() {
-            cache.note_stored(key);
-        }
         let live = self.staging.used_live();
         let mut outdated = Vec::new();
         for ((direction, key), increase) in &changes.increases {
@@ -400,7 +386,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         if has_unpublished
             && self.check(self.replica.must_publish_before(message, &self.storage))?
         {
-            self.publish();
+            self.publish()?;
         }
         Ok(())
     }
@@ -425,8 +411,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
 
     /// Writes all entries as blocks, and announces them.
     pub(super) fn export(&mut self) -> Result<(), CallError<B::Error>> {
-        self.publish();
-        self.ensure_running()?;
+        self.close_log()?;
         let head = self.storage.export(&mut self.replica);
         let head = self.check(head)?;
         let _ = self.network.announce(&[head]);
@@ -505,28 +490,35 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
 }
 
 impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
-    /// Adds the committed counts to the table, and queues them for the peers. After a stop, returns `false` instead,
-    /// since the last commit may not be durable.
-    pub(super) fn publish(&mut self) -> bool {
+    pub(super) fn ensure_running(&self) -> Result<(), CallError<B::Error>> {
         if self.signals.is_stopped() {
-            return false;
+            Err(CallError::Stopped)
+        } else {
+            Ok(())
         }
-        let mut cache = self.staging.cache();
-        if cache.unpublished_bytes() == 0 {
-            return true;
+    }
+
+    fn stop(&self, applied: Applied, source: B::Error) -> CallError<B::Error> {
+        // The cause comes first, so that every caller who is refused finds it.
+        if let Some(source) = self.storage.copy_of(&source) {
+            self.failed_write
+                .get_or_init(|| CommitError::failed(CallError::Database { applied, source }));
         }
-        let published = cache.publish();
-        drop(cache);
-        let entries = self
-            .replica
-            .publish(published, false, sha256)
-            .changes
-            .entries;
-        let pause = PAUSE_PER_ENTRY.saturating_mul(entries.len().try_into().unwrap_or(u32::MAX));
-        self.next_publication = Instant::now() + pause.clamp(MIN_PAUSE, MAX_PAUSE);
-        self.storage.insert(entries);
-        self.signals.changed.notify_all();
-        true
+        self.signals.stop();
+        CallError::Database { applied, source }
+    }
+
+    /// Passes `result` on. On an error, stops the counter and reports that nothing was applied.
+    pub(super) fn check<T>(&self, result: Result<T, B::Error>) -> Result<T, CallError<B::Error>> {
+        result.map_err(|source| self.stop(Applied::No, source))
+    }
+
+    /// Like [`Engine::check`], for a write that may have been applied.
+    pub(super) fn check_write<T>(
+        &self,
+        result: Result<T, B::Error>,
+    ) -> Result<T, CallError<B::Error>> {
+        result.map_err(|source| self.stop(Applied::Unknown, source))
     }
 
     /// Folds the log and removes it. Then issues a ticket that lets the next process resume this generation, if
@@ -534,8 +526,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
     ///
     /// A failure loses nothing: the next process recovers the log, and starts a new generation.
     pub(super) fn close(&mut self) {
-        if !self.publish() || self.storage.close_log().is_err() {
-            return self.signals.stop();
+        if self.close_log().is_err() {
+            return;
         }
         let generation = self.replica.config().generation;
         if let TicketState::Wanted = self.ticket

@@ -63,10 +63,10 @@ pub enum CallError<E: std::error::Error = Error> {
 }
 
 impl<E: std::error::Error> CallError<E> {
-    /// Marks a failure of the database as one that interrupted a merge.
-    pub(super) fn partly_applied(mut self) -> Self {
+    /// Restates the effect of the call that a failure of the database interrupted.
+    pub(super) fn applied(mut self, effect: Applied) -> Self {
         if let Self::Database { applied, .. } = &mut self {
-            *applied = Applied::Partly;
+            *applied = effect;
         }
         self
     }

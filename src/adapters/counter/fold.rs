@@ -1,20 +1,28 @@
 //! Applies the counter's log records to its tables: in a fold, after a crash, or while a damaged store is rebuilt.
 
-use concord_systems::counter::transfer::{Replay, Version};
+use concord_systems::counter::transfer::{Entries, Replay, Version};
 use redb::WriteTransaction;
 
 use super::network::Ids;
+use crate::database::runs::Filters;
 use crate::database::schema::Flaw;
 use crate::merkle::MerkleTables;
 use crate::stats::{decode_changes, write_local};
+
+/// The minimum number of entries that a recovery collects before it writes them.
+const MIN_REPLAYED: usize = 1 << 16;
+
+/// The size of the log for each further entry that a recovery may collect, so that its memory follows the cache's.
+const LOG_BYTES_PER_REPLAYED: usize = 64;
 
 /// Writes entries, which must ascend, and the encoded actions of users.
 pub(super) fn apply<'a>(
     to: &WriteTransaction,
     entries: impl Iterator<Item = (&'a str, Version)>,
     actions: &[Vec<u8>],
+    filters: Option<&Filters>,
 ) -> Result<(), redb::Error> {
-    MerkleTables::<Ids>::write_versions(to, entries)?;
+    MerkleTables::<Ids>::write_versions(to, entries, filters)?;
     actions.iter().try_for_each(|action| {
         let malformed = || redb::Error::Corrupted("a logged action is malformed".into());
         write_local::<Ids>(to, &decode_changes(action).ok_or_else(malformed)?)
@@ -26,11 +34,25 @@ pub(crate) fn replay(
     to: &WriteTransaction,
     records: &mut dyn Iterator<Item = &[u8]>,
 ) -> Result<(), Flaw> {
-    let Replay { entries, local } = decode(records)?;
-    let entries = entries.iter().map(|(key, version)| (&**key, *version));
-    Ok(apply(to, entries, &local)?)
+    let records: Vec<&[u8]> = records.collect();
+    let bytes: usize = records.iter().map(|record| record.len()).sum();
+    let max_entries = MIN_REPLAYED.max(bytes / LOG_BYTES_PER_REPLAYED);
+    // A later batch replaces the entries of an earlier one, and the log's versions of a key only rise.
+    let mut batch = Replay::default();
+    for (number, record) in (1..).zip(&records) {
+        batch.add(record).ok_or_else(malformed)?;
+        if batch.entries.len() >= max_entries || number == records.len() {
+            let Replay { entries, local } = std::mem::take(&mut batch);
+            apply(to, Entries::from_iter(entries).iter(), &local, None)?;
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn decode<'a>(records: impl Iterator<Item = &'a [u8]>) -> Result<Replay, Flaw> {
-    Replay::decode(records).ok_or_else(|| Flaw::Record("a record of the log is malformed".into()))
+    Replay::decode(records).ok_or_else(malformed)
+}
+
+fn malformed() -> Flaw {
+    Flaw::Record("a record of the log is malformed".into())
 }

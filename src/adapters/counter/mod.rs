@@ -13,6 +13,7 @@ mod fold;
 mod generation;
 mod network;
 mod node;
+mod publication;
 mod repair;
 mod shared;
 mod signals;

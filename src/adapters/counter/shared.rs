@@ -4,7 +4,6 @@
 //! sub-counter. [`Durability`] determines how much a crash can lose. See section 12 of `docs/spec/counter.md`.
 
 use std::fmt;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
@@ -18,7 +17,7 @@ use concord_systems::merkle::{self, Disk, Exchanged, Write};
 
 use super::archive::Archive;
 use super::budget::Budget;
-use super::commit::{Commit, CommitError, Timer, WriteTotals};
+use super::commit::{self, Commit, CommitError, Timer, WriteTotals};
 use super::compat::{Progress, Source, blocks_below, fetched};
 use super::engine::{Engine, TicketState};
 use super::failure::{CallError, OpenError};
@@ -42,10 +41,11 @@ pub enum Durability {
     /// share one sync.
     EachIncrement,
     /// Increments return immediately and are committed at this interval. A crash loses at most the counts since the
-    /// start of the last completed commit.
+    /// start of the last completed commit. Requests that a node has [flushed](super::Requests::flush) are lost only if
+    /// the machine fails too.
     Every(Duration),
-    /// Increments return immediately and are committed by [`SharedCounter::commit`], or when those of a node's requests
-    /// fill its cache. A crash loses the counts since the start of the last completed commit.
+    /// Increments return immediately and are committed by [`SharedCounter::commit`]. A crash loses as much as with
+    /// [`Durability::Every`].
     OnDemand,
 }
 
@@ -75,6 +75,8 @@ where
     pub(super) timer: Option<Timer<B::Error>>,
     /// The error of the first failed commit, which later commits repeat.
     failure: Arc<OnceLock<CommitError<B::Error>>>,
+    /// The error of the first failed write, which may have been that of a merge or a fold.
+    failed_write: Arc<OnceLock<CommitError<B::Error>>>,
     /// The cluster name that the store records.
     pub(super) cluster: Option<ClusterName>,
     /// The generation found in the store, if the counter was opened with `resume`.
@@ -189,11 +191,14 @@ where
         budget: Budget,
     ) -> Result<Self, OpenError<B::Error>> {
         let image = disk.load().map_err(OpenError::Database)?;
-        let opened = Storage::open(disk, archive, image, config).map_err(OpenError::Database)?;
+        let opened =
+            Storage::open(disk, archive, image, config, budget).map_err(OpenError::Database)?;
         let live = Live::new();
         let engine = Engine::new(opened, network, live.clone(), budget);
         let mut engine = engine.map_err(OpenError::Database)?;
-        let (staging, signals) = engine.unlocked_parts();
+        let staging = Arc::clone(&engine.staging);
+        let signals = Arc::clone(&engine.signals);
+        let failed_write = Arc::clone(&engine.failed_write);
         if engine.network.needs_blocks()
             || engine
                 .replica
@@ -206,26 +211,8 @@ where
         let writing = Arc::clone(&engine);
         let failure = Arc::new(OnceLock::<CommitError<B::Error>>::new());
         let first_failure = Arc::clone(&failure);
-        let stopping = Arc::clone(&signals);
-        let write: WriteTotals<B::Error> = Box::new(move |totals| {
-            let mut engine = locked(&writing);
-            // A commit that fails or panics has lost the counts that it took.
-            if let Some(failure) = first_failure.get() {
-                return Err(failure.clone());
-            }
-            let committed = catch_unwind(AssertUnwindSafe(|| engine.commit(totals)));
-            let committed = committed.unwrap_or_else(|panic| {
-                stopping.stop();
-                first_failure.get_or_init(|| CommitError::failed(CallError::Stopped));
-                resume_unwind(panic)
-            });
-            // Set under the lock, so that a caller who is refused finds the cause.
-            committed.map_err(|error| {
-                first_failure
-                    .get_or_init(|| CommitError::failed(error))
-                    .clone()
-            })
-        });
+        let write: WriteTotals<B::Error> =
+            Box::new(move |totals| commit::commit(&writing, &first_failure, totals, true));
         let commit = Arc::new(GroupCommit::new(live, write).always_writing());
         let timer = match durability {
             Durability::Every(period) => Some(Timer::start(&commit, period)),
@@ -240,6 +227,7 @@ where
             durability,
             timer,
             failure,
+            failed_write,
             cluster: None,
             recorded: None,
         })
@@ -271,9 +259,11 @@ where
         self.signals.is_stopped()
     }
 
-    /// Returns the error of the first failed commit, including a background commit under [`Durability::Every`].
+    /// Returns the error of the first failed commit, including a background commit under [`Durability::Every`]. If
+    /// another write has stopped the counter, such as that of a merge, returns its error.
     pub fn failure(&self) -> Option<&CallError<B::Error>> {
-        self.failure.get().map(CommitError::reason)
+        let failure = self.failure.get().or(self.failed_write.get());
+        failure.map(CommitError::reason)
     }
 
     /// Returns a writer with which one thread counts by key.
@@ -350,6 +340,11 @@ where
     /// See [`CommitError`].
     pub fn commit(&self) -> Result<(), CommitError<B::Error>> {
         self.commit.wait()
+    }
+
+    /// Writes the staged counts to the log without a sync, so that they survive a crash of the process.
+    pub(super) fn write_staged(&self) -> Result<(), CommitError<B::Error>> {
+        commit::commit(&self.engine, &self.failure, &[], false)
     }
 
     /// Returns the generation under which this process writes.
@@ -441,7 +436,10 @@ where
         let _exchange = locked(&self.exchange);
         self.locked().keep_blocks(retention)?;
         loop {
-            match Recorder::merge(trace, || self.locked().advance(input, from))? {
+            let between_transactions = self.staging.exclude_transactions();
+            let progress = Recorder::merge(trace, || self.locked().advance(input, from))?;
+            drop(between_transactions);
+            match progress {
                 Progress::Fetch(address) => input = fetched(address, from.fetch(&address)),
                 Progress::Ended(exchanged) => return Ok(exchanged),
             }

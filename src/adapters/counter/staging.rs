@@ -21,6 +21,24 @@ pub(super) struct Staging {
     live: Live,
     /// Whether `live` may have any key. A node's own requests add none.
     uses_live: AtomicBool,
+    /// Whether a transaction is staging its counts.
+    is_in_transaction: AtomicBool,
+    /// Held during a transaction, and by whatever must not happen during one. It is taken before all other locks.
+    transaction: Mutex<()>,
+}
+
+/// The exclusion of commits and merges during a transaction.
+pub(super) struct Transaction<'a> {
+    staging: &'a Staging,
+    _guard: MutexGuard<'a, ()>,
+}
+
+impl Drop for Transaction<'_> {
+    fn drop(&mut self) {
+        self.staging
+            .is_in_transaction
+            .store(false, Ordering::SeqCst);
+    }
 }
 
 impl Staging {
@@ -30,6 +48,8 @@ impl Staging {
             max_staged_bytes,
             live,
             uses_live: AtomicBool::new(false),
+            is_in_transaction: AtomicBool::new(false),
+            transaction: Mutex::new(()),
         }
     }
 
@@ -56,6 +76,24 @@ impl Staging {
         live.is_some_and(|live| live.loaded(key).is_some() || live.contains(&DataKey::new(key)))
     }
 
+    pub(super) fn begin_transaction(&self) -> Transaction<'_> {
+        let guard = self.exclude_transactions();
+        self.is_in_transaction.store(true, Ordering::SeqCst);
+        Transaction {
+            staging: self,
+            _guard: guard,
+        }
+    }
+
+    /// Waits for the transaction in progress, and keeps others from beginning.
+    pub(super) fn exclude_transactions(&self) -> MutexGuard<'_, ()> {
+        locked(&self.transaction)
+    }
+
+    pub(super) fn is_in_transaction(&self) -> bool {
+        self.is_in_transaction.load(Ordering::SeqCst)
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.cache().staged_bytes() > self.max_staged_bytes
     }
@@ -74,6 +112,23 @@ impl Staging {
         cached
             .map(|cached| self.add(cached, (direction, key), amount, signals))
             .is_some()
+    }
+
+    /// Like [`Staging::try_add`], and returns the new sums. Changes nothing unless the cache alone knows them.
+    #[inline]
+    pub(super) fn try_add_and_read(
+        &self,
+        (direction, key): (Direction, &str),
+        amount: u64,
+        signals: &Signals,
+    ) -> Option<[u128; 2]> {
+        let mut cache = self.cache();
+        if cache.staged_bytes() > self.max_staged_bytes || self.used_live().is_some() {
+            return None;
+        }
+        let mut cached = cache.get(key).filter(Cached::is_loaded)?;
+        signals.note_total(cached.add(direction, amount));
+        cached.sums()
     }
 
     /// Stages an amount, which readers see at once.

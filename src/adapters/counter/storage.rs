@@ -3,6 +3,7 @@
 //! A database file takes entries through its log, and keeps them in a memtable until they are folded. Blocks, and all
 //! writes to other backends, go directly to the disk.
 
+use std::cell::OnceCell;
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 
@@ -14,28 +15,32 @@ use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{Disk, SortedMap, Write};
 
 use super::archive::{Archive, Store};
+use super::budget::Budget;
 use super::failure::Applied;
 use super::fold;
 use super::network::{Address, Ids};
+use crate::database::Apply;
+use crate::database::runs::Filters;
+use crate::database::schema::Flaw;
 use crate::error::Error;
 use crate::merkle::codec::sha256;
-
-/// The minimum size of the log at which a fold begins, in bytes. A fold costs several syncs, however small it is.
-const MIN_FOLDED_BYTES: u64 = 256 << 10;
-
-/// The ratio of the log's size to that of its distinct entries at which a fold begins.
-const LOG_AMPLIFICATION: u64 = 2;
+use crate::merkle::{MerkleTables, Snapshot};
 
 /// A storage backend, wrapped so that a replica can scan its entries.
 pub(super) struct Storage<B: Backend<Disk<Ids>, Write<Ids>>> {
+    /// The stored entries as of the last fold or write, if a scan has opened them. It must be dropped before `disk`.
+    snapshot: OnceCell<Snapshot>,
+    filters: Arc<Filters>,
     pub(super) disk: B,
     /// The functions that load records from the disk on demand. If `None`, all entries are kept in `entries`.
     pub(super) archive: Option<Archive<B, B::Error>>,
     entries: SortedMap<Arc<str>, Version>,
     /// The logged entries that the next fold writes.
     memtable: Memtable,
-    /// The logged actions of users that the next fold writes.
+    /// The actions of users that were logged since the last checkpoint began.
     actions: Vec<Vec<u8>>,
+    /// The actions of the checkpoint that has begun, if any. Unlike entries, they must be written exactly once.
+    checkpoint: Option<Vec<Vec<u8>>>,
     /// The entries of the fold in progress.
     folding: Option<Arc<Memtable>>,
 }
@@ -50,21 +55,30 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
         archive: Option<Archive<B, B::Error>>,
         image: Disk<Ids>,
         config: Config,
+        budget: Budget,
     ) -> Result<(Self, Replica<Address>), B::Error> {
         let entries = image.entries.iter().filter(|_| archive.is_none());
         let entries = entries
             .map(|(key, entry)| (Arc::clone(key), Version::of(entry)))
             .collect();
+        let writer = format!("{}/{}", config.node, config.generation);
         let mut storage = Self {
+            snapshot: OnceCell::new(),
+            filters: Arc::new(Filters::new(
+                budget.filters(),
+                counter_prefix,
+                writer.as_bytes(),
+            )),
             disk,
             archive,
             entries,
             memtable: Memtable::default(),
             actions: Vec::new(),
+            checkpoint: None,
             folding: None,
         };
         let mut replica = Replica::open(config, image, &storage)?;
-        if replica.has_stale_log() && storage.disk.prune()? {
+        if replica.has_stale_log() && storage.prune()? {
             replica.pruned();
         }
         Ok((storage, replica))
@@ -85,17 +99,40 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
         self.archive.is_some()
     }
 
-    /// Makes a record and the encoded `actions` durable with one append. Pass its entries to [`Storage::insert`] before
-    /// the next fold.
+    /// Appends a record with the encoded `actions`. It is durable on return if `syncs` is set, or if it has actions,
+    /// which no peer could restore. Pass its entries to [`Storage::insert`] before the next checkpoint ends.
     pub(super) fn append(
         &mut self,
         mut record: Record,
         actions: Vec<Vec<u8>>,
+        syncs: bool,
     ) -> Result<(), B::Error> {
         actions.iter().for_each(|action| record.push_local(action));
-        self.on_store(|store| store.append(record.bytes(), !actions.is_empty()))?;
+        self.on_store(|store| {
+            if syncs || !actions.is_empty() {
+                store.append(record.bytes(), !actions.is_empty())
+            } else {
+                store.append_unsynced(record.bytes())
+            }
+        })?;
         self.actions.extend(actions);
         Ok(())
+    }
+
+    /// Returns the database, if the disk is one.
+    pub(super) fn store(&self) -> Option<&Store> {
+        Some((self.archive.as_ref()?.store_ref)(&self.disk))
+    }
+
+    /// Returns a copy of an error, if it is a failed write of the database.
+    pub(super) fn copy_of(&self, error: &B::Error) -> Option<B::Error> {
+        let archive = self.archive.as_ref()?;
+        let (file, cause) = match (archive.error_ref)(error) {
+            Error::InDoubt { file, cause } => (file.clone(), cause.clone()),
+            Error::Write { file, source } => (file.clone(), source.to_string()),
+            _ => return None,
+        };
+        Some((archive.error)(Error::InDoubt { file, cause }))
     }
 
     /// Makes entries that are in the log visible to scans.
@@ -103,48 +140,120 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
         self.memtable.insert(entries);
     }
 
-    /// Returns whether a fold should begin now, given the size of the logged entries that were not yet inserted. If
-    /// either they or the memtable have `max_bytes`, waits for the fold in progress.
-    pub(super) fn is_fold_due(
-        &mut self,
-        uninserted: usize,
-        max_bytes: usize,
-    ) -> Result<bool, B::Error> {
-        let bytes = uninserted.max(self.memtable.bytes());
-        let is_full = bytes >= max_bytes;
-        let logged = self.on_store(|store| Ok(store.unfolded_bytes()))?;
-        let is_long = logged >= MIN_FOLDED_BYTES.max(LOG_AMPLIFICATION * bytes as u64);
-        Ok(self.end_fold(is_full)? && (is_full || is_long))
+    /// Returns the size of the entries that the next fold writes.
+    pub(super) fn memtable_bytes(&self) -> usize {
+        self.memtable.bytes()
     }
 
-    /// Begins to fold the log in the background.
+    /// Returns whether a checkpoint has begun, and awaits [`Storage::begin_fold`].
+    pub(super) fn has_checkpoint(&self) -> bool {
+        self.checkpoint.is_some()
+    }
+
+    /// Begins or extends a checkpoint if the log has grown by `min_bytes` since the last began, and returns whether it
+    /// did. No fold may be in progress.
+    pub(super) fn begin_checkpoint_at(&mut self, min_bytes: u64) -> Result<bool, B::Error> {
+        let is_due = self
+            .store()
+            .is_some_and(|store| store.unfolded_bytes() >= min_bytes);
+        if is_due {
+            self.checkpoint
+                .get_or_insert_default()
+                .append(&mut self.actions);
+            self.on_store(|store| {
+                store.begin_checkpoint();
+                Ok(())
+            })?;
+        }
+        Ok(is_due)
+    }
+
+    /// Begins to write the memtable in the background, and to end the checkpoint, all of whose entries must have been
+    /// inserted.
     pub(super) fn begin_fold(&mut self) -> Result<(), B::Error> {
+        let actions = self.checkpoint.take().unwrap_or_default();
+        let apply = self.take_memtable(actions)?;
+        self.on_store(|store| store.begin_fold(apply))
+    }
+
+    /// Begins to write the memtable in the background. The log keeps its records.
+    pub(super) fn begin_partial_fold(&mut self) -> Result<(), B::Error> {
+        let apply = self.take_memtable(Vec::new())?;
+        self.on_store(|store| store.begin_partial_fold(apply))
+    }
+
+    /// Waits for the fold in progress, and returns the writes of the next.
+    fn take_memtable(&mut self, actions: Vec<Vec<u8>>) -> Result<Apply, B::Error> {
         self.end_fold(true)?;
         let memtable = Arc::new(std::mem::take(&mut self.memtable));
-        let actions = std::mem::take(&mut self.actions);
         self.folding = Some(Arc::clone(&memtable));
-        self.on_store(|store| {
-            store.begin_fold(Box::new(move |to| {
-                fold::apply(to, memtable.iter_from(""), &actions)
-            }))
-        })
+        let filters = Arc::clone(&self.filters);
+        Ok(Box::new(move |to| {
+            fold::apply(to, memtable.iter_from(""), &actions, Some(&filters))
+        }))
     }
 
     /// Returns whether no fold is in progress, after waiting for it if `waits` is set.
-    fn end_fold(&mut self, waits: bool) -> Result<bool, B::Error> {
+    pub(super) fn end_fold(&mut self, waits: bool) -> Result<bool, B::Error> {
         if self.folding.is_some() && self.on_store(|store| store.end_fold(waits))? {
             self.folding = None;
+            self.snapshot.take();
         }
         Ok(self.folding.is_none())
     }
 
-    /// Folds the whole log, and removes it from the file.
+    /// Folds the whole log, all of whose entries must have been inserted, and removes it from the file.
     pub(super) fn close_log(&mut self) -> Result<(), B::Error> {
-        if self.on_store(|store| Ok(store.unfolded_bytes()))? > 0 {
-            self.begin_fold()?;
-        }
         self.end_fold(true)?;
+        if self.begin_checkpoint_at(1)? || self.has_checkpoint() {
+            self.begin_fold()?;
+            self.end_fold(true)?;
+        }
+        self.snapshot.take();
         self.on_store(Store::remove_log)
+    }
+
+    /// Reads every sorted run to create its filter, which makes the lookup of a counter cheaper.
+    pub(super) fn fill_filters(&self) -> Result<(), B::Error> {
+        self.read_snapshot(&mut |snapshot| snapshot.fill(&self.filters))
+    }
+
+    /// Reads the stored entries, if the disk is a database file.
+    fn read_snapshot(
+        &self,
+        read: &mut dyn FnMut(&Snapshot) -> Result<(), Flaw>,
+    ) -> Result<(), B::Error> {
+        let Some(archive) = &self.archive else {
+            return Ok(());
+        };
+        let read = (archive.store_ref)(&self.disk).read(|from| {
+            if let Some(snapshot) = self.snapshot.get() {
+                return read(snapshot);
+            }
+            let opened = MerkleTables::<Ids>::snapshot(from)?;
+            read(self.snapshot.get_or_init(|| opened))
+        });
+        read.map_err(archive.error)
+    }
+
+    fn scan_filtered(
+        &self,
+        first: &str,
+        filters: Option<&Filters>,
+        visit: &mut Visitor<'_>,
+    ) -> Result<(), B::Error> {
+        if self.archive.is_none() {
+            let Ok(()) = self.entries.scan(first, visit);
+            return Ok(());
+        }
+        let stored = |visit: &mut Visitor<'_>| {
+            self.read_snapshot(&mut |snapshot| snapshot.scan(first, filters, visit))
+        };
+        let older = |visit: &mut Visitor<'_>| match &self.folding {
+            Some(folding) => folding.scan_over(stored, first, visit),
+            None => stored(visit),
+        };
+        self.memtable.scan_over(older, first, visit)
     }
 
     /// Makes `writes` and the encoded `actions` durable in one transaction, after all logged entries, which must have
@@ -156,8 +265,10 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
     ) -> Result<(), WriteError<B::Error>> {
         let not_applied = |source| (Applied::No, source);
         self.close_log().map_err(not_applied)?;
+        // This write may continue a merge, whose filter would then lack keys.
+        self.filters.clear();
         if !actions.is_empty() {
-            let apply = |to: &_| fold::apply(to, std::iter::empty(), &actions);
+            let apply = |to: &_| fold::apply(to, std::iter::empty(), &actions, None);
             let written = self.on_store(|store| store.write_by(apply));
             written.map_err(not_applied)?;
         }
@@ -177,6 +288,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
     /// Removes the block log, and returns whether the backend supports that.
     pub(super) fn prune(&mut self) -> Result<bool, B::Error> {
         self.end_fold(true)?;
+        self.snapshot.take();
         self.disk.prune()
     }
 
@@ -206,17 +318,22 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Table for Storage<B> {
     type Error = B::Error;
 
     fn scan(&self, first: &str, visit: &mut Visitor<'_>) -> Result<(), B::Error> {
-        let Some(archive) = &self.archive else {
-            let Ok(()) = self.entries.scan(first, visit);
-            return Ok(());
-        };
-        let stored = |visit: &mut Visitor<'_>| (archive.scan)(&self.disk, first, visit);
-        let older = |visit: &mut Visitor<'_>| match &self.folding {
-            Some(folding) => folding.scan_over(stored, first, visit),
-            None => stored(visit),
-        };
-        self.memtable.scan_over(older, first, visit)
+        self.scan_filtered(first, None, visit)
     }
+
+    fn scan_counter(&self, prefix: &str, visit: &mut Visitor<'_>) -> Result<(), B::Error> {
+        self.scan_filtered(prefix, Some(&self.filters), visit)
+    }
+}
+
+/// Returns a store key without its node and generation.
+fn counter_prefix(key: &[u8]) -> &[u8] {
+    let mut slashes = key
+        .iter()
+        .enumerate()
+        .rev()
+        .filter(|(_, byte)| **byte == b'/');
+    slashes.nth(1).map_or(key, |(slash, _)| &key[..=slash])
 }
 
 /// Loads the contents of `disk`, and returns the disk with them. If its block log was pruned, first rebuilds the log
@@ -234,8 +351,13 @@ pub(super) fn load_with_blocks<B: Backend<Disk<Ids>, Write<Ids>>>(
     if is_settled && !image.heads.is_empty() {
         return Ok((disk, image));
     }
-    let (mut storage, mut replica) =
-        Storage::open(disk, archive, image, Config::new("", generation))?;
+    let (mut storage, mut replica) = Storage::open(
+        disk,
+        archive,
+        image,
+        Config::new("", generation),
+        Budget::DEFAULT,
+    )?;
     if !replica.is_logging() {
         storage.export(&mut replica)?;
     }

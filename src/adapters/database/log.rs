@@ -31,6 +31,8 @@ pub(crate) type Apply = Box<dyn FnOnce(&WriteTransaction) -> Result<(), redb::Er
 pub(super) struct Log {
     file: LoggedFile,
     has_local: bool,
+    /// The checkpoint that has begun, until a fold takes it.
+    checkpoint: Option<Checkpoint>,
     /// The thread of the fold in progress.
     fold: Option<JoinHandle<Result<(), redb::Error>>>,
 }
@@ -40,6 +42,7 @@ impl Log {
         Self {
             file,
             has_local: false,
+            checkpoint: None,
             fold: None,
         }
     }
@@ -56,15 +59,39 @@ impl<S: Schema> Database<S> {
     /// Appends a record for [`Schema::replay`], and returns once it is durable. `has_local` says that no peer could
     /// restore it.
     pub(crate) fn append(&mut self, payload: &[u8], has_local: bool) -> Result<(), Error> {
+        self.change_log(has_local, &|file| file.append(payload))
+    }
+
+    /// Appends a record that a power failure can lose until the [log is synced](Self::unsynced_log).
+    pub(crate) fn append_unsynced(&mut self, payload: &[u8]) -> Result<(), Error> {
+        self.change_log(false, &|file| file.append_unsynced(payload))
+    }
+
+    fn change_log(
+        &mut self,
+        has_local: bool,
+        change: &dyn Fn(&LoggedFile) -> io::Result<()>,
+    ) -> Result<(), Error> {
         self.refuse_if_stopped()?;
         self.opened = None;
-        let appended = self.prepare_log(has_local).and_then(|()| {
+        let changed = self.prepare_log(has_local).and_then(|()| {
             let failure = &self.image.failure;
             failure.check()?;
-            let appended = self.log.file.append(payload);
-            Ok(appended.inspect_err(|error| failure.set(error))?)
+            Ok(change(&self.log.file).inspect_err(|error| failure.set(error))?)
         });
-        appended.map_err(|error| self.stop(&error))
+        changed.map_err(|error| self.stop(&error))
+    }
+
+    /// Returns the file if its log has unsynced records. [Sync](LoggedFile::sync_log) it, which needs no access to the
+    /// database, and pass a failure to [`Self::fail_log`].
+    pub(crate) fn unsynced_log(&self) -> Option<LoggedFile> {
+        self.log.file.unsynced().map(|_| self.log.file.clone())
+    }
+
+    /// Stops the database after a failed sync of its log.
+    pub(crate) fn fail_log(&mut self, error: io::Error) -> Error {
+        self.image.failure.set(&error);
+        self.stop(&error.into())
     }
 
     fn prepare_log(&mut self, has_local: bool) -> Result<(), redb::Error> {
@@ -86,23 +113,40 @@ impl<S: Schema> Database<S> {
         Ok(())
     }
 
-    /// Returns the size of the records that were appended since the last fold began.
+    /// Returns the size of the records that were appended since the last checkpoint began.
     pub(crate) fn unfolded_bytes(&self) -> u64 {
         self.log.file.unfolded_bytes()
     }
 
-    /// Folds all records so far in the background, by running `apply`. The previous fold must have
-    /// [ended](Self::end_fold). Until this one has, reads may lack the records, and other transactions wait.
+    /// Begins a checkpoint of all records so far, or extends the one that has begun. No fold may be in progress.
+    pub(crate) fn begin_checkpoint(&mut self) {
+        self.log.checkpoint = self.log.file.begin_fold();
+    }
+
+    /// Ends the checkpoint in the background. Together with earlier folds, `apply` must write all its records.
+    ///
+    /// The previous fold must have [ended](Self::end_fold). Until this one has, reads may lack its writes, and other
+    /// transactions wait.
     pub(crate) fn begin_fold(&mut self, apply: Apply) -> Result<(), Error> {
+        let checkpoint = self.log.checkpoint.take();
+        self.spawn_fold(apply, checkpoint)
+    }
+
+    /// Like [`Self::begin_fold`], but the log keeps its records, so a recovery must be able to apply them again.
+    pub(crate) fn begin_partial_fold(&mut self, apply: Apply) -> Result<(), Error> {
+        self.spawn_fold(apply, None)
+    }
+
+    fn spawn_fold(&mut self, apply: Apply, checkpoint: Option<Checkpoint>) -> Result<(), Error> {
         self.refuse_if_stopped()?;
-        let Some(checkpoint) = self.log.file.begin_fold() else {
-            return Ok(());
-        };
         let file = self.log.file.clone();
         let failure = self.image.failure.clone();
         let spawned = begin(&self.redb, Durability::Immediate).and_then(|transaction| {
             Ok(spawn("fold", move || {
                 apply(&transaction)?;
+                let Some(checkpoint) = checkpoint else {
+                    return commit(transaction, &failure);
+                };
                 write_checkpoint(&transaction, checkpoint)?;
                 commit(transaction, &failure)?;
                 file.end_fold();

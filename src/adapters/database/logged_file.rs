@@ -32,6 +32,31 @@ struct Inner {
     wal: Mutex<Option<Wal>>,
     /// The first failed change of the log, after which its state may differ from the file.
     failure: Failure,
+    /// Held during a sync. Linux reports a failure to one of several concurrent syncs, and the others must see it too.
+    syncing: Mutex<()>,
+}
+
+impl Inner {
+    fn sync_storage(&self) -> io::Result<()> {
+        let _syncing = locked(&self.syncing);
+        self.storage
+            .sync_data()
+            .inspect_err(|error| self.failure.set(error))?;
+        // After a failed sync, the system may have dropped pages that a later one would not report.
+        self.failure.check()
+    }
+}
+
+/// Opens a file a second time, if the system allows it. Linux reports a failed write once to each open file, so a
+/// durable append through the copy cannot hide a failure from a concurrent sync, or miss one.
+fn reopened(file: File) -> File {
+    #[cfg(target_os = "linux")]
+    {
+        let link = format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&file));
+        File::options().write(true).open(link).unwrap_or(file)
+    }
+    #[cfg(not(target_os = "linux"))]
+    file
 }
 
 impl LoggedFile {
@@ -39,7 +64,8 @@ impl LoggedFile {
     pub(super) fn open(storage: Box<dyn StorageBackend>, file: Option<File>) -> io::Result<Self> {
         let mut inner = Inner {
             storage,
-            file,
+            file: file.map(reopened),
+            syncing: Mutex::default(),
             wal: Mutex::default(),
             failure: Failure::default(),
         };
@@ -80,6 +106,31 @@ impl LoggedFile {
 
     pub(super) fn append(&self, payload: &[u8]) -> io::Result<()> {
         self.change(|wal, file| wal.as_mut().expect("a log exists").append(file, payload))
+    }
+
+    pub(super) fn append_unsynced(&self, payload: &[u8]) -> io::Result<()> {
+        self.change(|wal, file| {
+            wal.as_mut()
+                .expect("a log exists")
+                .append_unsynced(file, payload)
+        })
+    }
+
+    /// Returns the end of the log if some of its records may not be durable.
+    pub(super) fn unsynced(&self) -> Option<Checkpoint> {
+        locked(&self.0.wal).as_ref()?.unsynced()
+    }
+
+    /// Makes the records so far durable. Other threads can append meanwhile.
+    pub(crate) fn sync_log(&self) -> io::Result<()> {
+        let Some(end) = self.unsynced() else {
+            return Ok(());
+        };
+        self.0.sync_storage()?;
+        self.change(|wal, file| {
+            wal.as_mut()
+                .map_or(Ok(()), |wal| wal.note_synced(file, end))
+        })
     }
 
     pub(super) fn unfolded_bytes(&self) -> u64 {
@@ -155,7 +206,11 @@ impl wal::File for &Inner {
                 ReadWriteFlags::DSYNC,
             ) {
                 Ok(written) if written == data.len() => return Ok(()),
-                Ok(_) | Err(Errno::INTR | Errno::NOSYS | Errno::OPNOTSUPP | Errno::PERM) => {}
+                // SMB denies a write through another handle than the one that holds the lock.
+                Ok(_)
+                | Err(
+                    Errno::ACCESS | Errno::INTR | Errno::NOSYS | Errno::OPNOTSUPP | Errno::PERM,
+                ) => {}
                 Err(error) => return Err(error.into()),
             }
         }
@@ -184,7 +239,7 @@ impl wal::File for &Inner {
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        self.storage.sync_data()
+        self.sync_storage()
     }
 }
 
@@ -207,9 +262,7 @@ impl StorageBackend for LoggedFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        // After a failed sync, the system may have dropped pages that a later one would not report.
-        self.0.storage.sync_data()?;
-        self.0.failure.check()
+        self.0.sync_storage()
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {

@@ -3,16 +3,15 @@
 pub mod codec;
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use concord_systems::counter::transfer::{Version, Visitor};
+use concord_systems::counter::transfer::{Entries, Replay, Version, Visitor};
 use concord_systems::merkle::{Block, Disk, Entry, Lookups, Records, Write, value};
 use data_encoding::HEXLOWER;
 use redb::{ReadTransaction, ReadableTable, TableDefinition, TableHandle, WriteTransaction};
 
-use crate::database::runs::{Record, Tiered};
+use crate::database::runs::{Filters, Reader, Record, Scan, Tiered};
 use crate::database::salvage::{Gap, Salvage};
 use crate::database::schema::{FORMAT, Flaw, META, Schema, Table, note_pruned, renew};
 use codec::{Bytes, Codec, decode_block, decode_entry, encode_block, encode_entry};
@@ -155,17 +154,19 @@ impl<I: Codec> MerkleTables<I> {
     /// gaps of the entries.
     pub(crate) fn salvage(
         from: &Salvage,
-        mut logged: BTreeMap<String, Version>,
+        mut logged: Replay,
         to: &WriteTransaction,
     ) -> Result<Vec<Gap>, redb::Error> {
         note_pruned(to)?;
         let gaps = ENTRIES.salvage(from, to, &mut |key, entry| {
-            let logged = str::from_utf8(key).ok().and_then(|key| logged.get_mut(key));
+            let logged = str::from_utf8(key)
+                .ok()
+                .and_then(|key| logged.entries.get_mut(key));
             if let Some((logged, stored)) = logged.zip(decode_version(entry)) {
                 *logged = stored.max(*logged);
             }
         })?;
-        Self::write_versions(to, logged.iter().map(|(key, version)| (&**key, *version)))?;
+        Self::write_versions(to, Entries::from_iter(logged.entries).iter(), None)?;
         Ok(gaps)
     }
 
@@ -173,11 +174,16 @@ impl<I: Codec> MerkleTables<I> {
     pub(crate) fn write_versions<'a>(
         to: &WriteTransaction,
         entries: impl Iterator<Item = (&'a str, Version)>,
+        filters: Option<&Filters>,
     ) -> Result<(), redb::Error> {
         let encode = |version: Version| {
             (u128::from(version.priority) << u64::BITS | u128::from(version.total)).to_be_bytes()
         };
-        ENTRIES.write_sorted(to, entries.map(|(key, version)| (key, encode(version))))
+        ENTRIES.write_sorted(
+            to,
+            entries.map(|(key, version)| (key, encode(version))),
+            filters,
+        )
     }
 
     /// Returns the encoding of a stored block.
@@ -223,22 +229,14 @@ impl<I: Codec> MerkleTables<I> {
         first: &[u8],
         mut take: impl FnMut(I::Key, Entry<I>) -> Next,
     ) -> Result<(), Flaw> {
-        each_entry(from, first, |key, entry| {
+        each_entry(ENTRIES.open(from)?.scan(first)?, |key, entry| {
             Some(take(Bytes::from_bytes(key)?, decode_entry(entry)?))
         })
     }
 
-    /// Visits the entries from the key `first` on as counter totals. Unlike [`Self::entries_from`], it does not
-    /// allocate per entry.
-    pub(crate) fn scan(
-        from: &ReadTransaction,
-        first: &str,
-        visit: &mut Visitor<'_>,
-    ) -> Result<(), Flaw> {
-        each_entry(from, first.as_bytes(), |key, entry| {
-            let is_done = visit(str::from_utf8(key).ok()?, decode_version(entry)?).is_break();
-            Some(if is_done { Next::Stop } else { Next::Go })
-        })
+    /// Opens the entries for scans.
+    pub(crate) fn snapshot(from: &ReadTransaction) -> Result<Snapshot, redb::Error> {
+        ENTRIES.open(from).map(Snapshot)
     }
 
     /// Loads only the heads and the dirty flag into a new disk image.
@@ -309,14 +307,11 @@ impl<I: Codec> MerkleTables<I> {
     }
 }
 
-/// Visits the stored key and value of each entry from `first` on. `visit` returns `None` if they cannot be decoded.
+/// Visits the stored key and value of each entry. `visit` returns `None` if they cannot be decoded.
 fn each_entry(
-    from: &ReadTransaction,
-    first: &[u8],
+    mut entries: Scan<'_>,
     mut visit: impl FnMut(&[u8], &[u8]) -> Option<Next>,
 ) -> Result<(), Flaw> {
-    let entries = ENTRIES.open(from)?;
-    let mut entries = entries.scan(first)?;
     while let Some((key, entry)) = entries.record() {
         let next = visit(key, entry).ok_or_else(|| flaw(ENTRIES.handle(), key, "no entry"))?;
         if next == Next::Stop {
@@ -325,6 +320,32 @@ fn each_entry(
         entries.advance()?;
     }
     Ok(())
+}
+
+/// The stored entries at one instant.
+pub(crate) struct Snapshot(Reader<&'static [u8]>);
+
+impl Snapshot {
+    /// Visits the entries from the key `first` on as counter totals, without allocating per entry. For `filters`, see
+    /// [`Reader::scan_filtered`].
+    pub(crate) fn scan(
+        &self,
+        first: &str,
+        filters: Option<&Filters>,
+        visit: &mut Visitor<'_>,
+    ) -> Result<(), Flaw> {
+        each_entry(
+            self.0.scan_filtered(first.as_bytes(), filters)?,
+            |key, entry| {
+                let is_done = visit(str::from_utf8(key).ok()?, decode_version(entry)?).is_break();
+                Some(if is_done { Next::Stop } else { Next::Go })
+            },
+        )
+    }
+
+    pub(crate) fn fill(&self, filters: &Filters) -> Result<(), Flaw> {
+        Ok(self.0.fill(filters)?)
+    }
 }
 
 fn decode_version(entry: &[u8]) -> Option<Version> {

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::net::TcpListener;
 use std::path::Path;
 use std::thread;
@@ -13,7 +14,8 @@ use concord_adapters::Durability;
 use concord_adapters::counter::{self, Limits, Node, Options};
 use concord_adapters::peers::Peer;
 use concord_systems::counter::transfer::{
-    Cache, Capacity, Config, Entries, Memtable, Message, Record, Replica, Version,
+    Cache, Cached, Capacity, Config, Entries, Memtable, Message, Published, Record, Replica,
+    Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation};
 use concord_systems::merkle::Disk;
@@ -30,11 +32,11 @@ struct Fixture {
 }
 
 impl Fixture {
-    fn new(counters: usize, key_bytes: usize) -> Self {
+    fn new(counters: usize, bytes: usize) -> Self {
         let config = Config::new("a", Generation([1; 16]));
         let capacity = Capacity {
             counters,
-            key_bytes,
+            bytes,
             filter_bytes: 4096,
         };
         let table = Metered::default();
@@ -48,18 +50,46 @@ impl Fixture {
         }
     }
 
+    fn fetch(&mut self, key: &str, needs_sums: bool) -> Cached<'_> {
+        if !self.is_cached(key) && self.cache.is_full() {
+            let published = self.cache.evict();
+            self.insert(published);
+        }
+        let Ok(cached) = self
+            .cache
+            .fetch(&DataKey::new(key), needs_sums, &self.table);
+        cached
+    }
+
     fn add(&mut self, key: &str, amount: u64) -> u64 {
-        let Ok(mut cached) = self.cache.fetch(&DataKey::new(key), false, &self.table);
-        cached.add(Direction::Incr, amount)
+        self.fetch(key, false).add(Direction::Incr, amount)
     }
 
     fn read(&mut self, key: &str) -> u128 {
-        let Ok(cached) = self.cache.fetch(&DataKey::new(key), true, &self.table);
-        cached.sums().unwrap()[0]
+        self.fetch(key, true).sums().unwrap()[0]
+    }
+
+    fn count(&mut self, keys: impl IntoIterator<Item = impl ToString>) {
+        for key in keys {
+            self.add(&key.to_string(), 1);
+            self.cache.commit(0, &mut Record::default());
+        }
+    }
+
+    /// Stores an entry as if it had been there at the start.
+    fn preload(&mut self, key: &str, total: u64) {
+        let version = Version { priority: 1, total };
+        self.table.entries.insert(key.into(), version);
+        self.cache.preload(key, version);
     }
 
     fn publish(&mut self) -> Memtable {
-        let update = self.replica.publish(self.cache.publish(), false, |_| 0);
+        let published = self.cache.publish(usize::MAX);
+        self.insert(published)
+    }
+
+    fn insert(&mut self, published: Published) -> Memtable {
+        let update = self.replica.publish(published, false, |_| 0);
         assert!(update.writes.is_empty());
         for (key, version) in update.changes.entries.iter() {
             self.table.entries.insert(key.into(), version);
@@ -74,25 +104,33 @@ impl Fixture {
     }
 }
 
+/// The memory of a counter with a short key.
+const SLOT_BYTES: usize = 60;
+
 #[test]
 fn counters_and_keys_stay_within_the_capacity() {
-    for (counters, key_bytes, expected) in
-        [(1, 1000, 1), (10, 1000, 10), (1000, 21, 7), (1000, 20, 6)]
-    {
-        let mut fixture = Fixture::new(counters, key_bytes);
-        for key in 100..300 {
-            fixture.read(&key.to_string());
-            assert_eq!(fixture.cache.counters(), (key - 99).min(expected));
+    // A key of 100 bytes takes 127 more. The cache is full once it is above its bytes.
+    for (counters, bytes, key_len, expected) in [
+        (1, 1000, 3, 1),
+        (10, 1000, 3, 10),
+        (1000, 6 * (SLOT_BYTES + 127), 100, 7),
+        (1000, 6 * (SLOT_BYTES + 127) - 1, 100, 6),
+    ] {
+        let mut fixture = Fixture::new(counters, bytes);
+        for key in 1..200 {
+            fixture.count([format!("{key:0key_len$}")]);
+            let cached = fixture.cache.counters();
+            assert!(
+                cached == key.min(expected) || (key > expected && cached == expected - 1),
+                "{key}: {cached}"
+            );
         }
-        let sizes = format!("{:?}", fixture.cache).matches("Slot {").count();
-        assert_eq!(sizes, expected, "slots are reused");
+        let slots = format!("{:?}", fixture.cache).matches("Slot(").count();
+        assert_eq!(slots, expected, "slots are reused");
     }
-    let capacity = Capacity::of_bytes(7 << 20);
-    assert_eq!(
-        (capacity.key_bytes, capacity.filter_bytes),
-        (2 << 20, 1 << 20)
-    );
-    assert_eq!(capacity.counters, 32_768);
+    let capacity = Capacity::of_bytes(10 << 20);
+    assert_eq!((capacity.bytes, capacity.filter_bytes), (9 << 20, 1 << 20));
+    assert_eq!(capacity.counters, 137_620);
     let largest = Capacity::of_bytes(usize::MAX);
     assert_eq!(
         (largest.counters, largest.filter_bytes),
@@ -101,10 +139,41 @@ fn counters_and_keys_stay_within_the_capacity() {
 }
 
 #[test]
-fn used_and_unpublished_counters_outlive_others() {
+fn eviction_frees_a_sixteenth_of_the_counters_up_to_a_maximum() {
+    for (counters, kept) in [(160, 150), (70_000, 70_000 - 4096)] {
+        let mut fixture = Fixture::new(counters, usize::MAX);
+        for key in 0..counters {
+            fixture
+                .cache
+                .raise(Direction::Incr, &DataKey::new(&key.to_string()), Some(1));
+        }
+        assert!(fixture.cache.is_full() && fixture.cache.has_all());
+        assert_eq!(fixture.cache.evict(), Published::default());
+        assert_eq!(
+            (fixture.cache.counters(), fixture.cache.has_all()),
+            (kept, false)
+        );
+    }
+}
+
+#[test]
+fn eviction_waits_while_nearly_all_counters_are_staged() {
+    for (others, kept) in [(2, 64), (3, 61)] {
+        let mut fixture = Fixture::new(64, usize::MAX);
+        fixture.count(0..others);
+        for key in others..64 {
+            fixture.add(&key.to_string(), 1);
+        }
+        let published = fixture.cache.evict();
+        fixture.insert(published);
+        assert_eq!(fixture.cache.counters(), kept);
+    }
+}
+
+#[test]
+fn used_and_staged_counters_outlive_others_and_eviction_publishes() {
     let mut fixture = Fixture::new(4, 1000);
-    fixture.add("committed", 1);
-    fixture.cache.commit(0, &mut Record::default());
+    fixture.count(["committed"]);
     fixture.add("staged", 1);
     fixture.read("used");
     for key in 0..20 {
@@ -112,39 +181,131 @@ fn used_and_unpublished_counters_outlive_others() {
         fixture.read(&key.to_string());
     }
     assert_eq!(
-        ["committed", "staged", "18"].map(|key| fixture.is_cached(key)),
-        [true, true, false]
+        ["committed", "staged", "used", "16"].map(|key| fixture.is_cached(key)),
+        [false, true, true, false]
     );
-    fixture.publish();
-    (20..30).for_each(|key| _ = fixture.read(&key.to_string()));
     assert_eq!(
-        ["committed", "staged", "used"].map(|key| fixture.is_cached(key)),
-        [false, true, false]
+        (
+            fixture.table.entries.len(),
+            fixture.cache.unpublished_bytes()
+        ),
+        (1, 0)
+    );
+    (20..40).for_each(|key| _ = fixture.read(&key.to_string()));
+    assert_eq!(
+        ["staged", "used"].map(|key| fixture.is_cached(key)),
+        [true, false]
     );
     assert_eq!(fixture.add("committed", 2), 3);
+    assert!(fixture.cache.new_paths().eq(["staged"]));
 }
 
 #[test]
 fn table_is_scanned_only_for_stored_counters_that_are_needed() {
     let mut fixture = Fixture::new(2, 1000);
-    let version = Version {
-        priority: 1,
-        total: 5,
-    };
-    let stored = "/STATS/incr/stored/b/0";
-    fixture.table.entries.insert(stored.into(), version);
-    fixture.cache.note_stored(stored);
+    fixture.preload("/STATS/decr/first/b/0", 1);
+    fixture.preload("/STATS/incr/second/b/0", 2);
+    fixture.preload("/STATS/incr/stored/b/0", 5);
+    fixture.preload("/STATS/incr/first/b/0", 3);
+    assert_eq!(fixture.fetch("first", true).sums(), Some([3, 1]));
+    let is_absent =
+        ["first", "stored", "other"].map(|key| fixture.cache.is_absent(&DataKey::new(key)));
+    assert_eq!(is_absent, [false, false, true]);
     (0..10).for_each(|key| assert_eq!(fixture.read(&key.to_string()), 0));
     fixture.add("stored", 1);
     assert_eq!(fixture.cache.get("stored").unwrap().sums(), None);
-    assert_eq!(fixture.table.scans.get(), 0);
+    assert_eq!(
+        (fixture.table.scans.get(), fixture.cache.new_paths().count()),
+        (0, 0)
+    );
     assert_eq!([fixture.read("stored"), fixture.read("stored")], [6, 6]);
-    assert_eq!(fixture.table.scans.get(), 1);
+    assert_eq!(fixture.table.scans.take(), 2);
+    assert_eq!((fixture.read("second"), fixture.table.scans.take()), (2, 1));
     let key = DataKey::new("stored");
     fixture.cache.raise(Direction::Incr, &key, Some(10));
     assert_eq!(fixture.read("stored"), 16);
     fixture.cache.raise(Direction::Incr, &key, None);
     assert_eq!(fixture.read("stored"), 6);
+}
+
+#[test]
+fn preloading_tells_own_entries_from_others_and_skips_unreadable_keys() {
+    let own = Generation([1; 16]);
+    for counters in [1, 10] {
+        let mut fixture = Fixture::new(counters, 1000);
+        fixture.preload("/STATS/incr/b/0", 7);
+        for key in [
+            "/STATS/incr/k//b/0",
+            "/STATS/incr//b/0",
+            "/STATS/k/b/0",
+            "/LOG",
+        ] {
+            fixture.preload(key, 100);
+        }
+        fixture.preload(&format!("/STATS/incr/k/a/{own}"), 10);
+        fixture.preload("/STATS/incr/k/b/0", 20);
+        assert_eq!(fixture.cache.has_all(), counters > 1);
+        assert_eq!([fixture.add("k", 1), fixture.add("k", 0)], [11, 0]);
+        assert_eq!([fixture.read("k"), fixture.read("/")], [31, 7]);
+        assert_eq!(fixture.table.scans.get() > 0, counters == 1);
+    }
+}
+
+#[test]
+fn merge_does_not_cache_a_part_of_an_evicted_counter() {
+    let mut fixture = Fixture::new(32, 10_000);
+    fixture.count(0..33);
+    assert!(!fixture.is_cached("0") && !fixture.cache.is_full());
+    fixture
+        .cache
+        .raise(Direction::Decr, &DataKey::new("0"), Some(1));
+    assert!(!fixture.is_cached("0"));
+    assert_eq!(fixture.read("0"), 1);
+}
+
+#[test]
+fn sweep_ends_although_counts_keep_coming() {
+    const KEYS: usize = 150;
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed());
+    let mut fixture = Fixture::new(1000, 100_000);
+    fixture.count(0..KEYS);
+    for _ in 0..20 {
+        let end = fixture.cache.sweep_end();
+        let committed: Vec<u128> = (0..KEYS)
+            .map(|key| fixture.read(&key.to_string()))
+            .collect();
+        let mut slices = 0;
+        while !fixture.cache.has_swept(end) {
+            let published = fixture.cache.publish(500);
+            assert!(fixture.insert(published).bytes() < 600);
+            fixture.count((0..10).map(|_| rng.random_range(0..KEYS)));
+            slices += 1;
+            assert!(slices <= KEYS / 6, "seed {}", seed());
+        }
+        for (key, committed) in committed.into_iter().enumerate() {
+            let Ok(stored) = Replica::<u64>::exact_sum(
+                &fixture.table,
+                Direction::Incr,
+                &DataKey::new(&key.to_string()),
+            );
+            assert!(stored >= committed, "seed {}: {key}", seed());
+        }
+    }
+    let end = fixture.cache.sweep_end();
+    fixture.publish();
+    fixture.count([0]);
+    assert!(fixture.cache.has_swept(end));
+}
+
+#[test]
+fn saturated_version_is_not_published_again() {
+    let mut fixture = Fixture::new(10, 1000);
+    for is_changed in [true, false] {
+        fixture.add("k", u64::MAX);
+        fixture.cache.commit(u64::MAX, &mut Record::default());
+        assert_eq!(fixture.cache.unpublished_bytes() > 0, is_changed);
+        fixture.publish();
+    }
 }
 
 #[test]
@@ -348,5 +509,109 @@ fn equal_nodes_reconnect_without_a_pass() {
         assert_eq!(b.counter().read("0"), requests.read("0").unwrap());
         b.shutdown().unwrap();
     }
+    a.shutdown().unwrap();
+}
+
+/// Returns a node on a copy of a running node's store, which is what a kill would leave.
+fn killed(folder: &Path, name: &str) -> Node {
+    // A fold in progress could tear the copy.
+    until(|| {
+        let bytes = fs::read(folder.join("a")).unwrap();
+        fs::write(folder.join(name), &bytes).unwrap();
+        (bytes == fs::read(folder.join("a")).unwrap())
+            .then_some(())
+            .ok_or("the store changes".to_owned())
+    });
+    start(folder, name, 1 << 20, None)
+}
+
+#[test]
+fn flushed_counts_survive_a_kill_across_evictions_and_checkpoints() {
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed());
+    for cache in [50_000, 4 << 20] {
+        let folder = TempDir::new().unwrap();
+        let node = start(folder.path(), "a", cache, None);
+        let mut requests = node.requests();
+        let mut expected = [0; 300];
+        let key = |number: usize| format!("{number}/{}", "x".repeat(400));
+        for round in 0..soak(4, 200) {
+            for _ in 0..rng.random_range(20..60) {
+                for _ in 0..10 {
+                    let number = rng.random_range(0..expected.len());
+                    expected[number] += 1;
+                    assert_eq!(
+                        requests
+                            .stage_and_read(Direction::Incr, &key(number), 1)
+                            .unwrap(),
+                        expected[number]
+                    );
+                }
+                requests.flush().unwrap();
+            }
+            let copy = killed(folder.path(), &format!("copy{round}"));
+            let values = std::array::from_fn(|number| copy.requests().read(&key(number)).unwrap());
+            assert_eq!(values, expected, "seed {}", seed());
+            let counters = expected.iter().filter(|count| **count > 0).count() as u64;
+            assert_eq!(
+                [
+                    requests.count_counters().unwrap(),
+                    copy.requests().count_counters().unwrap()
+                ],
+                [counters; 2]
+            );
+            copy.shutdown().unwrap();
+        }
+        node.shutdown().unwrap();
+    }
+}
+
+#[test]
+fn transaction_is_neither_committed_in_part_nor_interrupted_by_a_merge() {
+    let folder = TempDir::new().unwrap();
+    let a = start(folder.path(), "a", 5_000, None);
+    let b = start(folder.path(), "b", 5_000, Some(&a));
+    let mut requests = a.requests();
+    let stored = |name| {
+        let copy = killed(folder.path(), name);
+        let counters = copy.requests().count_counters().unwrap();
+        copy.shutdown().unwrap();
+        counters
+    };
+    until(|| {
+        b.counter()
+            .status()
+            .is_complete
+            .then_some(())
+            .ok_or("incomplete".to_owned())
+    });
+    a.counter().atomically(|| {
+        b.requests().increment("remote").unwrap();
+        b.requests().commit().unwrap();
+        until(|| {
+            (a.traffic().entries_received() > 0)
+                .then_some(())
+                .ok_or("nothing has arrived".to_owned())
+        });
+        for key in 0..100 {
+            requests
+                .stage(Direction::Incr, &key.to_string(), 1)
+                .unwrap();
+        }
+        // This stands for the timer of a periodic sync.
+        a.counter().commit().unwrap();
+        assert_eq!(stored("during"), 0);
+        assert_eq!(requests.get("remote").unwrap(), None);
+        assert_eq!(requests.count_counters().unwrap(), 100);
+        assert_eq!(requests.list("", 10).unwrap().paths.len(), 100);
+    });
+    requests.flush().unwrap();
+    until(|| {
+        requests
+            .get("remote")
+            .unwrap()
+            .ok_or("not merged".to_owned())
+    });
+    assert_eq!(stored("after"), 101);
+    b.shutdown().unwrap();
     a.shutdown().unwrap();
 }

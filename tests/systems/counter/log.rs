@@ -314,6 +314,68 @@ fn fuzz_record_payloads() {
     Fuzzer::new([record.bytes(), own]).run(|payload| Replay::decode([payload]).is_some());
 }
 
+#[test]
+fn unsynced_records_cost_no_sync_and_count_up_to_the_first_gap() {
+    const RECORD: usize = 33;
+    let (mut wal, mut file) = new_log();
+    let syncs = file.syncs;
+    for payload in [b"1", b"2", b"3"] {
+        let Ok(()) = wal.append_unsynced(&mut file, payload);
+    }
+    assert_eq!(file.syncs, syncs);
+    // Stores that a crash left must open in later releases.
+    let sequence = |record: usize| {
+        u64::from_le_bytes(
+            *file.bytes[DATABASE_LEN + record * RECORD + 8..]
+                .first_chunk()
+                .unwrap(),
+        )
+    };
+    assert_eq!([0, 1, 2].map(sequence), [1, 1 << 63 | 2, 1 << 63 | 3]);
+    // Returns the recovered payloads and the number of lost ones, after a record was torn.
+    let without = |file: &Memory, record: usize| {
+        let mut bytes = file.bytes.clone();
+        bytes[DATABASE_LEN + record * RECORD + 24] ^= 0xff;
+        let recovered = recover(
+            &Memory {
+                bytes,
+                ..Memory::default()
+            },
+            0,
+        );
+        let payloads: Vec<u8> = recovered.unfolded().flatten().copied().collect();
+        (String::from_utf8(payloads).unwrap(), recovered.lost())
+    };
+    let assert_outcomes = |file: &Memory, expected: &[(&str, u64)]| {
+        for (record, (payloads, lost)) in expected.iter().enumerate() {
+            assert_eq!(
+                without(file, record),
+                ((*payloads).to_owned(), *lost),
+                "record {record}"
+            );
+        }
+    };
+    assert_outcomes(&file, &[("", 0), ("1", 0), ("12", 0), ("123", 0)]);
+
+    // A record that was appended during a sync is not covered by it.
+    let end = wal.unsynced().unwrap();
+    let Ok(()) = wal.append_unsynced(&mut file, b"4");
+    let Ok(()) = wal.note_synced(
+        &mut file,
+        Checkpoint {
+            id: ID + 1,
+            folded: 4,
+        },
+    );
+    let Ok(()) = wal.note_synced(&mut file, end);
+    let Ok(()) = wal.note_synced(&mut file, Checkpoint { folded: 1, ..end });
+    assert_outcomes(&file, &[("234", 1), ("134", 1), ("124", 1), ("123", 0)]);
+
+    let Ok(()) = wal.append(&mut file, b"5");
+    assert_eq!((file.syncs, wal.unsynced()), (syncs + 1, None));
+    assert_eq!(without(&file, 3), ("1235".to_owned(), 1));
+}
+
 /// Increments these keys, and returns whether the commit succeeded.
 fn commit(counter: &Counter, keys: impl IntoIterator<Item = usize>) -> bool {
     let mut writer = counter.writer();
@@ -366,6 +428,66 @@ fn commits_survive_power_loss_during_appends_folds_and_recovery() {
     assert!(
         crashes.while_opening > 0 && commits > 100,
         "{crashes:?}, {commits} commits"
+    );
+}
+
+#[test]
+fn commits_survive_power_loss_during_checkpoints() {
+    const KEYS: usize = 24;
+    // Long keys fill the log in few commits.
+    let key = |number: usize| format!("{number}{}", "x".repeat(8000));
+    let mut crashes = Crashes::default();
+    let mut commits = 0;
+    for seed in seed()..seed() + soak(3, 300) {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let open = |disk| Store::with_backend("simulated", disk);
+        let mut acknowledged = [0; KEYS];
+        let mut live = |store, rng: &mut ChaCha8Rng, rounds: usize| {
+            let config = Config::new("a", Generation(rng.random()));
+            // A sweep takes several commits, and several folds.
+            let counter = Counter::on_store(store, config, Offline, 2 << 20).ok()?;
+            for (number, count) in acknowledged.iter_mut().enumerate() {
+                let value = counter.try_read(&key(number)).ok()?;
+                assert!(
+                    (*count..=*count + 1).contains(&value),
+                    "seed {seed}: key {number}"
+                );
+                *count = value;
+            }
+            for _ in 0..rounds {
+                let number = rng.random_range(0..KEYS);
+                counter.writer().increment(&key(number)).ok()?;
+                counter.commit().ok()?;
+                acknowledged[number] += 1;
+                commits += 1;
+            }
+            Some(())
+        };
+        let run = |store, rng: &mut ChaCha8Rng| {
+            live(store, rng, 100);
+            Ok(())
+        };
+        let last = simulated::lives(rng, Flush::Kept, 400..900, &mut crashes, open, run);
+        let last = last.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+        assert_eq!(live(last, rng, 0), Some(()), "seed {seed}");
+    }
+    assert!(commits > 150, "{crashes:?}, {commits} commits");
+}
+
+#[test]
+fn recovery_in_several_batches_keeps_the_latest_versions() {
+    const KEYS: usize = 70_000;
+    let folder = TempDir::new().unwrap();
+    let [file, copy] = ["a", "copy"].map(|name| folder.path().join(name));
+    let counter = open(&file).unwrap();
+    for keys in [KEYS, 2] {
+        assert!(commit(&counter, 0..keys));
+    }
+    fs::copy(file, &copy).unwrap();
+    let recovered = open(&copy).unwrap();
+    assert_eq!(
+        ["0", "1", "2", "69999"].map(|key| recovered.read(key)),
+        [2, 2, 1, 1]
     );
 }
 

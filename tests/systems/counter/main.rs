@@ -11,12 +11,14 @@ mod kill;
 mod laws;
 mod live;
 mod log;
+mod mesh;
 mod node;
 mod node_traces;
 mod overflow;
 mod own_entries;
 mod protocol;
 mod pruning;
+mod ranges;
 mod repair;
 mod replica;
 #[cfg(target_os = "linux")]

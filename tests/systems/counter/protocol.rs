@@ -17,14 +17,14 @@ use concord_systems::merkle::{Block, Disk, SortedMap};
 use proptest::prelude::*;
 
 /// The size of an entry of [`Node::count`] in a message.
-const ENTRY_BYTES: usize = 50 + 24;
+pub(crate) const ENTRY_BYTES: usize = 50 + 24;
 
 /// A table that counts its scans and the entries that they visit.
 #[derive(Default)]
 pub(crate) struct Metered {
     pub(crate) entries: SortedMap<Arc<str>, Version>,
     pub(crate) scans: Cell<usize>,
-    visits: Cell<usize>,
+    pub(crate) visits: Cell<usize>,
 }
 
 impl Table for Metered {
@@ -60,7 +60,7 @@ impl Node {
         Self { replica, table }
     }
 
-    fn with_summary(mut self) -> Self {
+    pub(crate) fn with_summary(mut self) -> Self {
         self.replica.set_summary(Summary::default());
         self
     }
@@ -100,7 +100,7 @@ impl Node {
     }
 
     /// Delivers the next message, if any, and its reply.
-    fn send(&mut self, peer: &mut Node) -> Option<Message> {
+    pub(crate) fn send(&mut self, peer: &mut Node) -> Option<Message> {
         self.replica.start_sending(1);
         let Ok(message) = self.replica.next_message(1, &self.table);
         let (_, reply) = peer.receive(message.clone()?);
@@ -111,7 +111,7 @@ impl Node {
     }
 
     /// Delivers all messages. Returns the number of ranges and of entries in each.
-    fn drain(&mut self, peer: &mut Node) -> Vec<[usize; 2]> {
+    pub(crate) fn drain(&mut self, peer: &mut Node) -> Vec<[usize; 2]> {
         let messages = std::iter::from_fn(|| self.send(peer)).take(1000);
         let sizes = messages.map(|message| match &message {
             Message::Compare(ranges) => [ranges.len(), message.entry_count()],
@@ -120,7 +120,7 @@ impl Node {
         sizes.collect()
     }
 
-    fn reconnect(&mut self, peer: &mut Node) -> Vec<[usize; 2]> {
+    pub(crate) fn reconnect(&mut self, peer: &mut Node) -> Vec<[usize; 2]> {
         self.replica.stop_sending(1);
         self.drain(peer)
     }
@@ -151,6 +151,7 @@ proptest! {
             let node = Node::new(["a", "b"][index], |config| {
                 config.page_bytes = page * ENTRY_BYTES;
                 config.range_len = range;
+                config.coarse_len = range as u64;
                 config.max_pending_bytes = pending * ENTRY_BYTES;
                 config.message_bytes = part * ENTRY_BYTES;
             });
@@ -242,9 +243,10 @@ fn pass_sends_only_the_ranges_that_differ() {
 
 #[test]
 fn equal_summaries_replace_the_pass() {
-    let [mut a, mut b] = ["a", "b"].map(|name| Node::new(name, |_| ()).with_summary());
+    let [mut a, mut b] = ["a", "b"]
+        .map(|name| Node::new(name, |config| config.coarse_len = u64::MAX).with_summary());
     a.count(0..100);
-    assert_eq!(a.drain(&mut b), [[1, 0], [2, 0], [0, 100]]);
+    assert_eq!(a.drain(&mut b), [[1, 0], [1, 0], [2, 0], [0, 100]]);
     a.count(50..150);
     a.drain(&mut b);
     // A version that b already has must leave its summary unchanged.
@@ -254,8 +256,8 @@ fn equal_summaries_replace_the_pass() {
     assert_eq!(a.reconnect(&mut b), [[1, 0], [0, 0]]);
     assert_eq!([a.table.scans.get(), b.table.scans.get()], [0, 0]);
     let mut old = Node::new("old", |_| ());
-    assert_eq!(a.reconnect(&mut old), [[1, 0], [3, 0], [0, 150]]);
-    assert_eq!(a.reconnect(&mut old), [[1, 0], [3, 0], [0, 0]]);
+    assert_eq!(a.reconnect(&mut old), [[1, 0], [1, 0], [3, 0], [0, 150]]);
+    assert_eq!(a.reconnect(&mut old), [[1, 0], [1, 0], [0, 0]]);
 }
 
 #[test]
@@ -286,8 +288,13 @@ fn default_messages_fit_the_frames_of_every_release() {
     ];
     assert_eq!(sizes, [512 << 10, 1 << 20, 2 << 20]);
     assert_eq!(
-        (config.range_len, config.max_depth, config.is_resumed),
-        (64, 16, false)
+        (
+            config.range_len,
+            config.coarse_len,
+            config.max_depth,
+            config.is_resumed
+        ),
+        (64, 1024, 16, false)
     );
 }
 
@@ -379,7 +386,7 @@ fn digest_covers_keys_and_a_summary_has_no_entries() {
         (&*ranges[0].first, &*ranges[0].last, ranges[0].len),
         ("", "", 0)
     );
-    assert_eq!(a.drain(&mut b), [[1, 0], [0, 3]]);
+    assert_eq!(a.drain(&mut b), [[1, 0], [1, 0], [0, 3]]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The model `counter/log`: the write-ahead log of a store, byte by byte (CTR-34, CTR-35).
+//! The models `counter/log` and `counter/periodic`: the write-ahead log of a store, byte by byte (CTR-34, CTR-35).
 //!
 //! The process can be killed before and after every write and sync of every call. A power failure may then lose or
 //! tear what was not synced, and the disk may damage the log.
@@ -27,6 +27,8 @@ const MAX_APPENDS: u8 = 6;
 #[derive(Clone, Debug)]
 struct Log {
     appends: u8,
+    /// Whether a record can be appended without a sync.
+    is_periodic: bool,
     faults: Faults,
     defect: Option<Defect>,
 }
@@ -60,22 +62,45 @@ enum Action {
     Open,
 }
 
-/// Returns the model `counter/log`.
-pub fn model() -> Precompiled<impl Checkable> {
-    let check = |budget| {
-        let model = Log {
-            appends: 2 + u8::from(budget == Budget::Full),
-            faults: Faults {
-                resizes: 1,
-                crashes: 2,
-                power_failures: 1,
-                damages: 1,
-            },
-            defect: None,
-        };
-        Check::precompiled(model).documented(properties)
+/// Returns the models of the log.
+pub fn models() -> [Precompiled<impl Checkable>; 2] {
+    let model = |name, build: fn(bool) -> Log, variants| {
+        let check =
+            move |budget| Check::precompiled(build(budget == Budget::Full)).documented(properties);
+        Precompiled::new(name, check, variants)
     };
-    Precompiled::new("counter/log", check, properties::variants())
+    [
+        model("counter/log", synced, properties::variants()),
+        model(
+            "counter/periodic",
+            periodic,
+            properties::periodic_variants(),
+        ),
+    ]
+}
+
+/// Returns the model in which every record is synced.
+fn synced(is_full: bool) -> Log {
+    Log {
+        appends: 2 + u8::from(is_full),
+        is_periodic: false,
+        faults: Faults {
+            resizes: 1,
+            crashes: 2,
+            power_failures: 1,
+            damages: 1,
+        },
+        defect: None,
+    }
+}
+
+/// Returns the model in which records may be synced later, or never.
+fn periodic(is_full: bool) -> Log {
+    let mut model = synced(is_full);
+    model.is_periodic = true;
+    model.faults.resizes = u8::from(is_full);
+    model.faults.crashes = 1;
+    model
 }
 
 impl Log {
@@ -94,6 +119,7 @@ impl Log {
         for step in state.store.steps() {
             let is_enabled = match step {
                 Step::Announce | Step::Append => has_records_left,
+                Step::Write => has_records_left && self.is_periodic,
                 Step::Grow | Step::Shrink => state.remaining.resizes > 0,
                 _ => true,
             };
@@ -181,6 +207,7 @@ impl Model for Log {
             Action::Open => {
                 let opened = store.open(self.config()).ok()?;
                 state.observed = Observed::of(self, &state, &opened);
+                state.store.written &= opened.records(&state.store);
                 return Some(state);
             }
         }
@@ -194,6 +221,8 @@ fn step_name(step: Step) -> &'static str {
         Step::Announce => "announce",
         Step::Create => "create",
         Step::Append => "append",
+        Step::Write => "write",
+        Step::Sync => "sync",
         Step::BeginFold => "begin_fold",
         Step::Grow => "grow",
         Step::Shrink => "shrink",
@@ -209,6 +238,8 @@ fn step_text(step: Step) -> &'static str {
         Step::Announce => "store the first checkpoint",
         Step::Create => "create the log",
         Step::Append => "append a record",
+        Step::Write => "append a record without a sync",
+        Step::Sync => "sync the log",
         Step::BeginFold => "begin a fold",
         Step::Grow => "grow the database",
         Step::Shrink => "shrink the database",
@@ -247,6 +278,8 @@ impl Checkable for Log {
         let mut kinds = vec!["announce", "create", "append", "begin_fold", "commit_fold"];
         kinds.extend(["remove", "forget"]);
         kinds.extend(possible_kinds(&[
+            ("write", self.is_periodic),
+            ("sync", self.is_periodic),
             ("grow", faults.resizes > 0),
             ("shrink", faults.resizes > 0),
             ("crash", crashes),
@@ -324,7 +357,7 @@ impl Checkable for Log {
 
     fn mark(&self, action: &Action) -> Option<Mark> {
         let kind = match action {
-            Action::Step(Step::Append) => MarkKind::Write,
+            Action::Step(Step::Append | Step::Write) => MarkKind::Write,
             Action::Step(_) | Action::Open => MarkKind::Local,
             _ => MarkKind::Fault,
         };

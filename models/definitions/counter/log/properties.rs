@@ -3,7 +3,7 @@
 use concord_systems::counter::wal::{Defect, Recovered};
 use serde::Serialize;
 
-use super::store::{Opened, Step, Store};
+use super::store::{Opened, Step, Store, is_empty};
 use super::{Action, Log, State};
 use crate::checker::{Claim, Stated};
 use crate::predicates::invariant;
@@ -17,6 +17,9 @@ pub(super) struct Observed {
     missing: u8,
     /// The recovered records that were never appended, are already folded, or are out of order.
     wrong: u8,
+    /// The unsynced records that are lost, although the machine has not failed or a later record has survived.
+    #[serde(skip_serializing_if = "is_empty")]
+    skipped: u8,
     /// Whether the store was refused as damaged, and is left to a repair.
     is_refused: bool,
     is_false_alarm: bool,
@@ -56,7 +59,10 @@ impl Observed {
         let has_wrong_len = !store.database.lens.contains(&opened.database_len);
         let is_excused = has_two_faults && (is_end || has_wrong_len);
         let is_checked = !is_refused && !is_excused;
+        let lost = store.written & !found;
+        let may_lose = damages + power_failures > 0 && lost & lost.wrapping_neg() > found;
         Self {
+            skipped: if is_checked && !may_lose { lost } else { 0 },
             missing: if is_checked { missing } else { 0 },
             wrong,
             is_refused,
@@ -89,6 +95,7 @@ impl Observed {
         self.is_refused
             || self.is_excused
             || self.missing != 0
+            || self.skipped != 0
             || self.wrong != 0
             || self.wrong_len.is_some()
     }
@@ -106,6 +113,16 @@ fn missing(_: &Log, state: &State) -> Option<String> {
         format!(
             "the store opens without the acknowledged records {}",
             records(missing)
+        )
+    })
+}
+
+fn skipped(_: &Log, state: &State) -> Option<String> {
+    let skipped = state.observed.skipped;
+    (skipped != 0).then(|| {
+        format!(
+            "the store opens without the unsynced records {}",
+            records(skipped)
         )
     })
 }
@@ -165,6 +182,15 @@ pub(super) fn properties(model: &Log) -> Vec<Stated<Log>> {
         )
         .id("CTR-S25")
         .witness("recovered_after_every_fault"),
+        invariant!(
+            "unsynced_records_end_the_log",
+            skipped,
+            "A record without a sync survives a crash of the process. A power failure or damage \
+            can remove it, but only together with all later records."
+        )
+        .id("CTR-S27")
+        .witness("recovered_after_every_fault")
+        .when(model.is_periodic),
         Claim::sometimes(
             "recovered_after_every_fault",
             |model: &Log, state: &State| {
@@ -195,23 +221,50 @@ pub(super) fn properties(model: &Log) -> Vec<Stated<Log>> {
     ]
 }
 
+const SURVIVE: &[&str] = &["acknowledged_records_survive"];
+const NOT_DAMAGE: &[&str] = &["crash_is_not_damage"];
+const SEPARATE: &[&str] = &["database_is_separate"];
+
+/// Returns a variant with one crash. The last two numbers are the power failures and the damages.
+fn variant(
+    name: &'static str,
+    violates: &'static [&'static str],
+    statement: &'static str,
+    defect: Defect,
+    [power_failures, damages]: [u8; 2],
+) -> VariantOf<Log> {
+    VariantOf::mutant(name, violates, statement, move |model: &mut Log| {
+        model.defect = Some(defect);
+        model.faults.crashes = 1;
+        model.faults.power_failures = power_failures;
+        model.faults.damages = damages;
+    })
+}
+
+pub(super) fn periodic_variants() -> Vec<VariantOf<Log>> {
+    vec![
+        variant(
+            "unsynced_not_flagged",
+            NOT_DAMAGE,
+            "A record does not say that the one before it was unsynced, so a power failure passes for damage.",
+            Defect::UnsyncedNotFlagged,
+            [1, 0],
+        ),
+        variant(
+            "gap_ignored",
+            &["unsynced_records_end_the_log"],
+            "Recovery applies the records that follow a lost one.",
+            Defect::GapIgnored,
+            [1, 0],
+        ),
+    ]
+}
+
 pub(super) fn variants() -> Vec<VariantOf<Log>> {
-    const SURVIVE: &[&str] = &["acknowledged_records_survive"];
-    const NOT_DAMAGE: &[&str] = &["crash_is_not_damage"];
-    const SEPARATE: &[&str] = &["database_is_separate"];
-    // The last two numbers are the power failures and the damages, one of which suffices.
-    let variant = |name, violates, statement, defect, [power_failures, damages]: [u8; 2]| {
-        VariantOf::mutant(name, violates, statement, move |model: &mut Log| {
-            model.defect = Some(defect);
-            model.faults.crashes = 1;
-            model.faults.power_failures = power_failures;
-            model.faults.damages = damages;
-        })
-    };
     vec![
         variant(
             "acknowledged_before_sync",
-            &["acknowledged_records_survive", "crash_is_not_damage"][..],
+            &["acknowledged_records_survive", "crash_is_not_damage"],
             "A record is acknowledged before it is durable.",
             Defect::NoSync,
             [1, 0],

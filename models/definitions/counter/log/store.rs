@@ -22,6 +22,9 @@ pub(super) enum Step {
     Announce,
     Create,
     Append,
+    /// Appends a record without a sync.
+    Write,
+    Sync,
     BeginFold,
     /// The database of a fold in progress grows by three sectors.
     Grow,
@@ -64,12 +67,31 @@ pub(super) struct Store {
     /// The number of appends that have begun.
     pub(super) appends: u8,
     pub(super) acknowledged: u8,
+    /// The records that were acknowledged without a sync, unless a recovery has found them lost.
+    #[serde(skip_serializing_if = "is_empty")]
+    pub(super) written: u8,
+}
+
+pub(super) fn is_empty(records: &u8) -> bool {
+    *records == 0
 }
 
 /// The result of opening a file.
 pub(super) struct Opened {
     pub(super) database_len: u64,
     pub(super) recovered: Option<Recovered>,
+}
+
+impl Opened {
+    /// Returns the records that the store has after its recovery.
+    pub(super) fn records(&self, store: &Store) -> u8 {
+        let recovered = self
+            .recovered
+            .iter()
+            .flat_map(Recovered::unfolded)
+            .flatten();
+        recovered.fold(store.database.records, |all, record| all | record)
+    }
 }
 
 impl Store {
@@ -84,6 +106,7 @@ impl Store {
             memory: Some(Memory::default()),
             appends: 0,
             acknowledged: 0,
+            written: 0,
         }
     }
 
@@ -104,10 +127,13 @@ impl Store {
             (Some(_), None) if memory.unfolded > 0 => vec![Step::BeginFold],
             (Some(_), None) => vec![Step::Remove],
         };
-        if memory.wal.is_some() {
+        if let Some(wal) = &memory.wal {
             let may_shrink = memory.fold.is_some() && self.database.lens[1] > FIRST_PAGE + SECTOR;
             steps.extend(may_shrink.then_some(Step::Shrink));
-            steps.extend((!memory.is_closing).then_some(Step::Append));
+            if !memory.is_closing {
+                steps.extend([Step::Append, Step::Write]);
+            }
+            steps.extend(wal.unsynced().map(|_| Step::Sync));
         }
         steps
     }
@@ -132,8 +158,21 @@ impl Store {
                 let record = 1 << self.appends;
                 self.appends += 1;
                 wal.append(file, &[record])?;
-                self.acknowledged |= record;
                 memory.unfolded |= record;
+                self.acknowledged |= memory.unfolded;
+            }
+            (Step::Write, Some(wal)) => {
+                let record = 1 << self.appends;
+                self.appends += 1;
+                wal.append_unsynced(file, &[record])?;
+                memory.unfolded |= record;
+                self.written |= record;
+            }
+            (Step::Sync, Some(wal)) => {
+                let end = wal.unsynced().expect("a record is unsynced");
+                file.sync()?;
+                wal.note_synced(file, end)?;
+                self.acknowledged |= memory.unfolded;
             }
             (Step::BeginFold, Some(wal)) => {
                 memory.fold = Some((wal.begin_fold(), std::mem::take(&mut memory.unfolded)));

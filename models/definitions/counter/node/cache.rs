@@ -5,7 +5,8 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use concord_systems::counter::transfer::{
-    Cache, Capacity, Config, Defect, Entries, Memtable, Message, Record, Replay, Replica, Version,
+    self, Cache, Capacity, Config, Defect, Entries, Memtable, Message, Published, Record, Replay,
+    Replica, Sweep, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Space as _};
 use concord_systems::merkle::{Disk, SortedMap};
@@ -34,7 +35,10 @@ pub(super) enum Action {
     Add(usize),
     Read(usize),
     Commit,
+    /// Publishes one counter.
     Publish,
+    /// Begins a checkpoint, which ends as soon as the cache has published the commits before it.
+    Checkpoint,
     /// Merges a newer sub-counter of another node into the first counter.
     Merge,
     /// Merges the entries of the snapshot with this index, which a peer got from a copy of the store.
@@ -48,6 +52,10 @@ struct Node {
     cache: Cache,
     table: Memtable,
     log: Vec<Vec<u8>>,
+    /// The entries as of the last checkpoint.
+    database: Entries,
+    /// The checkpoint in progress: the number of its records, and the end of its sweep.
+    checkpoint: Option<(usize, Sweep)>,
 }
 
 #[derive(Clone, Debug)]
@@ -106,9 +114,33 @@ impl Node {
         self.log.push(record.bytes().to_vec());
     }
 
-    fn publish(&mut self) {
-        let update = self.replica.publish(self.cache.publish(), false, address);
+    fn publish(&mut self, max_bytes: usize) {
+        let published = self.cache.publish(max_bytes);
+        self.insert(published);
+    }
+
+    fn insert(&mut self, published: Published) {
+        let update = self.replica.publish(published, false, address);
         self.table.insert(update.changes.entries);
+    }
+
+    fn fetch(&mut self, index: usize, needs_sums: bool) -> transfer::Cached<'_> {
+        if self.cache.get(KEYS[index]).is_none() && self.cache.is_full() {
+            let published = self.cache.evict();
+            self.insert(published);
+        }
+        let Ok(cached) = self.cache.fetch(&counter(index).1, needs_sums, &self.table);
+        cached
+    }
+
+    fn end_checkpoint_if_due(&mut self) {
+        if let Some((records, _)) = self
+            .checkpoint
+            .take_if(|(_, end)| self.cache.has_swept(*end))
+        {
+            self.database = self.table.iter_from("").collect();
+            self.log.drain(..records);
+        }
     }
 
     /// Merges a peer's entries. Returns whether the node must stop, because another process uses its generation.
@@ -119,16 +151,13 @@ impl Node {
         };
         let Ok(must_publish) = self.replica.must_publish_before(&message, &self.table);
         if must_publish {
-            self.publish();
+            self.publish(usize::MAX);
         }
         let Ok((update, _)) = self.replica.receive(PEER, message, &self.table, address);
         let is_forked = self.replica.is_forked(&update.changes.entries);
         let mut record = Record::default();
         record.push_entries(&update.changes.entries);
         self.log.push(record.bytes().to_vec());
-        for (key, _) in update.changes.entries.iter() {
-            self.cache.note_stored(key);
-        }
         for ((direction, key), increase) in &update.changes.increases {
             self.cache.raise(*direction, key, Some(*increase));
         }
@@ -137,11 +166,10 @@ impl Node {
     }
 
     fn sums(&mut self, index: usize) -> Option<[u128; 2]> {
-        let cached = self.cache.get(KEYS[index]).and_then(|found| found.sums());
-        cached.or_else(|| {
-            let Ok(fetched) = self.cache.fetch(&counter(index).1, true, &self.table);
-            fetched.sums()
-        })
+        if self.cache.is_absent(&counter(index).1) {
+            return Some([0; 2]);
+        }
+        self.fetch(index, true).sums()
     }
 }
 
@@ -184,12 +212,12 @@ impl Cached {
             compare!("the sums", node.sums(index), Some(reference.sums(index)));
         }
         let replay = Replay::decode(node.log.iter().map(Vec::as_slice));
-        let recovered = replay.map(|replay| {
-            let logged = replay
-                .entries
-                .iter()
-                .map(|(key, version)| (&**key, *version));
-            Entries::from_iter(logged.chain(stored(&self.history.0).iter()))
+        // A recovery does not join: the log's versions replace those of the database.
+        let recovered = replay.map(|mut replay| {
+            for (key, version) in node.database.iter() {
+                replay.entries.entry(key.to_owned()).or_insert(version);
+            }
+            Entries::from_iter(replay.entries)
         });
         compare!(
             "the entries after a crash",
@@ -197,7 +225,7 @@ impl Cached {
             Some(reference.entries())
         );
         node.commit();
-        node.publish();
+        node.publish(usize::MAX);
         reference.commit();
         let entries = Entries::from_iter(node.table.iter_from(""));
         compare!("the entries after a commit", entries, reference.entries());
@@ -246,6 +274,11 @@ impl Pair for Cached {
                 those of another process.",
             seed: |defect| *defect = Some(Defect::MergeBeforePublication),
         },
+        SeededBug {
+            name: "checkpoint_before_sweep",
+            statement: "A checkpoint drops log records whose counts are still only in the cache.",
+            seed: |defect| *defect = Some(Defect::SweepEndsEarly),
+        },
     ];
     const SETUPS: &[&str] = &["empty", "stored", "resumed"];
     const KINDS: &[&str] = &[
@@ -253,6 +286,7 @@ impl Pair for Cached {
         "read",
         "commit",
         "publish",
+        "checkpoint",
         "merge",
         "merge_snapshot",
     ];
@@ -265,12 +299,14 @@ impl Pair for Cached {
         config.defect = defect;
         let capacity = Capacity {
             counters: 1,
-            key_bytes: usize::MAX,
+            bytes: usize::MAX,
             filter_bytes: 32,
         };
         let mut cache = Cache::new(&config, capacity);
         let entries = stored(setup);
-        entries.iter().for_each(|(key, _)| cache.note_stored(key));
+        entries
+            .iter()
+            .for_each(|(key, version)| cache.preload(key, version));
         let mut table = Memtable::default();
         table.insert(entries.clone());
         let Ok(mut replica) = Replica::open(config, Disk::default(), &table);
@@ -289,6 +325,8 @@ impl Pair for Cached {
                 cache,
                 table,
                 log: Vec::new(),
+                database: entries,
+                checkpoint: None,
             },
             reference,
             snapshots: Vec::new(),
@@ -307,6 +345,8 @@ impl Pair for Cached {
         ];
         actions.extend((cache.staged_bytes() > 0).then_some(Action::Commit));
         actions.extend((cache.unpublished_bytes() > 0).then_some(Action::Publish));
+        let may_checkpoint = !self.node.log.is_empty() && self.node.checkpoint.is_none();
+        actions.extend(may_checkpoint.then_some(Action::Checkpoint));
         actions.extend((0..self.snapshots.len()).map(Action::MergeSnapshot));
         actions
     }
@@ -317,6 +357,7 @@ impl Pair for Cached {
             Action::Read(_) => "read",
             Action::Commit => "commit",
             Action::Publish => "publish",
+            Action::Checkpoint => "checkpoint",
             Action::Merge => "merge",
             Action::MergeSnapshot(_) => "merge_snapshot",
         }
@@ -332,8 +373,7 @@ impl Pair for Cached {
         match action {
             Action::Add(index) => {
                 let (direction, key) = counter(index);
-                let Ok(mut cached) = node.cache.fetch(&key, false, &node.table);
-                cached.add(direction, amount);
+                node.fetch(index, false).add(direction, amount);
                 *reference.staged.entry((direction, key)).or_default() += amount;
             }
             Action::Read(index) => {
@@ -344,7 +384,8 @@ impl Pair for Cached {
                 reference.commit();
                 self.snapshots.push(reference.entries());
             }
-            Action::Publish => node.publish(),
+            Action::Publish => node.publish(1),
+            Action::Checkpoint => node.checkpoint = Some((node.log.len(), node.cache.sweep_end())),
             Action::Merge => {
                 let version = Version {
                     priority: amount,
@@ -360,6 +401,7 @@ impl Pair for Cached {
                 compare!("the fork check", node.merge(entries), false);
             }
         }
+        self.node.end_checkpoint_if_due();
         let has_committed = self
             .history
             .1
@@ -386,6 +428,7 @@ impl Pair for Cached {
             Action::MergeSnapshot(index) => {
                 format!("merge a snapshot of the store after commit {}", index + 1)
             }
+            Action::Checkpoint => "begin a checkpoint".to_owned(),
             Action::Commit | Action::Publish => Self::kind(action).to_owned(),
         }
     }

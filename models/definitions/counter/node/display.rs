@@ -77,7 +77,7 @@ pub(super) fn mark(model: &Transfer, action: &Action) -> Option<Mark> {
                 at(MarkKind::Message, to).from(name(model, from))
             }
             LinkStep::Connect | LinkStep::Send => at(MarkKind::Local, from),
-            LinkStep::Disconnect => at(MarkKind::Fault, from),
+            LinkStep::Disconnect | LinkStep::Cut => at(MarkKind::Fault, from),
         },
         Action::Node {
             node,
@@ -130,7 +130,11 @@ pub(super) fn readable(cluster: &Cluster) -> Value {
         parts.insert(block_peer::NAME.to_owned(), node);
     }
     for link in &cluster.links {
-        let state = if link.is_open { "open" } else { "closed" };
+        let state = match (link.is_open, link.is_cut) {
+            (true, _) => "open",
+            (_, true) => "cut",
+            _ => "closed",
+        };
         let mut text = link.in_flight.as_deref().map_or(state.to_owned(), message);
         if let Some((late, _)) = &link.late {
             text += &format!("; late: {}", message(late));
@@ -160,11 +164,17 @@ pub(super) fn entries<'a>(entries: impl Iterator<Item = (&'a str, Version)>) -> 
 
 pub(super) fn message(message: &Message) -> String {
     match message {
+        Message::Compare(ranges) if ranges.iter().any(|range| range.first > range.last) => {
+            let sources = ranges[1..]
+                .iter()
+                .filter_map(|range| range.first.split('/').nth(1));
+            format!("report the sources {{{}}}", joined(sources, " "))
+        }
         Message::Compare(ranges) if ranges.iter().all(|range| range.len == 0) => {
             "compare summaries".to_owned()
         }
         Message::Compare(ranges) => {
-            let keys = ranges.iter().filter_map(|range| short_key(&range.first));
+            let keys = ranges.iter().filter_map(|range| short_key(&range.last));
             format!("compare {{{}}}", joined(keys, " "))
         }
         Message::Merge {

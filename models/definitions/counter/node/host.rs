@@ -159,6 +159,7 @@ impl Host {
         if model.has_summaries {
             config.max_pending_bytes = 2 * ENTRY_BYTES;
             config.message_bytes = ENTRY_BYTES;
+            config.coarse_len = 1;
         }
         config.max_depth = model.max_depth();
         config.defect = model.defect;
@@ -218,18 +219,17 @@ impl Host {
 
     /// Like [`Host::count`], through a cache that has evicted every counter.
     pub(super) fn count_cached(&mut self, key: u8, amount: u64) {
-        let mut config = self.replica.config().clone();
-        config.is_resumed = true;
-        let mut cache = Cache::new(&config, Capacity::of_bytes(0));
-        self.disk
-            .table
-            .keys()
-            .for_each(|key| cache.note_stored(key));
+        let mut cache = Cache::new(self.replica.config(), Capacity::of_bytes(0));
+        for (key, version) in self.disk.table.iter() {
+            cache.preload(key, *version);
+        }
         let (direction, key) = counter(key);
         let Ok(mut cached) = cache.fetch(&key, false, &self.disk.table);
         cached.add(direction, amount);
         cache.commit(self.replica.log_height(), &mut Record::default());
-        let update = self.replica.publish(cache.publish(), true, address);
+        let update = self
+            .replica
+            .publish(cache.publish(usize::MAX), true, address);
         self.apply(&update);
         self.cached_sum += amount;
     }

@@ -31,7 +31,7 @@ use host::{NAMES, generation};
 use properties::{FAIR, properties};
 use transition::{Action, Cluster, LinkStep, NodeStep};
 
-/// The state-transfer model: a chain of counter nodes with its workload and fault budgets.
+/// The state-transfer model: a chain or a mesh of counter nodes with its workload and fault budgets.
 #[derive(Clone, Debug)]
 struct Transfer {
     /// The number of nodes with state transfer.
@@ -51,6 +51,8 @@ struct Transfer {
     has_damage: bool,
     /// Whether nodes count through their cache, compare summaries before a pass, and split large messages.
     has_summaries: bool,
+    /// Whether every node is a peer of every other, and all have caught up in the initial state.
+    is_mesh: bool,
     is_fair: bool,
     defect: Option<Defect>,
     driver_bug: Option<DriverBug>,
@@ -67,6 +69,9 @@ struct Faults {
     block_peer_losses: u8,
     #[serde(skip_serializing_if = "is_zero")]
     damages: u8,
+    /// The connections of the first node that end forever.
+    #[serde(skip_serializing_if = "is_zero")]
+    cuts: u8,
 }
 
 fn is_zero<N: Copy + Into<u64>>(number: &N) -> bool {
@@ -83,7 +88,7 @@ enum DriverBug {
     RepairInMemory,
 }
 
-/// Returns the models of state transfer, other than `counter/reconnect`.
+/// Returns the models of state transfer without summaries.
 pub fn transfers() -> [Precompiled<impl Checkable>; 6] {
     [
         model("counter/transfer", transfer, variants::transfer()),
@@ -95,9 +100,12 @@ pub fn transfers() -> [Precompiled<impl Checkable>; 6] {
     ]
 }
 
-/// Returns the model `counter/reconnect`.
-pub fn reconnections() -> Precompiled<impl Checkable> {
-    model("counter/reconnect", reconnect, variants::reconnect())
+/// Returns the models of state transfer with summaries.
+pub fn reconnections() -> [Precompiled<impl Checkable>; 2] {
+    [
+        model("counter/reconnect", reconnect, variants::reconnect()),
+        model("counter/mesh", mesh, variants::mesh()),
+    ]
 }
 
 fn model(
@@ -134,6 +142,20 @@ fn reconnect(budget: Budget) -> Transfer {
     if budget == Budget::Full {
         model.calls.push((1, 0));
         model.faults.crashes = 1;
+    }
+    model
+}
+
+/// Returns the model of three nodes that are all peers, and relay only what the writer does not send itself. The writer
+/// can lose one connection forever, or both, which is its death.
+fn mesh(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(3, &[(0, 0)]);
+    model.is_mesh = true;
+    model.has_summaries = true;
+    model.page_len = 3;
+    model.faults.cuts = 2;
+    if budget == Budget::Full {
+        model.faults.disconnects = 1;
     }
     model
 }
@@ -221,15 +243,20 @@ impl Transfer {
             faulty_nodes: nodes,
             has_damage: false,
             has_summaries: false,
+            is_mesh: false,
             is_fair: true,
             defect: None,
             driver_bug: None,
         }
     }
 
-    /// Returns the number of hops within which a complete node has caught up: the length of the chain.
+    /// Returns the number of hops within which a complete node has caught up: the greatest distance of two nodes.
     fn max_depth(&self) -> u8 {
-        (self.nodes - 1).max(1)
+        if self.is_mesh {
+            1
+        } else {
+            (self.nodes - 1).max(1)
+        }
     }
 
     fn depth_restriction(&self) -> String {
@@ -241,7 +268,8 @@ impl Transfer {
     }
 
     fn neighbors(&self, node: u8) -> impl Iterator<Item = u8> {
-        (0..self.nodes).filter(move |other| node.abs_diff(*other) == 1)
+        let reach = if self.is_mesh { self.nodes } else { 1 };
+        (0..self.nodes).filter(move |other| (1..=reach).contains(&node.abs_diff(*other)))
     }
 
     /// Returns the key and the amount of each increment of a node, in order.
@@ -303,6 +331,9 @@ impl Checkable for Transfer {
         if self.has_damage {
             bounds.extend(checker::bounds([("damages", faults.damages)]));
         }
+        if self.is_mesh {
+            bounds.extend(checker::bounds([("cuts", faults.cuts)]));
+        }
         bounds
     }
 
@@ -323,6 +354,9 @@ impl Checkable for Transfer {
         if self.has_damage {
             bounds.push(("damages", Bound::number(&mut faults.damages)));
         }
+        if self.is_mesh {
+            bounds.push(("cuts", Bound::number(&mut faults.cuts)));
+        }
         bounds
     }
 
@@ -335,6 +369,7 @@ impl Checkable for Transfer {
             disconnects,
             block_peer_losses,
             damages,
+            cuts,
         } = self.faults;
         let (has_links, has_blocks) = (self.nodes > 1, self.has_block_peer);
         let stops = crashes > 0 || closes > 0 || data_losses > 0 || restores > 0 || damages > 0;
@@ -343,11 +378,15 @@ impl Checkable for Transfer {
         let increments = self.calls.len() > self.stored_sum().count_ones() as usize;
         possible_kinds(&[
             ("increment", increments),
-            ("connect", true),
+            ("connect", !self.is_mesh || stops || disconnects > 0),
             ("heartbeat", true),
             ("send", has_links),
             ("deliver", has_links),
-            ("deliver_late", has_links && (stops || disconnects > 0)),
+            (
+                "deliver_late",
+                has_links && (stops || disconnects > 0 || cuts > 0),
+            ),
+            ("cut", cuts > 0),
             ("disconnect", disconnects > 0),
             ("crash", crashes > 0),
             ("close", closes > 0),
@@ -383,6 +422,7 @@ impl Checkable for Transfer {
             ("restores", faults.restores, &["restore"]),
             ("damages", faults.damages, &["damage"]),
             ("disconnects", faults.disconnects, &["disconnect"]),
+            ("cuts", faults.cuts, &["cut"]),
             ("block_peer_losses", faults.block_peer_losses, peer_loss),
         ])
     }
@@ -398,6 +438,11 @@ impl Checkable for Transfer {
             (
                 "no summaries before a pass",
                 has_links && !self.has_summaries,
+            ),
+            ("the nodes have caught up at the start", self.is_mesh),
+            (
+                "only the first node's connections are cut",
+                self.faults.cuts > 0,
             ),
             ("nodes restart at once", has_faults),
             ("damage is found at once", self.faults.damages > 0),
@@ -423,6 +468,7 @@ impl Checkable for Transfer {
                 LinkStep::Deliver => "deliver",
                 LinkStep::DeliverLate => "deliver_late",
                 LinkStep::Disconnect => "disconnect",
+                LinkStep::Cut => "cut",
             },
             Action::Node { step, .. } => match step {
                 NodeStep::Crash => "crash",

@@ -54,6 +54,11 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
             .id("CTR-S21")
             .witness("converged_after_every_fault")
             .when(model.has_damage),
+        invariant!("sent_once", excess_transfers, "Until the first fault, a full mesh sends each \
+            increment at most once to each other node.")
+            .id("CTR-S26")
+            .witness("converged_after_every_fault")
+            .when(model.is_mesh),
         Claim::leads_to("repair_ends", |_, _| true, |model, cluster| unfinished_repair(model, cluster).is_none(), fairness)
             .stated("Eventually no node is repairing. Assumes that every stopped node restarts.")
             .explains(|model, cluster| unfinished_repair(model, cluster).unwrap_or_default())
@@ -62,6 +67,7 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
             .when(model.has_damage),
         Claim::leads_to("convergence", |_, _| true, |_, cluster| is_converged(cluster), fairness)
             .stated(match model.has_block_peer {
+                false if model.is_mesh => "Eventually all nodes have the same increments, except for a writer that has lost all its connections. Assumes that every stopped node restarts.",
                 true => "Eventually all nodes have the same increments. Assumes that every stopped node restarts.",
                 false => "Eventually all nodes have the same increments and are complete. Assumes that every stopped node restarts.",
             }).explains(divergence)
@@ -146,6 +152,16 @@ fn excess_blocks(_: &Transfer, cluster: &Cluster) -> Option<String> {
     })
 }
 
+fn excess_transfers(model: &Transfer, cluster: &Cluster) -> Option<String> {
+    let needed = cluster.acknowledged.count_ones() * u32::from(model.nodes - 1);
+    (u32::from(cluster.sent) > needed).then(|| {
+        format!(
+            "the nodes have sent {} entries, expected at most {needed}",
+            cluster.sent
+        )
+    })
+}
+
 fn premature_completion(model: &Transfer, cluster: &Cluster) -> Option<String> {
     let stored = model.stored_sum();
     let mut complete = cluster
@@ -172,8 +188,9 @@ fn own_block_fetched(model: &Transfer, cluster: &Cluster) -> String {
 fn divergence(model: &Transfer, cluster: &Cluster) -> String {
     let nodes = (0..).zip(cluster.sums()).map(|(node, sum)| {
         let host = cluster.hosts.get(usize::from(node));
-        let is_incomplete =
-            !model.has_block_peer && host.is_some_and(|host| !host.replica.is_complete());
+        let is_incomplete = !model.has_block_peer
+            && !model.is_mesh
+            && host.is_some_and(|host| !host.replica.is_complete());
         let note = if is_incomplete {
             " and is incomplete"
         } else {
@@ -185,9 +202,11 @@ fn divergence(model: &Transfer, cluster: &Cluster) -> String {
 }
 
 fn is_converged(cluster: &Cluster) -> bool {
-    let first = cluster.hosts[0].disk.sum();
-    // A block that no node has any more keeps a node incomplete until it prunes.
-    let is_complete =
-        cluster.block_peer.is_some() || cluster.hosts.iter().all(|host| host.replica.is_complete());
-    is_complete && cluster.sums().all(|sum| sum == first)
+    let dead = usize::from(cluster.has_dead_node());
+    let first = cluster.hosts[dead].disk.sum();
+    // A block that no node has any more keeps a node incomplete until it prunes, and so does a peer that is cut off.
+    let is_complete = cluster.block_peer.is_some()
+        || cluster.links.iter().any(|link| link.is_cut)
+        || cluster.hosts.iter().all(|host| host.replica.is_complete());
+    is_complete && cluster.sums().skip(dead).all(|sum| sum == first)
 }

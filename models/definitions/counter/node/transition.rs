@@ -28,6 +28,9 @@ pub(super) struct Cluster {
     /// receiver may have reported its depth before, so they do not count as recoverable.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) delayed: u64,
+    /// The number of entries that a mesh has sent, until its first fault.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(super) sent: u8,
 }
 
 /// One direction of a connection.
@@ -36,6 +39,9 @@ pub(super) struct Link {
     pub(super) from: u8,
     pub(super) to: u8,
     pub(super) is_open: bool,
+    /// Whether the link stays closed forever.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_cut: bool,
     pub(super) in_flight: Option<Arc<Message>>,
     /// A message of an earlier connection that the receiver can still read, and its sender.
     pub(super) late: Option<(Arc<Message>, Incarnation)>,
@@ -82,6 +88,7 @@ pub(super) enum LinkStep {
     Deliver,
     DeliverLate,
     Disconnect,
+    Cut,
 }
 
 /// A fault or a backup of one node. Every step except `Backup` restarts the process.
@@ -122,6 +129,7 @@ impl Model for Transfer {
                 from,
                 to,
                 is_open: false,
+                is_cut: false,
                 in_flight: None,
                 late: None,
             })
@@ -132,7 +140,7 @@ impl Model for Transfer {
             stored.for_each(|(key, amount)| peer.count(key, amount));
             Arc::new(peer)
         });
-        vec![Cluster {
+        let mut cluster = Cluster {
             acknowledged: self.stored_sum(),
             hosts,
             links: links.collect(),
@@ -141,7 +149,12 @@ impl Model for Transfer {
             has_lost: false,
             recoverable: Vec::new(),
             delayed: 0,
-        }]
+            sent: 0,
+        };
+        if self.is_mesh {
+            cluster.catch_up(self);
+        }
+        vec![cluster]
     }
 
     fn actions(&self, cluster: &Cluster, actions: &mut Vec<Action>) {
@@ -161,7 +174,11 @@ impl Model for Transfer {
                 from, to, is_open, ..
             } = *link;
             for (is_enabled, step) in [
-                (!is_open, LinkStep::Connect),
+                (!is_open && !link.is_cut, LinkStep::Connect),
+                (
+                    from == 0 && !link.is_cut && remaining.cuts > 0,
+                    LinkStep::Cut,
+                ),
                 (is_open && link.in_flight.is_none(), LinkStep::Send),
                 (link.in_flight.is_some(), LinkStep::Deliver),
                 (link.late.is_some(), LinkStep::DeliverLate),
@@ -297,6 +314,9 @@ impl Model for Transfer {
             Action::Prune => cluster.host(0).prune(),
             Action::Heartbeat => {}
         }
+        if cluster.remaining != self.faults {
+            cluster.sent = 0;
+        }
         cluster.has_lost |= self.lost_increments(last, action, &cluster).is_some();
         Some(cluster)
     }
@@ -347,6 +367,26 @@ impl Cluster {
         Arc::make_mut(&mut self.hosts[usize::from(node)])
     }
 
+    /// Returns whether the first node can no longer send, so that no other can get what only it has.
+    pub(super) fn has_dead_node(&self) -> bool {
+        let mut outgoing = self.links.iter().filter(|link| link.from == 0).peekable();
+        outgoing.peek().is_some() && outgoing.all(|link| link.is_cut)
+    }
+
+    /// Opens all links, and delivers messages until no node has one to send.
+    fn catch_up(&mut self, model: &Transfer) {
+        for link in 0..self.links.len() {
+            self.step_link(model, link, LinkStep::Connect);
+        }
+        let mut has_sent = true;
+        while std::mem::take(&mut has_sent) {
+            for link in 0..self.links.len() {
+                has_sent |= self.step_link(model, link, LinkStep::Send).is_some();
+                self.step_link(model, link, LinkStep::Deliver);
+            }
+        }
+    }
+
     fn connect_blocks(&mut self, is_connected: bool) {
         if let Some(peer) = &mut self.block_peer {
             Arc::make_mut(peer).is_connected = is_connected;
@@ -366,7 +406,11 @@ impl Cluster {
             LinkStep::Send => {
                 let Host { replica, disk, .. } = self.host(from);
                 let Ok(message) = replica.next_message(receiver, &disk.table);
-                self.links[link].in_flight = Some(Arc::new(message?));
+                let message = message?;
+                if model.is_mesh {
+                    self.sent += message.entry_count() as u8;
+                }
+                self.links[link].in_flight = Some(Arc::new(message));
             }
             LinkStep::Deliver => {
                 let message = self.links[link].in_flight.take()?;
@@ -385,6 +429,11 @@ impl Cluster {
             LinkStep::Disconnect => {
                 self.remaining.disconnects -= 1;
                 self.disconnect(model, link);
+            }
+            LinkStep::Cut => {
+                self.remaining.cuts -= 1;
+                self.disconnect(model, link);
+                self.links[link].is_cut = true;
             }
         }
         Some(())

@@ -154,6 +154,39 @@ pub(super) fn reconnect() -> Vec<Variant> {
             Defect::CompleteBeforeLastPart,
             without_faults,
         ),
+        bug(
+            "stale_digests",
+            CONVERGENCE,
+            "A node keeps the digest of a coarse range although an entry in it has changed.",
+            Defect::StaleDigests,
+            |model| {
+                pair(model);
+                model.faults.disconnects = 2;
+            },
+        ),
+        unfair(),
+    ]
+}
+
+pub(super) fn mesh() -> Vec<Variant> {
+    vec![
+        blocks_kept(),
+        state_overwrites(),
+        bug(
+            "relays_everything",
+            &["sent_once"],
+            "A node relays every change, even to a peer that receives it from its writer.",
+            Defect::SourcesIgnored,
+            without_faults,
+        ),
+        bug(
+            "lost_source_ignored",
+            CONVERGENCE,
+            "A node never sends the changes that it left to their writer, even if its peer loses \
+             that writer.",
+            Defect::LostSourceIgnored,
+            |_| {},
+        ),
         unfair(),
     ]
 }

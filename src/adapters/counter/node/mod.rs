@@ -505,6 +505,7 @@ impl Node {
         }
         // A failure here loses nothing: the next start prunes.
         let _ = shared.prune_if(|| !shared.has_met_block_peer.load(Relaxed));
+        let _between_transactions = shared.counter.staging.exclude_transactions();
         let committed = committed.and_then(|()| match &shared.trace {
             // Other threads may have counted since the first commit.
             Some(trace) => trace.close(|| shared.counter.commit()),

@@ -1,7 +1,7 @@
 //! Client requests to a node, recorded in its trace if it has one.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, MutexGuard};
 
 use concord_systems::counter::transfer::Listing;
 use concord_systems::counter::{DataKey, Direction, MAX_AMOUNT, saturate};
@@ -9,11 +9,12 @@ use concord_systems::stats::{Op, Returns};
 use serde_json::{Value, json};
 use thiserror::Error;
 
-use super::NodeCounter;
 use super::posts::{PostError, Posts};
 use super::recorder::Recorder;
+use super::{Announcer, NodeCounter};
+use crate::counter::archive::Store;
 use crate::counter::commit::CommitError;
-use crate::counter::engine::Sum;
+use crate::counter::engine::{Engine, Sum};
 use crate::counter::failure::CallError;
 use crate::counter::shared::Durability;
 
@@ -112,8 +113,7 @@ impl Requests {
         self.recorded.count(direction, key, amount, admit, || {
             counter.stage(direction, key, amount)
         })?;
-        self.needs_commit |= counter.durability == Durability::EachIncrement;
-        self.has_staged = true;
+        self.note_staged();
         Ok(())
     }
 
@@ -130,15 +130,17 @@ impl Requests {
         posts.stage(op)
     }
 
-    /// Returns once all staged requests are as durable as the node's [`Durability`] promises.
+    /// Returns once all staged requests are as durable as the node's [`Durability`] promises. Under every setting,
+    /// they then survive a crash of the process.
     ///
     /// # Errors
     /// If a commit fails, or the counter has stopped before the staged requests were durable. Also if the trace cannot
     /// be written.
     pub fn flush(&mut self) -> Result<(), RequestError> {
-        // A stopped counter makes no later commit. This one succeeds only if nothing is left to write.
-        if self.needs_commit || (self.has_staged && self.recorded.counter.is_stopped()) {
+        if self.needs_commit {
             self.commit()?;
+        } else if self.has_staged {
+            self.recorded.counter.write_staged()?;
         }
         self.needs_commit = false;
         self.has_staged = false;
@@ -167,25 +169,73 @@ impl Requests {
         key: &str,
         amount: u64,
     ) -> Result<u64, RequestError> {
-        self.recorded.counter.ensure_readable(key)?;
+        let counter = &self.recorded.counter;
+        counter.ensure_readable(key)?;
+        let signals = &counter.signals;
+        // This is the path of a Redis client, so it looks the key up only once.
+        if amount <= MAX_AMOUNT
+            && self.recorded.trace.is_none()
+            && !signals.has_alert()
+            && let Some([incr, decr]) =
+                counter
+                    .staging
+                    .try_add_and_read((direction, key), amount, signals)
+        {
+            self.note_staged();
+            return Ok(saturate(incr.saturating_sub(decr)));
+        }
         self.stage(direction, key, amount)?;
         self.read(key)
     }
 
-    /// Commits, and returns a page of the node's counters: see [`Listing::read`].
+    fn note_staged(&mut self) {
+        self.needs_commit |= self.recorded.counter.durability == Durability::EachIncrement;
+        self.has_staged = true;
+    }
+
+    /// Returns a page of the node's counters: see [`Listing::read`].
     #[doc(hidden)]
     pub fn list(&self, cursor: &str, count: usize) -> Result<Listing, RequestError> {
-        self.commit()?;
-        let mut engine = self.recorded.counter.locked();
+        Ok(self.engine_with_all_keys()?.list(cursor, count)?)
+    }
+
+    /// Returns the number of counters that have counts.
+    #[doc(hidden)]
+    pub fn count_counters(&self) -> Result<u64, RequestError> {
+        Ok(self.engine_with_all_keys()?.count_counters()?)
+    }
+
+    /// Locks the engine, once it knows every key.
+    fn engine_with_all_keys(
+        &self,
+    ) -> Result<MutexGuard<'_, Engine<Store, Announcer>>, RequestError> {
+        let counter = &self.recorded.counter;
+        if !counter.staging.is_in_transaction() {
+            match counter.staging.used_live() {
+                Some(_) => self.commit()?,
+                None => counter.write_staged()?,
+            }
+        }
+        let engine = counter.locked();
         if engine.replica.is_repairing() {
             return Err(CallError::Repairing.into());
         }
-        Ok(engine.list(cursor, count)?)
+        Ok(engine)
     }
 }
 
 impl NodeCounter {
-    /// Adds an amount to a counter through the cache. Waits for a commit only if staged amounts fill their share of it.
+    /// Runs a transaction: no merge happens during `run`, and the counts that it stages reach the log in one record.
+    ///
+    /// A commit during `run` leaves all staged counts to the next one. No thread may therefore acknowledge a count
+    /// meanwhile.
+    #[doc(hidden)]
+    pub fn atomically<T>(&self, run: impl FnOnce() -> T) -> T {
+        let _transaction = self.staging.begin_transaction();
+        run()
+    }
+
+    /// Adds an amount to a counter through the cache. Writes to the log only if staged amounts fill their share of it.
     #[inline]
     fn stage(&self, direction: Direction, key: &str, amount: u64) -> Result<(), RequestError> {
         let signals = &self.signals;
@@ -199,10 +249,10 @@ impl NodeCounter {
         Ok(engine.stage(Some((sum, amount)), None)?)
     }
 
-    /// Commits if the staged amounts fill their share of the cache.
+    /// Writes the staged amounts if they fill their share of the cache.
     fn make_room(&self) -> Result<(), RequestError> {
-        if self.staging.is_full() && !self.is_stopped() {
-            self.commit()?;
+        if self.staging.is_full() && !self.is_stopped() && !self.staging.is_in_transaction() {
+            self.write_staged()?;
         }
         Ok(())
     }

@@ -15,6 +15,7 @@ use super::namesakes::Process;
 use super::wire::{self, Handshake};
 use super::{Event, Recorder, Shared};
 use crate::counter::failure::CallError;
+use crate::counter::publication::SLICE_PAUSE;
 use crate::net::tls::{ConnectionError, failed};
 use crate::peers::{Attempt, Link};
 use crate::threads::locked;
@@ -134,22 +135,33 @@ impl Shared {
         link.limit(limits.timeouts.progress)?;
         let peer = process.incarnation;
         let mut is_active = false;
+        // The peer's completeness must cover every commit before this connection (CTR-25).
+        let earlier = self.counter.staging.cache().sweep_end();
         let mut probes = self.probes.load(Relaxed);
         loop {
             let heartbeat_at = Instant::now() + limits.heartbeat;
             let mut engine = self.counter.locked();
             let message = loop {
-                if !is_active && engine.replica.start_sending(peer) {
+                if !is_active
+                    && engine.staging.cache().has_swept(earlier)
+                    && engine.replica.start_sending(peer)
+                {
                     is_active = true;
                     on_start();
-                    // The peer's completeness must cover every commit before this connection (CTR-25).
-                    engine.publish();
                 }
-                let publish_at = is_active.then(|| engine.publish_if_due()).flatten();
-                let message = if is_active {
-                    engine.next_message(peer)
-                } else {
+                let publish_at = if is_active {
+                    engine.publish_if_due()
+                } else if engine.staging.cache().has_swept(earlier) {
                     Ok(None)
+                } else {
+                    engine
+                        .publish_slice()
+                        .map(|_| Some(Instant::now() + SLICE_PAUSE))
+                };
+                let (publish_at, message) = match publish_at {
+                    Ok(at) if is_active => (at, engine.next_message(peer)),
+                    Ok(at) => (at, Ok(None)),
+                    Err(error) => (None, Err(error)),
                 };
                 let requested = self.probes.load(Relaxed);
                 let is_suspect = std::mem::replace(&mut probes, requested) != requested;
@@ -229,7 +241,9 @@ impl Shared {
         }
         let origin = (session.peer, session.number, peer);
         let receive = || self.counter.locked().receive(origin, message);
+        let between_transactions = self.counter.staging.exclude_transactions();
         let (reply, merged) = Recorder::merge(self.trace.as_deref(), receive)?;
+        drop(between_transactions);
         self.end_repair();
         let differing = range_lens
             .iter()
@@ -244,11 +258,24 @@ impl Shared {
     /// Waits briefly until all connected peers have acknowledged all entries.
     pub(super) fn drain(&self) {
         let changed = &self.counter.signals.changed;
+        let deadline = Instant::now() + DRAIN_TIMEOUT;
         let mut engine = self.counter.locked();
-        engine.publish();
-        drop(changed.wait_timeout_while(engine, DRAIN_TIMEOUT, |engine| {
-            engine.ensure_running().is_ok() && !engine.replica.is_drained()
-        }));
+        while let Some(timeout) = deadline.checked_duration_since(Instant::now()) {
+            let has_unpublished = engine.staging.cache().unpublished_bytes() > 0;
+            if has_unpublished && !engine.replica.is_congested() {
+                // A failure stops the counter, and the next start recovers the counts from the log.
+                let _ = engine.publish_slice();
+            } else if has_unpublished || !engine.replica.is_drained() {
+                (engine, _) = changed
+                    .wait_timeout(engine, timeout)
+                    .unwrap_or_else(PoisonError::into_inner);
+            } else {
+                break;
+            }
+            if engine.ensure_running().is_err() {
+                break;
+            }
+        }
     }
 
     /// Reports a failure of the store, unless it follows from an earlier one, and returns an error for the connection.

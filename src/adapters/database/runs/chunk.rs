@@ -7,11 +7,11 @@ use std::ops::{Deref, Range};
 
 use redb::AccessGuard;
 
-use super::{ReadableRuns, RunTable};
+use super::{Filters, ReadableRuns, RunTable};
 use crate::database::salvage::Gap;
 
-/// The capacity of a chunk with its key, chosen to fill a redb page, whose size is a power of two.
-const ROOM: usize = (16 << 10) - 32;
+/// The part of a redb page that its one chunk and that chunk's key cannot use.
+const PAGE_OVERHEAD: usize = 32;
 
 /// The size of a length prefix, in bytes.
 const LENGTH: usize = 4;
@@ -34,14 +34,26 @@ impl Deref for Chunk<'_> {
 }
 
 /// A builder that packs sorted records into chunks.
-#[derive(Default)]
 pub(super) struct Chunks {
+    /// The capacity of a chunk with its key.
+    room: usize,
     /// The encoded chunks, each with the byte range of its last key.
     chunks: Vec<(Vec<u8>, Range<usize>)>,
     bytes: usize,
 }
 
 impl Chunks {
+    /// Creates a builder whose chunks each fill a page of redb. A table with filters is one for lookups, each of which
+    /// reads a whole chunk. Otherwise larger pages are cheaper.
+    pub(super) fn new(filters: Option<&Filters>) -> Self {
+        let page = if filters.is_some() { 4 << 10 } else { 16 << 10 };
+        Self {
+            room: page - PAGE_OVERHEAD,
+            chunks: Vec::new(),
+            bytes: 0,
+        }
+    }
+
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }
@@ -49,13 +61,13 @@ impl Chunks {
     /// Returns whether this record fits into the current chunk.
     pub(super) fn has_room(&self, key: &[u8], value: &[u8]) -> bool {
         let last = self.chunks.last();
-        last.is_some_and(|(chunk, _)| chunk.len() + size(key, value) + key.len() <= ROOM)
+        last.is_some_and(|(chunk, _)| chunk.len() + size(key, value) + key.len() <= self.room)
     }
 
     /// Appends a record, whose key must be greater than all previous keys.
     pub(super) fn push(&mut self, key: &[u8], value: &[u8]) {
         if !self.has_room(key, value) {
-            self.chunks.push((Vec::with_capacity(ROOM), 0..0));
+            self.chunks.push((Vec::with_capacity(self.room), 0..0));
         }
         if let Some((chunk, last)) = self.chunks.last_mut() {
             *last = put(key, chunk);
@@ -65,8 +77,14 @@ impl Chunks {
     }
 
     /// Writes the chunks to `table`, as the next chunks of run number `run`.
-    pub(super) fn store(&self, table: &mut RunTable<'_>, run: u64) -> Result<(), redb::Error> {
+    pub(super) fn store(
+        &self,
+        table: &mut RunTable<'_>,
+        run: u64,
+        filters: Option<&Filters>,
+    ) -> Result<(), redb::Error> {
         for (chunk, last) in &self.chunks {
+            filters.inspect(|filters| filters.add(run, chunk));
             table.insert(&*name(run, &chunk[last.clone()]), chunk.as_slice())?;
         }
         Ok(())
@@ -83,9 +101,17 @@ pub(super) fn of_record(key: &[u8], value: &[u8]) -> Vec<u8> {
 
 /// Returns the number of records in a row of a run table. The manifest's row has an empty key, and no records.
 pub(crate) fn chunk_len(key: &[u8], chunk: &[u8]) -> u64 {
-    let at = |start| RecordSpan::at(chunk, start).ok();
-    let first = at(0).filter(|_| !key.is_empty());
-    std::iter::successors(first, |record| at(record.value.end)).count() as u64
+    if key.is_empty() {
+        0
+    } else {
+        records(chunk).count() as u64
+    }
+}
+
+/// Returns the positions of a chunk's records, up to the first that is malformed.
+pub(super) fn records(chunk: &[u8]) -> impl Iterator<Item = RecordSpan> {
+    let at = |start| RecordSpan::checked_at(chunk, start);
+    std::iter::successors(at(0), move |record| at(record.value.end))
 }
 
 /// Returns the chunks of a run that hold keys at or after `first`.
@@ -151,11 +177,14 @@ pub(super) struct RecordSpan {
 impl RecordSpan {
     /// Locates the record that begins at offset `start`.
     pub(super) fn at(chunk: &[u8], start: usize) -> Result<Self, redb::Error> {
-        let place = part(chunk, start).and_then(|key| {
-            let value = part(chunk, key.end)?;
-            Some(Self { key, value })
-        });
+        let place = Self::checked_at(chunk, start);
         place.ok_or_else(|| redb::Error::Corrupted("a chunk of a run ends too early".into()))
+    }
+
+    fn checked_at(chunk: &[u8], start: usize) -> Option<Self> {
+        let key = part(chunk, start)?;
+        let value = part(chunk, key.end)?;
+        Some(Self { key, value })
     }
 
     /// Locates the first record at or after `first`, which must not exceed the chunk's last key.

@@ -73,6 +73,17 @@ impl Manifest {
         newest_first(&self.0)
     }
 
+    /// Returns the size of a run, or an upper bound of its final size if a merge still writes it.
+    pub(super) fn max_bytes(&self, number: u64) -> u64 {
+        let Some(at) = self.0.iter().position(|run| run.number == number) else {
+            return 0;
+        };
+        let inputs = self.0[at - self.0[at].inputs..at].iter();
+        inputs
+            .fold(0, |sum, run| run.bytes.saturating_add(sum))
+            .max(self.0[at].bytes)
+    }
+
     /// Adds a run of this size, starts a merge if one is due, and returns the run's number.
     pub(super) fn add(&mut self, bytes: usize) -> u64 {
         let number = self.push(bytes as u64, 0);

@@ -7,7 +7,9 @@
 //! All data is in redb and changes within the write's transaction, so a crash needs no recovery.
 
 mod chunk;
+mod filters;
 mod manifest;
+mod name;
 mod salvage;
 mod scan;
 #[cfg(test)]
@@ -21,7 +23,9 @@ use redb::{
 use super::schema::{Table, note_runs, renew};
 pub(super) use chunk::chunk_len;
 use chunk::{Chunk, Chunks};
+pub(crate) use filters::Filters;
 use manifest::{Manifest, Merge};
+use name::ChunkName;
 pub(crate) use scan::Scan;
 
 /// A key and its value.
@@ -37,15 +41,15 @@ const PACE: usize = 4;
 const SLICE: usize = 1 << 20;
 
 /// The redb table that holds the chunks of all runs, keyed by run number and last key, and the [`Manifest`].
-type RunTable<'t> = redb::Table<'t, &'static [u8], &'static [u8]>;
-type ReadOnlyRunTable = ReadOnlyTable<&'static [u8], &'static [u8]>;
+type RunTable<'t> = redb::Table<'t, ChunkName, &'static [u8]>;
+type ReadOnlyRunTable = ReadOnlyTable<ChunkName, &'static [u8]>;
 
 /// A table that stores small writes in a B-tree and large writes as sorted runs. Records are added or replaced, never
 /// removed.
 pub(crate) struct Tiered<V: Value + 'static> {
     tree: Table<V>,
     /// The redb table that holds the sorted runs, created with the first run.
-    runs: Table<&'static [u8]>,
+    runs: TableDefinition<'static, ChunkName, &'static [u8]>,
     /// Whether a key's value never changes once it is written.
     is_constant: bool,
 }
@@ -96,14 +100,15 @@ impl<V: Value + 'static> Tiered<V> {
         records.reverse();
         records.sort_by(|(a, _), (b, _)| a.cmp(b));
         records.dedup_by(|(a, _), (b, _)| a == b);
-        self.write_sorted(to, records.into_iter())
+        self.write_sorted(to, records.into_iter(), None)
     }
 
-    /// Writes records whose keys ascend.
+    /// Writes records whose keys ascend, and keeps `filters` current.
     pub(crate) fn write_sorted(
         &self,
         to: &WriteTransaction,
         mut records: impl Iterator<Item = (impl AsRef<[u8]>, impl AsRef<[u8]>)>,
+        filters: Option<&Filters>,
     ) -> Result<(), redb::Error> {
         let first = Vec::from_iter(records.by_ref().take(MANY));
         if first.is_empty() {
@@ -117,7 +122,7 @@ impl<V: Value + 'static> Tiered<V> {
             return Ok(());
         }
         let may_outrank = !self.is_constant && tree.first()?.is_some();
-        let mut chunks = Chunks::default();
+        let mut chunks = Chunks::new(filters);
         for (key, value) in first.into_iter().chain(records) {
             if may_outrank {
                 tree.remove(key.as_ref())?;
@@ -125,7 +130,7 @@ impl<V: Value + 'static> Tiered<V> {
             chunks.push(key.as_ref(), value.as_ref());
         }
         note_runs(to)?;
-        append(&mut to.open_table(self.runs)?, &chunks)
+        append(&mut to.open_table(self.runs)?, &chunks, filters)
     }
 
     /// Opens the table in a read transaction.
@@ -141,15 +146,27 @@ impl<V: Value + 'static> Tiered<V> {
 }
 
 /// Stores `chunks` as a new run, and advances each merge in progress in proportion to the run's size.
-fn append(table: &mut RunTable<'_>, chunks: &Chunks) -> Result<(), redb::Error> {
+fn append(
+    table: &mut RunTable<'_>,
+    chunks: &Chunks,
+    filters: Option<&Filters>,
+) -> Result<(), redb::Error> {
     let mut manifest = Manifest::read(table)?;
-    chunks.store(table, manifest.add(chunks.bytes()))?;
+    let run = manifest.add(chunks.bytes());
+    if let Some(filters) = filters {
+        // This includes the output of a merge that has just begun. That of an older one already has records.
+        for new in manifest.newest_first().take_while(|new| *new >= run) {
+            filters.create(new, manifest.max_bytes(new));
+        }
+    }
+    chunks.store(table, run, filters)?;
     for merge in manifest.merges() {
         let mut share = PACE * chunks.bytes();
         while share > 0 {
-            let (bytes, is_done) = advance(table, &merge, share.min(SLICE))?;
+            let (bytes, is_done) = advance(table, &merge, share.min(SLICE), filters)?;
             manifest.advance(&merge, bytes, is_done);
             if is_done {
+                filters.inspect(|filters| filters.remove(&merge.inputs));
                 break;
             }
             share = share.saturating_sub(bytes);
@@ -163,13 +180,14 @@ fn advance(
     table: &mut RunTable<'_>,
     merge: &Merge,
     share: usize,
+    filters: Option<&Filters>,
 ) -> Result<(usize, bool), redb::Error> {
     let first = chunk::key_behind(table, merge.output)?;
     let mut inputs = Scan::default();
     for run in &merge.inputs {
         inputs.add(chunk::of_run(table, *run, &first)?, &first)?;
     }
-    let mut merged = Chunks::default();
+    let mut merged = Chunks::new(filters);
     while let Some((key, value)) = inputs.record()
         && (merged.bytes() < share || merged.has_room(key, value))
     {
@@ -178,7 +196,7 @@ fn advance(
     }
     let left = inputs.record().map(|(key, _)| key.to_vec());
     drop(inputs);
-    merged.store(table, merge.output)?;
+    merged.store(table, merge.output, filters)?;
     // A partly merged chunk stays whole: the output takes precedence over it.
     for run in &merge.inputs {
         chunk::remove_before(table, *run, left.as_deref())?;
@@ -207,6 +225,15 @@ impl<V: Value + 'static> Reader<V> {
 
     /// Returns a scan of the records at or after `first`.
     pub(crate) fn scan(&self, first: &[u8]) -> Result<Scan<'_>, redb::Error> {
+        self.scan_filtered(first, None)
+    }
+
+    /// Like [`Reader::scan`]. With `filters`, only the records of the group `first` are complete and current.
+    pub(crate) fn scan_filtered(
+        &self,
+        first: &[u8],
+        filters: Option<&Filters>,
+    ) -> Result<Scan<'_>, redb::Error> {
         let mut scan = Scan::default();
         let records = self.tree.range(first..)?.map(|record| {
             let (key, value) = record?;
@@ -218,15 +245,35 @@ impl<V: Value + 'static> Reader<V> {
         });
         scan.add(records, first)?;
         if let Some((manifest, table)) = &self.runs {
+            let lookup = filters.map(|filters| filters.lookup(first));
             for run in manifest.newest_first() {
-                scan.add(chunk::of_run(table, run, first)?, first)?;
+                if lookup
+                    .as_ref()
+                    .is_none_or(|lookup| lookup.needs(run, &scan))
+                {
+                    scan.add(chunk::of_run(table, run, first)?, first)?;
+                }
             }
         }
         Ok(scan)
     }
+
+    /// Reads every run, and creates its filter. No other thread may use the filters meanwhile.
+    pub(crate) fn fill(&self, filters: &Filters) -> Result<(), redb::Error> {
+        let Some((manifest, table)) = &self.runs else {
+            return Ok(());
+        };
+        for run in manifest.newest_first() {
+            filters.create(run, manifest.max_bytes(run));
+            for chunk in chunk::of_run(table, run, &[])? {
+                filters.add(run, &chunk?);
+            }
+        }
+        Ok(())
+    }
 }
 
 /// A readable [`RunTable`], from either a read or a write transaction.
-trait ReadableRuns: ReadableTable<&'static [u8], &'static [u8]> {}
+trait ReadableRuns: ReadableTable<ChunkName, &'static [u8]> {}
 
-impl<T: ReadableTable<&'static [u8], &'static [u8]>> ReadableRuns for T {}
+impl<T: ReadableTable<ChunkName, &'static [u8]>> ReadableRuns for T {}

@@ -40,6 +40,11 @@ impl<'a> Scan<'a> {
         Some((cursor.key(), &cursor.chunk[cursor.place.value.clone()]))
     }
 
+    /// Returns whether the first record of some source has this key.
+    pub(super) fn is_next_in_any(&self, key: &[u8]) -> bool {
+        self.cursors.iter().any(|cursor| cursor.key() == key)
+    }
+
     /// Advances to the next key.
     pub(crate) fn advance(&mut self) -> Result<(), redb::Error> {
         let Some(first) = self.cursors.pop() else {

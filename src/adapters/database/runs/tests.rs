@@ -92,6 +92,69 @@ fn every_key_is_found_during_a_merge() {
 }
 
 #[test]
+fn filters_skip_most_runs_but_none_with_a_current_record() {
+    const KEYS: usize = 2_000;
+    // A group is two consecutive numbers, of which the odd one has the own suffix.
+    let key = |number: usize| [&(number / 2).to_be_bytes()[..], &[number as u8 % 2]].concat();
+    let new_filters = |max_bytes| Filters::new(max_bytes, |key| &key[..8], &[1]);
+    let database = database();
+    let mut filters = new_filters(1 << 20);
+    let mut map = BTreeMap::new();
+    for write in 0..100 {
+        let records = scattered(write, KEYS).into_iter();
+        let number = |bytes: Vec<u8>| usize::from_be_bytes(bytes.try_into().unwrap());
+        let records: BTreeMap<_, _> = records
+            .map(|(old, value)| (key(number(old)), value))
+            .collect();
+        map.extend(records.clone());
+        change(&database, |to| {
+            TABLE.write_sorted(to, records.into_iter(), Some(&filters))
+        });
+        let table = open(&database).unwrap();
+        // These stand for a restart, and for a write that the filters did not see. Some happen during a merge.
+        if write % 16 == 15 {
+            filters = new_filters(1 << 20);
+            table.fill(&filters).unwrap();
+        } else if write == 19 || write == 20 {
+            filters.clear();
+        }
+        for (key, value) in map.iter().skip(write % 7).step_by(7) {
+            let mut scan = table.scan_filtered(&key[..8], Some(&filters)).unwrap();
+            if scan.record().is_some_and(|(found, _)| found < key) {
+                scan.advance().unwrap();
+            }
+            assert_eq!(scan.record(), Some((&**key, &**value)), "write {write}");
+        }
+        let needed = |filters: &Filters, number: usize, newer: &Scan<'_>| {
+            let lookup = filters.lookup(&key(number)[..8]);
+            let runs = table.runs.as_ref().unwrap().0.newest_first();
+            runs.filter(|run| lookup.needs(*run, newer)).count()
+        };
+        let absent = |filters: &Filters| {
+            (KEYS..KEYS + 100)
+                .map(|number| needed(filters, number, &Scan::default()))
+                .sum::<usize>()
+        };
+        assert!(
+            (19..31).contains(&write) || absent(&filters) < 20,
+            "write {write}"
+        );
+        if write == 0 {
+            let own = 7_919 % KEYS;
+            let newer = table.scan(&key(own)).unwrap();
+            assert_eq!(
+                [&Scan::default(), &newer].map(|newer| needed(&filters, own, newer)),
+                [1, 0]
+            );
+        } else if write == 99 {
+            let starved = new_filters(0);
+            table.fill(&starved).unwrap();
+            assert!(absent(&starved) > 100);
+        }
+    }
+}
+
+#[test]
 fn compaction_bounds_runs_and_chunks() {
     for keys in [1_000, 32_000] {
         let database = database();

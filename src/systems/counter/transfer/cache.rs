@@ -2,52 +2,55 @@
 //!
 //! A count is first *staged*. A commit turns the staged amounts into new versions and a log record. These versions
 //! enter the [`Table`] and reach the peers only when they are *published*, so that many commits of a key cost one
-//! entry. A counter with staged or unpublished counts stays in memory. Others are evicted by CLOCK.
+//! entry. A *sweep* over the cache publishes them in slices of bounded size. Counters are evicted by generalized CLOCK, which
+//! publishes them too.
 //!
 //! A copy of the store can still bring unpublished versions to a peer. Before each merge, the driver must therefore
 //! check [`Replica::must_publish_before`](super::Replica::must_publish_before).
 //!
 //! The model `counter/cache` compares this with [`Replica::commit`](super::Replica::commit).
 
-use std::hash::BuildHasher as _;
 use std::ops::ControlFlow;
 
-use foldhash::fast::FixedState;
-use hashbrown::HashTable;
-use smol_str::SmolStr;
-
 use super::defect::Defect;
-use super::entries::{ENTRY_OVERHEAD, Entries, Version, sorted};
+use super::entries::{ENTRY_OVERHEAD, Entries, Version};
 use super::filter::Filter;
 use super::record::Record;
 use super::replica::Config;
+use super::slot::{Counts, Slot};
+use super::slots::{SLOT_BYTES, Slots};
 use super::summary::Summary;
 use super::table::Table;
-use crate::counter::space::{place, prefix_of, push_prefix, push_writer};
+use crate::counter::space::{counter_of, place, prefix_of, push_prefix, push_writer};
 use crate::counter::{DataKey, Direction, Place};
 
-/// The memory of a counter without its key: its slot, and its share of the index.
-const SLOT_BYTES: usize = size_of::<Slot>() + 16;
+const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
+
+/// The maximum number of counters that are evicted together, unless they free too little. A batch shares one insertion
+/// into the table.
+const EVICTED_TOGETHER: usize = 4096;
 
 /// The sizes of a [`Cache`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Capacity {
-    /// The number of counters above which they are evicted.
+    /// The number of counters at which the cache is full.
     pub counters: usize,
-    /// The total length of the counters' keys above which they are evicted.
-    pub key_bytes: usize,
-    /// The size of the filter of stored counters.
+    /// The memory of the counters, including long keys, above which the cache is full.
+    pub bytes: usize,
+    /// The size of the filter of uncached counters.
     pub filter_bytes: usize,
 }
 
 impl Capacity {
     /// Divides this much memory.
     pub fn of_bytes(bytes: usize) -> Self {
-        let share = bytes / 7;
+        let filter_bytes = (bytes / 10).min(1 << 28);
+        let bytes = bytes - filter_bytes;
         Self {
-            counters: (share / SLOT_BYTES * 4).min(u32::MAX as usize / 2),
-            key_bytes: share * 2,
-            filter_bytes: share.min(1 << 28),
+            // Slots are never given back, so they must leave some room for long keys.
+            counters: (bytes / SLOT_BYTES / 8 * 7).min(u32::MAX as usize / 2),
+            bytes,
+            filter_bytes,
         }
     }
 }
@@ -58,40 +61,35 @@ pub struct Cache {
     /// The last two segments of this process's store keys.
     writer: String,
     capacity: Capacity,
-    hasher: FixedState,
-    /// The positions in `slots`, by the hash of their path.
-    index: HashTable<u32>,
-    slots: Vec<Slot>,
-    /// The positions in `slots` that hold no counter.
-    free: Vec<u32>,
+    slots: Slots,
     /// The next candidate for eviction.
-    hand: usize,
-    key_bytes: usize,
-    staged: Vec<(u32, Direction)>,
+    hand: u32,
+    staged: Vec<Staged>,
     staged_bytes: usize,
-    /// The committed sub-counters that the table lacks, each with its version in the table.
-    unpublished: Vec<(u32, Direction, Version)>,
+    /// One bit for each position in `slots`, which is set if the table lacks a committed version of that counter.
+    unpublished: Vec<u64>,
     unpublished_bytes: usize,
-    /// The key prefixes of the table's entries.
-    filter: Filter,
+    sweep: Sweep,
+    /// The directions in which uncached counters may have entries. It is `None` as long as the cache has all counters.
+    uncached: Option<Filter>,
     /// Whether the table may have an entry of this generation for a counter that is not cached.
     has_uncached_own: bool,
     defect: Option<Defect>,
 }
 
-/// One counter. Arrays are indexed by direction.
-#[derive(Clone, Debug, Default)]
-struct Slot {
-    /// The data key without its leading slash.
-    path: SmolStr,
-    /// The sums of all other generations' sub-counters, if `is_loaded`.
-    others: [u128; 2],
-    own: [Version; 2],
-    staged: [u64; 2],
-    is_unpublished: [bool; 2],
-    is_loaded: bool,
-    is_recent: bool,
-    is_used: bool,
+/// A counter with amounts that await a commit. It is unpacked, since it may be counted again.
+#[derive(Clone, Debug)]
+struct Staged {
+    position: u32,
+    counts: Counts,
+    amounts: [u64; 2],
+}
+
+/// The progress of the publications, which go round the cache.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub struct Sweep {
+    round: u64,
+    position: u32,
 }
 
 /// A counter in a [`Cache`].
@@ -101,15 +99,18 @@ pub struct Cached<'a> {
     position: u32,
 }
 
-/// The committed versions that a [`Cache`] publishes.
-#[derive(Clone, PartialEq, Eq, Debug)]
+/// Committed versions that a [`Cache`] has published. Pass them to [`Replica::publish`](super::Replica::publish), and
+/// add them to the table before the next [`Cache::fetch`].
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[must_use]
 pub struct Published {
+    /// The entries, which are not yet sorted.
     pub(super) entries: Entries,
     pub(super) summary_change: Summary,
 }
 
 impl Cache {
-    /// Creates an empty cache. Pass the key of every stored entry to [`Cache::note_stored`].
+    /// Creates an empty cache. Pass every stored entry to [`Cache::preload`].
     pub fn new(config: &Config, capacity: Capacity) -> Self {
         let mut writer = String::new();
         push_writer(&config.node, &config.generation, &mut writer);
@@ -117,32 +118,115 @@ impl Cache {
             writer,
             capacity,
             // A random seed keeps clients from choosing keys that collide.
-            hasher: FixedState::with_seed(u128::from_le_bytes(config.generation.0) as u64),
-            index: HashTable::new(),
-            slots: Vec::new(),
-            free: Vec::new(),
+            slots: Slots::new(u128::from_le_bytes(config.generation.0) as u64),
             hand: 0,
-            key_bytes: 0,
             staged: Vec::new(),
             staged_bytes: 0,
             unpublished: Vec::new(),
             unpublished_bytes: 0,
-            filter: Filter::new(capacity.filter_bytes),
-            has_uncached_own: config.is_resumed,
+            sweep: Sweep::default(),
+            uncached: None,
+            has_uncached_own: false,
             defect: config.defect,
         }
     }
 
-    /// Records that the table has an entry with this key, which this cache did not publish.
-    pub fn note_stored(&mut self, key: &str) {
-        if let Some(prefix) = prefix_of(key) {
-            self.filter.insert(prefix);
+    /// Adds a stored entry to its counter, unless there is no room for that counter.
+    pub fn preload(&mut self, key: &str, version: Version) {
+        let Some(((direction, counter), prefix)) = counter_of(key).zip(prefix_of(key)) else {
+            return;
+        };
+        let path = &counter.as_str()[1..];
+        // No read includes an entry whose key is not in normal form. Normalization shortens such a key.
+        if prefix.len() != "/STATS/incr/".len() + path.len() + usize::from(!path.is_empty()) {
+            return;
+        }
+        let is_own = key[prefix.len()..] == self.writer;
+        let Some(position) = self.find_or_admit(direction, path) else {
+            self.has_uncached_own |= is_own;
+            return;
+        };
+        let index = direction as usize;
+        self.change(position, |counts| {
+            if is_own {
+                counts.own[index] = version;
+                counts.published[index] = version;
+            } else {
+                counts.others[index] += u128::from(version.total);
+            }
+        });
+    }
+
+    /// Records that a merge raised a sum of a counter. If the exact `increase` is unknown, the sums are loaded again.
+    ///
+    /// The increase is added to the other generations' sum, so it must not include a count that this cache committed.
+    pub fn raise(&mut self, direction: Direction, key: &DataKey, increase: Option<u64>) {
+        let Some(position) = self.find_or_admit(direction, &key.as_str()[1..]) else {
+            return;
+        };
+        match increase {
+            Some(increase) => self.change(position, |counts| {
+                counts.others[direction as usize] += u128::from(increase);
+            }),
+            None => self.slots[position].set_loaded(false),
         }
     }
 
-    /// Returns the number of cached counters.
+    /// Returns the position of a counter that gets an entry. If it is not cached, adds it only if this is its first
+    /// entry and there is room.
+    fn find_or_admit(&mut self, direction: Direction, path: &str) -> Option<u32> {
+        if let Some(position) = self.slots.find(path) {
+            return Some(position);
+        }
+        if self.is_full() || self.may_be_stored(path) != [false; 2] {
+            self.note_uncached(direction, self.slots.hash(path.as_bytes()));
+            return None;
+        }
+        let position = self.slots.insert(path);
+        self.slots[position].set_loaded(true);
+        Some(position)
+    }
+
+    fn note_uncached(&mut self, direction: Direction, hash: u64) {
+        let bytes = self.capacity.filter_bytes;
+        let filter = self.uncached.get_or_insert_with(|| Filter::new(bytes));
+        filter.insert(directed(direction, hash));
+    }
+
+    /// Returns, for each direction, whether an uncached counter may have entries.
+    fn may_be_stored(&self, path: &str) -> [bool; 2] {
+        let Some(filter) = &self.uncached else {
+            return [false; 2];
+        };
+        let hash = self.slots.hash(path.as_bytes());
+        DIRECTIONS.map(|direction| filter.may_contain(directed(direction, hash)))
+    }
+
+    /// Returns whether a counter is known to have no counts, without being cached.
+    pub fn is_absent(&self, key: &DataKey) -> bool {
+        let path = &key.as_str()[1..];
+        self.slots.find(path).is_none() && self.may_be_stored(path) == [false; 2]
+    }
+
+    /// Returns whether every stored counter is cached.
+    pub fn has_all(&self) -> bool {
+        self.uncached.is_none()
+    }
+
+    /// Returns the number of cached counters that have counts. O(cached counters).
     pub fn counters(&self) -> usize {
-        self.index.len()
+        self.slots
+            .iter()
+            .filter(|(_, slot)| !slot.is_zero())
+            .count()
+    }
+
+    /// Returns the paths of the counters that are known to have no other counts than staged ones.
+    pub fn new_paths(&self) -> impl Iterator<Item = &str> {
+        let staged = self.staged.iter();
+        let new = staged.filter(|staged| staged.counts == Counts::default());
+        let slots = new.map(|staged| &self.slots[staged.position]);
+        slots.filter(|slot| slot.is_loaded()).map(path_of)
     }
 
     /// Returns the approximate size of the entries that the next commit changes.
@@ -150,7 +234,7 @@ impl Cache {
         self.staged_bytes
     }
 
-    /// Returns the approximate size of the entries that [`Cache::publish`] would return.
+    /// Returns the approximate size of the entries that are committed but not published.
     pub fn unpublished_bytes(&self) -> usize {
         self.unpublished_bytes
     }
@@ -158,22 +242,16 @@ impl Cache {
     /// Returns a cached counter. Only the normal form of its key finds it, with or without the leading slash.
     #[inline]
     pub fn get(&mut self, key: &str) -> Option<Cached<'_>> {
-        let position = self.find(key.strip_prefix('/').unwrap_or(key))?;
-        self.slots[position as usize].is_recent = true;
+        let position = self.slots.find(key.strip_prefix('/').unwrap_or(key))?;
+        self.slots[position].note_use();
         Some(Cached {
             cache: self,
             position,
         })
     }
 
-    #[inline]
-    fn find(&self, path: &str) -> Option<u32> {
-        let is_match = |position: &u32| self.slots[*position as usize].path == path;
-        let found = self.index.find(self.hasher.hash_one(path), is_match);
-        found.copied()
-    }
-
-    /// Returns a counter, after adding it to the cache if necessary. If `needs_sums` is set, [`Cached::sums`] is known.
+    /// Returns a counter, after adding it to the cache if necessary, even if that [is full](Cache::is_full). If
+    /// `needs_sums` is set, [`Cached::sums`] is known.
     ///
     /// # Errors
     /// If the table cannot be read.
@@ -184,207 +262,278 @@ impl Cache {
         table: &T,
     ) -> Result<Cached<'_>, T::Error> {
         let path = &key.as_str()[1..];
-        let cached = self.find(path);
-        let is_loaded = cached.is_some_and(|position| self.slots[position as usize].is_loaded);
-        let needs_own = cached.is_none() && self.has_uncached_own;
-        let stored = if is_loaded {
-            None
-        } else {
-            self.read(path, needs_sums || needs_own, table)?
-        };
-        let position = cached.unwrap_or_else(|| self.insert(path));
-        if let Some(stored) = stored {
-            let slot = &mut self.slots[position as usize];
-            slot.is_loaded = true;
-            slot.others = stored.map(|(others, _)| others);
-            if needs_own {
-                slot.own = stored.map(|(_, own)| own);
+        let position = match self.slots.find(path) {
+            Some(position) if needs_sums && !self.slots[position].is_loaded() => {
+                let stored = self.read(path, [true; 2], table)?;
+                self.change(position, |counts| counts.others = stored.others);
+                self.slots[position].set_loaded(true);
+                position
             }
-        }
+            Some(position) => position,
+            None => {
+                let directions = self.may_be_stored(path);
+                // A count alone needs only the sub-counter of this generation.
+                let loads = needs_sums || self.has_uncached_own || directions == [false; 2];
+                let stored = self.read(path, directions.map(|has| has && loads), table)?;
+                let position = self.slots.insert(path);
+                self.change(position, |counts| *counts = stored);
+                self.slots[position].set_loaded(loads);
+                position
+            }
+        };
         Ok(Cached {
             cache: self,
             position,
         })
     }
 
-    /// Returns a counter's stored state in both directions, or `None` if that takes a scan and `may_scan` is not set.
+    /// Returns the stored state of a counter in the selected directions.
     fn read<T: Table>(
         &self,
         path: &str,
-        may_scan: bool,
+        directions: [bool; 2],
         table: &T,
-    ) -> Result<Option<[Stored; 2]>, T::Error> {
-        let mut stored = [Stored::default(); 2];
-        let mut prefix = String::with_capacity(entry_bytes(path, ""));
-        for direction in [Direction::Incr, Direction::Decr] {
-            prefix.clear();
-            push_prefix(direction, path, &mut prefix);
-            if self.filter.may_contain(&prefix) {
-                if !may_scan {
-                    return Ok(None);
+    ) -> Result<Counts, T::Error> {
+        let mut counts = Counts::default();
+        for index in (0..2).filter(|index| directions[*index]) {
+            let mut prefix = String::with_capacity(entry_bytes(path.len(), ""));
+            push_prefix(DIRECTIONS[index], path, &mut prefix);
+            table.scan_counter(&prefix, &mut |key, version| {
+                match place(&prefix, key) {
+                    Place::Outside => return ControlFlow::Break(()),
+                    Place::Nested => {}
+                    Place::Own if key[prefix.len()..] == self.writer => counts.own[index] = version,
+                    Place::Own => counts.others[index] += u128::from(version.total),
                 }
-                stored[direction as usize] = scan(table, &prefix, &self.writer)?;
-            }
+                ControlFlow::Continue(())
+            })?;
         }
-        Ok(Some(stored))
+        counts.published = counts.own;
+        Ok(counts)
     }
 
-    fn insert(&mut self, path: &str) -> u32 {
-        self.key_bytes += path.len();
-        // Some counter can be evicted as long as there are more counters than pinned sub-counters.
-        while (self.index.len() >= self.capacity.counters
-            || self.key_bytes > self.capacity.key_bytes)
-            && self.index.len() > self.staged.len() + self.unpublished.len()
-        {
-            self.advance_hand();
+    /// Changes the committed state of a counter, whether or not it is staged.
+    fn change(&mut self, position: u32, change: impl FnOnce(&mut Counts)) {
+        if let Some(index) = self.slots[position].staged() {
+            return change(&mut self.staged[index].counts);
         }
-        let position = self.free.pop().unwrap_or_else(|| {
-            self.slots.push(Slot::default());
-            u32::try_from(self.slots.len() - 1).expect("fewer than 2^32 counters fit into memory")
-        });
-        self.slots[position as usize] = Slot {
-            path: path.into(),
-            is_used: true,
-            ..Slot::default()
-        };
-        let hash = |position: &u32| {
-            let slot = &self.slots[*position as usize];
-            self.hasher.hash_one(slot.path.as_str())
-        };
-        self.index.insert_unique(hash(&position), position, hash);
-        position
-    }
-
-    /// Evicts the counter under the hand, unless it is pinned or was used since the hand last passed it.
-    fn advance_hand(&mut self) {
-        let position = self.hand;
-        self.hand = (position + 1) % self.slots.len();
-        let slot = &mut self.slots[position];
-        let is_pinned = slot.staged != [0; 2] || slot.is_unpublished != [false; 2];
-        if !slot.is_used || is_pinned || std::mem::take(&mut slot.is_recent) {
-            return;
-        }
-        let evicted = std::mem::take(slot);
-        let hash = self.hasher.hash_one(evicted.path.as_str());
-        let entry = self
-            .index
-            .find_entry(hash, |found| *found as usize == position);
-        let (position, _) = entry.expect("a used slot is indexed").remove();
-        self.free.push(position);
-        self.key_bytes -= evicted.path.len();
-        self.has_uncached_own |= evicted.own != [Version::default(); 2]
-            && self.defect != Some(Defect::EvictedTotalForgotten);
+        let mut counts = self.slots[position].counts();
+        change(&mut counts);
+        self.slots.resize(position, |slot| slot.set_counts(&counts));
     }
 
     /// Adds the staged amounts to their sub-counters (CTR-22), and appends the new versions to `record`. `height` is
-    /// [`Replica::log_height`](super::Replica::log_height). Make the record durable before the next [`Cache::publish`].
+    /// [`Replica::log_height`](super::Replica::log_height). Write the record to the log before the next publication
+    /// or eviction.
     pub fn commit(&mut self, height: u64, record: &mut Record) {
         if !self.staged.is_empty() {
             record.push_writer(&self.writer);
         }
-        for (position, direction) in self.staged.drain(..) {
-            let slot = &mut self.slots[position as usize];
-            let own = &mut slot.own[direction as usize];
-            if !std::mem::replace(&mut slot.is_unpublished[direction as usize], true) {
-                self.unpublished.push((position, direction, *own));
-                self.unpublished_bytes += entry_bytes(&slot.path, &self.writer);
+        self.unpublished
+            .resize(self.slots.positions().div_ceil(64), 0);
+        for staged in &mut self.staged {
+            let Staged {
+                position,
+                counts,
+                amounts,
+            } = staged;
+            let path = self.slots[*position].path();
+            for index in (0..2).filter(|index| amounts[*index] > 0) {
+                let own = &mut counts.own[index];
+                let was_published = *own == counts.published[index];
+                *own = own.after_commit(amounts[index], height);
+                // A saturated version does not change.
+                if was_published && *own != counts.published[index] {
+                    self.unpublished[*position as usize / 64] |= 1 << (*position % 64);
+                    self.unpublished_bytes += entry_bytes(path.len(), &self.writer);
+                }
+                record.push_own(DIRECTIONS[index], path, *own);
             }
-            *own = own.after_commit(std::mem::take(&mut slot.staged[direction as usize]), height);
-            record.push_own(direction, &slot.path, *own);
+            self.slots.resize(*position, |slot| slot.set_counts(counts));
         }
+        self.staged.clear();
         self.staged_bytes = 0;
     }
 
-    /// Returns the versions that were committed since the last call. Pass them to
-    /// [`Replica::publish`](super::Replica::publish), and add them to the table before the next [`Cache::fetch`].
-    pub fn publish(&mut self) -> Published {
-        // In this order, the slots are read without cache misses.
-        self.unpublished
-            .sort_unstable_by_key(|(position, ..)| *position);
-        let mut unsorted = Entries::with_capacity(self.unpublished.len(), self.unpublished_bytes);
-        let mut summary_change = Summary::default();
-        let mut key = String::new();
-        for (position, direction, previous) in self.unpublished.drain(..) {
-            let slot = &mut self.slots[position as usize];
-            slot.is_unpublished[direction as usize] = false;
-            key.clear();
-            push_prefix(direction, &slot.path, &mut key);
-            self.filter.insert(&key);
-            key.push_str(&self.writer);
-            let version = slot.own[direction as usize];
-            summary_change.replace(&key, previous, version);
-            unsorted.push(&key, version);
+    /// Continues the sweep until it has published `max_bytes`, or everything.
+    pub fn publish(&mut self, max_bytes: usize) -> Published {
+        let mut published = Published::default();
+        while self.unpublished_bytes > 0 && published.entries.bytes() < max_bytes {
+            if let Some(position) = self.next_unpublished(self.sweep.position) {
+                self.publish_counter(position, &mut published);
+                self.sweep.position = position + 1;
+            } else {
+                self.sweep.round += 1;
+                self.sweep.position = 0;
+            }
         }
-        self.unpublished_bytes = 0;
-        Published {
-            entries: sorted(unsorted.iter().collect()),
-            summary_change,
+        if self.unpublished_bytes == 0 {
+            self.sweep = self.sweep_end();
+        }
+        published
+    }
+
+    /// Returns the progress at which every commit so far will have been published.
+    pub fn sweep_end(&self) -> Sweep {
+        Sweep {
+            round: self.sweep.round + u64::from(self.defect != Some(Defect::SweepEndsEarly)),
+            ..self.sweep
         }
     }
 
-    /// Records that a merge raised a sum of a counter. If the exact `increase` is unknown, the sums are loaded again.
-    ///
-    /// The increase is added to the other generations' sum, so it must not include a count that this cache committed.
-    pub fn raise(&mut self, direction: Direction, key: &DataKey, increase: Option<u64>) {
-        let Some(position) = self.find(&key.as_str()[1..]) else {
-            return;
-        };
-        let slot = &mut self.slots[position as usize];
-        match increase {
-            Some(increase) => slot.others[direction as usize] += u128::from(increase),
-            None => slot.is_loaded = false,
+    /// Returns whether every commit before that call of [`Cache::sweep_end`] is published.
+    pub fn has_swept(&self, end: Sweep) -> bool {
+        self.unpublished_bytes == 0 || self.sweep >= end
+    }
+
+    fn next_unpublished(&self, first: u32) -> Option<u32> {
+        let mut mask = u64::MAX << (first % 64);
+        let words = self.unpublished.get(first as usize / 64..)?;
+        for (index, word) in (first / 64..).zip(words) {
+            if word & mask != 0 {
+                return Some(index * 64 + (word & mask).trailing_zeros());
+            }
+            mask = u64::MAX;
+        }
+        None
+    }
+
+    /// Adds a counter's unpublished versions, if any, to `published`. Returns its state.
+    fn publish_counter(&mut self, position: u32, published: &mut Published) -> Counts {
+        let mut before = Counts::default();
+        self.change(position, |counts| {
+            before = *counts;
+            counts.published = counts.own;
+        });
+        let path = path_of(&self.slots[position]);
+        for index in (0..2).filter(|index| before.own[*index] != before.published[*index]) {
+            let version = before.own[index];
+            let key = published.entries.push_with(version, |key| {
+                push_prefix(DIRECTIONS[index], path, key);
+                key.push_str(&self.writer);
+            });
+            published
+                .summary_change
+                .replace(key, before.published[index], version);
+            self.unpublished[position as usize / 64] &= !(1 << (position % 64));
+            self.unpublished_bytes -= entry_bytes(path.len(), &self.writer);
+        }
+        before
+    }
+
+    /// Returns whether the driver should [evict](Cache::evict) before it fetches another counter.
+    pub fn is_full(&self) -> bool {
+        let Capacity {
+            counters, bytes, ..
+        } = self.capacity;
+        let slot_bytes = self.slots.positions().min(counters) * SLOT_BYTES;
+        self.slots.len() >= counters || slot_bytes + self.slots.heap_bytes() > bytes
+    }
+
+    /// Evicts some counters that were not used lately, until the cache is not full, unless nearly all are staged. Returns
+    /// their unpublished versions.
+    pub fn evict(&mut self) -> Published {
+        let mut published = Published::default();
+        // During a large transaction, the hand would go round the whole cache for each of the few other counters.
+        if self.slots.len() - self.staged.len() <= self.slots.len() / 32 {
+            return published;
+        }
+        let kept = self.slots.len() - EVICTED_TOGETHER.min(self.slots.len() / 16);
+        while (self.slots.len() > kept || self.is_full()) && self.slots.len() > self.staged.len() {
+            let position = self.hand;
+            self.hand = (position + 1) % self.slots.positions() as u32;
+            let slot = &mut self.slots[position];
+            if slot.is_free() || slot.staged().is_some() {
+                continue;
+            }
+            if !slot.age() {
+                self.evict_counter(position, &mut published);
+            }
+        }
+        published
+    }
+
+    fn evict_counter(&mut self, position: u32, published: &mut Published) {
+        let counts = self.publish_counter(position, published);
+        let is_loaded = self.slots[position].is_loaded();
+        let hash = self.slots.remove(position);
+        for (index, direction) in DIRECTIONS.into_iter().enumerate() {
+            let has_own = counts.own[index] != Version::default();
+            if has_own || counts.others[index] > 0 || !is_loaded {
+                self.note_uncached(direction, hash);
+            }
+            self.has_uncached_own |= has_own && self.defect != Some(Defect::EvictedTotalForgotten);
         }
     }
 }
 
 impl Cached<'_> {
+    /// Returns whether [`Cached::sums`] is known.
+    #[inline]
+    pub fn is_loaded(&self) -> bool {
+        self.cache.slots[self.position].is_loaded()
+    }
+
     /// Returns the exact sums of the increments and of the decrements, including staged ones, if they are known.
     #[inline]
     pub fn sums(&self) -> Option<[u128; 2]> {
-        let slot = &self.cache.slots[self.position as usize];
-        let sum = |index: usize| slot.others[index] + u128::from(slot.own_total(index));
-        slot.is_loaded.then(|| [sum(0), sum(1)])
+        let sums = |counts: &Counts, amounts: [u64; 2]| {
+            let own = |index: usize| counts.own[index].total.saturating_add(amounts[index]);
+            [0, 1].map(|index| counts.others[index] + u128::from(own(index)))
+        };
+        let slot = &self.cache.slots[self.position];
+        slot.is_loaded().then(|| match slot.staged() {
+            Some(index) => sums(
+                &self.cache.staged[index].counts,
+                self.cache.staged[index].amounts,
+            ),
+            None => sums(&slot.counts(), [0; 2]),
+        })
     }
 
-    /// Stages an amount for the next commit, saturating. Returns the total of this process's sub-counter.
+    /// Stages an amount for the next commit, saturating. Returns the total of this process's sub-counter, or 0 if the
+    /// amount is 0.
     #[inline]
     pub fn add(&mut self, direction: Direction, amount: u64) -> u64 {
-        let cache = &mut *self.cache;
-        let slot = &mut cache.slots[self.position as usize];
-        let staged = &mut slot.staged[direction as usize];
-        if *staged == 0 && amount > 0 {
-            cache.staged.push((self.position, direction));
-            cache.staged_bytes += entry_bytes(&slot.path, &cache.writer);
+        if amount == 0 {
+            return 0;
+        }
+        let Self { cache, position } = self;
+        let slot = &cache.slots[*position];
+        let bytes = entry_bytes(slot.path().len(), &cache.writer);
+        let index = slot.staged().unwrap_or(cache.staged.len());
+        if index == cache.staged.len() {
+            cache.staged.push(Staged {
+                position: *position,
+                counts: slot.counts(),
+                amounts: [0; 2],
+            });
+            cache
+                .slots
+                .resize(*position, |slot| slot.set_staged(index as u32));
+        }
+        let Staged {
+            counts, amounts, ..
+        } = &mut cache.staged[index];
+        let staged = &mut amounts[direction as usize];
+        if *staged == 0 {
+            cache.staged_bytes += bytes;
         }
         *staged = staged.saturating_add(amount);
-        slot.own_total(direction as usize)
+        counts.own[direction as usize].total.saturating_add(*staged)
     }
 }
 
-impl Slot {
-    fn own_total(&self, index: usize) -> u64 {
-        self.own[index].total.saturating_add(self.staged[index])
-    }
+fn path_of(slot: &Slot) -> &str {
+    str::from_utf8(slot.path()).expect("a slot is made from text")
 }
 
-fn entry_bytes(path: &str, writer: &str) -> usize {
-    "/STATS/incr//".len() + path.len() + writer.len() + ENTRY_OVERHEAD
+/// Returns the hash of one direction of a counter. Only its low bits differ, so that both share a word of the filter.
+fn directed(direction: Direction, hash: u64) -> u64 {
+    hash ^ (direction as u64 * 0x9e_37_79)
 }
 
-/// The sum of all other generations' sub-counters of a counter, and the version of this generation's.
-type Stored = (u128, Version);
-
-fn scan<T: Table>(table: &T, prefix: &str, writer: &str) -> Result<Stored, T::Error> {
-    let mut others = 0;
-    let mut own = Version::default();
-    table.scan(prefix, &mut |key, version| {
-        match place(prefix, key) {
-            Place::Outside => return ControlFlow::Break(()),
-            Place::Nested => {}
-            Place::Own if key[prefix.len()..] == *writer => own = version,
-            Place::Own => others += u128::from(version.total),
-        }
-        ControlFlow::Continue(())
-    })?;
-    Ok((others, own))
+#[inline]
+fn entry_bytes(path_len: usize, writer: &str) -> usize {
+    "/STATS/incr//".len() + path_len + writer.len() + ENTRY_OVERHEAD
 }

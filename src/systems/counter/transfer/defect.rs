@@ -31,5 +31,9 @@ crate::choices::choices! {
         CompleteBeforeLastPart,
         EvictedTotalForgotten,
         MergeBeforePublication,
+        SweepEndsEarly,
+        StaleDigests,
+        SourcesIgnored,
+        LostSourceIgnored,
     }
 }

@@ -253,6 +253,16 @@ impl Entries {
         parts
     }
 
+    /// Appends a sub-counter whose key `write` appends to a text, and returns that key. It need not be above the others,
+    /// if the entries are [sorted](sorted) before any other use.
+    pub(super) fn push_with(&mut self, version: Version, write: impl FnOnce(&mut String)) -> &str {
+        let start = self.keys.len();
+        write(&mut self.keys);
+        self.ends.push(self.keys.len());
+        self.versions.push(version);
+        &self.keys[start..]
+    }
+
     pub(super) fn key(&self, index: usize) -> &str {
         let start = index.checked_sub(1).map_or(0, |before| self.ends[before]);
         &self.keys[start..self.ends[index]]
@@ -307,24 +317,51 @@ fn has_one_slash(text: &str) -> bool {
 /// Sorts the sub-counters. Of several versions for one key, keeps the greatest.
 impl<K: AsRef<str>> FromIterator<(K, Version)> for Entries {
     fn from_iter<T: IntoIterator<Item = (K, Version)>>(entries: T) -> Self {
-        let entries: Vec<(K, Version)> = entries.into_iter().collect();
-        let borrowed = entries
-            .iter()
-            .map(|(key, version)| (key.as_ref(), *version));
-        sorted(borrowed.collect())
+        let mut unsorted = Self::default();
+        for (key, version) in entries {
+            unsorted.push(key.as_ref(), version);
+        }
+        sorted(unsorted)
     }
 }
 
 /// Sorts entries by key, keeping the greatest version of each key. Not generic, so that the sort is compiled once.
-pub(super) fn sorted(mut entries: Vec<(&str, Version)>) -> Entries {
-    entries.sort_unstable_by(|a, b| a.0.cmp(b.0).then(b.1.cmp(&a.1)));
-    entries.dedup_by_key(|(key, _)| *key);
-    let mut sorted = Entries::with_capacity(
-        entries.len(),
-        entries.iter().map(|(key, _)| key.len()).sum(),
-    );
-    for (key, version) in entries {
-        sorted.push(key, version);
+///
+/// Store keys have long common prefixes. This is therefore a radix sort from the most significant digit on, in which a
+/// digit is seven bytes of the key and their number.
+pub(super) fn sorted(unsorted: Entries) -> Entries {
+    const DIGIT: usize = 7;
+    let mut order: Vec<(u64, usize)> = (0..unsorted.len()).map(|index| (0, index)).collect();
+    // Each group is a part of `order` whose keys are equal up to an offset.
+    let mut groups = vec![(0..order.len(), 0)];
+    while let Some((group, offset)) = groups.pop() {
+        let mut start = group.start;
+        let group = &mut order[group];
+        for (digit, index) in group.iter_mut() {
+            let rest = &unsorted.key(*index).as_bytes()[offset..];
+            let mut bytes = [0; DIGIT + 1];
+            match rest.first_chunk() {
+                Some(chunk) => bytes = *chunk,
+                None => bytes[..rest.len()].copy_from_slice(rest),
+            }
+            bytes[DIGIT] = rest.len().min(DIGIT) as u8;
+            *digit = u64::from_be_bytes(bytes);
+        }
+        group.sort_unstable_by_key(|(digit, _)| *digit);
+        for equal in group.chunk_by(|a, b| a.0 == b.0) {
+            if equal.len() > 1 && usize::from(equal[0].0 as u8) == DIGIT {
+                groups.push((start..start + equal.len(), offset + DIGIT));
+            }
+            start += equal.len();
+        }
+    }
+    let mut sorted = Entries::with_capacity(unsorted.len(), unsorted.keys.len());
+    for (key, version) in order.into_iter().map(|(_, index)| unsorted.get(index)) {
+        if sorted.last_key() != Some(key) {
+            sorted.push(key, version);
+        } else if let Some(last) = sorted.versions.last_mut() {
+            *last = last.join(version);
+        }
     }
     sorted
 }
@@ -366,6 +403,18 @@ pub(super) mod tests {
     }
 
     proptest! {
+        #[test]
+        fn collecting_sorts_like_a_map(keys in prop::collection::vec("(a{6}|a{13}|)[a\\x00é]{0,3}", 0..40)) {
+            let versions = (0..).map(|index| Version { priority: 1, total: index * 31 % 17 });
+            let mut expected = Reference::new();
+            for (key, version) in keys.iter().zip(versions.clone()) {
+                let greatest = expected.entry(key.clone()).or_default();
+                *greatest = version.max(*greatest);
+            }
+            let entries: Entries = keys.iter().zip(versions).collect();
+            prop_assert!(entries.iter().eq(expected.iter().map(|(key, version)| (&**key, *version))));
+        }
+
         #[test]
         fn merge_matches_a_map(ours in reference(), mut theirs in reference(), same_keys in any::<bool>()) {
             if same_keys {

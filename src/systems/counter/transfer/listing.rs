@@ -37,6 +37,26 @@ impl Listing {
         paths.dedup();
         Ok(Self { paths, next })
     }
+
+    /// Returns the number of stored counters. O(entries).
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn count<T: Table>(table: &T, page_len: usize) -> Result<u64, T::Error> {
+        let mut count = 0;
+        // The counters of earlier pages that enclose the cursor. Only these can be listed again.
+        let mut enclosing: Vec<String> = Vec::new();
+        let mut cursor = Some(String::new());
+        while let Some(current) = cursor {
+            let Self { mut paths, next } = Self::read(table, &current, page_len)?;
+            paths.retain(|path| !enclosing.contains(path));
+            count += paths.len() as u64;
+            enclosing.append(&mut paths);
+            enclosing.retain(|path| next.as_ref().is_some_and(|next| next.starts_with(path)));
+            cursor = next;
+        }
+        Ok(count)
+    }
 }
 
 /// Returns the path of a counter from the position of one of its entries.
@@ -99,6 +119,8 @@ mod tests {
         });
         let mut table = Memtable::default();
         table.insert(keys.collect());
+        let paths: BTreeSet<&String> = entries.iter().map(|(_, path, _)| path).collect();
+        assert_eq!(Listing::count(&table, count), Ok(paths.len() as u64));
         let mut pages = Vec::new();
         let mut cursor = Some(String::new());
         while let Some(current) = cursor {

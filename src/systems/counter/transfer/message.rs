@@ -56,16 +56,11 @@ impl RangeDigest {
         indices: std::ops::Range<usize>,
         defect: Option<Defect>,
     ) -> Self {
-        let mut hasher = Xxh3Default::new();
+        let mut digester = Digester::new(defect);
         for (key, version) in indices.clone().map(|index| page.get(index)) {
-            hash(&mut hasher, key, version, defect);
+            digester.add(key, version);
         }
-        Self {
-            first: page.key(indices.start).to_owned(),
-            last: page.key(indices.end - 1).to_owned(),
-            len: indices.len() as u64,
-            digest: hasher.digest128().to_be_bytes(),
-        }
+        digester.finish(page.key(indices.start), page.key(indices.end - 1))
     }
 
     /// Returns whether the entries of `table` in this key range differ from the sender's.
@@ -74,25 +69,52 @@ impl RangeDigest {
         table: &T,
         defect: Option<Defect>,
     ) -> Result<bool, T::Error> {
-        let (mut hasher, mut len) = (Xxh3Default::new(), 0);
+        let mut digester = Digester::new(defect);
         table.scan(&self.first, &mut |key, version| {
-            if key > self.last.as_str() || len > self.len {
+            if key > self.last.as_str() || digester.len > self.len {
                 return ControlFlow::Break(());
             }
-            hash(&mut hasher, key, version, defect);
-            len += 1;
+            digester.add(key, version);
             ControlFlow::Continue(())
         })?;
-        Ok(hasher.digest128().to_be_bytes() != self.digest)
+        Ok(digester.finish("", "").digest != self.digest)
     }
 }
 
-fn hash(hasher: &mut Xxh3Default, key: &str, version: Version, defect: Option<Defect>) {
-    let version = match defect {
-        Some(Defect::DigestOfKeys) => Version::default(),
-        _ => version,
-    };
-    let numbers = [key.len() as u64, version.priority, version.total];
-    hasher.update(numbers.map(u64::to_be_bytes).as_flattened());
-    hasher.update(key.as_bytes());
+/// Computes the digest of ascending entries.
+pub(super) struct Digester {
+    hasher: Xxh3Default,
+    len: u64,
+    defect: Option<Defect>,
+}
+
+impl Digester {
+    pub(super) fn new(defect: Option<Defect>) -> Self {
+        Self {
+            hasher: Xxh3Default::new(),
+            len: 0,
+            defect,
+        }
+    }
+
+    pub(super) fn add(&mut self, key: &str, version: Version) {
+        let version = match self.defect {
+            Some(Defect::DigestOfKeys) => Version::default(),
+            _ => version,
+        };
+        let numbers = [key.len() as u64, version.priority, version.total];
+        self.hasher
+            .update(numbers.map(u64::to_be_bytes).as_flattened());
+        self.hasher.update(key.as_bytes());
+        self.len += 1;
+    }
+
+    pub(super) fn finish(&self, first: &str, last: &str) -> RangeDigest {
+        RangeDigest {
+            first: first.to_owned(),
+            last: last.to_owned(),
+            len: self.len,
+            digest: self.hasher.digest128().to_be_bytes(),
+        }
+    }
 }

@@ -2,12 +2,12 @@
 //! `SharedCounter` run.
 //!
 //! Each sub-counter has one writer and only grows, so replicas join their entries and need no history. A [`Replica`]
-//! compares ranges of its entries with each peer, sends the ranges that differ, and then streams its changes. It keeps
+//! compares ranges of its entries with each peer, sends the ranges that differ, and streams its changes meanwhile. It keeps
 //! a log of blocks only while a peer replicates by blocks.
 //!
 //! Entries stay in a [`Table`] that the driver provides, so memory does not grow with the store. Models:
 //! `counter/transfer`, `counter/relay`, `counter/backups`, `counter/mixed`, `counter/damage`,
-//! `counter/repair`, `counter/reconnect` and `counter/cache`.
+//! `counter/repair`, `counter/reconnect`, `counter/mesh` and `counter/cache`.
 
 mod cache;
 mod defect;
@@ -18,11 +18,15 @@ mod log;
 mod memtable;
 mod message;
 mod ownership;
+mod ranges;
 mod record;
+mod relay;
 mod repair;
 mod replica;
 mod retention;
 mod sender;
+mod slot;
+mod slots;
 mod summary;
 mod table;
 mod withheld;
@@ -38,7 +42,8 @@ pub use retention::Retention;
 pub use table::{Table, Visitor};
 #[doc(hidden)]
 pub use {
-    cache::{Cache, Cached, Capacity, Published},
+    cache::{Cache, Cached, Capacity, Published, Sweep},
+    filter::Filter,
     listing::Listing,
     memtable::Memtable,
     record::{Record, Replay},

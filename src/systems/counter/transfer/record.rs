@@ -3,8 +3,9 @@
 //! A payload is a sequence of items, each a tag byte and its fields. Numbers are varints, and byte strings have a length
 //! prefix. A key is stored as the length of the prefix that it shares with the previous key, and the rest.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
+use foldhash::fast::FixedState;
 use prost::encoding::{decode_varint, encode_varint};
 
 use super::entries::{Entries, Version};
@@ -37,7 +38,7 @@ impl Record {
     /// Adds merged entries.
     pub fn push_entries(&mut self, entries: &Entries) {
         for (key, version) in entries.iter() {
-            self.push_version(ENTRY, key, version);
+            self.push_version(ENTRY, key.as_bytes(), version);
         }
     }
 
@@ -52,7 +53,7 @@ impl Record {
         self.push_bytes(writer.as_bytes());
     }
 
-    pub(super) fn push_own(&mut self, direction: Direction, path: &str, version: Version) {
+    pub(super) fn push_own(&mut self, direction: Direction, path: &[u8], version: Version) {
         let tag = match direction {
             Direction::Incr => INCR,
             Direction::Decr => DECR,
@@ -60,10 +61,10 @@ impl Record {
         self.push_version(tag, path, version);
     }
 
-    fn push_version(&mut self, tag: u8, key: &str, version: Version) {
-        let pairs = self.last_key.iter().zip(key.as_bytes());
+    fn push_version(&mut self, tag: u8, key: &[u8], version: Version) {
+        let pairs = self.last_key.iter().zip(key);
         let shared = pairs.take_while(|(old, new)| old == new).count();
-        let rest = &key.as_bytes()[shared..];
+        let rest = &key[shared..];
         self.last_key.truncate(shared);
         self.last_key.extend(rest);
         self.bytes.push(tag);
@@ -83,7 +84,7 @@ impl Record {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Replay {
     /// The greatest version of each entry.
-    pub entries: BTreeMap<String, Version>,
+    pub entries: HashMap<String, Version, FixedState>,
     /// The arguments of [`Record::push_local`], in order.
     pub local: Vec<Vec<u8>>,
 }
@@ -98,7 +99,8 @@ impl Replay {
         Some(replay)
     }
 
-    fn add(&mut self, mut payload: &[u8]) -> Option<()> {
+    /// Adds the changes of a record. Returns `None` if it is malformed.
+    pub fn add(&mut self, mut payload: &[u8]) -> Option<()> {
         let rest = &mut payload;
         let mut writer = None;
         let mut key = Vec::new();
@@ -180,15 +182,18 @@ mod tests {
         };
         let mut record = Record::default();
         record.push_writer("a/0");
-        record.push_own(Direction::Incr, "key", version);
-        record.push_own(Direction::Decr, "ken", version);
+        record.push_own(Direction::Incr, b"key", version);
+        record.push_own(Direction::Decr, b"ken", version);
         record.push_entries(&Entries::from_iter([("k", version)]));
         record.push_local(b"x");
         let expected = b"\x03\x03a/0\0\0\x03key\x02\xac\x02\x01\x02\x01n\x02\xac\x02\x02\x01\0\x02\xac\x02\x04\x01x";
         assert_eq!(record.bytes(), expected);
         let replay = Replay::decode([record.bytes()]).expect("a valid record");
         let keys = ["/STATS/decr/ken/a/0", "/STATS/incr/key/a/0", "k"];
-        assert!(replay.entries.keys().eq(keys));
+        assert_eq!(
+            Entries::from_iter(replay.entries),
+            keys.map(|key| (key, version)).into_iter().collect()
+        );
     }
 
     #[test]

@@ -7,11 +7,13 @@ use serde::Serialize;
 
 use super::cache::Published;
 use super::defect::Defect;
-use super::entries::{Changes, Entries, Version};
+use super::entries::{Changes, Entries, Version, sorted};
 use super::log::{BlockAddress, BlockHash, Log};
 use super::message::{Message, Reply};
+use super::ranges::CoarseRanges;
+use super::relay::{Report, Writer};
 use super::repair::KeyRange;
-use super::sender::Sender;
+use super::sender::{Context, Sender};
 use super::summary::Summary;
 use super::table::{self, Table};
 use crate::counter::space::{place, push_writer};
@@ -34,6 +36,10 @@ pub struct Config {
     pub page_bytes: usize,
     /// The maximum number of entries that one range digest covers.
     pub range_len: usize,
+    /// The mean number of entries in a coarse range, with which a replica that has a summary begins a pass (CTR-39).
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub coarse_len: u64,
     /// The maximum size, in bytes, of the queue of unsent changes for one peer.
     pub max_pending_bytes: usize,
     /// The size, in bytes, at which a message with changes is full.
@@ -54,6 +60,7 @@ impl Config {
             is_resumed: false,
             page_bytes: 1 << 19,
             range_len: 64,
+            coarse_len: 1024,
             max_pending_bytes: 1 << 20,
             message_bytes: 2 << 20,
             max_depth: 16,
@@ -120,6 +127,11 @@ pub struct Replica<A: BlockAddress> {
     /// The summary of the table, if the driver has supplied it (CTR-37).
     #[serde(skip_serializing_if = "Option::is_none")]
     summary: Option<Summary>,
+    #[serde(skip_serializing_if = "CoarseRanges::is_empty")]
+    coarse: CoarseRanges,
+    /// The last report of each incoming connection that has sent one, and the process that sent it (CTR-40).
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    reports: SortedMap<(Arc<str>, u64), (Incarnation, Report)>,
 }
 
 impl<A: BlockAddress> Replica<A> {
@@ -142,11 +154,13 @@ impl<A: BlockAddress> Replica<A> {
             required: Vec::new(),
             lost: Vec::new(),
             summary: None,
+            coarse: CoarseRanges::default(),
+            reports: SortedMap::new(),
         })
     }
 
-    /// Sets the summary of the table, which the replica then keeps current. Connections that begin later skip their
-    /// first pass if the peer's summary is equal (CTR-37).
+    /// Sets the summary of the table, which the replica then keeps current. A pass then ends at once if the peer's
+    /// summary is equal (CTR-37), and otherwise compares coarse ranges first (CTR-39).
     #[doc(hidden)]
     pub fn set_summary(&mut self, summary: Summary) {
         self.summary = Some(summary);
@@ -247,7 +261,7 @@ impl<A: BlockAddress> Replica<A> {
             summary.apply(published.summary_change);
         }
         let changes = Changes {
-            entries: published.entries,
+            entries: sorted(published.entries),
             increases: Vec::new(),
         };
         let mut update = self.enqueue(changes, None);
@@ -328,6 +342,9 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Queues changes for every peer but `origin`, and returns them as an update without writes.
     fn enqueue(&mut self, changes: Changes, origin: Option<Incarnation>) -> Update<A> {
+        if !self.config.has(Defect::StaleDigests) {
+            self.coarse.invalidate(&changes.entries);
+        }
         let is_relayed = origin.is_none() || !self.config.has(Defect::NoRelay);
         if is_relayed && !changes.entries.is_empty() {
             self.senders.retain(|peer, sender| {
@@ -353,8 +370,12 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Begins a transfer to a peer. Returns `false` if another connection already sends to it.
     pub fn start_sending(&mut self, peer: Incarnation) -> bool {
-        let sender = Sender::new(self.summary.is_some());
-        !self.senders.contains(&peer) && self.senders.insert(peer, sender).is_none()
+        let is_new = !self.senders.contains(&peer);
+        if is_new {
+            self.senders.insert(peer, Sender::new());
+            self.update_sources(peer);
+        }
+        is_new
     }
 
     /// Ends the transfer to a peer, after its connection has ended.
@@ -374,17 +395,62 @@ impl<A: BlockAddress> Replica<A> {
         if self.config.has(Defect::SilentDuringRepair) && self.is_repairing() {
             return Ok(None);
         }
-        let depth = self.depth();
+        let context = Context {
+            depth: self.depth(),
+            report: self.report_for(peer),
+            config: &self.config,
+            summary: self.summary,
+            coarse: &mut self.coarse,
+        };
         let sender = self.senders.get_mut(&peer);
-        sender.map_or(Ok(None), |sender| {
-            sender.next(table, depth, self.summary, &self.config)
+        sender.map_or(Ok(None), |sender| sender.next(table, context))
+    }
+
+    /// Returns the writers from which this replica receives directly, other than `peer` (CTR-40). A replica that has a
+    /// single peer reports nothing, since nobody can relay to it or for it.
+    fn report_for(&self, peer: Incarnation) -> Option<Report> {
+        let has_reported = self.senders.get(&peer)?.has_reported();
+        if self.summary.is_none() || (self.senders.len() < 2 && !has_reported) {
+            return None;
+        }
+        // A writer is a source only after its first pass, so that omissions concern no count from before it connected.
+        let sources = self.reports.iter().filter(|(connection, (origin, _))| {
+            *origin != peer && self.depths.get(*connection).is_some_and(Option::is_some)
+        });
+        Some(Report {
+            writer: self.own_suffix().into(),
+            sources: sources
+                .map(|(_, (_, report))| Arc::clone(&report.writer))
+                .collect(),
         })
+    }
+
+    /// Passes the sources that a peer reports to its sender. A connection that is about to time out may still have an
+    /// older report, so only the sources in all of them count.
+    fn update_sources(&mut self, peer: Incarnation) {
+        let reports = self.reports.values().filter(|(origin, _)| *origin == peer);
+        let reported: Vec<&Vec<Writer>> = reports.map(|(_, report)| &report.sources).collect();
+        let mut writers = reported.first().map_or(Vec::new(), |first| first.to_vec());
+        writers.retain(|writer| reported.iter().all(|sources| sources.contains(writer)));
+        if let Some(sender) = self.senders.get_mut(&peer)
+            && !self.config.has(Defect::SourcesIgnored)
+        {
+            sender.set_sources(&writers, &self.config);
+        }
+    }
+
+    /// Returns whether the queue of some peer is so full that a large publication should wait.
+    #[doc(hidden)]
+    pub fn is_congested(&self) -> bool {
+        self.senders
+            .values()
+            .any(|sender| sender.is_congested(&self.config))
     }
 
     /// Handles a peer's reply to the last message sent to it.
     pub fn replied(&mut self, peer: Incarnation, reply: &Reply) {
         if let Some(sender) = self.senders.get_mut(&peer) {
-            sender.replied(reply, &self.config);
+            sender.replied(reply);
         }
     }
 
@@ -407,7 +473,11 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Forgets an incoming connection that has ended.
     pub fn stop_receiving(&mut self, peer: &str, connection: u64) {
-        self.depths.remove(&(peer.into(), connection));
+        let connection = (peer.into(), connection);
+        self.depths.remove(&connection);
+        if let Some((origin, _)) = self.reports.remove(&connection) {
+            self.update_sources(origin);
+        }
     }
 
     /// Handles a message that arrived on a peer's incoming connection. Returns the update to persist, and the reply.
@@ -423,12 +493,17 @@ impl<A: BlockAddress> Replica<A> {
     ) -> Result<(Update<A>, Reply), T::Error> {
         match message {
             Message::Compare(ranges) => {
+                if let Some(report) = Report::decode(&ranges) {
+                    self.reports
+                        .insert((peer.into(), connection), (origin, report));
+                    self.update_sources(origin);
+                    return Ok((Update::default(), vec![true; ranges.len()]));
+                }
                 let summary = self.summary.map(Summary::range);
-                let differs = ranges.iter().map(|range| {
-                    if Some(range) == summary.as_ref() {
-                        return Ok(false);
-                    }
-                    range.differs(table, self.config.defect)
+                let differs = ranges.iter().map(|range| match &summary {
+                    Some(summary) if range == summary => Ok(false),
+                    Some(_) => self.coarse.differs(range, table, &self.config),
+                    None => range.differs(table, self.config.defect),
                 });
                 Ok((Update::default(), differs.collect::<Result<_, _>>()?))
             }

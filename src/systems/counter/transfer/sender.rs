@@ -1,25 +1,37 @@
 //! The sending side of one connection (CTR-23, CTR-24).
 
-use std::ops::Range;
+use std::collections::VecDeque;
+use std::ops::{ControlFlow, Range};
 
 use serde::Serialize;
 
 use super::defect::Defect;
 use super::entries::Entries;
 use super::message::{Message, RangeDigest};
+use super::ranges::{CoarseRanges, successor};
+use super::relay::{Report, Sources, Writer};
 use super::replica::Config;
 use super::summary::Summary;
-use super::table::{self, Table};
+use super::table::Table;
+
+/// The maximum number of coarse ranges in one message, which bounds the time for which either side reads its table.
+const MAX_COARSE_RANGES: usize = 256;
 
 /// The sending state of one connection. It makes a pass over the table to send the key ranges in which the peer
 /// differs, and sends every later change. One message is in flight at a time, so changes accumulate while the peer is
 /// busy.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+///
+/// A pass narrows the differences down in steps: the summary, coarse ranges, and the fine ranges of a page. A replica
+/// without a summary begins with the last step.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Sender {
-    /// The key at which the current pass over the table continues.
-    cursor: Option<String>,
-    /// Whether a new pass over the table is needed: at the start, and after queued changes were dropped.
+    /// Whether a new pass is needed: at the start, and after changes were dropped or omitted in vain.
     needs_pass: bool,
+    /// The key at which the comparison of coarse ranges continues.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cursor: Option<String>,
+    /// The parts of the table that remain to be compared page by page, in ascending order.
+    spans: VecDeque<Span>,
     /// The page of entries whose digests are in flight. After the reply, only the entries in ranges that differ.
     page: Entries,
     /// The changed entries that are queued for the peer.
@@ -27,138 +39,269 @@ pub(super) struct Sender {
     /// The remaining parts of a queue that was too large for one message, last first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     parts: Vec<Message>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    probe: Option<Probe>,
-    awaits_reply: bool,
+    in_flight: Option<InFlight>,
+    /// Whether the pass goes before the queue. They take turns, so that neither starves the other.
+    is_turn_of_pass: bool,
     /// The depth (hops caught up, CTR-25) that was last reported to the peer.
     reported_depth: Option<u8>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_report: Option<Report>,
+    #[serde(skip_serializing_if = "Sources::is_empty")]
+    sources: Sources,
 }
 
-/// The progress of the comparison of summaries, which precedes the first pass and may replace it (CTR-37).
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-enum Probe {
-    Due,
-    InFlight,
+/// The keys from `first` to `last`, inclusive, or to the end of the table.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
+struct Span {
+    first: String,
+    last: Option<String>,
+}
+
+/// The kind of message that awaits its reply.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+enum InFlight {
+    Summary,
+    CoarseRanges(Vec<Span>),
+    /// The digests of the entries of the page at these indices.
+    Page(Vec<Range<usize>>),
+    Other,
+}
+
+/// The state of the replica that a message may depend on.
+pub(super) struct Context<'a> {
+    pub(super) config: &'a Config,
+    pub(super) depth: u8,
+    pub(super) summary: Option<Summary>,
+    pub(super) coarse: &'a mut CoarseRanges,
+    pub(super) report: Option<Report>,
 }
 
 impl Sender {
-    pub(super) fn new(has_summary: bool) -> Self {
+    pub(super) fn new() -> Self {
         Self {
-            cursor: None,
             needs_pass: true,
-            page: Entries::default(),
-            pending: Entries::default(),
-            parts: Vec::new(),
-            probe: has_summary.then_some(Probe::Due),
-            awaits_reply: false,
-            reported_depth: None,
+            ..Self::default()
         }
     }
 
-    fn is_in_pass(&self) -> bool {
-        self.needs_pass || self.cursor.is_some()
+    fn has_begun_pass(&self) -> bool {
+        let is_comparing = matches!(
+            self.in_flight,
+            Some(InFlight::Summary | InFlight::CoarseRanges(_))
+        );
+        is_comparing || self.cursor.is_some() || !self.spans.is_empty()
     }
 
-    /// Returns whether the peer has acknowledged every entry.
+    fn is_in_pass(&self) -> bool {
+        self.needs_pass || self.has_begun_pass()
+    }
+
+    /// Returns whether the peer has acknowledged every entry that is not left to its sources.
     pub(super) fn is_drained(&self) -> bool {
         let has_queue = !self.page.is_empty() || !self.pending.is_empty() || !self.parts.is_empty();
-        !self.is_in_pass() && !self.awaits_reply && !has_queue
+        !self.is_in_pass() && self.in_flight.is_none() && !has_queue
+    }
+
+    pub(super) fn has_reported(&self) -> bool {
+        self.last_report.is_some()
+    }
+
+    /// Returns whether the queue is more than half full, and its overflow would cost a further pass.
+    pub(super) fn is_congested(&self, config: &Config) -> bool {
+        !self.needs_pass && self.pending.bytes() > config.max_pending_bytes / 2
     }
 
     /// Queues changed entries for the peer. If the queue overflows, drops it and schedules another pass over the table.
     pub(super) fn enqueue(&mut self, changes: &Entries, config: &Config) {
-        let is_skipped = config.has(Defect::ChangesDuringPassDropped) && self.cursor.is_some();
-        // A pass that has not begun will read these changes from the table.
-        if self.needs_pass || is_skipped {
+        // The first pass will read these changes from the table.
+        let has_sent =
+            self.has_begun_pass() || self.reported_depth.is_some() || self.has_reported();
+        let is_new = self.needs_pass && !has_sent;
+        if is_new || (config.has(Defect::ChangesDuringPassDropped) && self.has_begun_pass()) {
             return;
         }
-        self.pending.join(changes);
+        let changes = self.sources.omit(changes);
+        if !changes.is_empty() {
+            self.pending.join(&changes);
+        }
         if self.pending.bytes() > config.max_pending_bytes {
             self.pending = Entries::default();
-            self.needs_pass = !config.has(Defect::OverflowDropped);
+            self.needs_pass |= !config.has(Defect::OverflowDropped);
         }
+    }
+
+    /// Sets the writers from which the peer receives directly (CTR-40).
+    pub(super) fn set_sources(&mut self, writers: &[Writer], config: &Config) {
+        let has_lost_source = self.sources.replace(writers);
+        self.needs_pass |= has_lost_source && !config.has(Defect::LostSourceIgnored);
     }
 
     pub(super) fn next<T: Table>(
         &mut self,
         table: &T,
-        depth: u8,
-        summary: Option<Summary>,
-        config: &Config,
+        mut context: Context<'_>,
     ) -> Result<Option<Message>, T::Error> {
-        if self.awaits_reply {
+        if self.in_flight.is_some() {
             return Ok(None);
         }
-        if let Some(summary) = summary.filter(|_| self.probe == Some(Probe::Due)) {
-            // The summary covers the table as it is now, so later changes must be queued.
-            self.needs_pass = false;
-            self.probe = Some(Probe::InFlight);
-            self.awaits_reply = true;
-            return Ok(Some(Message::Compare(vec![summary.range()])));
+        if let Some(report) = context.report.take()
+            && self.last_report.as_ref() != Some(&report)
+        {
+            self.in_flight = Some(InFlight::Other);
+            return Ok(Some(self.last_report.insert(report).message()));
         }
-        if let Some(part) = self.parts.pop() {
-            self.awaits_reply = true;
-            return Ok(Some(part));
-        }
-        if !self.page.is_empty() {
-            // Changes travel with the pages, so they cannot starve the pass.
-            self.pending.join(&std::mem::take(&mut self.page));
-        } else if self.is_in_pass() {
-            let first = self.cursor.take().unwrap_or_else(|| {
-                self.needs_pass = false;
-                String::new()
-            });
-            (self.page, self.cursor) = table::page(table, &first, config.page_bytes)?;
-            if !self.page.is_empty() {
-                self.awaits_reply = true;
-                let digest = |range| RangeDigest::of(&self.page, range, config.defect);
-                return Ok(Some(Message::Compare(
-                    ranges(&self.page, config).map(digest).collect(),
-                )));
+        let has_priority = self.is_turn_of_pass || self.pending.is_empty();
+        while has_priority && self.parts.is_empty() && self.page.is_empty() && self.is_in_pass() {
+            let ranges = self.continue_pass(table, &mut context)?;
+            if !ranges.is_empty() {
+                self.is_turn_of_pass = false;
+                return Ok(Some(Message::Compare(ranges)));
             }
         }
+        if self.parts.is_empty() {
+            self.split_queue(&context);
+        }
+        self.in_flight = self.parts.last().map(|_| InFlight::Other);
+        Ok(self.parts.pop())
+    }
+
+    /// Takes the next step of the pass, and returns the ranges that are then in flight, if any.
+    fn continue_pass<T: Table>(
+        &mut self,
+        table: &T,
+        context: &mut Context<'_>,
+    ) -> Result<Vec<RangeDigest>, T::Error> {
+        let config = context.config;
+        let (digests, kind) = if !self.spans.is_empty() {
+            let ranges = self.fill_page(table, config)?;
+            let digest =
+                |range: &Range<usize>| RangeDigest::of(&self.page, range.clone(), config.defect);
+            (ranges.iter().map(digest).collect(), InFlight::Page(ranges))
+        } else if self.cursor.is_some() {
+            let digests = self.next_coarse_ranges(table, context)?;
+            let spans = digests.iter().map(|range| Span {
+                first: range.first.clone(),
+                last: Some(range.last.clone()),
+            });
+            let kind = InFlight::CoarseRanges(spans.collect());
+            (digests, kind)
+        } else {
+            self.needs_pass = false;
+            if context.summary.is_none() {
+                self.spans.push_back(Span::default());
+            }
+            (
+                context.summary.map(Summary::range).into_iter().collect(),
+                InFlight::Summary,
+            )
+        };
+        self.in_flight = (!digests.is_empty()).then_some(kind);
+        Ok(digests)
+    }
+
+    fn next_coarse_ranges<T: Table>(
+        &mut self,
+        table: &T,
+        context: &mut Context<'_>,
+    ) -> Result<Vec<RangeDigest>, T::Error> {
+        let mut digests = Vec::new();
+        let mut bytes = 0;
+        while digests.len() < MAX_COARSE_RANGES
+            && let Some(first) = self.cursor.take()
+            && let Some(range) = context.coarse.starting_at(&first, table, context.config)?
+        {
+            self.cursor = Some(successor(&range.last));
+            bytes += range.first.len() + range.last.len();
+            digests.push(range);
+            if bytes >= context.config.page_bytes {
+                break;
+            }
+        }
+        Ok(digests)
+    }
+
+    /// Moves the first entries of the spans into the page, until it is full. Returns the indices of its fine ranges.
+    fn fill_page<T: Table>(
+        &mut self,
+        table: &T,
+        config: &Config,
+    ) -> Result<Vec<Range<usize>>, T::Error> {
+        let mut ranges = Vec::new();
+        while let Some(span) = self.spans.pop_front() {
+            let start = self.page.len();
+            let mut next = None;
+            table.scan(&span.first, &mut |key, version| {
+                if span.last.as_deref().is_some_and(|last| key > last) {
+                    return ControlFlow::Break(());
+                }
+                if !self.page.is_empty() && self.page.bytes() >= config.page_bytes {
+                    next = Some(key.to_owned());
+                    return ControlFlow::Break(());
+                }
+                self.page.push(key, version);
+                ControlFlow::Continue(())
+            })?;
+            // A range that reached into the next span would cover keys that the page lacks.
+            let (end, step) = (self.page.len(), config.range_len.max(1));
+            ranges.extend(
+                (start..end)
+                    .step_by(step)
+                    .map(|first| first..end.min(first.saturating_add(step))),
+            );
+            if let Some(first) = next {
+                self.spans.push_front(Span { first, ..span });
+                break;
+            }
+        }
+        Ok(ranges)
+    }
+
+    /// Turns the queue, the differing entries of the page and a new depth into messages.
+    fn split_queue(&mut self, context: &Context<'_>) {
+        let config = context.config;
+        if !self.page.is_empty() {
+            self.pending.join(&std::mem::take(&mut self.page));
+        }
         let is_current = !self.is_in_pass() || config.has(Defect::CompleteDuringPass);
-        let depth = is_current.then_some(depth);
+        let depth = is_current.then_some(context.depth);
         if self.pending.is_empty() && depth == self.reported_depth {
-            return Ok(None);
+            return;
         }
         self.reported_depth = depth.or(self.reported_depth);
-        self.awaits_reply = true;
+        self.is_turn_of_pass = self.is_in_pass();
         let parts = std::mem::take(&mut self.pending).split(config.message_bytes);
         let parts = parts.into_iter().rev().enumerate().map(|(later, entries)| {
             let depth = depth.filter(|_| later == 0 || config.has(Defect::CompleteBeforeLastPart));
             Message::Merge { entries, depth }
         });
         self.parts = parts.collect();
-        Ok(self.parts.pop())
     }
 
-    /// Handles the reply to the message in flight, keeping the entries of the ranges that differ. A range that the
-    /// reply omits counts as different.
-    pub(super) fn replied(&mut self, differs: &[bool], config: &Config) {
-        self.awaits_reply = false;
-        if self
-            .probe
-            .take_if(|probe| *probe == Probe::InFlight)
-            .is_some()
-        {
-            self.needs_pass |= differs != [false];
-        }
-        let page = std::mem::take(&mut self.page);
-        for (number, range) in ranges(&page, config).enumerate() {
-            if differs.get(number) != Some(&false) {
-                for (key, version) in range.map(|index| page.get(index)) {
-                    self.page.push(key, version);
+    /// Handles the reply to the message in flight, keeping the ranges that differ. A range that the reply omits counts
+    /// as different.
+    pub(super) fn replied(&mut self, differs: &[bool]) {
+        let is_different = |number: usize| differs.get(number) != Some(&false);
+        match self.in_flight.take() {
+            Some(InFlight::Summary) if is_different(0) => self.cursor = Some(String::new()),
+            Some(InFlight::CoarseRanges(spans)) => {
+                let spans = spans.into_iter().enumerate();
+                self.spans.extend(
+                    spans.filter_map(|(number, span)| is_different(number).then_some(span)),
+                );
+            }
+            Some(InFlight::Page(ranges)) => {
+                let page = std::mem::take(&mut self.page);
+                for (_, range) in ranges
+                    .into_iter()
+                    .enumerate()
+                    .filter(|(number, _)| is_different(*number))
+                {
+                    for (key, version) in range.map(|index| page.get(index)) {
+                        self.page.push(key, version);
+                    }
                 }
             }
+            _ => {}
         }
     }
-}
-
-/// Splits the indices of a page into the ranges that are compared.
-fn ranges(page: &Entries, config: &Config) -> impl Iterator<Item = Range<usize>> + use<> {
-    let (len, step) = (page.len(), config.range_len.max(1));
-    (0..len)
-        .step_by(step)
-        .map(move |start| start..len.min(start + step))
 }

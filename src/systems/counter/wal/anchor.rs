@@ -1,7 +1,7 @@
 //! The log's data in the first page of the file: the two copies of the anchor, and the mark.
 //!
 //! The *mark* is the sequence number of a record that was durable. It tells a damaged end of the log from a torn one.
-//! It is written after each record but never synced, so it is exact after a crash of the process, and may be low after
+//! It is written after each sync, without a further one, so it is exact after a crash of the process, and may be low after
 //! a power failure.
 
 use serde::Serialize;

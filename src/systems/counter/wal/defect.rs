@@ -12,5 +12,7 @@ crate::choices::choices! {
         TruncatedWithoutSync,
         OneAnchor,
         AnchorsLeftDifferent,
+        UnsyncedNotFlagged,
+        GapIgnored,
     }
 }

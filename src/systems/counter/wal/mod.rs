@@ -1,4 +1,4 @@
-//! A write-ahead log inside a database file (CTR-34, CTR-35). Model: `counter/log`.
+//! A write-ahead log inside a database file (CTR-34, CTR-35). Models: `counter/log` and `counter/periodic`.
 //!
 //! The file holds the database, then the log's *area*. Two copies of an *anchor* in the unused part of the database's
 //! first page say where one ends and the other begins. When the database grows, the area moves. Once the log is removed,
@@ -94,6 +94,8 @@ pub struct Wal {
     area_len: u64,
     /// The sequence number of the last record.
     last: u64,
+    /// The sequence number of the last record that is known to be durable.
+    durable: u64,
     /// The parts of the area that hold records which the database lacks, in ascending order.
     used: Vec<Extent>,
 }
@@ -146,6 +148,7 @@ impl Wal {
             current_copy,
             area_len,
             last: 0,
+            durable: 0,
             used: Vec::new(),
         }
     }
@@ -173,10 +176,38 @@ impl Wal {
             .sum()
     }
 
-    /// Appends a record, and returns once it is durable.
+    /// Appends a record, and returns once it and all earlier ones are durable.
     pub fn append<F: File>(&mut self, file: &mut F, payload: &[u8]) -> Result<(), F::Error> {
+        if self.config.has(Defect::NoSync) {
+            return self.append_unsynced(file, payload);
+        }
+        if self.unsynced().is_some() {
+            self.append_unsynced(file, payload)?;
+            file.sync()?;
+        } else {
+            let (offset, record) = self.place(file, payload)?;
+            file.write_durably(offset, &record)?;
+        }
+        self.note_synced(file, self.end())
+    }
+
+    /// Appends a record that survives a crash of the process, but a power failure only after a sync.
+    pub fn append_unsynced<F: File>(
+        &mut self,
+        file: &mut F,
+        payload: &[u8],
+    ) -> Result<(), F::Error> {
+        let (offset, record) = self.place(file, payload)?;
+        file.write(offset, &record)
+    }
+
+    /// Encodes the next record and reserves its space. Returns its offset in the file, and the bytes to write there.
+    fn place<F: File>(&mut self, file: &mut F, payload: &[u8]) -> Result<(u64, Vec<u8>), F::Error> {
+        let is_unflagged =
+            self.config.has(Defect::NoSync) || self.config.has(Defect::UnsyncedNotFlagged);
+        let follows_unsynced = self.unsynced().is_some() && !is_unflagged;
         self.last += 1;
-        let mut record = recovery::encode_record(self.id(), self.last, payload);
+        let mut record = recovery::encode_record(self.id(), self.last, follows_unsynced, payload);
         let start = self.allocate(record.len() as u64);
         let end = start + record.len() as u64;
         if end > self.area_len {
@@ -185,15 +216,32 @@ impl Wal {
             record.resize((area_len - start) as usize, 0);
             self.grow(file, area_len)?;
         }
-        let offset = self.anchor.area_start + start;
-        if self.config.has(Defect::NoSync) {
-            return file.write(offset, &record);
+        Ok((self.anchor.area_start + start, record))
+    }
+
+    fn end(&self) -> Checkpoint {
+        Checkpoint {
+            id: self.id(),
+            folded: self.last,
         }
-        file.write_durably(offset, &record)?;
+    }
+
+    /// Returns the end of the log if some records may not be durable. Sync the file, and pass it to
+    /// [`Wal::note_synced`].
+    pub fn unsynced(&self) -> Option<Checkpoint> {
+        (self.durable < self.last).then(|| self.end())
+    }
+
+    /// Records that the log is durable up to `end`. Records may have been appended since it was taken.
+    pub fn note_synced<F: File>(&mut self, file: &mut F, end: Checkpoint) -> Result<(), F::Error> {
+        if end.id != self.id() || end.folded <= self.durable {
+            return Ok(());
+        }
+        self.durable = end.folded;
         if self.config.has(Defect::NoMark) {
             return Ok(());
         }
-        anchor::write_mark(file, &self.config, self.id(), self.last)
+        anchor::write_mark(file, &self.config, self.id(), self.durable)
     }
 
     /// Reserves the first free range of this length, and returns its position in the area.
@@ -237,10 +285,7 @@ impl Wal {
         if self.config.has(Defect::ReusedDuringFold) {
             self.end_fold();
         }
-        Checkpoint {
-            id: self.id(),
-            folded: self.last,
-        }
+        self.end()
     }
 
     /// Frees the space of the folded records. Call it once the fold is durable.

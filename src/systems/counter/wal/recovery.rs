@@ -13,12 +13,26 @@ use super::{Checkpoint, Config, Defect, File, Wal, anchor};
 const NUMBER_SIZE: usize = size_of::<u64>();
 const HEADER_SIZE: usize = 3 * NUMBER_SIZE;
 
+/// The flag in a sequence number which says that the previous record may not have been durable. A power failure can
+/// then keep this record and lose that one.
+const FOLLOWS_UNSYNCED: u64 = 1 << 63;
+
 /// The number of bytes at the end of a file that are searched for records if both anchors are missing.
 const UNANCHORED_BYTES: u64 = 256 << 20;
 
-pub(super) fn encode_record(id: u64, sequence: u64, payload: &[u8]) -> Vec<u8> {
+pub(super) fn encode_record(
+    id: u64,
+    sequence: u64,
+    follows_unsynced: bool,
+    payload: &[u8],
+) -> Vec<u8> {
     let mut record = Vec::with_capacity(HEADER_SIZE + payload.len() + NUMBER_SIZE);
-    let header = [id, sequence, payload.len() as u64];
+    let flag = if follows_unsynced {
+        FOLLOWS_UNSYNCED
+    } else {
+        0
+    };
+    let header = [id, sequence | flag, payload.len() as u64];
     record.extend(header.map(u64::to_le_bytes).as_flattened());
     record.extend(payload);
     record.extend(xxh3_64(&record).to_le_bytes());
@@ -41,9 +55,11 @@ fn decode_payload<'a>(bytes: &'a [u8], config: &Config) -> Option<&'a [u8]> {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Recovered {
     checkpoint: Checkpoint,
+    /// The contents of `area`.
+    bytes: Vec<u8>,
     /// The payloads of the intact records by sequence number, including folded ones that were not yet overwritten.
-    records: BTreeMap<u64, Vec<u8>>,
-    /// The sequence number of the last record that is known to have been durable.
+    records: BTreeMap<u64, Range<usize>>,
+    /// The sequence number of the last record that counts: it was durable, or follows such a one without a gap.
     last: u64,
     torn: Option<Range<u64>>,
     /// The part of the file that was searched.
@@ -66,27 +82,39 @@ impl Recovered {
         let id = checkpoint.id.to_le_bytes();
         let mut records = BTreeMap::new();
         let mut broken = BTreeMap::new();
+        let mut last = checkpoint
+            .folded
+            .max(anchor::read_mark(file, &config, checkpoint.id)?);
         let mut offset = 0;
         while let Some(skipped) = bytes[offset..]
             .windows(id.len())
             .position(|found| found == id)
         {
             offset += skipped;
-            let sequence = number(&bytes, offset + NUMBER_SIZE).unwrap_or_default();
+            let flagged = number(&bytes, offset + NUMBER_SIZE).unwrap_or_default();
+            let sequence = flagged & !FOLLOWS_UNSYNCED;
             if let Some(payload) = decode_payload(&bytes[offset..], &config) {
-                records.insert(sequence, payload.to_vec());
-                offset += HEADER_SIZE + payload.len();
+                let start = offset + HEADER_SIZE;
+                offset = start + payload.len();
+                records.insert(sequence, start..offset);
+                if flagged == sequence {
+                    last = last.max(sequence);
+                }
             } else {
                 let start = area.start + offset as u64;
                 broken.insert(sequence, start..start + HEADER_SIZE as u64);
                 offset += 1;
             }
         }
-        let found = records.keys().next_back().copied().unwrap_or_default();
-        let marked = anchor::read_mark(file, &config, checkpoint.id)?;
-        let last = checkpoint.folded.max(found).max(marked);
+        // Later records may include the counts of a missing one, and would restore only a part of its commit.
+        let end = records.keys().next_back().copied().unwrap_or_default();
+        while last < end && (records.contains_key(&(last + 1)) || config.has(Defect::GapIgnored)) {
+            last += 1;
+            records.entry(last).or_default();
+        }
         Ok(Self {
             checkpoint,
+            bytes,
             records,
             last,
             torn: broken.remove(&last.saturating_add(1)),
@@ -97,14 +125,17 @@ impl Recovered {
 
     /// Returns the payloads of all intact records, in order. The first ones may be folded, and have gaps.
     pub fn all(&self) -> impl Iterator<Item = &[u8]> {
-        self.records.values().map(Vec::as_slice)
+        self.records
+            .values()
+            .map(|payload| &self.bytes[payload.clone()])
     }
 
     /// Returns the payloads of the intact records that the database lacks, in order.
     pub fn unfolded(&self) -> impl Iterator<Item = &[u8]> {
         let records = self.records.iter();
-        let unfolded = records.filter(|(sequence, _)| **sequence > self.checkpoint.folded);
-        unfolded.map(|(_, payload)| payload.as_slice())
+        let unfolded = records
+            .filter(|(sequence, _)| self.checkpoint.folded < **sequence && **sequence <= self.last);
+        unfolded.map(|(_, payload)| &self.bytes[payload.clone()])
     }
 
     /// Returns the number of records that were durable, but are neither folded nor intact. A crash alone leaves none.
