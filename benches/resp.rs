@@ -1,10 +1,15 @@
-//! Loads a counter node and Valkey with `valkey-benchmark`, and measures how the node's cost depends on its keys.
+//! Loads a counter node and Valkey with `valkey-benchmark`, and measures how the node's cost depends on its keys and its
+//! peers.
 //!
-//! Needs Linux, and `valkey-server` and `valkey-benchmark` in PATH. The arguments `load`, `keys` and `memory` select
-//! parts. Both servers sync before they reply. The sums of all counters are checked after each measurement.
+//! Needs Linux, and `valkey-server` and `valkey-benchmark` in PATH. Arguments select among the [`PARTS`]. The sums of all
+//! counters are checked after each measurement.
 
 #[path = "resp/server.rs"]
 mod server;
+#[path = "resp/sizes.rs"]
+mod sizes;
+#[path = "resp/traffic.rs"]
+mod traffic;
 
 use std::env;
 use std::process::{Command, ExitCode};
@@ -23,6 +28,25 @@ const RUNS: u64 = 5;
 
 const MIB: u64 = 1 << 20;
 
+const PARTS: [(&str, fn()); 7] = [
+    ("load", load),
+    ("million", || {
+        sizes::within_cache(1_000_000, 1_000_000, "256MiB")
+    }),
+    ("tenfold", || {
+        sizes::within_cache(10_000_000, 5_000_000, "1280MiB")
+    }),
+    ("skew", sizes::beyond_cache),
+    ("traffic", || {
+        traffic::mesh::<3>();
+        traffic::mesh::<5>();
+        traffic::mesh::<7>();
+        traffic::reconciliation(1_000_000);
+    }),
+    ("keys", keys),
+    ("memory", memory),
+];
+
 fn main() -> ExitCode {
     let mut arguments = Vec::from_iter(env::args().skip(1));
     if arguments.first().is_some_and(|first| first == "counter") {
@@ -36,7 +60,7 @@ fn main() -> ExitCode {
         println!("nothing is measured: valkey-server and valkey-benchmark must be in PATH");
         return ExitCode::SUCCESS;
     }
-    for (name, part) in [("load", load as fn()), ("keys", keys), ("memory", memory)] {
+    for (name, part) in PARTS {
         if arguments.is_empty() || arguments.iter().any(|argument| argument == name) {
             part();
         }
@@ -97,6 +121,25 @@ struct Measured {
     /// Microseconds per increment.
     cpu: f64,
     bytes: f64,
+    /// The peak of the resident memory, in bytes.
+    memory: f64,
+}
+
+impl Measured {
+    /// Returns the cells of a table for all but the memory, each with its ratio to the baseline's.
+    fn cells(&self, baseline: &Self) -> String {
+        let cell = |field: fn(&Self) -> f64, decimals: usize| {
+            let value = field(self);
+            format!("{value:.decimals$} ({:.2})", value / field(baseline))
+        };
+        let cells = [
+            cell(|measured| measured.rate, 0),
+            cell(|measured| measured.cpu, 2),
+            cell(|measured| measured.p99, 2),
+            cell(|measured| measured.bytes, 1),
+        ];
+        cells.join(" | ")
+    }
 }
 
 /// Prints the table of the node's results, each as a ratio to Valkey's.
@@ -113,38 +156,32 @@ fn load() {
     ];
     for (clients, pipeline, requests) in shapes {
         for keys in [1, 1_000, 100_000] {
-            let [ours, valkey, replicated] = compare(Load {
+            let load = Load {
                 clients,
                 pipeline,
                 keys,
                 requests,
-            });
-            let cell = |field: fn(&Measured) -> f64, decimals: usize| {
-                let value = field(&ours);
-                format!("{value:.decimals$} ({:.2})", value / field(&valkey))
             };
+            let [loaded, peers @ ..] = Server::cluster::<3>(&[]);
+            let [alone] = Server::cluster(&[]);
+            let servers = [alone, Server::valkey("always"), loaded];
+            let [ours, valkey, replicated] = compare(load, servers, &peers);
             println!(
-                "| {clients} | {pipeline} | {keys} | {} | {} | {} | {} | {:.2} |",
-                cell(|measured| measured.rate, 0),
-                cell(|measured| measured.cpu, 2),
-                cell(|measured| measured.p99, 2),
-                cell(|measured| measured.bytes, 1),
+                "| {clients} | {pipeline} | {keys} | {} | {:.2} |",
+                ours.cells(&valkey),
                 replicated.cpu / ours.cpu,
             );
         }
     }
 }
 
-/// Loads a node, Valkey, and a node with two peers in turn.
+/// Loads the servers in turn. The last one may have `peers`.
 ///
 /// Rates and latencies are medians of the runs. CPU time and bytes are totals from the first request to the exit, so
 /// they include all background work, and the fold of the node's last records.
-fn compare(load: Load) -> [Measured; 3] {
-    let [loaded, peers @ ..] = Server::cluster::<3>();
-    let [alone] = Server::cluster();
-    let servers = [alone, Server::valkey(), loaded];
+fn compare<const N: usize>(load: Load, servers: [Server; N], peers: &[Server]) -> [Measured; N] {
     let before = servers.each_ref().map(Server::usage);
-    let mut runs: [Vec<[f64; 2]>; 3] = Default::default();
+    let mut runs = [const { Vec::new() }; N];
     for _ in 0..RUNS {
         for (server, runs) in servers.iter().zip(&mut runs) {
             runs.push(load.run(server));
@@ -152,13 +189,17 @@ fn compare(load: Load) -> [Measured; 3] {
         // The peers must not compete with the next run for the cores.
         peers.iter().for_each(Server::await_idle);
     }
-    let sum = peers.each_ref().map(|peer| load.check(peer));
+    let sums: Vec<u64> = peers.iter().map(|peer| load.check(peer)).collect();
     let mut results = servers.into_iter().zip(before).zip(runs);
     std::array::from_fn(|index| {
-        let ((server, before), runs) = results.next().expect("three servers");
+        let ((server, before), runs) = results.next().expect("a result for each server");
+        let memory = server.peak_memory() as f64;
         let loaded = server.usage() - before;
         let increments = load.check(&server);
-        assert!(index < 2 || sum == [increments; 2], "the peers agree");
+        assert!(
+            index < N - 1 || sums.iter().all(|sum| *sum == increments),
+            "the peers agree"
+        );
         let checked = server.usage();
         let Usage { seconds, bytes } = loaded + (server.stop() - checked);
         let middle = |field: usize| median(runs.iter().map(|run| run[field]).collect());
@@ -167,6 +208,7 @@ fn compare(load: Load) -> [Measured; 3] {
             p99: middle(1).expect("there are runs"),
             cpu: 1e6 * seconds / increments as f64,
             bytes: bytes / increments as f64,
+            memory,
         }
     })
 }
@@ -181,7 +223,7 @@ fn keys() {
     };
     let sizes = [1_000_000, 1_000];
     let nodes = sizes.map(|keys| {
-        let [node] = Server::cluster();
+        let [node] = Server::cluster(&[]);
         node.count(0..keys);
         node.await_idle();
         node
@@ -199,9 +241,10 @@ fn keys() {
         many / few
     );
     for (node, keys) in nodes.iter().zip(sizes) {
-        let mut peer = Server::peer_of(node);
+        let mut peer = Server::peer_at(node.listen_address());
         let first = peer.await_complete();
-        peer.restart();
+        peer.terminate();
+        peer.start_again();
         let again = peer.await_complete();
         assert_eq!(peer.client().sum((1..keys).map(key)), keys - 1);
         println!(
@@ -213,7 +256,7 @@ fn keys() {
 /// Counts ten million keys, then reads them and as many absent ones.
 fn memory() {
     const KEYS: u64 = 10_000_000;
-    let [node] = Server::cluster();
+    let [node] = Server::cluster(&[]);
     let phase = |name: &str, run: &dyn Fn()| {
         let begun = Instant::now();
         run();

@@ -1,7 +1,7 @@
 //! Measures the cost of counting as the counter grows.
 
-use concord::systems::counter::shell::Live;
-use concord::systems::counter::transfer::{Entries, Version};
+use concord_systems::counter::shell::Live;
+use concord_systems::counter::transfer::{Entries, Version};
 use criterion::{BatchSize, BenchmarkId};
 
 use super::Criterion;

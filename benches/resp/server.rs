@@ -9,6 +9,8 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use common::resp::{Client, durable_server, encode};
+use common::served::scrape;
+use serde_json::json;
 use tempfile::TempDir;
 
 /// Returns the name that `valkey-benchmark` gives the key with this number.
@@ -50,8 +52,9 @@ pub(crate) struct Server {
     command: Command,
     child: Child,
     address: String,
-    /// The argument of `--peer` that names this node.
-    as_peer: String,
+    /// The addresses of a node for its peers and for its metrics.
+    listen: String,
+    metrics: String,
     _folder: TempDir,
 }
 
@@ -64,13 +67,15 @@ fn free_addresses(count: usize) -> Vec<String> {
 }
 
 impl Server {
-    /// Starts nodes that all replicate with each other.
-    pub(crate) fn cluster<const N: usize>() -> [Self; N] {
-        let addresses = free_addresses(2 * N);
-        let as_peer = |index: usize| format!("n{index}={}", addresses[index]);
+    /// Starts nodes with these flags that all replicate with each other.
+    pub(crate) fn cluster<const N: usize>(flags: &[&str]) -> [Self; N] {
+        let addresses = free_addresses(3 * N);
+        let as_peer = |index: usize| format!("n{index}={}", addresses[3 * index]);
         let nodes = std::array::from_fn(|index| {
-            let peers = (0..N).filter(|other| *other != index).map(as_peer);
-            Self::node(as_peer(index), &addresses[N + index], peers)
+            let peers = (0..N).filter(|other| *other != index);
+            let peers = peers.map(|other| format!("--peer={}", as_peer(other)));
+            let flags = peers.chain(flags.iter().map(|flag| (*flag).to_owned()));
+            Self::node(&format!("n{index}"), &addresses[3 * index..], flags)
         });
         for node in &nodes {
             node.await_complete();
@@ -78,32 +83,40 @@ impl Server {
         nodes
     }
 
-    /// Starts a node that replicates with `other`.
-    pub(crate) fn peer_of(other: &Self) -> Self {
-        let addresses = free_addresses(2);
-        let as_peer = format!("peer={}", addresses[0]);
-        Self::node(as_peer, &addresses[1], [other.as_peer.clone()])
+    /// Starts a node that replicates with the only node of a cluster, which it reaches at this address.
+    pub(crate) fn peer_at(address: &str) -> Self {
+        Self::node("peer", &free_addresses(3), [format!("--peer=n0={address}")])
     }
 
-    fn node(as_peer: String, address: &str, peers: impl IntoIterator<Item = String>) -> Self {
-        let (name, listen) = as_peer.split_once('=').expect("a name and an address");
+    /// Starts a node that serves peers, clients and metrics at the first three addresses.
+    fn node(name: &str, addresses: &[String], flags: impl IntoIterator<Item = String>) -> Self {
         let mut command = Command::new(env::current_exe().expect("a bench has a program"));
         command.args(["counter", "node", "--store", "store", "--name", name]);
-        command.args(["--listen", listen, "--resp", address]);
-        command.args(peers.into_iter().map(|peer| format!("--peer={peer}")));
-        Self::start(command, address, as_peer)
+        command.args([
+            "--listen",
+            &addresses[0],
+            "--resp",
+            &addresses[1],
+            "--metrics",
+            &addresses[2],
+        ]);
+        command.args(flags);
+        let mut node = Self::start(command, &addresses[1]);
+        node.listen.clone_from(&addresses[0]);
+        node.metrics.clone_from(&addresses[2]);
+        node
     }
 
-    /// Starts Valkey, with a sync before every reply.
-    pub(crate) fn valkey() -> Self {
+    /// Starts Valkey with this value of `appendfsync`.
+    pub(crate) fn valkey(sync: &str) -> Self {
         let address = &free_addresses(1)[0];
         let (host, port) = address.split_once(':').expect("a host and a port");
         let mut command = durable_server("valkey-server");
-        command.args(["--bind", host, "--port", port]);
-        Self::start(command, address, String::new())
+        command.args(["--bind", host, "--port", port, "--appendfsync", sync]);
+        Self::start(command, address)
     }
 
-    fn start(mut command: Command, address: &str, as_peer: String) -> Self {
+    fn start(mut command: Command, address: &str) -> Self {
         // The usual folder for temporary files may be in memory.
         let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder");
         command.current_dir(&folder).stdin(Stdio::null());
@@ -112,7 +125,8 @@ impl Server {
             child: command.spawn().expect("the program starts"),
             command,
             address: address.to_owned(),
-            as_peer,
+            listen: String::new(),
+            metrics: String::new(),
             _folder: folder,
         };
         server.await_ready();
@@ -124,9 +138,8 @@ impl Server {
         assert_eq!(self.client().words("PING"), "PONG");
     }
 
-    /// Stops the server gracefully, and starts it again.
-    pub(crate) fn restart(&mut self) {
-        self.terminate();
+    /// Starts a server that was terminated.
+    pub(crate) fn start_again(&mut self) {
         self.child.wait().expect("it is a child");
         self.child = self.command.spawn().expect("the program starts");
         self.await_ready();
@@ -138,8 +151,8 @@ impl Server {
         self.usage()
     }
 
-    /// Returns once the process has exited. Until it is reaped, its statistics stay readable.
-    fn terminate(&self) {
+    /// Stops the server gracefully. Until its process is reaped, its statistics stay readable.
+    pub(crate) fn terminate(&self) {
         let id = self.child.id().to_string();
         let killed = Command::new("kill").arg(id).status();
         assert!(killed.expect("the program exists").success());
@@ -148,6 +161,21 @@ impl Server {
 
     pub(crate) fn port(&self) -> &str {
         self.address.split_once(':').expect("a host and a port").1
+    }
+
+    pub(crate) fn listen_address(&self) -> &str {
+        &self.listen
+    }
+
+    /// Returns the number of entries that a node has sent to its peers.
+    pub(crate) fn entries_sent(&self) -> u64 {
+        let metrics = scrape(&json!({ "metrics": self.metrics }));
+        let mut lines = metrics.lines();
+        let value = lines
+            .find_map(|line| line.strip_prefix("concord_counter_entries_total{outcome=\"sent\"} "));
+        value
+            .and_then(|value| value.parse().ok())
+            .expect("the metric exists")
     }
 
     pub(crate) fn client(&self) -> Client {

@@ -1,14 +1,13 @@
-//! Benchmarks the in-memory counts of the counter that nodes run, and trace replay. The benches `node` and `commit` time
-//! merges and durable commits.
+//! Compares the counter's in-memory counts with other libraries, and benchmarks trace replay. The bench `counter` has
+//! the hot paths of a node.
 
 #[path = "common/mod.rs"]
 mod common;
-#[path = "counter/goals.rs"]
+#[path = "counter_goals/goals.rs"]
 mod goals;
 #[path = "common/groups.rs"]
+#[allow(dead_code, reason = "each bench takes what it needs")]
 mod groups;
-#[path = "counter/growth.rs"]
-mod growth;
 
 use std::io::Cursor;
 
@@ -50,7 +49,7 @@ fn replays(criterion: &mut Criterion) {
 criterion_group! {
     name = benches;
     config = criterion::Criterion::default().with_measurement(CpuTime(ClockId::ThreadCPUTime));
-    targets = growth::grown, replays
+    targets = replays
 }
 
 fn main() {
