@@ -9,9 +9,9 @@ use mio::net::TcpStream;
 use rustls::ServerConnection;
 use socket2::{SockRef, TcpKeepalive};
 
-use super::Perform;
 use super::reply::Replies;
-use super::request::{self, Parsed};
+use super::request::{self, Parsed, ProtocolError};
+use super::{Perform, Session};
 
 /// The size of the unsent replies at which a connection's requests wait.
 const MAX_UNSENT_BYTES: usize = 1 << 20;
@@ -58,7 +58,7 @@ pub(super) struct Connection<S> {
     pub(super) counted_bytes: usize,
 }
 
-impl<S: Default> Connection<S> {
+impl<S: Session> Connection<S> {
     pub(super) fn new(socket: TcpStream, tls: Option<ServerConnection>) -> io::Result<Self> {
         socket.set_nodelay(true)?;
         // A client whose machine has vanished must not keep its place.
@@ -111,7 +111,13 @@ impl<S: Default> Connection<S> {
     }
 
     pub(super) fn buffered_bytes(&self) -> usize {
-        self.input.capacity() + self.replies.bytes.capacity()
+        self.input.capacity() + self.replies.bytes.capacity() + self.session.buffered_bytes()
+    }
+
+    /// Frees the spare capacity of the buffers.
+    pub(super) fn shrink(&mut self) {
+        self.input.shrink_to_fit();
+        self.replies.bytes.shrink_to_fit();
     }
 
     /// Counts one tick, and returns whether the connection has timed out.
@@ -142,6 +148,7 @@ impl<S: Default> Connection<S> {
         }
         if self.phase != Phase::Open {
             self.input = Vec::new();
+            self.session = S::default();
         }
         self.replies.bytes.len() - self.round.0
     }
@@ -188,14 +195,23 @@ impl<S: Default> Connection<S> {
         while self.replies.bytes.len() < MAX_UNSENT_BYTES && !self.replies.is_last {
             match request::parse(rest, &mut arguments) {
                 Ok(Parsed::Complete(len)) => rest = &rest[len..],
+                Ok(Parsed::Quoted(len)) => {
+                    match request::unquote(&rest[..len]) {
+                        Ok(words) => {
+                            let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
+                            perform(&mut self.session, &words, &mut self.replies);
+                        }
+                        Err(error) => reject(error, &mut self.replies),
+                    }
+                    rest = &rest[len..];
+                    self.round.1 += 1;
+                }
                 Ok(Parsed::Needs(len)) => {
                     self.needed_bytes = len;
                     break;
                 }
                 Err(error) => {
-                    self.replies
-                        .error(format_args!("ERR Protocol error: {error}"));
-                    self.replies.close();
+                    reject(error, &mut self.replies);
                     self.round.1 += 1;
                     break;
                 }
@@ -217,6 +233,9 @@ impl<S: Default> Connection<S> {
         let (start, count) = self.round;
         self.replies.bytes.truncate(start);
         (0..count).for_each(|_| self.replies.error(message));
+        if count > 0 {
+            self.session.fail();
+        }
     }
 
     /// Sends as much as the socket takes.
@@ -267,6 +286,15 @@ impl<S: Default> Connection<S> {
             *sent += written;
         }
     }
+}
+
+/// Replies with a protocol error, and closes the connection.
+fn reject(error: ProtocolError, replies: &mut Replies) {
+    // Each character of the message stands for one byte, because it may quote a byte of the request.
+    let message = format!("ERR Protocol error: {error}");
+    let bytes: Vec<u8> = message.chars().map(|character| character as u8).collect();
+    replies.raw_error(&bytes);
+    replies.close();
 }
 
 /// Frees a large buffer once it is empty.

@@ -30,11 +30,12 @@ const TICK: Duration = Duration::from_secs(1);
 /// The maximum number of bytes that one round reads from a connection.
 const READ_BYTES: usize = 64 << 10;
 
-/// The size of the replies at which a round ends.
+/// The size of the replies, or the growth of the buffers, at which a round ends.
 const ROUND_BYTES: usize = 4 << 20;
 
-/// The maximum size of all buffers between rounds. Above it, the clients with the largest are disconnected.
-const MAX_BUFFERED_BYTES: usize = 24 << 20;
+/// The maximum size of all buffers between rounds. Above it, the buffers lose their spare capacity. If that is not
+/// enough, the clients with the largest are disconnected.
+pub const MAX_BUFFERED_BYTES: usize = 24 << 20;
 
 /// The number of connections above the maximum that stay open until they have read their refusal.
 const MAX_REFUSED: usize = 32;
@@ -42,7 +43,16 @@ const MAX_REFUSED: usize = 32;
 /// Performs a request, given its connection's session and its arguments, and writes exactly one reply.
 pub type Perform<'a, S> = dyn FnMut(&mut S, &[&[u8]], &mut Replies) + 'a;
 
-/// A listening socket and its connections. `S` is the caller's state for each connection.
+/// The caller's state for one connection.
+pub trait Session: Default {
+    /// Returns the memory that the session holds for requests. It counts towards [`MAX_BUFFERED_BYTES`].
+    fn buffered_bytes(&self) -> usize;
+
+    /// Notes that the replies of this round were [replaced](Server::fail) with errors.
+    fn fail(&mut self);
+}
+
+/// A listening socket and its connections.
 #[derive(Debug)]
 pub struct Server<S> {
     poll: Poll,
@@ -62,7 +72,7 @@ pub struct Server<S> {
     scratch: Vec<u8>,
 }
 
-impl<S: Default> Server<S> {
+impl<S: Session> Server<S> {
     /// Listens on `address`. With an `identity`, clients must use TLS and present a certificate of its root.
     ///
     /// # Errors
@@ -182,7 +192,11 @@ impl<S: Default> Server<S> {
             && let Some(token) = self.ready.pop_front()
         {
             if let Some(connection) = &mut self.connections[token] {
-                bytes += connection.serve(&mut self.scratch, perform);
+                let replied = connection.serve(&mut self.scratch, perform);
+                let grown = connection
+                    .buffered_bytes()
+                    .saturating_sub(connection.counted_bytes);
+                bytes += replied.max(grown);
                 self.served.push(token);
             }
         }
@@ -217,6 +231,20 @@ impl<S: Default> Server<S> {
             }
         }
         self.served = served;
+        if self.buffered_bytes > MAX_BUFFERED_BYTES {
+            self.reclaim();
+        }
+    }
+
+    /// Brings the buffers back within their maximum.
+    fn reclaim(&mut self) {
+        // Spare capacity goes first, so that no client is disconnected for the buffers of its earlier requests.
+        self.buffered_bytes = 0;
+        for connection in self.connections.iter_mut().flatten() {
+            connection.shrink();
+            connection.counted_bytes = connection.buffered_bytes();
+            self.buffered_bytes += connection.counted_bytes;
+        }
         while self.buffered_bytes > MAX_BUFFERED_BYTES {
             let open = self.connections.iter().enumerate();
             let sizes =

@@ -19,8 +19,17 @@ impl Replies {
 
     /// Writes an error. Its first word is its code.
     pub fn error(&mut self, message: impl Display) {
-        let message = message.to_string().replace(['\r', '\n'], " ");
-        self.line(b'-', message.as_bytes());
+        self.raw_error(message.to_string().as_bytes());
+    }
+
+    /// Writes an error that need not be UTF-8. Line breaks become spaces.
+    pub fn raw_error(&mut self, message: &[u8]) {
+        self.bytes.push(b'-');
+        for byte in message {
+            let is_break = matches!(byte, b'\r' | b'\n');
+            self.bytes.push(if is_break { b' ' } else { *byte });
+        }
+        self.bytes.extend_from_slice(b"\r\n");
     }
 
     /// Writes an integer. One above the protocol's maximum of 2^63 - 1 becomes a string of its digits.
@@ -46,6 +55,18 @@ impl Replies {
         self.bytes.extend_from_slice(b"\r\n");
     }
 
+    /// Writes text for people: a verbatim string in RESP3, and otherwise a bulk string.
+    pub fn text(&mut self, text: &str) {
+        if self.is_resp3 {
+            let text = format!("txt:{text}");
+            self.header(b'=', text.len() as u64);
+            self.bytes.extend_from_slice(text.as_bytes());
+            self.bytes.extend_from_slice(b"\r\n");
+        } else {
+            self.bulk(text);
+        }
+    }
+
     /// Writes the missing value.
     pub fn null(&mut self) {
         if self.is_resp3 {
@@ -67,6 +88,11 @@ impl Replies {
         } else {
             self.array(2 * len);
         }
+    }
+
+    /// Returns the size of the replies that are not sent yet.
+    pub fn unsent_bytes(&self) -> usize {
+        self.bytes.len()
     }
 
     /// Closes the connection after the replies so far.

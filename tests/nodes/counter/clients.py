@@ -78,9 +78,20 @@ class Clients(unittest.TestCase):
         self.assertEqual(pipeline.execute(), [1] * 500 + [2] * 500)
         self.assertCountEqual(client.scan_iter(), keys)
         self.assertCountEqual(client.scan_iter("key:4?", count=7), keys[40:50])
-        with self.assertRaisesRegex(redis.ResponseError, "transactions are not supported"):
-            client.pipeline().incr(keys[0]).execute()
-        self.assertEqual(client.get(keys[0]), b"2")
+        self.assertEqual([client.dbsize(), client.exists(keys[0], "absent")], [500, 1])
+
+    def test_redis_py_default_pipeline_is_a_transaction(self) -> None:
+        self.start()
+        client = self.connect()
+        pipeline = client.pipeline()
+        for number in range(100_000):
+            pipeline.incr(f"key:{number % 2}")
+        self.assertEqual(pipeline.execute(), [1 + number // 2 for number in range(100_000)])
+        with self.assertRaisesRegex(redis.ResponseError, "unknown command 'SET'"):
+            client.pipeline().incr("key:0").set("other", 1).execute()
+        with self.assertRaisesRegex(redis.ResponseError, "WATCH is not supported"):
+            client.transaction(lambda watching: watching.incr("key:0"), "key:0")
+        self.assertEqual(client.get("key:0"), b"50000")
 
     def test_cli_counts_scans_and_pipes(self) -> None:
         self.start()

@@ -1,10 +1,11 @@
-//! A node's socket for Redis clients. `clients.py` tests it with redis-py and Valkey's programs.
+//! A node's socket for Redis clients. `clients.py` tests it with redis-py and Valkey's programs, and
+//! `differential.py` compares its replies with those of Valkey.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
 use std::fs;
 use std::io::{self, Write as _};
-use std::net::Shutdown;
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -111,7 +112,7 @@ fn refused_commands_change_nothing_and_keep_the_connection() {
     let mut client = served.client();
     for (request, error) in [
         ("SET a 1", "unknown command 'SET'"),
-        ("FLUSH\r\nALL", "unknown command 'FLUSH\\r\\nALL'"),
+        ("FLUSH\r\nALL", "unknown command 'FLUSH  ALL'"),
         ("INCR", "wrong number of arguments for 'incr'"),
         ("INCR a b", "wrong number of arguments"),
         ("INCRBY a 1.5", "not an integer"),
@@ -124,9 +125,7 @@ fn refused_commands_change_nothing_and_keep_the_connection() {
         ("CONFIG SET save x", "unknown subcommand 'SET'"),
         ("SCAN 12", "invalid cursor"),
         ("SCAN 0 COUNT 0", "syntax error"),
-        ("MULTI", "transactions are not supported"),
-        ("INCR a", "transactions are not supported"),
-        ("EXEC", "transactions are not supported"),
+        ("EXEC", "EXEC without MULTI"),
     ] {
         assert_error(&client.words(request), error);
     }
@@ -272,6 +271,233 @@ fn clients_with_the_largest_buffers_are_disconnected_first() {
             .ok_or(info)
     });
     assert_eq!(small.words("INCR a"), 1);
+}
+
+/// Sends `MULTI` and `count` copies of a request, and returns the last reply.
+fn queue(client: &mut Client, request: &[impl AsRef<[u8]>], count: usize) -> Value {
+    let mut last = client.words("MULTI");
+    let request = encode(request);
+    for start in (0..count).step_by(1000) {
+        let batch = (count - start).min(1000);
+        client.send(&request.repeat(batch)).unwrap();
+        for _ in 0..batch {
+            last = client.reply().unwrap();
+        }
+    }
+    last
+}
+
+#[test]
+fn transaction_counts_only_at_exec_and_survives_a_kill() {
+    let folder = TempDir::new().unwrap();
+    let served = Served::start(&folder, &[]);
+    let [mut client, mut other] = [(); 2].map(|()| served.client());
+    assert_eq!(queue(&mut other, &["INCR", "never"], 1), "QUEUED");
+    assert_eq!(queue(&mut client, &["INCR", "a"], 2), "QUEUED");
+    for request in [
+        "INCRBY a x",
+        "DECR b",
+        "EXISTS a b never",
+        "DBSIZE",
+        "SCAN 0",
+    ] {
+        assert_eq!(client.words(request), "QUEUED");
+    }
+    assert_eq!(served.client().words("GET a"), json!(null));
+    let error = json!({"error": "ERR value is not an integer or out of range"});
+    assert_eq!(
+        client.words("EXEC"),
+        json!([1, 2, error, 0, 2, 2, ["0", ["a", "b"]]])
+    );
+    served.node.kill();
+    let served = Served::start(&folder, &[]);
+    assert_eq!(
+        served.client().words("MGET a b never"),
+        json!(["2", "0", null])
+    );
+}
+
+#[test]
+fn refused_watch_discards_the_next_transaction() {
+    let folder = TempDir::new().unwrap();
+    let served = Served::start(&folder, &[]);
+    let mut client = served.client();
+    assert_error(&client.words("WATCH a"), "WATCH is not supported");
+    queue(&mut client, &["INCR", "a"], 1);
+    assert_error(&client.words("EXEC"), "EXECABORT");
+    queue(&mut client, &["INCR", "a"], 1);
+    assert_eq!(client.words("EXEC"), json!([1]));
+    assert_error(&client.words("WATCH a"), "WATCH is not supported");
+    assert_eq!(client.words("UNWATCH"), "OK");
+    queue(&mut client, &["INCR", "a"], 1);
+    assert_eq!(client.words("EXEC"), json!([2]));
+}
+
+#[test]
+fn oversized_transaction_is_refused_and_counts_nothing() {
+    let folder = TempDir::new().unwrap();
+    let served = Served::start(&folder, &[]);
+    let mut client = served.client();
+    for (key, max_count) in [("a".to_owned(), 150_000), ("a".repeat(65_532), 256)] {
+        assert_eq!(queue(&mut client, &["INCR", &key], max_count), "QUEUED");
+        assert_error(&client.words("INCR a"), "transaction exceeds the maximum");
+        assert_eq!(client.words("INCR a"), "QUEUED");
+        assert_error(&client.words("EXEC"), "EXECABORT");
+    }
+    assert_eq!(client.words("DBSIZE"), 0);
+}
+
+#[test]
+fn exec_with_large_replies_skips_reads_but_not_counts() {
+    let folder = TempDir::new().unwrap();
+    let served = Served::start(&folder, &[]);
+    let mut client = served.client();
+    queue(&mut client, &["ECHO", &"x".repeat(1_000_000)], 6);
+    client.words("INCR a");
+    let replies = client.words("EXEC");
+    assert!(replies[4].is_string());
+    assert_error(&replies[5], "exceed 4 MiB");
+    assert_eq!(replies[6], 1);
+}
+
+#[test]
+fn queued_commands_count_towards_the_bound_on_all_buffers() {
+    let folder = TempDir::new().unwrap();
+    let served = Served::start(&folder, &[]);
+    let request = ["ECHO", &"x".repeat(1_000_000)];
+    let mut clients = [16, 5, 5].map(|count| {
+        let mut client = served.client();
+        assert_eq!(queue(&mut client, &request, count), "QUEUED");
+        client
+    });
+    assert_closed(&mut clients[0]);
+    assert_eq!(clients[2].words("DISCARD"), "OK");
+}
+
+#[test]
+fn idle_clients_are_not_disconnected_for_empty_buffers() {
+    let folder = TempDir::new().unwrap();
+    let served = Served::start(&folder, &[]);
+    // Each of these keeps 15 KB of empty buffers, and together they keep 6 MB.
+    let mut idle: Vec<Client> = (0..400).map(|_| served.client()).collect();
+    for client in &mut idle {
+        client.send(&b"PING\r\n".repeat(1160)).unwrap();
+        for _ in 0..1160 {
+            assert_eq!(client.reply().unwrap(), "PONG");
+        }
+    }
+    // Transactions take 20 of the 24 MiB, so the server would disconnect a client if it counted those buffers.
+    let request = ["ECHO", &"x".repeat(100_000)];
+    let mut busy = [160, 40].map(|count| {
+        let mut client = served.client();
+        assert_eq!(queue(&mut client, &request, count), "QUEUED");
+        client
+    });
+    for client in &mut busy {
+        assert_eq!(client.words("DISCARD"), "OK");
+    }
+    for client in &mut idle {
+        assert_eq!(client.words("PING"), "PONG");
+    }
+}
+
+#[test]
+fn config_and_info_report_the_flags() {
+    for (durability, sync) in [
+        ("each", "always"),
+        ("every=1000", "everysec"),
+        ("every=1001", "no"),
+        ("on-demand", "no"),
+    ] {
+        let folder = TempDir::new().unwrap();
+        let served = Served::start(&folder, &["--durability", durability, "--cache", "64MiB"]);
+        let mut client = served.client();
+        assert_eq!(
+            client.words("CONFIG GET appendfsync durability maxmemory"),
+            json!([
+                "appendfsync",
+                sync,
+                "durability",
+                durability,
+                "maxmemory",
+                "67108864"
+            ])
+        );
+        let info = client.words("INFO");
+        for field in [
+            &format!("durability:{durability}\r"),
+            "maxmemory:67108864\r",
+        ] {
+            assert!(info.as_str().unwrap().contains(field), "{info}");
+        }
+    }
+}
+
+#[test]
+fn node_with_a_silent_peer_is_incomplete_but_not_loading() {
+    let folder = TempDir::new().unwrap();
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let peer = format!("b={}", silent.local_addr().unwrap());
+    let served = Served::start(&folder, &["--peer", &peer]);
+    let mut client = served.client();
+    let info = client.words("INFO").to_string();
+    for field in [
+        "loading:0",
+        "role:master",
+        "connected_peers:0",
+        "complete:0",
+    ] {
+        assert!(info.contains(field), "{info}");
+    }
+    assert_eq!(client.words("INCR a"), 1);
+}
+
+#[test]
+fn every_listener_survives_a_lack_of_descriptors() {
+    let folder = TempDir::new().unwrap();
+    let unlimited = command(folder.path(), "127.0.0.1:0");
+    let mut limited = Command::new("sh");
+    limited.current_dir(folder.path());
+    limited.args(["-c", "ulimit -n 64; exec \"$0\" \"$@\""]);
+    limited
+        .arg(unlimited.get_program())
+        .args(unlimited.get_args());
+    limited.args(["--metrics", "127.0.0.1:0"]);
+    let mut node = Node::start("a", limited, folder.path().join("errors"));
+    let ready = node.ready();
+    let served = Served { node, ready };
+    let address = |name: &str| served.ready[name].as_str().unwrap();
+
+    let mut sockets = Vec::new();
+    for name in ["resp", "metrics", "listen"] {
+        sockets.extend((0..70).map(|_| TcpStream::connect(address(name)).unwrap()));
+    }
+    until(|| {
+        let complaints = served.node.complaints();
+        complaints
+            .contains("Too many open files")
+            .then_some(())
+            .ok_or(complaints)
+    });
+    drop(sockets);
+
+    assert!(scrape(&served.ready).contains("concord_"));
+    assert_eq!(served.client().words("INCR a"), 1);
+    let mut peer = Command::new(env!("CARGO_BIN_EXE_concord"));
+    peer.current_dir(folder.path());
+    peer.args(["counter", "node", "--name", "b", "--listen", "127.0.0.1:0"]);
+    peer.args([
+        "--store",
+        "b",
+        "--peer",
+        &format!("a={}", address("listen")),
+    ]);
+    let mut peer = Node::start("b", peer, folder.path().join("peer errors"));
+    peer.ready();
+    until(|| {
+        let value = peer.ask("read", &json!({"key": "a"}));
+        (value == 1).then_some(()).ok_or(value.to_string())
+    });
 }
 
 #[test]

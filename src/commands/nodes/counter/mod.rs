@@ -29,6 +29,9 @@ use metrics::{RequestMetrics, gather};
 use requests::CounterHandler;
 use resp::Resp;
 
+/// The size of the cache without `--cache`, in bytes.
+const DEFAULT_CACHE: usize = 256 << 20;
+
 const EXAMPLES: &str = "\
 Examples:
   concord counter node --name a --listen 127.0.0.1:7001 --peer b=127.0.0.1:7002 --store a.redb
@@ -51,7 +54,8 @@ Each request is answered by one line: {\"returns\":...} or {\"fails\":\"code\",\
 line is {\"ready\":{\"name\":...,\"listen\":...}}. The node shuts down gracefully at the end of the input
 and when it is interrupted or terminated. It exits with code 70 if its disk is full.
 
-With --resp, Redis clients can send INCR, INCRBY, DECR, DECRBY, GET, MGET, SCAN, PING and INFO.
+With --resp, Redis clients can send INCR, INCRBY, DECR, DECRBY, GET, MGET, EXISTS, DBSIZE, SCAN,
+PING and INFO, also between MULTI and EXEC.
 
 Without --ca, --cert and --key peers and clients are not authenticated, and only loopback addresses are allowed.
 `concord causal certificates` generates these files.";
@@ -145,7 +149,7 @@ fn parse_durability(text: &str) -> Result<Durability, String> {
 impl NodeArguments {
     fn run(self, console: &mut Console<'_>) -> Result<u8> {
         #[cfg(target_os = "linux")]
-        if console.owns_process && self.cache.is_some_and(|bytes| bytes < 256 << 20) {
+        if console.owns_process && self.cache.is_some_and(|bytes| bytes < DEFAULT_CACHE) {
             // The allocator's partly used huge pages add too much to a cache below the default.
             // A kernel that refuses only makes the node use more memory.
             let _ = nix::sys::prctl::set_thp_disable(true);
@@ -154,7 +158,10 @@ impl NodeArguments {
         let listen = self.listen.clone();
         let store = self.store.clone();
         let metrics = self.metrics.clone();
-        let clients = self.resp.listen(&self.certificates, self.durability)?;
+        let cache = self.cache.unwrap_or(DEFAULT_CACHE);
+        let clients = self
+            .resp
+            .listen(&self.certificates, self.durability, cache)?;
         let start = move |listener, health: &_| self.start(listener, health, &answered);
         serving::serve(&listen, &store, &metrics, clients, console, start)
     }

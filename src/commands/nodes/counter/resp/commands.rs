@@ -1,26 +1,42 @@
-//! The commands that count and read.
+//! Performs requests, alone or in a transaction.
 
+use std::sync::Arc;
 use std::time::Instant;
 
 use super::keys::{self, MAX_KEY};
+use super::names::Command;
 use super::scan::Cursors;
-use super::session::Session;
-use crate::adapters::Durability;
+use super::session::{NO_PASSWORDS, Session, select, short};
+use super::settings::{Settings, info};
+use super::transaction::Transaction;
 use crate::adapters::counter::{CallError, RequestError};
 use crate::adapters::resp::Replies;
 use crate::commands::nodes::counter::requests::{CounterHandler, DECREMENT, INCREMENT, READ};
 use crate::commands::nodes::serving::Failure;
 use crate::systems::counter::Direction;
 
-/// The length of the longest name of a command.
-const MAX_NAME: usize = 7;
+/// The size of a transaction's replies beyond which only its counts are performed.
+const MAX_EXEC_BYTES: usize = 4 << 20;
+
+const NO_WATCH: &str =
+    "WATCH is not supported; the next transaction will be discarded, unless UNWATCH precedes it";
 
 /// The reason why a command was not performed.
 pub(super) enum Refusal {
-    Arity,
     /// The message of an `ERR` reply.
-    Invalid(String),
+    Invalid(Vec<u8>),
+    /// A whole error, which begins with its code.
+    Coded(&'static str),
     Request(RequestError),
+}
+
+impl Refusal {
+    /// Returns the error for a wrong number of arguments to the command with this name.
+    #[cold]
+    pub(super) fn arity(name: &[u8]) -> Self {
+        let name = name.to_ascii_lowercase();
+        Self::Invalid([b"wrong number of arguments for '", &*name, b"' command"].concat())
+    }
 }
 
 impl From<RequestError> for Refusal {
@@ -31,17 +47,24 @@ impl From<RequestError> for Refusal {
 
 impl From<&str> for Refusal {
     fn from(message: &str) -> Self {
-        Self::Invalid(message.to_owned())
+        Self::Invalid(message.into())
+    }
+}
+
+impl From<String> for Refusal {
+    fn from(message: String) -> Self {
+        Self::Invalid(message.into())
     }
 }
 
 /// The state that all connections share.
 pub(super) struct Service {
-    pub(super) durability: Durability,
-    pub(super) max_clients: u32,
+    pub(super) settings: Settings,
     pub(super) clients: usize,
     pub(super) commands: u64,
     pub(super) started: Instant,
+    /// The latest id that a connection was given.
+    last_id: u64,
     round_began: Instant,
     cursors: Cursors,
     /// The first failure of this round that the node cannot survive.
@@ -49,10 +72,10 @@ pub(super) struct Service {
 }
 
 impl Service {
-    pub(super) fn new(durability: Durability, max_clients: u32) -> Self {
+    pub(super) fn new(settings: Settings) -> Self {
         Self {
-            durability,
-            max_clients,
+            settings,
+            last_id: 0,
             clients: 0,
             commands: 0,
             started: Instant::now(),
@@ -80,54 +103,66 @@ impl Service {
         replies: &mut Replies,
     ) {
         self.commands += 1;
-        let mut buffer = [0; MAX_NAME];
-        let name = match buffer.get_mut(..request[0].len()) {
-            Some(name) => {
-                name.copy_from_slice(request[0]);
-                name.make_ascii_uppercase();
-                name
+        let arguments = &request[1..];
+        let result = Command::find(request[0], arguments).and_then(|command| {
+            match &mut session.transaction {
+                Some(transaction)
+                    if !matches!(
+                        command,
+                        Command::Exec | Command::Discard | Command::Quit | Command::Http
+                    ) =>
+                {
+                    queue(transaction, command, arguments, replies)
+                }
+                _ => self.run(node, session, command, arguments, replies),
             }
-            None => request[0],
-        };
-        let result = session
-            .admit(name)
-            .and_then(|()| self.run(node, session, (name, &request[1..]), replies));
-        match result {
-            Ok(()) => {}
-            Err(Refusal::Arity) => replies.error(format_args!(
-                "ERR wrong number of arguments for '{}' command",
-                name.to_ascii_lowercase().escape_ascii()
-            )),
-            Err(Refusal::Invalid(message)) => replies.error(format_args!("ERR {message}")),
-            Err(Refusal::Request(error @ RequestError::Call(CallError::Repairing))) => {
+        });
+        if let Err(refusal) = result {
+            session.abort_transaction();
+            self.refuse(node, refusal, replies);
+        }
+    }
+
+    #[cold]
+    fn refuse(&mut self, node: &CounterHandler, refusal: Refusal, replies: &mut Replies) {
+        match refusal {
+            Refusal::Invalid(message) => replies.raw_error(&[b"ERR ", &*message].concat()),
+            Refusal::Coded(error) => replies.raw_error(error.as_bytes()),
+            Refusal::Request(error @ RequestError::Call(CallError::Repairing)) => {
                 replies.error(format_args!("REPAIRING {error}"));
             }
-            Err(Refusal::Request(
+            Refusal::Request(
                 error @ (RequestError::Amount(_) | RequestError::Call(CallError::Overflow)),
-            )) => replies.error(format_args!("ERR {error}")),
+            ) => {
+                replies.error(format_args!("ERR {error}"));
+            }
             // This round's replies are replaced.
-            Err(Refusal::Request(error)) => {
+            Refusal::Request(error) => {
                 self.fatal.get_or_insert(node.explain(error.into()));
             }
         }
     }
 
+    /// Performs a command, whose number of arguments [`Command::find`] has checked.
     fn run(
         &mut self,
         node: &mut CounterHandler,
         session: &mut Session,
-        (name, arguments): (&[u8], &[&[u8]]),
+        command: Command,
+        arguments: &[&[u8]],
         replies: &mut Replies,
     ) -> Result<(), Refusal> {
-        match (name, arguments) {
-            (b"INCR", [key]) => replies.integer(self.add(node, key, 1)?),
-            (b"DECR", [key]) => replies.integer(self.add(node, key, -1)?),
-            (b"INCRBY", [key, amount]) => replies.integer(self.add(node, key, integer(amount)?)?),
-            (b"DECRBY", [key, amount]) => {
-                replies.integer(self.add(node, key, -integer(amount)?)?)
+        match command {
+            Command::Incr => replies.integer(self.add(node, arguments[0], 1)?),
+            Command::Decr => replies.integer(self.add(node, arguments[0], -1)?),
+            Command::IncrBy => {
+                replies.integer(self.add(node, arguments[0], integer(arguments[1])?)?)
             }
-            (b"GET", [key]) => write_value(self.get(node, key)?, replies),
-            (b"MGET", [_, ..]) => {
+            Command::DecrBy => {
+                replies.integer(self.add(node, arguments[0], -integer(arguments[1])?)?)
+            }
+            Command::Get => write_value(self.get(node, arguments[0])?, replies),
+            Command::Mget => {
                 let values = arguments.iter().map(|key| self.get(node, key));
                 let values: Vec<_> = values.collect::<Result<_, _>>()?;
                 replies.array(values.len());
@@ -135,15 +170,109 @@ impl Service {
                     write_value(value, replies);
                 }
             }
-            (b"SCAN", [cursor, options @ ..]) => {
+            Command::Exists => {
+                let mut found = 0;
+                for key in arguments {
+                    found += u64::from(self.get(node, key)?.is_some());
+                }
+                replies.integer(found);
+            }
+            Command::DbSize => replies.integer(node.requests.count_counters()?),
+            Command::Scan => {
                 self.cursors
-                    .scan(&node.requests, cursor, options, replies)?;
+                    .scan(&node.requests, arguments[0], &arguments[1..], replies)?
             }
-            (b"INCR" | b"DECR" | b"INCRBY" | b"DECRBY" | b"GET" | b"MGET" | b"SCAN", _) => {
-                return Err(Refusal::Arity);
+            Command::Multi => {
+                session.transaction = Some(Transaction::default());
+                replies.simple("OK");
             }
-            _ => session.run(self, node, (name, arguments), replies)?,
+            Command::Exec => self.exec(node, session, arguments, replies)?,
+            Command::Discard => {
+                session.transaction.take().ok_or("DISCARD without MULTI")?;
+                session.has_watched = false;
+                replies.simple("OK");
+            }
+            Command::Watch => {
+                session.has_watched = true;
+                return Err(NO_WATCH.into());
+            }
+            Command::Unwatch => {
+                session.has_watched = false;
+                replies.simple("OK");
+            }
+            Command::Ping | Command::Echo => match arguments {
+                [] => replies.simple("PONG"),
+                [message] => replies.bulk(message),
+                _ => return Err(Refusal::arity(b"ping")),
+            },
+            Command::Info => replies.text(&info(self, &node.counter.status(), arguments)),
+            Command::Hello => session.hello(&mut self.last_id, arguments, replies)?,
+            Command::Select => select(arguments[0], replies)?,
+            Command::Auth => return Err(NO_PASSWORDS.into()),
+            Command::ClientSetInfo => replies.simple("OK"),
+            Command::ClientSetName => {
+                session.name = short(arguments[1])?.to_vec();
+                replies.simple("OK");
+            }
+            Command::ClientGetName if session.name.is_empty() => replies.null(),
+            Command::ClientGetName => replies.bulk(&session.name),
+            Command::List => replies.array(0),
+            Command::Docs => replies.map(0),
+            Command::ConfigGet => self.settings.get(&arguments[1..], replies)?,
+            Command::Quit => {
+                replies.simple("OK");
+                replies.close();
+            }
+            // A web page can make a browser send an HTTP request to a loopback address, with commands in its body.
+            Command::Http => {
+                replies.close();
+                return Err("this is not an HTTP server".into());
+            }
         }
+        Ok(())
+    }
+
+    /// Ends the session's transaction, and performs its commands unless it must be discarded.
+    #[inline(never)]
+    fn exec(
+        &mut self,
+        node: &mut CounterHandler,
+        session: &mut Session,
+        arguments: &[&[u8]],
+        replies: &mut Replies,
+    ) -> Result<(), Refusal> {
+        let transaction = session.transaction.take();
+        if !arguments.is_empty() {
+            return Err(Refusal::Coded(
+                "EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command",
+            ));
+        }
+        let transaction = transaction.ok_or("EXEC without MULTI")?;
+        if std::mem::take(&mut session.has_watched) {
+            return Err(Refusal::Coded(
+                "EXECABORT Transaction discarded because of: WATCH is not supported",
+            ));
+        }
+        if transaction.is_aborted() {
+            return Err(Refusal::Coded(
+                "EXECABORT Transaction discarded because of previous errors.",
+            ));
+        }
+        let max_unsent_bytes = replies.unsent_bytes() + MAX_EXEC_BYTES;
+        replies.array(transaction.len());
+        Arc::clone(&node.counter).atomically(|| {
+            transaction.for_each(|command, arguments| {
+                // To skip a count would break atomicity, and its reply is short.
+                let result = if command.is_count() || replies.unsent_bytes() <= max_unsent_bytes {
+                    self.run(node, session, command, arguments, replies)
+                } else {
+                    Err("the replies of EXEC exceed 4 MiB".into())
+                };
+                if let Err(refusal) = result {
+                    self.refuse(node, refusal, replies);
+                }
+            });
+        });
         Ok(())
     }
 
@@ -167,13 +296,28 @@ impl Service {
     }
 }
 
+fn queue(
+    transaction: &mut Transaction,
+    command: Command,
+    arguments: &[&[u8]],
+    replies: &mut Replies,
+) -> Result<(), Refusal> {
+    match command {
+        Command::Multi => return Err("Command 'multi' not allowed inside a transaction".into()),
+        Command::Watch => return Err("Command 'watch' not allowed inside a transaction".into()),
+        _ => transaction.push(command, arguments)?,
+    }
+    replies.simple("QUEUED");
+    Ok(())
+}
+
 fn bounded(key: &[u8]) -> Result<&[u8], Refusal> {
     if key.len() > MAX_KEY {
         let message = format!(
             "the key has {} bytes, expected at most {MAX_KEY}",
             key.len()
         );
-        return Err(Refusal::Invalid(message));
+        return Err(message.into());
     }
     Ok(key)
 }

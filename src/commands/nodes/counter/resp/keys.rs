@@ -36,6 +36,10 @@ pub(super) fn key(counter: &str) -> Option<Vec<u8>> {
 
 /// Returns whether `text` matches a pattern with `*`, `?`, `[...]` and `\`. O(pattern × text).
 pub(super) fn matches(mut pattern: &[u8], mut text: &[u8]) -> bool {
+    // As in Redis, the empty text does not match several stars.
+    if text.is_empty() {
+        return matches!(pattern, b"" | b"*");
+    }
     // The rest of the pattern after the last star, and the text that this star has not taken.
     let mut retry = None;
     loop {
@@ -117,6 +121,7 @@ mod tests {
             ("\\*", "*", "a"),
             ("[ab", "b", "["),
             ("", "", "a"),
+            ("**", "a", ""),
         ] {
             assert!(
                 matches(pattern.as_bytes(), matching.as_bytes()),

@@ -2,8 +2,11 @@
 
 mod commands;
 mod keys;
+mod names;
 mod scan;
 mod session;
+mod settings;
+mod transaction;
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -19,6 +22,7 @@ use crate::commands::nodes::serving::{Clients, DAMAGED, Handler as _};
 use crate::commands::nodes::supervisor::Supervisor;
 use commands::Service;
 use session::Session;
+use settings::Settings;
 
 /// The options of the socket for clients.
 #[derive(Args)]
@@ -40,6 +44,7 @@ impl Resp {
         &self,
         certificates: &Certificates,
         durability: Durability,
+        cache_bytes: usize,
     ) -> Result<Option<Clients<CounterHandler>>> {
         let Some(address) = &self.resp else {
             return Ok(None);
@@ -47,7 +52,11 @@ impl Resp {
         let identity = certificates.identity()?;
         let server = Server::bind(address, identity.as_ref(), self.max_clients as usize)
             .map_err(|error| anyhow!("{address}: cannot listen: {error}; nothing was changed"))?;
-        let service = Service::new(durability, self.max_clients);
+        let service = Service::new(Settings {
+            durability,
+            cache_bytes,
+            max_clients: self.max_clients,
+        });
         Ok(Some(Clients {
             name: "resp",
             address: server.address()?,

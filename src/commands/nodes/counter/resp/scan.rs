@@ -44,7 +44,10 @@ impl Cursors {
         options: &[&[u8]],
         replies: &mut Replies,
     ) -> Result<(), Refusal> {
-        let position = self.position(cursor).ok_or(
+        // Redis allows leading spaces and `-0` here.
+        let cursor = str::from_utf8(cursor.trim_ascii_start()).ok();
+        let cursor = cursor.and_then(|text| u64::try_from(text.parse::<i128>().ok()?).ok());
+        let position = self.position(cursor.ok_or("invalid cursor")?).ok_or(
             "invalid cursor: it has expired, or the node has restarted; begin again with 0",
         )?;
         let mut pattern = &b"*"[..];
@@ -57,6 +60,8 @@ impl Cursors {
                     count = integer(value)?.min(MAX_COUNT as i128) as usize;
                 }
                 (b"TYPE", Some(value)) => wants_strings = value.eq_ignore_ascii_case(b"string"),
+                (b"NOVALUES", _) => return Err("NOVALUES option can only be used in HSCAN".into()),
+                (b"NOSCORES", _) => return Err("NOSCORES option can only be used in ZSCAN".into()),
                 _ => return Err("syntax error".into()),
             }
         }
@@ -71,8 +76,8 @@ impl Cursors {
         Ok(())
     }
 
-    fn position(&self, cursor: &[u8]) -> Option<&str> {
-        match str::from_utf8(cursor).ok()?.parse::<u64>().ok()? {
+    fn position(&self, cursor: u64) -> Option<&str> {
+        match cursor {
             0 => Some(""),
             number => {
                 let index = usize::try_from(number.checked_sub(self.first)?).ok()?;
@@ -105,9 +110,9 @@ mod tests {
         let mut cursors = Cursors::new();
         let positions = ["a", "b", "c"].map(|letter| letter.repeat(MAX_BYTES * 2 / 5));
         let numbers = positions.clone().map(|position| cursors.remember(position));
-        let found = numbers.map(|number| cursors.position(number.to_string().as_bytes()));
+        let found = numbers.map(|number| cursors.position(number));
         assert!(found == [None, Some(&*positions[1]), Some(&*positions[2])]);
-        assert_eq!(cursors.position(b"0"), Some(""));
-        assert_eq!(cursors.position(b"-1"), None);
+        assert_eq!(cursors.position(0), Some(""));
+        assert_eq!(cursors.position(u64::MAX), None);
     }
 }
