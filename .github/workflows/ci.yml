@@ -32,4 +32,7 @@ jobs:
         with:
           key: ${{ matrix.job }}
           cache-on-failure: true
+      # The test of the Redis protocol installs Valkey from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        if: matrix.job == 'models'
       - run: .ci/run ${{ matrix.job }}
