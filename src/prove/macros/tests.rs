@@ -73,10 +73,20 @@ fn pure_code_is_accepted() {
 
 #[test]
 fn variant_needs_exactly_one_occurrence() {
-    for (old, count) in [(quote!(x + 2), 0), (quote!(x), 2)] {
+    let others = [
+        quote!(x + 2),
+        quote!("a b"),
+        quote!([x: u64]),
+        quote!((x)),
+        quote!(1 + 1),
+    ];
+    let others = others.into_iter().map(|old| (old, 0));
+    for (old, count) in others.chain([(quote!(x), 2)]) {
         let module = quote!(
             #[variant(bug, "A bug.", { #old } => { 0 })]
             mod text {
+                const TEXT: &str = "ab";
+
                 fn f(x: u64) -> u64 {
                     x + 1
                 }

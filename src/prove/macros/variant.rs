@@ -4,8 +4,6 @@ use proc_macro2::{Group, Span, TokenStream, TokenTree};
 use syn::parse::{Parse, ParseStream};
 use syn::{Error, Ident, LitStr, Result, Token};
 
-use crate::tokens::text_of;
-
 /// The arguments of `#[variant(name, "description", { old } => { new })]`.
 pub(crate) struct Variant {
     pub(crate) name: Ident,
@@ -45,14 +43,12 @@ impl Variant {
     }
 
     fn replace(&self, text: TokenStream, count: &mut usize) -> TokenStream {
-        let old = self.old.stream().into_iter();
-        let old: Vec<_> = old.map(|token| text_of(&token)).collect();
+        let old: Vec<_> = self.old.stream().into_iter().collect();
         let tokens: Vec<_> = text.into_iter().collect();
         let mut rest = &tokens[..];
         let mut replaced = TokenStream::new();
         while let [first, others @ ..] = rest {
-            let start = rest.iter().take(old.len()).map(text_of);
-            if !old.is_empty() && start.eq(old.iter().map(String::as_str)) {
+            if !old.is_empty() && starts_with(rest, &old) {
                 *count += 1;
                 replaced.extend(resolved_at(self.new.stream(), first.span()));
                 rest = &rest[old.len()..];
@@ -63,6 +59,19 @@ impl Variant {
         }
         replaced
     }
+}
+
+/// Returns whether `tokens` begin with `start`, apart from their spans and spacing.
+fn starts_with(tokens: &[TokenTree], start: &[TokenTree]) -> bool {
+    let is_same = |pair: (&TokenTree, &TokenTree)| match pair {
+        (TokenTree::Group(a), TokenTree::Group(b)) => {
+            let [x, y] = [a, b].map(|group| group.stream().into_iter().collect::<Vec<_>>());
+            a.delimiter() == b.delimiter() && x.len() == y.len() && starts_with(&x, &y)
+        }
+        (TokenTree::Group(_), _) | (_, TokenTree::Group(_)) => false,
+        (a, b) => a.to_string() == b.to_string(),
+    };
+    tokens.len() >= start.len() && tokens.iter().zip(start).all(is_same)
 }
 
 /// Lets tokens refer to the local variables at `span`, which hygiene would hide if the text comes from a macro.
