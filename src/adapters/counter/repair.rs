@@ -106,10 +106,11 @@ fn salvage_log(old: &Salvage) -> Result<LoggedChanges, Flaw> {
     };
     // Entries are joined, so folded ones do no harm, and may restore those of a damaged page. Actions are not.
     let mut replay = fold::decode(log.recovered.all())?;
-    let has_lost_entries = log.recovered.lost() > 0;
+    // In a damaged file, the loss of unsynced records may be damage too. They hold no actions.
+    let has_lost_entries = log.recovered.lost() + log.recovered.discarded() > 0;
     let has_lost_actions = if log.has_checkpoint {
         replay.local = fold::decode(log.recovered.unfolded())?.local;
-        log.has_local && has_lost_entries
+        log.has_local && log.recovered.lost() > 0
     } else {
         !std::mem::take(&mut replay.local).is_empty()
     };

@@ -247,12 +247,22 @@ pub(super) fn damage(name: &str, recovered: &Recovered) -> Option<Damage> {
     })
 }
 
-/// Describes the incomplete last record, if any.
+/// Describes the incomplete last record or the lost unsynced records, if any.
 pub(super) fn torn_record(name: &str, recovered: &Recovered) -> Option<Damage> {
+    let (cause, records) = match recovered.discarded() {
+        0 => (
+            "checksum mismatch in the last record of the log",
+            "the records of that commit".to_owned(),
+        ),
+        lost => (
+            "missing or damaged unsynced records at the end of the log, as after a power failure",
+            format!("{lost} or more of the latest commits"),
+        ),
+    };
     recovered.torn().map(|bytes| Damage {
         file: name.to_owned(),
         bytes,
-        cause: "checksum mismatch in the last record of the log".to_owned(),
-        records: "the records of that commit".to_owned(),
+        cause: cause.to_owned(),
+        records,
     })
 }

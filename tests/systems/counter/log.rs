@@ -344,6 +344,13 @@ fn unsynced_records_cost_no_sync_and_count_up_to_the_first_gap() {
             0,
         );
         let payloads: Vec<u8> = recovered.unfolded().flatten().copied().collect();
+        let missing = file.bytes[DATABASE_LEN..]
+            .chunks(RECORD)
+            .take_while(|record| record[0] != 0)
+            .count()
+            - payloads.len();
+        assert_eq!(recovered.lost() + recovered.discarded(), missing as u64);
+        assert_eq!(recovered.torn().is_some(), recovered.discarded() > 0);
         (String::from_utf8(payloads).unwrap(), recovered.lost())
     };
     let assert_outcomes = |file: &Memory, expected: &[(&str, u64)]| {
@@ -356,6 +363,14 @@ fn unsynced_records_cost_no_sync_and_count_up_to_the_first_gap() {
         }
     };
     assert_outcomes(&file, &[("", 0), ("1", 0), ("12", 0), ("123", 0)]);
+
+    let truncated = Memory {
+        bytes: file.bytes[..DATABASE_LEN].to_vec(),
+        ..Memory::default()
+    };
+    let recovered = recover(&truncated, 0);
+    assert_eq!((recovered.discarded(), recovered.damage()), (3, None));
+    assert!(recovered.torn().is_some());
 
     // A record that was appended during a sync is not covered by it.
     let end = wal.unsynced().unwrap();

@@ -119,6 +119,7 @@ impl Log {
         for step in state.store.steps() {
             let is_enabled = match step {
                 Step::Announce | Step::Append => has_records_left,
+                Step::Sync => self.is_periodic,
                 Step::Write => has_records_left && self.is_periodic,
                 Step::Grow | Step::Shrink => state.remaining.resizes > 0,
                 _ => true,

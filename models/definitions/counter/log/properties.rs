@@ -17,7 +17,7 @@ pub(super) struct Observed {
     missing: u8,
     /// The recovered records that were never appended, are already folded, or are out of order.
     wrong: u8,
-    /// The unsynced records that are lost, although the machine has not failed or a later record has survived.
+    /// The unsynced records that are lost without a reason or a report, or although a later record has survived.
     #[serde(skip_serializing_if = "is_empty")]
     skipped: u8,
     /// Whether the store was refused as damaged, and is left to a repair.
@@ -60,7 +60,9 @@ impl Observed {
         let is_excused = has_two_faults && (is_end || has_wrong_len);
         let is_checked = !is_refused && !is_excused;
         let lost = store.written & !found;
-        let may_lose = damages + power_failures > 0 && lost & lost.wrapping_neg() > found;
+        let is_reported = recovered.is_some_and(|recovered| recovered.discarded() > 0);
+        let may_lose = (power_failures > 0 || (is_damaged && is_reported) || has_two_faults)
+            && lost & lost.wrapping_neg() > found;
         Self {
             skipped: if is_checked && !may_lose { lost } else { 0 },
             missing: if is_checked { missing } else { 0 },
@@ -186,7 +188,7 @@ pub(super) fn properties(model: &Log) -> Vec<Stated<Log>> {
             "unsynced_records_end_the_log",
             skipped,
             "A record without a sync survives a crash of the process. A power failure or damage \
-            can remove it, but only together with all later records."
+            can remove it, but only together with all later records. A loss by damage alone is reported."
         )
         .id("CTR-S27")
         .witness("recovered_after_every_fault")

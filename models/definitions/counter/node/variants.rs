@@ -80,14 +80,17 @@ fn blocks_kept() -> Variant {
 }
 
 fn state_overwrites() -> Variant {
+    state_overwrites_after(0)
+}
+
+/// Returns the variant with this many disconnects. Nodes that have caught up need one to receive an older entry.
+fn state_overwrites_after(disconnects: u8) -> Variant {
     let statement = "Received entries replace the stored ones, even if they are older.";
-    bug(
-        "state_overwrites",
-        COUNTED,
-        statement,
-        Defect::StateOverwrites,
-        pair,
-    )
+    Variant::mutant("state_overwrites", COUNTED, statement, move |model| {
+        model.defect = Some(Defect::StateOverwrites);
+        pair(model);
+        model.faults.disconnects = disconnects;
+    })
 }
 
 pub(super) fn transfer() -> Vec<Variant> {
@@ -171,7 +174,7 @@ pub(super) fn reconnect() -> Vec<Variant> {
 pub(super) fn mesh() -> Vec<Variant> {
     vec![
         blocks_kept(),
-        state_overwrites(),
+        state_overwrites_after(1),
         bug(
             "relays_everything",
             &["sent_once"],

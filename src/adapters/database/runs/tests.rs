@@ -120,7 +120,7 @@ fn filters_skip_most_runs_but_none_with_a_current_record() {
         }
         for (key, value) in map.iter().skip(write % 7).step_by(7) {
             let mut scan = table.scan_filtered(&key[..8], Some(&filters)).unwrap();
-            if scan.record().is_some_and(|(found, _)| found < key) {
+            if scan.record().is_some_and(|(found, _)| found < &**key) {
                 scan.advance().unwrap();
             }
             assert_eq!(scan.record(), Some((&**key, &**value)), "write {write}");

@@ -3,9 +3,8 @@
 //! A payload is a sequence of items, each a tag byte and its fields. Numbers are varints, and byte strings have a length
 //! prefix. A key is stored as the length of the prefix that it shares with the previous key, and the rest.
 
-use std::collections::HashMap;
-
 use foldhash::fast::FixedState;
+use hashbrown::HashMap;
 use prost::encoding::{decode_varint, encode_varint};
 
 use super::entries::{Entries, Version};

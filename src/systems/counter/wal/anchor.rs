@@ -1,8 +1,8 @@
 //! The log's data in the first page of the file: the two copies of the anchor, and the mark.
 //!
-//! The *mark* is the sequence number of a record that was durable. It tells a damaged end of the log from a torn one.
-//! It is written after each sync, without a further one, so it is exact after a crash of the process, and may be low after
-//! a power failure.
+//! The *mark* has the sequence number of a record that was durable, which tells a damaged end of the log from a torn
+//! one, and the number of unsynced records after it. It is written after each record and each sync, but is not synced
+//! itself. So it is exact after a crash of the process, and may be low after a power failure.
 
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
@@ -57,21 +57,43 @@ pub(super) fn offset(config: &Config, copy: usize) -> u64 {
     (1 + copy as u64) * config.sector
 }
 
-pub(super) fn write_mark<F: File>(
-    file: &mut F,
-    config: &Config,
-    id: u64,
-    sequence: u64,
-) -> Result<(), F::Error> {
-    file.write(offset(config, MARK), &encode([id, MARK_TAG, sequence]))
+/// The number of low bits that hold the mark's sequence number. The high bits count the unsynced records, saturating.
+const SEQUENCE_BITS: u32 = 48;
+
+/// The sequence numbers of the last durable record, and of the last that was written.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Mark {
+    pub(super) durable: u64,
+    pub(super) written: u64,
 }
 
-/// Returns the mark of the log with this id, or 0 if there is none.
-pub(super) fn read_mark<F: File>(file: &F, config: &Config, id: u64) -> Result<u64, F::Error> {
-    Ok(match read(file, offset(config, MARK))? {
-        Some([found, MARK_TAG, sequence]) if found == id => sequence,
-        _ => 0,
-    })
+impl Mark {
+    pub(super) fn write<F: File>(
+        self,
+        file: &mut F,
+        config: &Config,
+        id: u64,
+    ) -> Result<(), F::Error> {
+        let unsynced = (self.written - self.durable).min(u64::MAX >> SEQUENCE_BITS);
+        file.write(
+            offset(config, MARK),
+            &encode([id, MARK_TAG, unsynced << SEQUENCE_BITS | self.durable]),
+        )
+    }
+
+    /// Returns the mark of the log with this id, or the default if there is none.
+    pub(super) fn read<F: File>(file: &F, config: &Config, id: u64) -> Result<Self, F::Error> {
+        Ok(match read(file, offset(config, MARK))? {
+            Some([found, MARK_TAG, numbers]) if found == id => {
+                let durable = numbers % (1 << SEQUENCE_BITS);
+                Self {
+                    durable,
+                    written: durable + (numbers >> SEQUENCE_BITS),
+                }
+            }
+            _ => Self::default(),
+        })
+    }
 }
 
 fn encode(numbers: [u64; 3]) -> [u8; SIZE] {

@@ -18,7 +18,7 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-use anchor::Anchor;
+use anchor::{Anchor, Mark};
 pub use defect::Defect;
 pub use recovery::Recovered;
 
@@ -198,7 +198,8 @@ impl Wal {
         payload: &[u8],
     ) -> Result<(), F::Error> {
         let (offset, record) = self.place(file, payload)?;
-        file.write(offset, &record)
+        file.write(offset, &record)?;
+        self.write_mark(file)
     }
 
     /// Encodes the next record and reserves its space. Returns its offset in the file, and the bytes to write there.
@@ -238,10 +239,18 @@ impl Wal {
             return Ok(());
         }
         self.durable = end.folded;
+        self.write_mark(file)
+    }
+
+    fn write_mark<F: File>(&self, file: &mut F) -> Result<(), F::Error> {
         if self.config.has(Defect::NoMark) {
             return Ok(());
         }
-        anchor::write_mark(file, &self.config, self.id(), self.durable)
+        let mark = Mark {
+            durable: self.durable,
+            written: self.last,
+        };
+        mark.write(file, &self.config, self.id())
     }
 
     /// Reserves the first free range of this length, and returns its position in the area.

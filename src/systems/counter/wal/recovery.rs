@@ -8,7 +8,8 @@ use std::ops::Range;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Checkpoint, Config, Defect, File, Wal, anchor};
+use super::anchor::Mark;
+use super::{Checkpoint, Config, Defect, File, Wal};
 
 const NUMBER_SIZE: usize = size_of::<u64>();
 const HEADER_SIZE: usize = 3 * NUMBER_SIZE;
@@ -61,6 +62,8 @@ pub struct Recovered {
     records: BTreeMap<u64, Range<usize>>,
     /// The sequence number of the last record that counts: it was durable, or follows such a one without a gap.
     last: u64,
+    /// The sequence number of the last record that is known to have been written.
+    written: u64,
     torn: Option<Range<u64>>,
     /// The part of the file that was searched.
     area: Range<u64>,
@@ -82,9 +85,8 @@ impl Recovered {
         let id = checkpoint.id.to_le_bytes();
         let mut records = BTreeMap::new();
         let mut broken = BTreeMap::new();
-        let mut last = checkpoint
-            .folded
-            .max(anchor::read_mark(file, &config, checkpoint.id)?);
+        let mark = Mark::read(file, &config, checkpoint.id)?;
+        let mut last = checkpoint.folded.max(mark.durable);
         let mut offset = 0;
         while let Some(skipped) = bytes[offset..]
             .windows(id.len())
@@ -117,6 +119,7 @@ impl Recovered {
             bytes,
             records,
             last,
+            written: mark.written.max(end),
             torn: broken.remove(&last.saturating_add(1)),
             area,
             has_anchor: wal.is_some(),
@@ -143,6 +146,11 @@ impl Recovered {
         self.last - self.checkpoint.folded - self.unfolded().count() as u64
     }
 
+    /// Returns the number of unsynced records that are known to be lost, as a power failure can cause.
+    pub fn discarded(&self) -> u64 {
+        self.written.saturating_sub(self.last)
+    }
+
     /// Returns the position of the log if it is damaged: records are lost, or no anchor protects them from the database.
     /// The store must then be rebuilt.
     pub fn damage(&self) -> Option<Range<u64>> {
@@ -150,9 +158,11 @@ impl Recovered {
         (self.lost() > 0 || is_exposed).then(|| self.area.clone())
     }
 
-    /// Returns the position of the header of an incomplete last record, if one is recognizable.
+    /// Returns the position of the header of an incomplete last record, if one is recognizable. Otherwise returns that
+    /// of the log, if records are [discarded](Self::discarded).
     pub fn torn(&self) -> Option<Range<u64>> {
-        self.torn.clone()
+        let area = (self.discarded() > 0).then(|| self.area.clone());
+        self.torn.clone().or(area)
     }
 
     /// Returns the checkpoint that the database must store together with the unfolded records.
