@@ -72,8 +72,9 @@ impl Recorder {
         let mut begun = String::new();
         trace.seek(SeekFrom::Start(end))?;
         let is_text = trace.read_to_string(&mut begun).is_ok();
-        let is_request = is_text && serde_json::from_str::<Value>(&format!("{begun}}}}}")).is_ok();
-        if end < len && is_request {
+        if let Some(request) = self.begun_request(&begun).filter(|_| is_text && end < len) {
+            trace.set_len(end + request.len() as u64)?;
+            trace.seek(SeekFrom::End(0))?;
             trace.write_all(b",\"fault\":\"crash\"},\"fails\":\"crashed\"}\n")?;
             return Ok(());
         }
@@ -93,6 +94,15 @@ impl Recorder {
             trace.write_all(done("crash", &args).as_bytes())?;
         }
         Ok(())
+    }
+
+    /// Returns an incomplete line up to the end of its arguments, if it is a request that may have run. A full disk can
+    /// cut a line anywhere, and a request runs only once its last argument, the node, is written.
+    fn begun_request<'a>(&self, line: &'a str) -> Option<&'a str> {
+        let last = format!("\"node\":{}", json!(self.node));
+        let request = &line[..line.rfind(&last)? + last.len()];
+        let step: Value = serde_json::from_str(&format!("{request}}}}}")).ok()?;
+        matches!(step["op"].as_str()?, "increment" | "decrement" | "commit").then_some(request)
     }
 
     /// Records that the node has started, with the entries found in its store.
@@ -235,5 +245,41 @@ fn check_header(trace: &mut File, header: &str, is_new: bool) -> io::Result<()> 
             let why = format!("expected a trace that begins with {}", header.trim_end());
             Err(io::Error::new(io::ErrorKind::InvalidData, why))
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use concord_systems::counter::trace::replay;
+    use concord_systems::counter::transfer::Version;
+    use concord_systems::replay::Outcome;
+
+    use super::*;
+
+    #[test]
+    fn trace_continues_after_a_cut_at_any_byte() -> io::Result<()> {
+        let folder = tempfile::tempdir()?;
+        let path = folder.path().join("trace");
+        let [first, second] = [1, 2].map(|byte| Generation([byte; 16]));
+        let recorder = Recorder::open(&path, "a", false)?;
+        recorder.start(first, Durability::OnDemand, &Entries::default())?;
+        let mut counted_at = 0;
+        let count = || path.metadata().map(|file| counted_at = file.len() as usize);
+        recorder.request("increment", json!({"key": "é", "by": 1}), || Ok(()), count)??;
+        recorder.read("é", || io::Result::Ok(Some(1)))??;
+        let whole = std::fs::read(&path)?;
+        for len in 0..=whole.len() {
+            std::fs::write(&path, &whole[..len])?;
+            let version = Version {
+                priority: 1,
+                total: 1,
+            };
+            let stored = (len >= counted_at).then(|| (format!("/STATS/incr/é/a/{first}"), version));
+            let recorder = Recorder::open(&path, "a", true)?;
+            recorder.start(second, Durability::OnDemand, &stored.into_iter().collect())?;
+            let replayed = replay(io::Cursor::new(std::fs::read(&path)?))?;
+            assert_eq!(replayed.outcome, Outcome::Conforms, "{len} bytes");
+        }
+        Ok(())
     }
 }
