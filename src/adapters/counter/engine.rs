@@ -226,6 +226,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         if self.staging.is_in_transaction() {
             return Ok(());
         }
+        // A transaction may have failed since the first check.
+        self.ensure_running()?;
         let has_counts = cache.staged_bytes() > 0;
         let had_unpublished = cache.unpublished_bytes() > 0;
         let mut record = Record::default();

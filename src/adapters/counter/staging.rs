@@ -30,11 +30,17 @@ pub(super) struct Staging {
 /// The exclusion of commits and merges during a transaction.
 pub(super) struct Transaction<'a> {
     staging: &'a Staging,
+    signals: &'a Signals,
+    /// Unless this is set, the end of the transaction stops the counter.
+    pub(super) is_complete: bool,
     _guard: MutexGuard<'a, ()>,
 }
 
 impl Drop for Transaction<'_> {
     fn drop(&mut self) {
+        if !self.is_complete {
+            self.signals.stop();
+        }
         self.staging
             .is_in_transaction
             .store(false, Ordering::SeqCst);
@@ -76,11 +82,13 @@ impl Staging {
         live.is_some_and(|live| live.loaded(key).is_some() || live.contains(&DataKey::new(key)))
     }
 
-    pub(super) fn begin_transaction(&self) -> Transaction<'_> {
+    pub(super) fn begin_transaction<'a>(&'a self, signals: &'a Signals) -> Transaction<'a> {
         let guard = self.exclude_transactions();
         self.is_in_transaction.store(true, Ordering::SeqCst);
         Transaction {
             staging: self,
+            signals,
+            is_complete: false,
             _guard: guard,
         }
     }

@@ -42,21 +42,28 @@ fn fill(node: &mut Node, op: &str) -> (usize, Value) {
 
 #[test]
 fn node_exits_on_a_full_disk_and_recovers_with_space() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let mut node = confined(folder.path(), &[]);
-    let (counted, failure) = fill(&mut node, "increment");
-    assert!(counted > 0, "{failure}");
-    assert_eq!(failure["fails"], "write_failed", "{failure}");
-    node.ends_with(70, failure["message"].as_str().expect("a reason"));
+    for durability in ["each", "every=60000", "on-demand"] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut node = confined(folder.path(), &["--durability", durability]);
+        let (counted, failure) = fill(&mut node, "increment");
+        assert!(counted > 0, "{failure}");
+        assert_eq!(failure["fails"], "write_failed", "{failure}");
+        let reason = failure["message"].as_str().expect("a reason");
+        assert!(
+            reason.contains("too large") && reason.contains("open the counter again"),
+            "{reason}"
+        );
+        node.ends_with(70, reason);
 
-    let concord = Command::new(env!("CARGO_BIN_EXE_concord"));
-    let mut node = start(concord, folder.path(), &[]);
-    for number in 0..counted {
-        assert_eq!(node.ask("read", &key(number)), 1);
+        let concord = Command::new(env!("CARGO_BIN_EXE_concord"));
+        let mut node = start(concord, folder.path(), &[]);
+        for number in 0..counted {
+            assert_eq!(node.ask("read", &key(number)), 1);
+        }
+        node.ask("increment", &key(0));
+        assert_eq!(node.ask("read", &key(0)), 2);
+        node.close();
     }
-    node.ask("increment", &key(0));
-    assert_eq!(node.ask("read", &key(0)), 2);
-    node.close();
 }
 
 #[test]
@@ -68,18 +75,6 @@ fn node_exits_when_a_background_commit_fails() {
             break;
         }
     }
-    node.ends_with(70, "open the counter again");
-}
-
-#[test]
-fn node_exits_when_a_requested_commit_fails() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let mut node = confined(folder.path(), &["--durability", "on-demand"]);
-    for number in 0..100 {
-        node.ask("increment", &key(number));
-    }
-    node.tell("commit", &json!({}));
-    assert_eq!(node.hear()["fails"], "write_failed");
     node.ends_with(70, "open the counter again");
 }
 

@@ -106,6 +106,23 @@ fn commands_count_read_and_survive_a_kill() {
 }
 
 #[test]
+fn answered_counts_survive_a_kill_under_every_durability() {
+    for flags in [
+        &["--durability", "every=60000"][..],
+        &["--durability", "on-demand"],
+        &["--durability", "every=60000", "--keep-blocks"],
+    ] {
+        let folder = TempDir::new().unwrap();
+        for count in 1..=2 {
+            let mut served = Served::start(&folder, flags);
+            assert_eq!(served.client().words("INCR a"), 2 * count - 1, "{flags:?}");
+            served.node.ask("increment", &json!({"key": "a"}));
+            served.node.kill();
+        }
+    }
+}
+
+#[test]
 fn refused_commands_change_nothing_and_keep_the_connection() {
     let folder = TempDir::new().unwrap();
     let served = Served::start(&folder, &[]);

@@ -584,7 +584,7 @@ fn transaction_is_neither_committed_in_part_nor_interrupted_by_a_merge() {
             .then_some(())
             .ok_or("incomplete".to_owned())
     });
-    a.counter().atomically(|| {
+    a.counter().atomically(&mut || {
         b.requests().increment("remote").unwrap();
         b.requests().commit().unwrap();
         until(|| {
@@ -603,6 +603,7 @@ fn transaction_is_neither_committed_in_part_nor_interrupted_by_a_merge() {
         assert_eq!(requests.get("remote").unwrap(), None);
         assert_eq!(requests.count_counters().unwrap(), 100);
         assert_eq!(requests.list("", 10).unwrap().paths.len(), 100);
+        true
     });
     requests.flush().unwrap();
     until(|| {
@@ -612,6 +613,9 @@ fn transaction_is_neither_committed_in_part_nor_interrupted_by_a_merge() {
             .ok_or("not merged".to_owned())
     });
     assert_eq!(stored("after"), 101);
+    a.counter()
+        .atomically(&mut || requests.stage(Direction::Incr, "part", 1).is_err());
+    assert!(requests.flush().is_err() && a.shutdown().is_err());
+    assert_eq!(stored("failed"), 101);
     b.shutdown().unwrap();
-    a.shutdown().unwrap();
 }

@@ -663,6 +663,7 @@ mod tests {
     use std::sync::mpsc::Receiver;
 
     use concord_systems::counter::Direction;
+    use concord_systems::counter::transfer::{Message, Version};
     use concord_systems::stats::Op;
 
     use super::*;
@@ -699,6 +700,39 @@ mod tests {
         let event = events.recv_timeout(Duration::from_secs(30));
         assert_eq!(event.as_deref(), Ok("Failed(Stopped)"));
         node.shutdown().expect("nothing is left to commit");
+    }
+
+    #[test]
+    fn failed_merge_is_the_cause_of_later_refusals() {
+        let (node, _folder, _events) = start(Durability::EachIncrement, Duration::from_secs(3600));
+        let counter = node.counter();
+        let mut requests = node.requests();
+        requests.increment("k").expect("the counter is running");
+        requests
+            .stage(Direction::Incr, "k", 1)
+            .expect("the counter is running");
+        let version = Version {
+            priority: 1,
+            total: 1,
+        };
+        let message = Message::Merge {
+            entries: [("/STATS/incr/k/b/0", version)].into_iter().collect(),
+            depth: None,
+        };
+        let mut engine = counter.locked();
+        engine.storage.disk.fail(&io::Error::other("no space"));
+        assert!(engine.receive(("b", 0, 0), message).is_err());
+        drop(engine);
+        let cause = counter.failure().expect("the merge has failed").to_string();
+        let refusal = requests
+            .flush()
+            .expect_err("the counter has stopped")
+            .to_string();
+        assert!(
+            cause.contains("no space") && refusal.contains("no space"),
+            "{cause}; {refusal}"
+        );
+        assert!(node.shutdown().is_err());
     }
 
     #[test]

@@ -228,11 +228,11 @@ impl NodeCounter {
     /// Runs a transaction: no merge happens during `run`, and the counts that it stages reach the log in one record.
     ///
     /// A commit during `run` leaves all staged counts to the next one. No thread may therefore acknowledge a count
-    /// meanwhile.
+    /// meanwhile. If `run` returns `false` or panics, the counter stops, so that no part of the transaction is written.
     #[doc(hidden)]
-    pub fn atomically<T>(&self, run: impl FnOnce() -> T) -> T {
-        let _transaction = self.staging.begin_transaction();
-        run()
+    pub fn atomically(&self, run: &mut dyn FnMut() -> bool) {
+        let mut transaction = self.staging.begin_transaction(&self.signals);
+        transaction.is_complete = run();
     }
 
     /// Adds an amount to a counter through the cache. Writes to the log only if staged amounts fill their share of it.

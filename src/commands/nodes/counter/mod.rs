@@ -91,8 +91,8 @@ pub(crate) struct NodeArguments {
     #[arg(long, value_name = "FILE")]
     store: PathBuf,
 
-    /// When counts become durable: `each` (before the response), `every=MS` (periodically, in milliseconds) or
-    /// `on-demand` (on `commit`).
+    /// When counts are synced: `each` (before the response), `every=MS` (periodically, in milliseconds) or `on-demand`
+    /// (on `commit`). They survive a kill of the process in any case.
     #[arg(long, value_name = "WHEN", default_value = "each")]
     #[arg(value_parser = parse_durability)]
     durability: Durability,

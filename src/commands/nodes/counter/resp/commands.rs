@@ -260,7 +260,7 @@ impl Service {
         }
         let max_unsent_bytes = replies.unsent_bytes() + MAX_EXEC_BYTES;
         replies.array(transaction.len());
-        Arc::clone(&node.counter).atomically(|| {
+        Arc::clone(&node.counter).atomically(&mut || {
             transaction.for_each(|command, arguments| {
                 // To skip a count would break atomicity, and its reply is short.
                 let result = if command.is_count() || replies.unsent_bytes() <= max_unsent_bytes {
@@ -272,6 +272,7 @@ impl Service {
                     self.refuse(node, refusal, replies);
                 }
             });
+            self.fatal.is_none()
         });
         Ok(())
     }
