@@ -46,6 +46,7 @@ impl Recorder {
         check_header(&mut trace, &header, end == 0)?;
         if end == 0 {
             trace.set_len(0)?;
+            trace.rewind()?;
         }
         let mut recorder = Self {
             node: node.to_owned(),
