@@ -246,7 +246,7 @@ fn equal_summaries_replace_the_pass() {
     let [mut a, mut b] = ["a", "b"]
         .map(|name| Node::new(name, |config| config.coarse_len = u64::MAX).with_summary());
     a.count(0..100);
-    assert_eq!(a.drain(&mut b), [[1, 0], [1, 0], [2, 0], [0, 100]]);
+    assert_eq!(a.drain(&mut b), [[1, 0], [2, 0], [0, 100]]);
     a.count(50..150);
     a.drain(&mut b);
     // A version that b already has must leave its summary unchanged.
@@ -256,8 +256,8 @@ fn equal_summaries_replace_the_pass() {
     assert_eq!(a.reconnect(&mut b), [[1, 0], [0, 0]]);
     assert_eq!([a.table.scans.get(), b.table.scans.get()], [0, 0]);
     let mut old = Node::new("old", |_| ());
-    assert_eq!(a.reconnect(&mut old), [[1, 0], [1, 0], [3, 0], [0, 150]]);
-    assert_eq!(a.reconnect(&mut old), [[1, 0], [1, 0], [0, 0]]);
+    assert_eq!(a.reconnect(&mut old), [[1, 0], [3, 0], [0, 150]]);
+    assert_eq!(a.reconnect(&mut old), [[1, 0], [3, 0], [0, 0]]);
 }
 
 #[test]
@@ -386,7 +386,7 @@ fn digest_covers_keys_and_a_summary_has_no_entries() {
         (&*ranges[0].first, &*ranges[0].last, ranges[0].len),
         ("", "", 0)
     );
-    assert_eq!(a.drain(&mut b), [[1, 0], [1, 0], [0, 3]]);
+    assert_eq!(a.drain(&mut b), [[1, 0], [0, 3]]);
 }
 
 #[test]

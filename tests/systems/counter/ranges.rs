@@ -122,7 +122,7 @@ fn counts_after_an_overflow_do_not_wait_for_the_next_pass() {
         a.count(keys);
         assert_eq!(a.replica.is_congested(), is_congested);
     }
-    assert_eq!(a.drain(&mut b), [[0, 3], [1, 0], [1, 0], [1, 0], [0, 8]]);
+    assert_eq!(a.drain(&mut b), [[0, 3], [1, 0], [1, 0], [0, 8]]);
 }
 
 proptest! {

@@ -50,11 +50,7 @@ fn announced_heard_and_behind_follow_state_transfer() {
     await_merged(&b, 2);
     let traffic = b.traffic();
     assert_eq!(traffic.announced(), 1, "the merge is relayed");
-    assert_eq!(
-        traffic.heard(),
-        3,
-        "coarse digests, fine digests, then entries"
-    );
+    assert_eq!(traffic.heard(), 2, "digests, then entries");
     assert_eq!(traffic.behind(), BTreeMap::from([("a".to_owned(), 0)]));
     assert_eq!(b.counter().status().heads, 0);
     for node in [a, b] {

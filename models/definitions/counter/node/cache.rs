@@ -124,11 +124,15 @@ impl Node {
         self.table.insert(update.changes.entries);
     }
 
-    fn fetch(&mut self, index: usize, needs_sums: bool) -> transfer::Cached<'_> {
+    fn make_room(&mut self, index: usize) {
         if self.cache.get(KEYS[index]).is_none() && self.cache.is_full() {
             let published = self.cache.evict();
             self.insert(published);
         }
+    }
+
+    fn fetch(&mut self, index: usize, needs_sums: bool) -> transfer::Cached<'_> {
+        self.make_room(index);
         let Ok(cached) = self.cache.fetch(&counter(index).1, needs_sums, &self.table);
         cached
     }
@@ -166,6 +170,7 @@ impl Node {
     }
 
     fn sums(&mut self, index: usize) -> Option<[u128; 2]> {
+        self.make_room(index);
         if self.cache.is_absent(&counter(index).1) {
             return Some([0; 2]);
         }

@@ -159,6 +159,8 @@ impl Host {
         if model.has_summaries {
             config.max_pending_bytes = 2 * ENTRY_BYTES;
             config.message_bytes = ENTRY_BYTES;
+        }
+        if model.has_coarse_ranges {
             config.coarse_len = 1;
         }
         config.max_depth = model.max_depth();

@@ -51,6 +51,8 @@ struct Transfer {
     has_damage: bool,
     /// Whether nodes count through their cache, compare summaries before a pass, and split large messages.
     has_summaries: bool,
+    /// Whether each entry is a coarse range of its own. Otherwise a table is so small that a pass compares none.
+    has_coarse_ranges: bool,
     /// Whether every node is a peer of every other, and all have caught up in the initial state.
     is_mesh: bool,
     is_fair: bool,
@@ -136,6 +138,7 @@ fn transfer(budget: Budget) -> Transfer {
 fn reconnect(budget: Budget) -> Transfer {
     let mut model = Transfer::new(2, &[(0, 0), (0, 1), (0, 0)]);
     model.has_summaries = true;
+    model.has_coarse_ranges = true;
     model.stored = 2;
     model.page_len = 3;
     model.faults.disconnects = 1;
@@ -243,6 +246,7 @@ impl Transfer {
             faulty_nodes: nodes,
             has_damage: false,
             has_summaries: false,
+            has_coarse_ranges: false,
             is_mesh: false,
             is_fair: true,
             defect: None,

@@ -41,6 +41,7 @@ fn three_increments(model: &mut Transfer) {
 /// Replaces the cluster with two nodes, of which the first increments one key twice.
 fn pair(model: &mut Transfer) {
     (model.nodes, model.stored, model.calls) = (2, 0, vec![(0, 0); 2]);
+    model.has_coarse_ranges = false;
     without_faults(model);
 }
 
@@ -155,17 +156,17 @@ pub(super) fn reconnect() -> Vec<Variant> {
             COMPLETE,
             "Every part of a large message reports the sender's depth, not only the last.",
             Defect::CompleteBeforeLastPart,
-            without_faults,
+            |model| {
+                model.has_coarse_ranges = false;
+                without_faults(model);
+            },
         ),
         bug(
             "stale_digests",
             CONVERGENCE,
             "A node keeps the digest of a coarse range although an entry in it has changed.",
             Defect::StaleDigests,
-            |model| {
-                pair(model);
-                model.faults.disconnects = 2;
-            },
+            |_| {},
         ),
         unfair(),
     ]

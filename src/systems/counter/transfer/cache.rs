@@ -308,6 +308,9 @@ impl Cache {
                 ControlFlow::Continue(())
             })?;
         }
+        if self.defect == Some(Defect::EvictedTotalForgotten) && !self.has_uncached_own {
+            counts.own = Default::default();
+        }
         counts.published = counts.own;
         Ok(counts)
     }

@@ -178,7 +178,12 @@ impl Sender {
                 |range: &Range<usize>| RangeDigest::of(&self.page, range.clone(), config.defect);
             (ranges.iter().map(digest).collect(), InFlight::Page(ranges))
         } else if self.cursor.is_some() {
-            let digests = self.next_coarse_ranges(table, context)?;
+            let mut digests = self.next_coarse_ranges(table, context)?;
+            // A range with the whole table would only repeat the comparison of the summaries.
+            if self.cursor.is_none() && matches!(&*digests, [only] if only.first.is_empty()) {
+                digests.clear();
+                self.spans.push_back(Span::default());
+            }
             let spans = digests.iter().map(|range| Span {
                 first: range.first.clone(),
                 last: Some(range.last.clone()),

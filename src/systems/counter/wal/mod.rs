@@ -179,7 +179,8 @@ impl Wal {
     /// Appends a record, and returns once it and all earlier ones are durable.
     pub fn append<F: File>(&mut self, file: &mut F, payload: &[u8]) -> Result<(), F::Error> {
         if self.config.has(Defect::NoSync) {
-            return self.append_unsynced(file, payload);
+            let (offset, record) = self.place(file, payload)?;
+            return file.write(offset, &record);
         }
         if self.unsynced().is_some() {
             self.append_unsynced(file, payload)?;
