@@ -243,8 +243,41 @@ fn variant(
     })
 }
 
+fn acknowledged_before_sync() -> VariantOf<Log> {
+    variant(
+        "acknowledged_before_sync",
+        &["acknowledged_records_survive", "crash_is_not_damage"],
+        "A record is acknowledged before it is durable.",
+        Defect::NoSync,
+        [1, 0],
+    )
+}
+
+fn checksum_ignored() -> VariantOf<Log> {
+    variant(
+        "checksum_ignored",
+        &["records_apply_once"],
+        "Recovery accepts a record without checking it.",
+        Defect::NoChecksum,
+        [0, 1],
+    )
+}
+
+fn truncated_without_sync() -> VariantOf<Log> {
+    variant(
+        "truncated_without_sync",
+        SEPARATE,
+        "The anchors are erased before the truncation of the file is durable.",
+        Defect::TruncatedWithoutSync,
+        [1, 0],
+    )
+}
+
 pub(super) fn periodic_variants() -> Vec<VariantOf<Log>> {
     vec![
+        acknowledged_before_sync(),
+        checksum_ignored(),
+        truncated_without_sync(),
         variant(
             "unsynced_not_flagged",
             NOT_DAMAGE,
@@ -264,20 +297,8 @@ pub(super) fn periodic_variants() -> Vec<VariantOf<Log>> {
 
 pub(super) fn variants() -> Vec<VariantOf<Log>> {
     vec![
-        variant(
-            "acknowledged_before_sync",
-            &["acknowledged_records_survive", "crash_is_not_damage"],
-            "A record is acknowledged before it is durable.",
-            Defect::NoSync,
-            [1, 0],
-        ),
-        variant(
-            "checksum_ignored",
-            &["records_apply_once"],
-            "Recovery accepts a record without checking it.",
-            Defect::NoChecksum,
-            [0, 1],
-        ),
+        acknowledged_before_sync(),
+        checksum_ignored(),
         variant(
             "no_mark",
             SURVIVE,
@@ -299,13 +320,7 @@ pub(super) fn variants() -> Vec<VariantOf<Log>> {
             Defect::MovedWithoutSync,
             [1, 0],
         ),
-        variant(
-            "truncated_without_sync",
-            SEPARATE,
-            "The anchors are erased before the truncation of the file is durable.",
-            Defect::TruncatedWithoutSync,
-            [1, 0],
-        ),
+        truncated_without_sync(),
         variant(
             "one_anchor",
             NOT_DAMAGE,
