@@ -331,6 +331,9 @@ impl<K: AsRef<str>> FromIterator<(K, Version)> for Entries {
 /// digit is seven bytes of the key and their number.
 pub(super) fn sorted(unsorted: Entries) -> Entries {
     const DIGIT: usize = 7;
+    if (1..unsorted.len()).all(|index| unsorted.key(index - 1) < unsorted.key(index)) {
+        return unsorted;
+    }
     let mut order: Vec<(u64, usize)> = (0..unsorted.len()).map(|index| (0, index)).collect();
     // Each group is a part of `order` whose keys are equal up to an offset.
     let mut groups = vec![(0..order.len(), 0)];
