@@ -100,7 +100,10 @@ fn is_jepsen(line: &str) -> bool {
         matches!(name, Some("util" | "print" | "core" | "cli"))
     };
     let second = line.split_whitespace().nth(1);
+    // An invocation may follow any prefix, such as a time.
+    let mut invocations = line.split_whitespace().zip(line.split_whitespace().skip(1));
     matches!(second, Some(":invoke" | ":ok" | ":fail" | ":info"))
+        || invocations.any(|(process, kind)| kind == ":invoke" && process.parse::<i64>().is_ok())
         || line.split_whitespace().any(is_logger)
 }
 

@@ -138,12 +138,12 @@ fn errors_name_file_line_and_cause() {
 }
 
 #[test]
-fn unsupported_format_error_does_not_mention_mappings() {
+fn unsupported_format_error_suggests_a_pattern() {
     let why = parse("Once upon a time\nthere was a log.\n")
         .unwrap_err()
         .why;
     assert!(
-        why.ends_with("EDN or Jepsen's text log") && !why.contains("mapping"),
+        why.contains("EDN or Jepsen's text log: read it with a mapping whose `pattern`"),
         "{why}"
     );
 }

@@ -19,7 +19,7 @@ pub enum Format {
     /// Detects the format from the first bytes: JSON Lines, a JSON array, EDN, Jepsen's text log, OTLP or ITF.
     #[default]
     Auto,
-    /// Detects the format like `Auto`, for a history, which has no mapping that could select another.
+    /// Detects the format like `Auto`, for a history, whose values keep more of their types.
     History,
     /// JSON Lines or one JSON array.
     Json,
@@ -93,8 +93,9 @@ impl Format {
                 Box::new(EdnMaps::new(Input::new(text), purpose))
             }
             (Format::Jepsen, _) | (Format::Auto | Format::History, Other(Syntax::Jepsen)) => {
+                let log = jepsen::Log::new(purpose);
                 Box::new(ByLine::new(text, move |line, position, output| {
-                    jepsen::read_line(purpose, line, position, output)
+                    log.read_line(line, position, output)
                 }))
             }
             (Format::Logfmt, _) | (Format::Slog, Other(Syntax::Logfmt)) => {
@@ -161,7 +162,7 @@ impl Format {
         };
         Some(match self {
             Format::History => format!(
-                "this is {found}, expected JSON Lines, a JSON array, EDN or Jepsen's text log"
+                "this is {found}, expected JSON Lines, a JSON array, EDN or Jepsen's text log: read it with {advice}"
             ),
             _ => format!("{expected}this is {found}: read it with {advice}"),
         })

@@ -12,6 +12,9 @@ fn jepsen_operations_are_read_after_every_prefix() {
         "INFO  jepsen.util - ",
         "INFO [2020-02-03 04:05:06,789] jepsen worker 3 - jepsen.util ",
         "2020-02-03 04:05:06,789{GMT}\tINFO\t[jepsen worker 3] jepsen.print: ",
+        "2020-02-03 04:05:06,789{GMT}\tINFO\t[jepsen worker 3] jepsen.util: [ 2327886777 ] ",
+        "control-1  | INFO [2020-02-03 04:05:06,789] jepsen worker 3 - j.util ",
+        "[12] ",
     ] {
         let lines = [
             "3 :invoke :cas [1 2]",
@@ -38,6 +41,13 @@ fn jepsen_reports_other_lines_and_refuses_damaged_operations() {
     assert_eq!(read.dropped.len(), 3);
     assert_eq!(read.torn.unwrap(), "line 5");
     outcome("auto", format!("{log}\n")).assert_error("line 5: incomplete operation");
+}
+
+#[test]
+fn jepsen_operations_that_other_loggers_mention_are_skipped() {
+    let log = "INFO jepsen.util - 1 :invoke :read nil\nWARN my.client - retrying 1 :invoke :read nil\n\
+               INFO jepsen.util - {:type :ok :f :read}\nreader\t:ok\t:read\t1\n";
+    assert_eq!(outcome("auto", log).places(), ["line 1", "line 4"]);
 }
 
 #[test]
