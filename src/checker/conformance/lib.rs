@@ -41,6 +41,8 @@ pub use coverage::{Coverage, Share};
 pub use log::{Log, LogError, Place};
 pub use mapping::Mapping;
 #[doc(hidden)]
+pub use mapping::{HistoryRules, Translation};
+#[doc(hidden)]
 pub use model::logged_state;
 #[doc(hidden)]
 pub use refusal::is_explained;

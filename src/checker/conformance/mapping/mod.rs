@@ -1,5 +1,7 @@
 //! Mappings: rules that translate the records of an existing log into steps of a model.
 
+mod history;
+
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -12,11 +14,15 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use toml::Spanned;
 
+pub use self::history::{HistoryRules, Translation};
 use super::LogError;
 use super::event::{Event, FIELDS, Hidden, check_form, check_readable, check_spelling, is_ordered};
 use super::pattern::{child, is_record, matches, text};
 use super::records::Format;
 use super::{spelling, value};
+
+/// The key of a table's entry for all values that have none of their own.
+const OTHERS: &str = "*";
 
 /// A mapping file, which translates log records to model steps: it has the log's format, the hidden steps, and a rule
 /// for each kind of record.
@@ -39,6 +45,8 @@ pub(super) struct Rules {
     pub(super) key: Option<Field>,
     /// The tables that translate a log's values to the model's, by name.
     tables: BTreeMap<String, Map<String, Value>>,
+    /// The fields that every rule for a history gives, unless it has its own.
+    fields: Option<Spanned<Map<String, Value>>>,
     line: Vec<Spanned<Map<String, Value>>>,
     /// The location of each rule in the mapping file, for messages.
     #[serde(skip)]
@@ -58,12 +66,34 @@ impl Mapping {
     ///
     /// If the file cannot be read or is not a valid mapping. The error has the line.
     pub fn open(file: impl AsRef<Path>) -> Result<Self, LogError> {
-        let name = file.as_ref().to_string_lossy();
-        let text = fs::read(&file).and_then(|bytes| read_text(&*bytes));
-        Self::read(&text.map_err(|error| LogError::new(&name, error))?, &name)
+        let file = file.as_ref();
+        Self::read(&read_file(file)?, &file.to_string_lossy())
     }
 
     fn read(text: &str, name: &str) -> Result<Self, LogError> {
+        let rules = Rules::parse(text, name, |rule| {
+            check_names(templates(rule).map(|(name, _)| name))?;
+            check_form(rule)
+        })?;
+        match rules.fields {
+            Some(_) => Err(LogError::new(name, "`fields` is for `concord history`")),
+            None => Ok(Mapping(rules)),
+        }
+    }
+}
+
+fn read_file(file: &Path) -> Result<String, LogError> {
+    let text = fs::read(file).and_then(|bytes| read_text(&*bytes));
+    text.map_err(|error| LogError::new(file.to_string_lossy(), error))
+}
+
+impl Rules {
+    /// Parses a mapping file. `check_keys` validates the keys of a rule, which depend on the use of the mapping.
+    fn parse(
+        text: &str,
+        name: &str,
+        check_keys: fn(&Map<String, Value>) -> Result<(), String>,
+    ) -> Result<Self, LogError> {
         let place = |offset: usize| {
             let breaks = text.bytes().take(offset).filter(|byte| *byte == b'\n');
             format!("{name}, line {}", 1 + breaks.count())
@@ -102,13 +132,12 @@ impl Mapping {
             };
             checked.map_err(|why| at(field.span().start, &why))?;
         }
-        for rule in &rules.line {
-            rules
-                .check(rule.as_ref())
-                .map_err(|why| at(rule.span().start, &why))?;
+        for rule in rules.line.iter().chain(&rules.fields) {
+            let checked = check_keys(rule.as_ref()).and_then(|()| rules.check(rule.as_ref()));
+            checked.map_err(|why| at(rule.span().start, &why))?;
         }
         rules.names = rules.mentioned_names();
-        Ok(Mapping(rules))
+        Ok(rules)
     }
 }
 
@@ -120,15 +149,22 @@ impl FromStr for Mapping {
     }
 }
 
-/// Parses `$field` or `$field|table` into the field and the table.
+/// Parses `$field` or `$field|table` into the field and the table. The field may be [optional].
 fn reference(text: &str) -> Option<(&str, Option<&str>)> {
     let text = text
         .strip_prefix('$')
         .filter(|rest| !rest.starts_with('$'))?;
+    let text = text.strip_prefix('?').unwrap_or(text);
     Some(
         text.split_once('|')
             .map_or((text, None), |(field, table)| (field, Some(table))),
     )
+}
+
+/// Returns the field of a reference `$?field`, which is null in a record that lacks it.
+fn optional(text: &str) -> Option<&str> {
+    let (path, _) = reference(text).filter(|_| text.starts_with("$?"))?;
+    Some(path)
 }
 
 /// Returns the field at `path`, or the unreadable field that would hold it. A dot is either part of a name, or descends
@@ -173,8 +209,6 @@ impl Rules {
         if rule.get("when").is_some_and(|when| !when.is_object()) {
             return Err("`when` needs fields of the log, as in `when.msg = \"wrote\"`".to_owned());
         }
-        check_names(rule.keys().filter(|name| *name != "when"))?;
-        check_form(rule)?;
         let check = |text: &str| self.check_reference(text).map(|()| text.into());
         templates(rule).try_for_each(|(_, template)| filled(template, &check).map(drop))
     }
@@ -250,7 +284,12 @@ impl Rules {
     /// Returns the index of the first rule that applies to a record. Fails if that depends on a field that is unreadable,
     /// duplicated or misspelled.
     pub(super) fn rule_for(&self, line: &Value) -> Result<Option<usize>, String> {
-        for (index, rule) in self.line.iter().enumerate() {
+        self.rule_from(0, line)
+    }
+
+    /// Implements [`Rules::rule_for`] for the rules from the index `first` on.
+    fn rule_from(&self, first: usize, line: &Value) -> Result<Option<usize>, String> {
+        for (index, rule) in self.line.iter().enumerate().skip(first) {
             let applies = match rule.get_ref().get("when") {
                 Some(when) => self.applies(when, "", line),
                 None => Ok(true),
@@ -408,9 +447,12 @@ impl Rules {
         let Some((path, table)) = reference(template) else {
             return Ok(template.strip_prefix('$').unwrap_or(template).into());
         };
-        let value = field(line, path).ok_or_else(|| {
+        // The question mark may also be a part of the name.
+        let absent =
+            optional(template).map(|_| line.get(format!("?{path}")).unwrap_or(&Value::Null));
+        let value = field(line, path).or(absent).ok_or_else(|| {
             format!(
-                "the mapping needs the field `{path}`, which is not in {}",
+                "the mapping needs the field `{path}`, which is not in {}; write \"$?{path}\" if it may be absent",
                 cut(line.to_string(), 200)
             )
         })?;
@@ -418,8 +460,10 @@ impl Rules {
         let Some(table) = table else {
             return Ok(value.clone());
         };
-        let translated = self.tables[table].get(&*text(value)).cloned();
+        let entries = &self.tables[table];
+        let translated = entries.get(&*text(value)).or(entries.get(OTHERS));
         translated
+            .cloned()
             .ok_or_else(|| format!("`{path}` is {value}, which [tables.{table}] does not have"))
     }
 }

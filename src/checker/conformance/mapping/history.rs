@@ -1,0 +1,179 @@
+//! The rules of a mapping for a history. They give the fields of an operation instead of those of a model's step.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use concord_search::readable::short;
+use serde_json::{Map, Value};
+use toml::Spanned;
+
+use super::{Rules, field, optional, read_file, templates};
+use crate::LogError;
+use crate::records::Format;
+
+/// The fields of a history's record that a rule can give.
+const FIELDS: [&str; 11] = [
+    "process", "type", "f", "key", "value", "input", "output", "time", "call", "return", "final",
+];
+/// The field that holds the current element of a rule's `each`.
+const ITEM: &str = "item";
+
+/// A mapping file for a history.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct HistoryRules {
+    /// Each rule includes the common `fields`. The last rule has only those, for the records that match no other.
+    rules: Rules,
+    /// The paths of the fields that each rule substitutes.
+    references: Vec<Vec<String>>,
+}
+
+/// The fields that a rule gives to a record.
+#[doc(hidden)]
+pub struct Translation<'a> {
+    pub fields: Map<String, Value>,
+    /// The paths of the record's own fields that the rule has substituted.
+    pub substituted: &'a [String],
+}
+
+impl HistoryRules {
+    /// Reads a mapping file.
+    pub fn open(file: &Path) -> Result<Self, LogError> {
+        Self::parse(&read_file(file)?, &file.to_string_lossy())
+    }
+
+    /// Parses a mapping. `name` identifies it in error messages.
+    pub fn parse(text: &str, name: &str) -> Result<Self, LogError> {
+        let mut rules = Rules::parse(text, name, check)?;
+        if rules.clock.is_some() || !rules.hidden.kinds.is_empty() {
+            let why = "`clock` and `hidden` are for `concord validate`, not for a history";
+            return Err(LogError::new(name, why));
+        }
+        if matches!(rules.reader, Format::Auto) {
+            rules.reader = Format::History;
+        }
+        let mut common = rules
+            .fields
+            .take()
+            .map(Spanned::into_inner)
+            .unwrap_or_default();
+        if let Some(key) = ["when", "each", "ignore"]
+            .iter()
+            .find(|key| common.contains_key(**key))
+        {
+            let why = format!("`{key}` belongs in a [[line]], not in `fields`");
+            return Err(LogError::new(name, why));
+        }
+        for (key, field) in [("process", &rules.node), ("key", &rules.key)] {
+            if let Some(field) = field {
+                common.entry(key).or_insert(field.get_ref().as_str().into());
+            }
+        }
+        rules.line.push(Spanned::new(0..0, Map::new()));
+        rules.places.push(name.to_owned());
+        for rule in rules.line.iter_mut().map(Spanned::get_mut) {
+            if !rule.contains_key("each") && !rule.contains_key("ignore") {
+                for (key, template) in &common {
+                    rule.entry(key).or_insert_with(|| template.clone());
+                }
+            }
+        }
+        rules.names = rules.mentioned_names();
+        let lines = rules.line.iter().map(Spanned::get_ref);
+        let references = lines.map(Rules::references).collect();
+        Ok(HistoryRules { rules, references })
+    }
+
+    /// Returns the format of the history's files.
+    pub fn format(&self) -> &Format {
+        &self.rules.reader
+    }
+
+    /// Returns whether the mapping mentions a field of this name.
+    pub fn mentions(&self, name: &str) -> bool {
+        self.rules.names.contains(name)
+    }
+
+    /// Translates a record to one or more operations or events. `None` stands for one that is ignored.
+    ///
+    /// `is_found` records for each optional field that a rule has looked up whether any record had it.
+    pub fn translate(
+        &self,
+        record: &mut Value,
+        is_found: &mut BTreeMap<String, bool>,
+    ) -> Result<Vec<Option<Translation<'_>>>, String> {
+        self.rules.resolve_duplicates(record);
+        let mut translations = Vec::new();
+        self.apply(0, record, is_found, &mut translations)?;
+        Ok(translations)
+    }
+
+    /// Translates a record with the first rule that applies, from the one with the index `first` on.
+    fn apply<'a>(
+        &'a self,
+        first: usize,
+        record: &mut Value,
+        is_found: &mut BTreeMap<String, bool>,
+        translations: &mut Vec<Option<Translation<'a>>>,
+    ) -> Result<(), String> {
+        let rules = &self.rules;
+        let index = rules
+            .rule_from(first, record)?
+            .expect("the last rule has no condition");
+        if first > 0 && index + 1 == rules.line.len() {
+            let item = short(&record[ITEM]);
+            return Err(format!("no rule after `each` applies to the item {item}"));
+        }
+        let rule = rules.line[index].get_ref();
+        let substituted = &self.references[index];
+        for (_, template) in templates(rule) {
+            if let Some(path) = template.as_str().and_then(optional) {
+                *is_found.entry(path.to_owned()).or_default() |= field(record, path).is_some();
+            }
+        }
+        let in_rule = |why| format!("{why} (see {})", rules.places[index]);
+        let mut fields = rules.by_rule(Some(index), record).map_err(in_rule)?;
+        let items = match fields.remove("each") {
+            None if !fields.contains_key("ignore") => {
+                translations.push(Some(Translation {
+                    fields,
+                    substituted,
+                }));
+                return Ok(());
+            }
+            None | Some(Value::Null) => Vec::new(),
+            Some(Value::Array(items)) => items,
+            Some(other) => {
+                return Err(in_rule(format!(
+                    "`each` is {}, expected a list",
+                    short(&other)
+                )));
+            }
+        };
+        if items.is_empty() {
+            translations.push(None);
+        }
+        for item in items {
+            record[ITEM] = item;
+            self.apply(index + 1, record, is_found, translations)?;
+        }
+        Ok(())
+    }
+}
+
+/// Validates the keys of a rule.
+fn check(rule: &Map<String, Value>) -> Result<(), String> {
+    let mut keys = templates(rule).map(|(key, _)| key.as_str());
+    match keys.find(|key| !FIELDS.contains(key)) {
+        None => Ok(()),
+        Some("ignore") if rule["ignore"] != true => Err("`ignore` can only be true".to_owned()),
+        Some("ignore" | "each") if templates(rule).count() == 1 => Ok(()),
+        Some(key @ ("ignore" | "each")) => {
+            Err(format!("a rule with `{key}` can only have `when` besides"))
+        }
+        Some(key) => Err(format!(
+            "unknown field `{key}` for a history, expected one of `{}`, `each`, `ignore`",
+            FIELDS.join("`, `")
+        )),
+    }
+}
