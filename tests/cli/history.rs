@@ -91,6 +91,59 @@ fn flags_select_the_consistency_guarantees() {
 }
 
 #[test]
+#[rustfmt::skip]
+fn warnings_fail_only_a_strict_check() {
+    let interval = |function: &str, value: &str, call: u8, end: u8| {
+        format!("{{:process 0 :f :{function} :value {value} :call {call} :return {end}}}\n")
+    };
+    let counts = "0 :invoke :add nil\n0 :ok :add 5\n0 :invoke :read nil\n0 :ok :read 1\n".to_owned();
+    let tied = interval("write", "1", 0, 1) + &interval("read", "nil", 1, 2);
+    let overlapping = interval("add", "1", 0, 2) + &interval("read", "0", 1, 3) + &interval("read", "1", 8, 9);
+    let stale = call(0, "write", "1", "ok") + &call(1, "read", "nil", "ok");
+    for (history, flags, warning, omitted) in [
+        (counts, "", "is read as the result", 0),
+        (tied, "", "overtake each other", 0),
+        (overlapping, "--consistency eventual --read-your-writes", "sessions omit 1 operation", 1),
+        (stale, "--consistency causal", "had not converged", 0),
+    ] {
+        let folder = folder(&history);
+        let ran = folder.toys(&format!("history ~/h {flags} --html ~/page"));
+        let page = fs::read_to_string(folder.expand("~/page")).unwrap();
+        let is_shown = |text: &String| text.contains("warning:") && text.contains(warning);
+        assert!(ran.code == 0 && is_shown(&ran.output) && is_shown(&page), "{ran:?}");
+        let strict = folder.toys(&format!("history ~/h {flags} --strict --format json"));
+        assert_eq!(strict.code, 3, "{strict:?}");
+        assert_valid(&strict.document());
+        let run = &strict.document()["runs"][0];
+        assert!(run["warnings"][0].as_str().unwrap().contains(warning), "{run}");
+        assert_eq!(run["counts"]["omitted"], omitted);
+    }
+}
+
+#[test]
+fn mapping_applies_to_every_history() {
+    let history = call(0, "write", "1", "ok") + &call(0, "peek", "1", "ok");
+    let folder = Folder::with(&[
+        ("a", history.as_bytes()),
+        ("b", history.as_bytes()),
+        ("map", b"line = [{ when.f = \"peek\", f = \"read\" }]"),
+    ]);
+    let unmapped = folder.toys("history ~/a");
+    let mapping = fs::read_to_string(folder.expand("~/map")).unwrap();
+    assert!(
+        unmapped.code == 2 && unmapped.errors.contains(&mapping),
+        "{unmapped:?}"
+    );
+    let mapped = folder.toys("history ~/a ~/b --mapping ~/map --strict");
+    assert_eq!(mapped.output.matches("conforms").count(), 2, "{mapped:?}");
+    let swapped = folder.toys("history ~/b --mapping ~/a");
+    assert!(
+        swapped.code == 2 && swapped.errors.contains("TOML"),
+        "{swapped:?}"
+    );
+}
+
+#[test]
 fn three_final_read_markers_are_recognized() {
     let read = call(2, "read", "0", "ok");
     for marked in [

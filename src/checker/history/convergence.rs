@@ -49,7 +49,7 @@ pub(super) struct FinalReads {
     /// Whether each operation is a successful final read that overlaps no update of its key.
     pub(super) is_final: Vec<bool>,
     /// The indices of each key's operations, with updates ordered by invocation and reads by completion. A read follows
-    /// exactly the updates that it can see.
+    /// every update that it can see. The updates of one process are in its own order, and so are its reads.
     pub(super) keys: Vec<Vec<usize>>,
     pub(super) convergence: Convergence,
 }
@@ -77,10 +77,11 @@ impl FinalReads {
         for indices in keys.values_mut() {
             indices.sort_by_cached_key(|&index| {
                 let operation = &operations[index];
+                let (start, end) = (operation.invoked.position, operation.end());
                 if is_read[index] {
-                    (operation.end(), true)
+                    (end, true, start)
                 } else {
-                    (operation.invoked.position, false)
+                    (start, false, end)
                 }
             });
             if convergence.inferred {

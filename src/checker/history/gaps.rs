@@ -14,10 +14,12 @@ pub(super) enum Need {
     FinalMarks,
     /// The model of a set, whose updates need an argument.
     Elements,
-    /// Any violation of a counter, whose `add` may complete with its amount or with the new count.
-    Amounts,
+    /// Any built-in model, whose operations have one key each.
+    SingleKeys,
     /// A violation that depends on the operation with this index.
     Violation(usize),
+    /// A violation that depends on the update with this index, whose argument only a completion would have recorded.
+    LateArgument(usize),
 }
 
 /// A field that is missing or not understood.
@@ -32,10 +34,16 @@ impl History {
         self.gaps.push(Gap { need, error });
     }
 
+    /// Removes the gaps that exist only if updates get their arguments at completion.
+    pub(super) fn forget_late_arguments(&mut self) {
+        self.gaps
+            .retain(|gap| !matches!(gap.need, Need::LateArgument(_)));
+    }
+
     /// Returns the report of a check, or an error if the check needed a missing field.
     pub(super) fn without_gaps(
         &self,
-        report: Report,
+        mut report: Report,
         has_sessions: bool,
     ) -> Result<Report, LogError> {
         for gap in &self.gaps {
@@ -58,11 +66,11 @@ impl History {
                     report.model == Model::Set.name(),
                     "an update of a set needs an element",
                 ),
-                Need::Amounts => (
-                    report.model == Model::Counter.name() && report.violation.is_some(),
-                    "the history would be refused if the value of the completion were the amount, but it may be the new count",
-                ),
-                Need::Violation(index) => (
+                Need::SingleKeys if Model::ALL.iter().any(|model| model.name() == report.model) => {
+                    return Err(gap.error.clone());
+                }
+                Need::SingleKeys => continue,
+                Need::Violation(index) | Need::LateArgument(index) => (
                     (report.violation.as_ref())
                         .is_some_and(|violation| depends_on(violation, &self.operations[index])),
                     "the history would be refused, but that depends on this field",
@@ -70,9 +78,13 @@ impl History {
             };
             if is_needed {
                 let why = format_args!("{} ({why})", gap.error.why);
-                return Err(LogError::new(&gap.error.place, why));
+                return Err(self.advice.add_to(LogError::new(&gap.error.place, why)));
             }
         }
+        let lacks_argument = |gap: &&Gap| matches!(gap.need, Need::LateArgument(index) if self.operations[index].argument.is_null());
+        report.omit(self.gaps.iter().filter(lacks_argument).count(), "update", |updates| {
+            format!("the value of {updates} with an unknown outcome is not recorded, and counts as null")
+        });
         Ok(report)
     }
 }

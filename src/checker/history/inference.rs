@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::operation::shown;
-use super::values::{Function, elements, result};
+use super::values::{Function, elements, function_advice, result};
 use super::{History, LogError, Model, Operation, Outcome};
 
 use Model::{Counter, Kv, Register, Set};
@@ -17,6 +17,15 @@ impl History {
     /// If no model has all the functions, or if several models fit and could give different verdicts.
     pub fn infer_model(&self) -> Result<Model, LogError> {
         self.validate()?;
+        self.infer_from_operations().or_else(|error| {
+            let other = self.with_values_as_results();
+            other
+                .and_then(|other| other.infer_from_operations().ok())
+                .ok_or(error)
+        })
+    }
+
+    fn infer_from_operations(&self) -> Result<Model, LogError> {
         let mut models = Model::ALL.to_vec();
         for operation in &self.operations {
             let Some(owners) = owners(operation) else {
@@ -25,14 +34,15 @@ impl History {
             models.retain(|model| owners.contains(model));
             if models.is_empty() {
                 let name = shown(&operation.function.as_str().into());
-                let others = if owners.is_empty() {
-                    ""
+                let why = if owners.is_empty() {
+                    format!(
+                        "no model has the function {name}; {}",
+                        function_advice(operation)
+                    )
                 } else {
-                    " and the earlier ones"
+                    format!("no model has the function {name} and the earlier ones")
                 };
-                return Err(
-                    operation.error(format_args!("no model has the function {name}{others}"))
-                );
+                return Err(operation.error(why));
             }
         }
         if models.contains(&Set) && models.contains(&Counter) && models.len() == 2 {
@@ -54,7 +64,10 @@ impl History {
                 format!("the history fits the models {}", names.join(", "))
             }
         };
-        Err(LogError::new(self.name(), why))
+        Err(LogError::new(
+            self.name(),
+            format_args!("{why}; choose one with --model"),
+        ))
     }
 
     /// Without `append`, the two models differ only in whether an empty string or list equals null.

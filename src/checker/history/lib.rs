@@ -26,6 +26,7 @@ mod meter;
 mod models;
 mod operation;
 mod read;
+mod readings;
 mod report;
 mod sequential;
 mod values;
@@ -34,6 +35,7 @@ mod visibility;
 pub use convergence::Convergence;
 pub use eventual::Eventual;
 pub use operation::{Event, Operation, Outcome};
+pub use read::Mapping;
 #[doc(hidden)]
 pub use read::parse_value;
 pub use report::{Counts, Link, Relation, Report, Violation};
@@ -64,6 +66,11 @@ pub struct History {
     gaps: Vec<gaps::Gap>,
     /// The sentences for each report about how the files were interpreted.
     notes: Vec<String>,
+    /// Those of the `notes` that are warnings.
+    warnings: Vec<String>,
+    /// The index and the invocation's argument of each update whose argument is the `value` of its completion.
+    guessed_arguments: Vec<(usize, Value)>,
+    advice: read::Advice,
 }
 
 impl History {

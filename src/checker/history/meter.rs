@@ -1,11 +1,24 @@
 //! The limits of a search.
 
+use std::time::Instant;
+
 use concord_search::limits::Clock;
 
 use super::{Limits, Stop};
 
 /// The number of search moves between two checks of the time and memory limits.
 const CHECK_INTERVAL: usize = 256;
+
+/// Returns the limits for a further search of a check that began at `started`.
+pub(super) fn remaining(limits: &Limits, started: Instant) -> Limits {
+    let timeout = limits
+        .timeout
+        .map(|timeout| timeout.saturating_sub(started.elapsed()));
+    Limits {
+        timeout,
+        ..limits.clone()
+    }
+}
 
 /// Counts search states and enforces the limits.
 pub(super) struct Meter<'a> {

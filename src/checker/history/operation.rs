@@ -12,6 +12,9 @@ use super::LogError;
 /// The maximum number of characters of a value in a message.
 const MAX_SHOWN: usize = 120;
 
+/// The process of an operation whose record names none.
+pub(super) const ANONYMOUS: &str = "?";
+
 /// How an operation ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]

@@ -35,6 +35,9 @@ pub struct Report {
     pub unfinished_keys: usize,
     /// Sentences that qualify the verdict, such as the reason why it is inconclusive.
     pub notes: Vec<String>,
+    /// The notes that weaken a verdict of conformance, such as operations that were left out. A strict check fails if
+    /// there is one.
+    pub warnings: Vec<String>,
 }
 
 /// The numbers of operations in a history, and the size of the search that checked it.
@@ -48,6 +51,8 @@ pub struct Counts {
     pub unknown: usize,
     /// The number of records that are not client operations, such as those of Jepsen's nemesis.
     pub ignored: usize,
+    /// The number of operations that a part of the check left out. The [warnings](Report::warnings) give the reasons.
+    pub omitted: usize,
     /// The number of successful operations whose result was compared with the model, such as reads. A history without
     /// one cannot violate anything, so its check is inconclusive.
     pub constraining: usize,
@@ -150,13 +155,39 @@ impl Report {
                     .cloned()
                     .chain(vacuity.map(str::to_owned)),
             ),
+            warnings: history.warnings.clone(),
         }
+    }
+
+    /// Returns whether the check ended without finding a violation.
+    pub(super) fn is_unrefuted(&self) -> bool {
+        self.violation.is_none() && self.limit.is_none()
+    }
+
+    pub(super) fn warn(&mut self, warning: String) {
+        self.notes.push(warning.clone());
+        self.warnings.push(warning);
+    }
+
+    /// Counts operations that the check left out. `describe` completes the warning from a phrase such as "2 operations".
+    pub(super) fn omit(&mut self, count: usize, noun: &str, describe: fn(String) -> String) {
+        if count > 0 {
+            self.counts.omitted += count;
+            self.warn(describe(counted(count, noun)));
+        }
+    }
+
+    /// Counts the operations that are in no session, because they overlap an earlier one of their process.
+    pub(super) fn omit_from_sessions(&mut self, count: usize) {
+        self.omit(count, "operation", |operations| {
+            format!("sessions omit {operations} that began before the previous one of the process had completed")
+        });
     }
 
     pub(super) fn set_unfinished_keys(&mut self, keys: usize) {
         self.unfinished_keys = keys;
         if keys > 0 {
-            self.notes.push(format!(
+            self.warn(format!(
                 "the exact search was cut short for {}: the other rules hold, but a violation may remain",
                 counted(keys, "key")
             ));
@@ -226,7 +257,9 @@ impl Display for Report {
             writeln!(f, "  {}", reached(limit))?;
         }
         for note in &self.notes {
-            writeln!(f, "  {}", visible(note))?;
+            let is_warning = self.warnings.contains(note);
+            let label = if is_warning { "warning: " } else { "" };
+            writeln!(f, "  {label}{}", visible(note))?;
         }
         self.violation.iter().try_for_each(|v| v.fmt(f))
     }
@@ -248,6 +281,9 @@ impl Display for Counts {
         if self.ignored > 0 {
             write!(f, "; {} ignored", self.ignored)?;
         }
+        if self.omitted > 0 {
+            write!(f, "; {} not fully checked", self.omitted)?;
+        }
         write!(f, "; {} constrained the verdict", self.constraining)
     }
 }
@@ -266,6 +302,12 @@ impl Link {
 }
 
 impl Violation {
+    /// Returns the message and the place of the culprit, as one sentence.
+    pub(super) fn summary(&self) -> String {
+        let place = self.operations[self.culprit].place();
+        format!("{} ({place})", self.message)
+    }
+
     /// Returns the column with an operation's number, which is empty unless the chain refers to operations.
     fn number(&self, index: usize) -> String {
         if self.chain.is_empty() {

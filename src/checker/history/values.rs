@@ -6,6 +6,10 @@ use serde_json::Value;
 use super::operation::shown;
 use super::{Operation, Outcome};
 
+/// The advice for a history of transactions.
+pub(super) const USE_ELLE: &str =
+    "concord does not check transactions: use Elle (https://github.com/jepsen-io/elle)";
+
 /// The built-in function that an operation's name denotes. Each has several aliases, such as `get` for `read`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Function {
@@ -73,7 +77,19 @@ pub(super) fn is_relevant(operation: &Operation) -> bool {
 /// Returns the error for a function that a model does not have.
 pub(super) fn unknown_function(operation: &Operation, expected: &str) -> String {
     let name = shown(&operation.function.as_str().into());
-    format!("unknown function {name}, expected {expected}")
+    let advice = function_advice(operation);
+    format!("unknown function {name}, expected {expected}; {advice}")
+}
+
+/// Returns the advice for an operation whose function a model does not have.
+pub(super) fn function_advice(operation: &Operation) -> String {
+    if ["txn", "transaction"].contains(&&*normalized(&operation.function)) {
+        return USE_ELLE.to_owned();
+    }
+    let name = shown(&operation.function.as_str().into());
+    format!(
+        "a mapping (--mapping) can rename it, as in line = [{{ when.f = {name}, f = \"read\" }}]"
+    )
 }
 
 /// Returns an operation's result, or `None` unless it succeeded.

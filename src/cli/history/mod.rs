@@ -6,11 +6,12 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, anyhow, ensure};
+use anyhow::{Result, ensure};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use concord_checker::history::{
-    Causal, Conformance, Counts, Eventual, History, Limits, LogError, Model, Report, parse_value,
+    Causal, Conformance, Counts, Eventual, History, Limits, LogError, Mapping, Model, Report,
+    parse_value,
 };
 use concord_checker::readable::{cut, visible};
 use serde_json::{Value, json};
@@ -28,6 +29,7 @@ Examples:
   concord history --model register history.edn --html timeline.html
   concord history --model set --consistency eventual --read-your-writes runs/
   concord history --consistency eventual --strict store/latest
+  concord history --mapping etcd.toml --merge client-*/operations.json
 
 Exit codes (the first that applies): 2 if a file cannot be used, 1 if a history is refused, 3 if a
 file is truncated, a limit is reached or nothing was checked, and 0 if every history conforms.";
@@ -44,7 +46,7 @@ enum Consistency {
     Linearizable,
     /// Reads may be stale, but no update is lost or invented, and final reads agree.
     Eventual,
-    /// An operation sees its causes, and replicas converge. Implies the session guarantees. Not for counters.
+    /// An operation sees its causes, and replicas converge (CCv). Implies the session guarantees. Not for counters.
     Causal,
 }
 
@@ -63,6 +65,10 @@ pub struct HistoryCommand {
     /// The value of every object before its first update, in JSON or EDN.
     #[arg(long, value_name = "VALUE", value_parser = parse_initial, allow_negative_numbers = true)]
     initial: Option<Value>,
+
+    /// A TOML file that says what the fields, functions, outcomes and times of the records mean.
+    #[arg(long, value_name = "FILE")]
+    mapping: Option<PathBuf>,
 
     /// Treat the files as the clients of one history, and order their events by time.
     #[arg(long)]
@@ -84,7 +90,7 @@ pub struct HistoryCommand {
     #[arg(long)]
     only_marked_final: bool,
 
-    /// With `eventual` or `causal`: a history is inconclusive unless every key has a final read after its last update, and every search finishes.
+    /// Make a history inconclusive if its report has a warning, or if convergence was not checked for a key.
     #[arg(long)]
     strict: bool,
 
@@ -136,9 +142,10 @@ struct Results {
 impl HistoryCommand {
     pub(crate) fn run(&self, program: &str, console: &mut Console<'_>) -> Result<u8> {
         self.validate(self.model)?;
-        let mut inputs = Inputs::new(&self.inputs, &[&self.html, &self.junit]);
+        let mut inputs = Inputs::new(&self.inputs, &[&self.mapping, &self.html, &self.junit]);
         let sources = sources::resolve(&self.files, self.merge, &mut inputs, console)?;
         self.junit.as_deref().map(files::create).transpose()?;
+        let mapping = self.mapping.as_ref().map(Mapping::open).transpose()?;
         console.catch_signals()?;
         let reading = Limits {
             memory: self.memory.or_else(default_memory),
@@ -156,7 +163,8 @@ impl HistoryCommand {
         let has_several = sources.len() > 1;
         for Source { names, inputs } in sources {
             let start = Instant::now();
-            let history = inputs.and_then(|inputs| sources::read(&inputs, &reading));
+            let history =
+                inputs.and_then(|inputs| sources::read(&inputs, mapping.as_ref(), &reading));
             if console.interrupt.load(Ordering::Relaxed) {
                 break;
             }
@@ -205,12 +213,7 @@ impl HistoryCommand {
 
     /// Checks one history, and adds the notes that concern the flags.
     fn report(&self, history: &mut History, has_siblings: bool, limits: &Limits) -> Result<Report> {
-        let inferred = || {
-            history
-                .infer_model()
-                .map_err(|error| anyhow!("{error}; choose one with --model"))
-        };
-        let model = self.model.map_or_else(inferred, Ok)?;
+        let model = self.model.map_or_else(|| history.infer_model(), Ok)?;
         self.validate(Some(model))?;
         history.set_initial(self.initial.clone());
         let mut report = self.check(history, model, limits)?;
@@ -229,8 +232,9 @@ impl HistoryCommand {
                 "--strict requires a final read after the last update of every key".to_owned(),
             );
         }
-        if self.strict && report.unfinished_keys > 0 && report.verdict == Conformance::Conforms {
+        if self.strict && !report.warnings.is_empty() && report.verdict == Conformance::Conforms {
             report.verdict = Conformance::Inconclusive;
+            report.notes.push("--strict allows no warning".to_owned());
         }
         if report.verdict == Conformance::Refused {
             let initial_hint = self.initial_hint(history, model, &report, limits);
@@ -365,6 +369,7 @@ impl HistoryCommand {
                 "convergence": null,
                 "limit": null,
                 "notes": [why],
+                "warnings": [],
             })),
         }
         console.error(&why);

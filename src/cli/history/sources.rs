@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use concord_checker::history::{History, Limits};
+use concord_checker::history::{History, Limits, Mapping};
 
 use crate::Console;
 use crate::inputs::{self, Input, Inputs};
@@ -70,7 +70,11 @@ pub(super) fn resolve(
 }
 
 /// Reads one history. The files are opened in turn, since a run may have more clients than a process may have files.
-pub(super) fn read(inputs: &[Input], limits: &Limits) -> Result<History> {
+pub(super) fn read(
+    inputs: &[Input],
+    mapping: Option<&Mapping>,
+    limits: &Limits,
+) -> Result<History> {
     let mut failure = Ok(());
     let sources = inputs.iter().map_while(|input| {
         let file = File::open(&input.path).with_context(|| format!("cannot read {}", input.name));
@@ -78,7 +82,10 @@ pub(super) fn read(inputs: &[Input], limits: &Limits) -> Result<History> {
         let source: Box<dyn BufRead> = Box::new(BufReader::new(file));
         Some((input.name.clone(), source))
     });
-    let history = History::from_sources(sources, limits);
+    let history = match mapping {
+        Some(mapping) => History::from_mapped_sources(sources, mapping, limits),
+        None => History::from_sources(sources, limits),
+    };
     failure?;
     Ok(history?)
 }

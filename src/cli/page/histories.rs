@@ -30,7 +30,10 @@ impl HistoryView {
                 }
             }
             @if let Some(convergence) = &report.convergence { p .quiet { (convergence) } }
-            @for note in &report.notes { p .quiet { (visible(note)) } }
+            @for note in &report.notes {
+                @if report.warnings.contains(note) { p { span .open { "warning:" } " " (visible(note)) } }
+                @else { p .quiet { (visible(note)) } }
+            }
             (timeline(history.operations(), report.violation.as_ref()))
             h3 { "Report" }
             pre { (report) }

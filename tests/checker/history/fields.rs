@@ -69,13 +69,6 @@ fn needed_field_that_is_missing_or_unclear_is_named() {
             ":f :read :value 1 :output 2 :call 4 :return 5",
             "\"output\" is 2 but \"value\" is 1",
         ),
-        (":f :write :value 1 :input 2 :call 4 :return 5", "\"input\""),
-        (":f :read :op :write :value 1 :call 4 :return 5", "\"op\""),
-        (
-            ":f :write :value 2 :type :ok :status :fail :call 4 :return 5",
-            "\"status\"",
-        ),
-        (":f :read :value 1 :call 4 :start 0 :return 5", "\"start\""),
         // Not understood.
         (
             ":f :write :value 2 :status 500 :call 4 :return 5",
@@ -229,6 +222,17 @@ fn legitimate_omissions_keep_their_verdicts() {
             format!(":f :add :call 0 :return 1; {READ}"),
             Conforms,
         ),
+        // Neither spare field has the type of the omitted one.
+        (
+            Model::Register,
+            format!("{unset} :found false; {WRITE}; {READ}"),
+            Conforms,
+        ),
+        (
+            Model::Counter,
+            format!(":f :add :by :admin :call 0 :return 1; {READ}"),
+            Conforms,
+        ),
         // Go omits the key 0.
         (
             Model::Kv,
@@ -365,18 +369,42 @@ fn completion_supplies_the_missing_values_of_an_update() {
 }
 
 #[test]
-fn count_that_an_add_returns_is_not_refused_as_its_amount() {
-    let counts = [
-        call("add", "nil", "ok", "1"),
-        call("add", "nil", "ok", "2"),
-        call("read", "nil", "ok", "2"),
-    ];
+#[rustfmt::skip]
+fn first_name_of_a_field_counts_and_the_other_is_reported() {
+    for (third, expected, ignored, is_warning) in [
+        (":f :read :op :write :value 1", Conforms, "op", false),
+        (":f :read :op :write :value 2", Refused, "op", false),
+        (":f :cas :value [3 2] :type :fail :status :ok", Conforms, "status", false),
+        (":f :cas :value [3 2] :type :ok :status :fail", Refused, "status", false),
+        (":f :read :value nil :start 0", Refused, "start", false),
+        (":f :write :value 1 :input 2", Conforms, "value", true),
+        (":f :write :value 2 :outcome :fail :status :ok", Conforms, "status", true),
+    ] {
+        let history = parse(&format!("{WRITE}; {READ}; {third} :process 2 :call 4 :return 5")).unwrap();
+        let report = check(&history, Model::Register);
+        assert_eq!((report.verdict, !report.warnings.is_empty()), (expected, is_warning), "{third}: {report}");
+        assert!(report.notes[0].starts_with(&format!("\"{ignored}\" is ignored")), "{report}");
+    }
+}
+
+#[test]
+fn options_of_a_read_are_not_taken_for_its_key() {
+    for input in ["{}", "[]", "{:consistency :quorum}", ":quorum"] {
+        let records =
+            format!("{WRITE} :node 1; :f :read :input {input} :output nil :call 2 :return 3");
+        assert_eq!(
+            verdict(Model::Register, "linearizable", &records),
+            Ok(Refused),
+            "{input}"
+        );
+    }
+    let reads = ":f :read :input :x :output 1 :call 2 :return 3; :f :read :input :y :output nil :call 4 :return 5";
     assert_error(
-        Model::Counter,
+        Model::Register,
         "linearizable",
-        &counts.join(";"),
-        1,
-        "the new count",
+        &format!("{WRITE} :register :x; {reads}"),
+        3,
+        "\"key\"",
     );
 }
 
@@ -422,7 +450,12 @@ fn times_of_events_are_needed_only_to_reorder_them() {
         "\"2024-01-01T00:00:01Z\"",
         "\"2024-01-01T00:00:02Z\"",
     ];
-    assert_eq!(verdict(dates), Ok(Conforms));
+    let reordered = check(&parse(&records(dates)).unwrap(), Model::Register);
+    reordered.assert_conforms();
+    assert!(
+        reordered.notes[0].contains("ordered by their times"),
+        "{reordered}"
+    );
     assert_eq!(verdict(["1", ":noon", "nil", "4"]), Ok(Refused));
     assert_error(
         Model::Register,

@@ -1,8 +1,10 @@
 //! Tests of recorded histories: reading them, and checking them for linearizability.
 
 mod fields;
+mod mapping;
 mod oracle;
 mod reading;
+mod readings;
 mod verdicts;
 mod visibility;
 mod workload;

@@ -12,6 +12,17 @@ use super::*;
 
 /// Returns whether the operations on one key are linearizable, by trying every order that respects real time.
 fn is_linearizable(model: Model, operations: &[Operation]) -> bool {
+    has_linearization(model, operations, |earlier, later| {
+        operations[earlier].precedes(&operations[later])
+    })
+}
+
+/// Returns whether some order of the operations explains their results, and respects `precedes` of their indices.
+fn has_linearization(
+    model: Model,
+    operations: &[Operation],
+    precedes: impl Fn(usize, usize) -> bool,
+) -> bool {
     let indices = || 0..operations.len();
     let mut stack = vec![(0_u32, initial(model))];
     let mut visited = HashSet::new();
@@ -22,8 +33,7 @@ fn is_linearizable(model: Model, operations: &[Operation]) -> bool {
         }
         for index in remaining() {
             let operation = &operations[index];
-            if operation.outcome == Outcome::Fail
-                || remaining().any(|other| operations[other].precedes(operation))
+            if operation.outcome == Outcome::Fail || remaining().any(|other| precedes(other, index))
             {
                 continue;
             }
@@ -190,6 +200,64 @@ fn sets_agree_with_brute_force() {
 fn counters_agree_with_brute_force() {
     built_in_agrees(Model::Counter, &["read", "add"]);
     built_in_agrees(Model::Counter, &["read", "add", "decrement"]);
+}
+
+#[test]
+fn order_of_each_process_at_equal_times_agrees_with_brute_force() {
+    let workloads: [(_, &[_]); 4] = [
+        (Model::Register, &["read", "read", "write", "cas"]),
+        (Model::Kv, &["read", "read", "write", "append"]),
+        (Model::Set, &["read", "add", "remove", "contains"]),
+        (Model::Counter, &["read", "add", "decrement"]),
+    ];
+    for (model, functions) in workloads {
+        let cases = soak(1_000, 50_000);
+        let mut warned = 0;
+        for seed in 0..cases {
+            let mut random = ChaCha8Rng::seed_from_u64(seed);
+            let mut operations = random_history(model, functions, seed);
+            // The clock is coarse, and an operation goes to any process that is idle.
+            let tick = random.random_range(1..=6);
+            let end = |operation: &Operation| operation.completed.as_ref().unwrap().position;
+            for operation in &mut operations {
+                *operation = operation
+                    .clone()
+                    .during(operation.invoked.position / tick, end(operation) / tick);
+            }
+            operations.sort_by_key(|operation| (operation.invoked.position, end(operation)));
+            let mut ends = Vec::new();
+            for operation in &mut operations {
+                let mut idle = Vec::from_iter(0..ends.len());
+                idle.retain(|process| ends[*process] <= operation.invoked.position);
+                let process = *idle
+                    .choose(&mut random)
+                    .filter(|_| ends.len() > 1)
+                    .unwrap_or(&ends.len());
+                ends.resize(ends.len().max(process + 1), 0);
+                ends[process] = end(operation);
+                operation.process = process.to_string();
+            }
+            let report = check(&operations.iter().cloned().collect(), model);
+            let context = || format!("{model}, seed {seed}: {report}{operations:#?}");
+            let is_valid = is_linearizable(model, &operations);
+            assert_eq!(report.violation.is_none(), is_valid, "{}", context());
+            let keeps_order = has_linearization(model, &operations, |earlier, later| {
+                let (one, other) = (&operations[earlier], &operations[later]);
+                one.precedes(other)
+                    || earlier < later && one.process == other.process && one.outcome == Outcome::Ok
+            });
+            assert_eq!(
+                report.warnings.len(),
+                usize::from(is_valid && !keeps_order),
+                "{}",
+                context()
+            );
+            assert_eq!(report.unfinished_keys, 0, "{}", context());
+            warned += report.warnings.len();
+        }
+        println!("{model}: {warned} of {cases} histories reorder the operations of a process");
+        assert!(warned as u64 > cases / 50);
+    }
 }
 
 /// A sequential specification without search hints, which supports every function of [`execute`].

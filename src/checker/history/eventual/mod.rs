@@ -10,9 +10,10 @@ mod set;
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashMap;
+use std::iter;
 
 use concord_search::readable::sorted_by_key;
+use indexmap::IndexMap;
 
 use self::budget::Budget;
 use super::convergence::FinalReads;
@@ -59,6 +60,10 @@ impl Eventual {
         self
     }
 
+    pub(super) fn has_sessions(self) -> bool {
+        self.read_your_writes || self.monotonic_reads
+    }
+
     pub(super) fn name(self) -> String {
         let parts = [
             (true, "eventual"),
@@ -81,9 +86,30 @@ struct Step<'a, A> {
     /// Whether this read is explicitly marked final, which asserts that updates with unknown outcomes were decided
     /// before it.
     is_settled: bool,
-    /// The index of the process, if a session guarantee is checked and the operation succeeded after the previous
-    /// operation of that session. Session guarantees define no order for other operations.
+    /// The index of the process, if a session guarantee is checked and the operation succeeded without overlapping the
+    /// previous operation of that session. Session guarantees define no order for other operations.
     session: Option<usize>,
+    /// Orders the steps of one session. Their indices do not, if an update is invoked at the instant at which an earlier
+    /// read of its session completes: it then has the lower index, since other reads of that instant may see it.
+    rank: usize,
+    /// Whether this is such an update.
+    is_deferred: bool,
+    /// The index of the next step of the session.
+    next: Option<usize>,
+}
+
+impl<A> Step<'_, A> {
+    /// Returns whether this step comes after `other` in one session.
+    fn follows(&self, other: &Self) -> bool {
+        self.session.is_some() && self.session == other.session && self.rank > other.rank
+    }
+}
+
+/// The relation of two operations of one process, if the second is invoked at the instant at which the first completes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ties {
+    Ordered,
+    Concurrent,
 }
 
 /// A violation of eventual consistency, which refers to operations by their index in one key's history.
@@ -123,6 +149,10 @@ trait Pass<'a>: Clone {
         options: Eventual,
     ) -> Result<(), Anomaly>;
 
+    /// Makes the later operations of a session see its update `steps[update]`. It is called under read-your-writes, after
+    /// [`Pass::advance`] has processed that update and all earlier steps of the session.
+    fn add_own_update(&mut self, steps: &[Step<'a, Self::Action>], update: usize, session: usize);
+
     /// Searches for the views of the reads, after all `steps` have passed. Returns the index of a read that has none.
     fn search(
         &self,
@@ -151,10 +181,10 @@ impl History {
         options: Eventual,
         limits: &Limits,
     ) -> Result<Report, LogError> {
-        self.validate()?;
-        let finals = FinalReads::new(self, options.only_marked_final);
-        let report = self.eventual_report(model, options, &finals, limits)?;
-        self.without_gaps(report, options.read_your_writes || options.monotonic_reads)
+        self.check_readings(options.has_sessions(), limits, &|history, limits| {
+            let finals = FinalReads::new(history, options.only_marked_final);
+            history.eventual_report(model, options, &finals, limits)
+        })
     }
 
     /// Checks eventual consistency of a valid history.
@@ -202,8 +232,12 @@ fn check<'a, P: Pass<'a>>(
     let mut result = Ok(None);
     let mut unfinished = 0;
     let mut constraining = 0;
+    let mut overlapping = 0;
     for indices in &finals.keys {
-        let steps = steps::<P>(history, indices, &finals.is_final, options)?;
+        let mut steps = steps::<P>(history, indices, &finals.is_final)?;
+        if options.has_sessions() {
+            overlapping += link_sessions(&mut steps, Ties::Ordered);
+        }
         constraining += steps.iter().filter(|step| step.is_read).count();
         if let Ok(None) = result {
             result = first_violation(pass.clone(), &steps, options, true, &mut budget);
@@ -215,6 +249,7 @@ fn check<'a, P: Pass<'a>>(
     report.counts.partitions = finals.keys.len();
     report.counts.states = budget.meter.states;
     report.convergence = Some(finals.convergence);
+    report.omit_from_sessions(overlapping);
     if is_partial {
         report.set_unfinished_keys(unfinished);
     }
@@ -227,7 +262,6 @@ fn refute<'a, P: Pass<'a>>(
     searches: bool,
     limits: &Limits,
 ) -> Option<Violation> {
-    history.validate().ok()?;
     let options = Eventual::new().read_your_writes(true).monotonic_reads(true);
     let mut budget = Budget::new(limits, SMALL_RESERVE);
     let pass = P::new(history).ok()?;
@@ -236,7 +270,8 @@ fn refute<'a, P: Pass<'a>>(
         .keys
         .iter()
         .find_map(|indices| {
-            let mut steps = steps::<P>(history, indices, &is_final, options).ok()?;
+            let mut steps = steps::<P>(history, indices, &is_final).ok()?;
+            link_sessions(&mut steps, Ties::Concurrent);
             steps
                 .iter_mut()
                 .for_each(|step| step.is_fresh = step.is_read);
@@ -249,10 +284,8 @@ fn steps<'a, P: Pass<'a>>(
     history: &'a History,
     indices: &[usize],
     is_final: &[bool],
-    options: Eventual,
 ) -> Result<Vec<Step<'a, P::Action>>, LogError> {
     let mut steps = Vec::with_capacity(indices.len());
-    let mut successful = Vec::new();
     for &index in indices {
         let operation = &history.operations()[index];
         if operation.outcome == Outcome::Fail {
@@ -260,9 +293,7 @@ fn steps<'a, P: Pass<'a>>(
         }
         let action = P::parse(operation).map_err(|why| operation.error(why))?;
         let is_read = P::is_read(&action);
-        if operation.outcome == Outcome::Ok {
-            successful.push((operation.invoked.position, index, steps.len()));
-        } else if is_read {
+        if is_read && operation.outcome != Outcome::Ok {
             continue;
         }
         steps.push(Step {
@@ -273,23 +304,54 @@ fn steps<'a, P: Pass<'a>>(
             is_fresh: is_final[index],
             is_settled: is_read && operation.is_final,
             session: None,
+            // The order of the records decides between operations with equal times.
+            rank: index,
+            is_deferred: false,
+            next: None,
         });
     }
-    if options.read_your_writes || options.monotonic_reads {
-        successful.sort_unstable();
-        let mut sessions =
-            HashMap::<&str, (usize, Option<u64>), foldhash::fast::RandomState>::default();
-        for (start, _, at) in successful {
-            let operation = steps[at].operation;
-            let next = sessions.len();
-            let (session, deadline) = sessions.entry(&operation.process).or_insert((next, None));
-            if *deadline < Some(start) {
-                *deadline = operation.deadline();
-                steps[at].session = Some(*session);
-            }
+    Ok(steps)
+}
+
+/// Assigns the successful steps to the sessions of their processes. Returns the number of those that are left out,
+/// because they overlap the previous step of their session.
+fn link_sessions<A>(steps: &mut [Step<'_, A>], ties: Ties) -> usize {
+    /// The indices of a session's latest step, and of the step that the pass reaches last.
+    struct Session {
+        last: usize,
+        furthest: usize,
+    }
+    let mut order = Vec::new();
+    for (at, step) in steps.iter().enumerate() {
+        if let Some(end) = step.operation.deadline() {
+            order.push((step.operation.invoked.position, end, step.rank, at));
         }
     }
-    Ok(steps)
+    order.sort_unstable();
+    let mut sessions = IndexMap::<&str, Session, foldhash::fast::RandomState>::default();
+    let mut overlapping = 0;
+    for (rank, (start, _, _, at)) in order.into_iter().enumerate() {
+        let entry = sessions.entry(&steps[at].operation.process);
+        let number = entry.index();
+        let session = entry.or_insert(Session {
+            last: at,
+            furthest: at,
+        });
+        if session.last != at {
+            let end = steps[session.last].operation.end();
+            if start < end || start == end && ties == Ties::Concurrent {
+                overlapping += 1;
+                continue;
+            }
+            steps[session.last].next = Some(at);
+        }
+        steps[at].session = Some(number);
+        steps[at].rank = rank;
+        steps[at].is_deferred = at < session.furthest;
+        session.last = at;
+        session.furthest = session.furthest.max(at);
+    }
+    overlapping
 }
 
 fn first_violation<'a, P: Pass<'a>>(
@@ -305,6 +367,16 @@ fn first_violation<'a, P: Pass<'a>>(
         }
         if let Err(anomaly) = pass.advance(&steps[..=index], options) {
             return Ok(Some(violation(steps, index, anomaly)));
+        }
+        if let Some(session) = steps[index].session
+            && options.read_your_writes
+            && !steps[index].is_deferred
+        {
+            // The deferred updates that follow this step have been waiting for it.
+            let deferred = |at: &usize| steps[*at].next.filter(|next| *next < index);
+            for update in iter::successors(Some(index), deferred).filter(|at| !steps[*at].is_read) {
+                pass.add_own_update(&steps[..=index], update, session);
+            }
         }
     }
     if !searches {

@@ -4,6 +4,7 @@ mod memo;
 mod minimize;
 mod moves;
 mod plan;
+mod program_order;
 mod ranking;
 mod search;
 mod starvation;
@@ -30,11 +31,25 @@ const MINIMIZATION: (usize, usize) = (1 << 20, 64);
 impl History {
     /// Checks linearizability against a sequential specification. Each key is checked on its own, by one thread.
     ///
+    /// Operations are concurrent if one completes at the position at which the other is invoked. If the history is
+    /// linearizable only because that reorders the operations of one process, the report has a
+    /// [warning](Report::warnings).
+    ///
     /// # Errors
     ///
     /// If the history is empty or malformed, or if the specification rejects an operation.
     pub fn check_with<S: Sequential>(&self, spec: &S, limits: &Limits) -> Result<Report, LogError> {
-        self.validate()?;
+        self.check_readings(false, limits, &|history, limits| {
+            history.linearize_with(spec, limits)
+        })
+    }
+
+    /// Searches for a linearization of a valid history.
+    pub(super) fn linearize_with<S: Sequential>(
+        &self,
+        spec: &S,
+        limits: &Limits,
+    ) -> Result<Report, LogError> {
         let mut meter = Meter::new(limits);
         let views = self.partitions();
         let plans = views.iter().map(|view| Ok((view, Plan::new(spec, view)?)));
@@ -44,7 +59,10 @@ impl History {
         let result = find_violation(plans, &mut meter);
         let mut report = Report::new(self, spec.name(), "linearizable", constraining, result);
         (report.counts.partitions, report.counts.states) = (views.len(), meter.states);
-        self.without_gaps(report, false)
+        if report.is_unrefuted() {
+            program_order::check(spec, &views, &meter, &mut report)?;
+        }
+        Ok(report)
     }
 
     /// Splits the history by key, and drops the failed operations.

@@ -21,6 +21,12 @@ impl History {
     ///
     /// If the history is empty or malformed, or if an operation or the initial value does not fit the model.
     pub fn check(&self, model: Model, limits: &Limits) -> Result<Report, LogError> {
+        self.check_readings(false, limits, &|history, limits| {
+            history.linearizability_report(model, limits)
+        })
+    }
+
+    fn linearizability_report(&self, model: Model, limits: &Limits) -> Result<Report, LogError> {
         let Some(violation) = self.refute_linearizability(model, limits) else {
             return self.linearize(model, limits);
         };
@@ -45,16 +51,16 @@ impl History {
             counts.constraining,
             result,
         );
-        self.without_gaps(Report { counts, ..report }, false)
+        Ok(Report { counts, ..report })
     }
 
     /// Searches for a linearization.
     pub(super) fn linearize(&self, model: Model, limits: &Limits) -> Result<Report, LogError> {
         match model {
-            Model::Register => self.check_with(&register::Register(&self.initial), limits),
-            Model::Kv => self.check_with(&kv::Kv::new(self), limits),
+            Model::Register => self.linearize_with(&register::Register(&self.initial), limits),
+            Model::Kv => self.linearize_with(&kv::Kv::new(self), limits),
             Model::Set => set::check(self, limits),
-            Model::Counter => self.check_with(&counter::Counter::new(self)?, limits),
+            Model::Counter => self.linearize_with(&counter::Counter::new(self)?, limits),
         }
     }
 

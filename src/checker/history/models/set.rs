@@ -210,7 +210,7 @@ impl Sequential for Set<'_> {
 /// Checks a history of sets. If one element explains a violation, the violation shows only that element.
 pub(super) fn check(history: &History, limits: &Limits) -> Result<Report, LogError> {
     let initial = history.initial_elements()?;
-    let mut report = history.check_with(&Set::new(history, initial), limits)?;
+    let mut report = history.linearize_with(&Set::new(history, initial), limits)?;
     if let Some(violation) = &report.violation
         && let Some(narrower) = narrow(violation, initial, limits)
     {
@@ -244,7 +244,7 @@ fn narrow(violation: &Violation, initial: &[Value], limits: &Limits) -> Option<V
         let history: History = operations.filter_map(|it| project(it, element)).collect();
         let initial = Vec::from_iter(initial.contains(element).then(|| element.clone()));
         let mut narrower = history
-            .check_with(&Set::new(&history, &initial), limits)
+            .linearize_with(&Set::new(&history, &initial), limits)
             .ok()?
             .violation?;
         narrower.message += &format!(" (reads show only the element {})", shown(element));

@@ -40,13 +40,30 @@ pub(super) const TIME: Field = Field::new(&["time"]);
 pub(super) const START: Field = Field::new(&["call", "start", "call_time", "start_time"]);
 pub(super) const END: Field = Field::new(&["return", "end", "return_time", "end_time"]);
 pub(super) const FINAL: Field = Field {
-    names: &["final", "final?"],
+    names: &["final?", "final"],
     synonyms: &["isfinal", "finalread"],
 };
 /// The reason why an operation did not succeed. Its absence from other records is no sign of a misspelling.
 pub(super) const ERROR: Field = Field::new(&["error", "err", "exception"]);
 
+/// The fields that are read. Each accepted name belongs to one of them.
+pub(super) const ALL: [Field; 11] = [
+    PROCESS, FUNCTION, TYPE, KEY, INPUT, OUTPUT, VALUE, TIME, START, END, FINAL,
+];
+
 impl Field {
+    pub(super) fn is_accepted(name: &str) -> bool {
+        ALL.iter().any(|field| field.has(name))
+    }
+
+    pub(super) fn is_synonym(&self, name: &str) -> bool {
+        self.synonyms.contains(&name)
+    }
+
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.names.contains(&name)
+    }
+
     const fn new(names: &'static [&'static str]) -> Self {
         Field {
             names,
@@ -61,7 +78,7 @@ impl Field {
         let is_near = |accepted: &&str| {
             osa_distance(accepted, &name) <= 1 || (name.len() > 2 && accepted.starts_with(&name))
         };
-        self.synonyms.contains(&&*name) || self.names.iter().any(is_near)
+        self.is_synonym(&name) || self.names.iter().any(is_near)
     }
 }
 

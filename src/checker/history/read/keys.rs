@@ -5,14 +5,14 @@ use serde_json::Value;
 use crate::values::{Function, is_relevant};
 use crate::{LogError, Operation, Outcome};
 
-/// Moves the keys out of the arguments and results, if the history is of an independent test.
-pub(super) fn split(operations: &mut [Operation]) -> Result<(), LogError> {
+/// Moves the keys out of the arguments and results if the history is of an independent test, and returns whether it is.
+pub(super) fn split(operations: &mut [Operation]) -> Result<bool, LogError> {
     // Pairs alone may be values. A read has no argument of its own, so its pair must hold a key.
     let is_keyed_read = |operation: &Operation| {
         is_read(operation) && has_key_in_argument(operation) && operation.argument[1].is_null()
     };
     if !operations.iter().any(is_keyed_read) {
-        return Ok(());
+        return Ok(false);
     }
     for operation in operations {
         if has_key_in_argument(operation) {
@@ -22,7 +22,14 @@ pub(super) fn split(operations: &mut [Operation]) -> Result<(), LogError> {
             return Err(operation.error(why));
         }
     }
-    Ok(())
+    Ok(true)
+}
+
+/// Returns whether an operation is a transaction that is named like a read: its argument lists steps such as `[:r 1 nil]`.
+pub(super) fn is_read_transaction(operation: &Operation) -> bool {
+    let is_step = |step: &Value| matches!(step.as_array().map(Vec::as_slice), Some([f, _, Value::Null]) if f == "r");
+    let steps = operation.argument.as_array();
+    steps.is_some_and(|steps| steps.first().is_some_and(is_step)) && is_read(operation)
 }
 
 fn is_read(operation: &Operation) -> bool {

@@ -1,7 +1,10 @@
 //! Reads histories from files: Jepsen's events, or one record per operation with its time interval.
 
+mod advice;
 mod field;
 mod keys;
+mod late;
+mod mapping;
 mod omissions;
 mod order;
 mod payload;
@@ -15,6 +18,8 @@ use std::path::Path;
 use concord_conformance::records::{self, Format, Item};
 use serde_json::Value;
 
+pub(super) use self::advice::Advice;
+pub use self::mapping::Mapping;
 use self::reader::Reader;
 use super::{History, Limits, LogError};
 
@@ -28,7 +33,7 @@ impl History {
     /// is reported by the checks.
     pub fn read(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<Self, LogError> {
         let limits = Limits::default();
-        let mut reader = Reader::new(&limits);
+        let mut reader = Reader::new(&limits, None);
         let mut paths = paths.into_iter().peekable();
         while let Some(path) = paths.next() {
             let name = path.as_ref().to_string_lossy();
@@ -61,12 +66,20 @@ impl History {
         sources: impl IntoIterator<Item = (String, Box<dyn BufRead + 'a>)>,
         limits: &Limits,
     ) -> Result<Self, LogError> {
-        let mut reader = Reader::new(limits);
-        let mut sources = sources.into_iter().peekable();
-        while let Some((name, source)) = sources.next() {
-            reader.read(&name, source, sources.peek().is_some())?;
-        }
-        reader.finish()
+        Reader::new(limits, None).read_all(&mut sources.into_iter())
+    }
+
+    /// Reads a history like [`History::from_sources`], and translates its records with a mapping.
+    ///
+    /// # Errors
+    ///
+    /// As [`History::from_sources`], or if a record lacks a field that the mapping needs.
+    pub fn from_mapped_sources<'a>(
+        sources: impl IntoIterator<Item = (String, Box<dyn BufRead + 'a>)>,
+        mapping: &Mapping,
+        limits: &Limits,
+    ) -> Result<Self, LogError> {
+        Reader::new(limits, Some(mapping)).read_all(&mut sources.into_iter())
     }
 }
 

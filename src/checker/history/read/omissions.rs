@@ -4,7 +4,8 @@
 //! field that never accompanies the expected one may be its misspelling, and a writer that spells out an empty value
 //! once does not omit empty values.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
+use std::mem::{Discriminant, discriminant};
 
 use concord_conformance::time::{self, Time};
 use concord_search::readable::counted;
@@ -13,7 +14,9 @@ use indexmap::IndexMap;
 use serde_json::Value;
 
 use super::field::{ARGUMENT, END, ERROR, FINAL, Field, KEY, OUTPUT, PROCESS, RESULT, TYPE};
-use super::payload::{Payload, may_have_late_argument};
+use super::late::may_have_late_argument;
+use super::payload::Payload;
+use super::record::Conflict;
 use crate::gaps::Need;
 use crate::operation::shown;
 use crate::values::{Function, is_query, is_relevant};
@@ -29,11 +32,14 @@ struct Usage {
     has_null: bool,
     /// Whether the field is 0, `false` or the empty string in some record.
     has_zero: bool,
+    /// The types of the field's values.
+    types: Vec<Discriminant<Value>>,
     /// The names of the spare fields that accompany the field.
     companions: HashSet<String, FixedState>,
     omissions: Vec<usize>,
-    /// The spare fields that could replace the field, each with the first operation in which it does.
-    suspects: IndexMap<String, usize, FixedState>,
+    /// The spare fields that could replace the field, each with the first operation in which it does, and its type
+    /// there.
+    suspects: IndexMap<String, (usize, Discriminant<Value>), FixedState>,
 }
 
 impl Usage {
@@ -50,6 +56,9 @@ impl Usage {
                 self.is_present = true;
                 self.has_null |= value.is_null();
                 self.has_zero |= is_zero(value);
+                if !self.types.contains(&discriminant(value)) {
+                    self.types.push(discriminant(value));
+                }
             }
             None => self.omissions.push(index),
         }
@@ -60,7 +69,8 @@ impl Usage {
             if value.is_some() {
                 self.companions.insert(name.clone());
             } else if !self.suspects.contains_key(name) && could_replace(name, spare_value) {
-                self.suspects.insert(name.clone(), index);
+                self.suspects
+                    .insert(name.clone(), (index, discriminant(spare_value)));
             }
         }
     }
@@ -70,29 +80,35 @@ impl Usage {
         &self,
         field: &Field,
         history: &History,
-        selected: impl Fn(&str) -> bool,
+        selected: impl Fn(&str, &Discriminant<Value>) -> bool,
     ) -> Result<(), LogError> {
         let suspects = self.suspects.iter();
-        let suspects =
-            suspects.filter(|(name, _)| !self.companions.contains(*name) && selected(name));
-        let Some((name, &index)) = suspects.min_by_key(|(name, _)| !field.resembles(name)) else {
+        let suspects = suspects
+            .filter(|(name, (_, kind))| !self.companions.contains(*name) && selected(name, kind));
+        let Some((name, &(index, _))) = suspects.min_by_key(|(name, _)| !field.resembles(name))
+        else {
             return Ok(());
         };
         let name = shown(&name.as_str().into());
         let error = missing(&history.operations[index], field);
-        let why = format!("{}; if {name} holds it, rename that field", error.why);
+        let why = format!("{}, unless {name} holds it", error.why);
         Err(LogError::new(error.place, why))
     }
 
     /// Checks a field that has a default: fails if another field resembles it.
     fn check_spelling(&self, field: &Field, history: &History) -> Result<(), LogError> {
-        self.check_suspects(field, history, |name| field.resembles(name))
+        self.check_suspects(field, history, |name, _| field.resembles(name))
     }
 
-    /// Checks a field without a default: fails if no record has it, or if any other field takes its place.
+    /// Checks a field without a default: fails if no record has it, or if another field takes its place.
     fn check_presence(&self, field: &Field, history: &History) -> Result<(), LogError> {
         if self.is_present {
-            return self.check_suspects(field, history, |name| !ERROR.names.contains(&name));
+            // A field of another type is more likely the reason for the omission, such as `"found": false`.
+            let has_only_null = self.types == [discriminant(&Value::Null)];
+            return self.check_suspects(field, history, |name, kind| {
+                field.resembles(name)
+                    || !ERROR.has(name) && (has_only_null || self.types.contains(kind))
+            });
         }
         self.check_spelling(field, history)?;
         self.check_complete(field, history)
@@ -134,7 +150,11 @@ fn is_zero(value: &Value) -> bool {
 }
 
 fn is_set(value: &Value) -> bool {
-    !value.is_null() && !is_zero(value)
+    match value {
+        Value::Array(parts) => !parts.is_empty(),
+        Value::Object(fields) => !fields.is_empty(),
+        _ => !value.is_null() && !is_zero(value),
+    }
 }
 
 fn missing(operation: &Operation, field: &Field) -> LogError {
@@ -170,9 +190,10 @@ pub(super) struct Omissions {
     without_element: Option<usize>,
     /// The operations that count as successful for lack of a type, although they have an error.
     with_error: Vec<usize>,
-    late_arguments: usize,
-    /// The first `add` whose argument is taken from its completion.
-    late_add: Option<usize>,
+    /// Whether an update has a field that is not read, which may be its key.
+    has_update_with_spare_field: bool,
+    /// The names of the fields that were read and ignored in each conflict.
+    conflicts: BTreeSet<(&'static str, &'static str)>,
 }
 
 /// Returns a placeholder for the value of a field that is present.
@@ -199,15 +220,14 @@ impl Omissions {
         }
         let any = |_: &str, _: &Value| true;
         let function = Function::of(operation);
-        let argument = payload.argument.as_ref();
+        let argument = payload.argument();
         self.keys.add(index, payload.key.as_ref(), spare, any);
-        self.late_arguments += usize::from(payload.is_late);
-        if payload.is_late && function == Some(Function::Add) {
-            self.late_add.get_or_insert(index);
-        }
+        self.has_update_with_spare_field |= !spare.is_empty() && !is_query(operation);
         match function {
             Some(Function::Add | Function::Subtract) => {
-                self.amounts.add(index, argument, spare, any)
+                let is_amount =
+                    |name: &str, value: &Value| value.is_number() || !ARGUMENT.is_synonym(name);
+                self.amounts.add(index, argument, spare, is_amount)
             }
             Some(Function::Read | Function::Delete) | None => {}
             Some(_) => self.arguments.add(index, argument, spare, any),
@@ -264,18 +284,26 @@ impl Omissions {
         }
     }
 
+    /// Records that a record of the operation with this index has a field under two names.
+    pub(super) fn add_conflict(&mut self, index: usize, conflict: Conflict, history: &mut History) {
+        self.conflicts.insert((conflict.name, conflict.ignored));
+        if !is_authoritative(conflict.name) {
+            history.add_gap(Need::Violation(index), conflict.error);
+        }
+    }
+
     /// Fails if every check needs a missing field. Records the other omissions as the history's gaps and notes.
     pub(super) fn review(&self, history: &mut History) -> Result<(), LogError> {
         self.review_outcomes(history)?;
         self.review_values(history)?;
         self.review_amounts(history)?;
-        self.review_late_arguments(history);
+        self.review_conflicts(history);
         if self.keys.is_present {
             self.keys.check_identifier(&KEY, history)?;
             self.keys.note("key", "counts as one more key", history);
         } else {
             self.keys.check_spelling(&KEY, history)?;
-            review_arguments_of_reads(history);
+            self.review_arguments_of_reads(history);
         }
         if let Err(error) = self.processes.check_identifier(&PROCESS, history) {
             let mut anonymous = self.processes.omissions.iter();
@@ -296,14 +324,14 @@ impl Omissions {
     fn review_outcomes(&self, history: &mut History) -> Result<(), LogError> {
         self.types.check_spelling(&TYPE, history)?;
         self.cas_results.check_spelling(&OUTPUT, history)?;
-        self.ends.check_suspects(&END, history, |_| true)?;
+        self.ends.check_suspects(&END, history, |_, _| true)?;
         if !self.ends.is_present {
             self.ends.check_complete(&END, history)?;
         }
         for &index in &self.ends.omissions {
             let operation = &history.operations[index];
             // A read that has a result did return.
-            if is_query(operation) && is_set(&operation.result) {
+            if is_query(operation) && !operation.result.is_null() && !is_zero(&operation.result) {
                 return Err(missing(operation, &END));
             }
         }
@@ -344,43 +372,55 @@ impl Omissions {
         Ok(())
     }
 
-    /// If updates get their values at completion, one that never succeeded may have written anything.
-    fn review_late_arguments(&self, history: &mut History) {
-        if self.late_arguments == 0 {
-            return;
-        }
-        if let Some(index) = self.late_add {
-            let error =
-                history.operations[index].error("the invocation of \"add\" has no \"value\"");
-            history.add_gap(Need::Amounts, error);
-        }
-        let updates = counted(self.late_arguments, "update");
-        history.notes.push(format!(
-            "the value of {updates} is taken from the completion"
-        ));
-        for index in 0..history.operations.len() {
-            let operation = &history.operations[index];
-            let is_unknown = operation.outcome == Outcome::Info && operation.argument.is_null();
-            if is_unknown && may_have_late_argument(operation) {
-                let error = operation
-                    .error("the \"value\" of this update is unknown, since it did not complete");
-                history.add_gap(Need::Violation(index), error);
+    fn review_conflicts(&self, history: &mut History) {
+        for (name, ignored) in &self.conflicts {
+            let mut note = format!("\"{ignored}\" is ignored where it differs from \"{name}\"");
+            if !is_authoritative(name) {
+                note += "; say which one counts with a mapping (--mapping)";
+                history.warnings.push(note.clone());
             }
+            history.notes.push(note);
+        }
+    }
+
+    /// A read needs no argument, so one that does not repeat the result is its key or its options. It can be a key only
+    /// if the updates have room for one too.
+    fn review_arguments_of_reads(&self, history: &mut History) {
+        let operations = &history.operations;
+        let mut reads: Vec<_> = (0..operations.len()).collect();
+        reads.retain(|&index| {
+            let operation = &operations[index];
+            operation.key.is_none()
+                && is_set(&operation.argument)
+                && operation.argument != operation.result
+                && Function::of(operation) == Some(Function::Read)
+        });
+        let argument = |index: &usize| &operations[*index].argument;
+        let names_several = reads
+            .iter()
+            .any(|index| argument(index) != argument(&reads[0]));
+        let has_room = names_several && self.has_update_with_spare_field
+            || !reads.is_empty() && operations.iter().any(has_compound_argument);
+        if has_room {
+            doubt(&reads, &KEY, history);
         }
     }
 }
 
-/// A read needs no argument, so one that does not repeat the result may be its key.
-fn review_arguments_of_reads(history: &mut History) {
-    let has_stray_argument = |&index: &usize| {
-        let operation = &history.operations[index];
-        operation.key.is_none()
-            && is_set(&operation.argument)
-            && operation.argument != operation.result
-            && Function::of(operation) == Some(Function::Read)
-    };
-    let reads = Vec::from_iter((0..history.operations.len()).filter(has_stray_argument));
-    doubt(&reads, &KEY, history);
+/// Returns whether a name is the documented one of its field, and has no other use. Another name of that field is then
+/// taken for unrelated data, such as the `status` of a transport beside a `type`.
+fn is_authoritative(name: &str) -> bool {
+    ["f", "type", "call", "return"].contains(&name)
+}
+
+/// Returns whether an update's argument has more parts than its function needs.
+fn has_compound_argument(operation: &Operation) -> bool {
+    let is_compound = |value: &Value| value.is_array() || value.is_object();
+    match (Function::of(operation), operation.argument.as_array()) {
+        (Some(Function::Read), _) => false,
+        (Some(Function::Cas), Some(pair)) if pair.len() == 2 => pair.iter().any(is_compound),
+        _ => is_compound(&operation.argument),
+    }
 }
 
 /// Records that these operations lack a field, so that no violation may rest on them.

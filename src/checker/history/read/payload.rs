@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-use super::field::{ARGUMENT, INPUT, KEY, OUTPUT, RESULT, VALUE};
+use super::field::{ARGUMENT, Field, INPUT, KEY, OUTPUT, RESULT, VALUE};
+use super::late::{Late, completes, may_have_late_argument};
 use super::record::{Record, Taken, differs_within_type};
 use crate::operation::shown;
 use crate::values::{Function, is_relevant};
@@ -13,8 +14,8 @@ pub(super) struct Payload {
     pub(super) key: Option<Value>,
     pub(super) argument: Option<Value>,
     pub(super) result: Option<Value>,
-    /// Whether the completion supplied the argument, or a part of it.
-    pub(super) is_late: bool,
+    /// The argument according to the completion, if the invocation lacks it or a part of it.
+    pub(super) late: Option<Late>,
 }
 
 /// Moves the result of a record of a whole operation to a record of its own, as if it were a completion.
@@ -31,9 +32,15 @@ pub(super) fn split_result(operation: &Operation, record: &mut Record) -> Record
     })
 }
 
-/// Discards the error of a field that the verdict does not need.
-fn needed_if(is_needed: bool, field: Taken<Value>) -> Taken<Value> {
-    field.or_else(|error| if is_needed { Err(error) } else { Ok(None) })
+/// Takes a field. If the verdict does not need it, it may be unreadable or have conflicting values.
+fn take(
+    record: &mut Record,
+    field: &Field,
+    is_needed: bool,
+    conflicts: fn(&Value, &Value) -> bool,
+) -> Taken<Value> {
+    let value = record.value(field, |first, other| is_needed && conflicts(first, other));
+    value.or_else(|error| if is_needed { Err(error) } else { Ok(None) })
 }
 
 fn non_null(value: &Option<Value>) -> Option<&Value> {
@@ -48,12 +55,11 @@ impl Payload {
     ) -> Result<Self, LogError> {
         let is_relevant = is_relevant(operation);
         let needs_argument = is_relevant && Function::of(operation) != Some(Function::Read);
-        let argument = invocation.value(&ARGUMENT, differs_within_type);
         let mut payload = Payload {
-            key: needed_if(is_relevant, invocation.value(&KEY, Value::ne))?,
-            argument: needed_if(needs_argument, argument)?,
+            key: take(invocation, &KEY, is_relevant, Value::ne)?,
+            argument: take(invocation, &ARGUMENT, needs_argument, differs_within_type)?,
             result: None,
-            is_late: false,
+            late: None,
         };
         if let Some(completion) = completion {
             payload.take_key(operation, completion)?;
@@ -62,8 +68,16 @@ impl Payload {
         Ok(payload)
     }
 
+    /// Returns the argument, as the completion has it if it is late.
+    pub(super) fn argument(&self) -> Option<&Value> {
+        match &self.late {
+            Some(Late::Stated(late) | Late::Guessed(late)) => Some(late),
+            None => self.argument.as_ref(),
+        }
+    }
+
     fn take_key(&mut self, operation: &Operation, completion: &mut Record) -> Result<(), LogError> {
-        let key = needed_if(is_relevant(operation), completion.value(&KEY, Value::ne))?;
+        let key = take(completion, &KEY, is_relevant(operation), Value::ne)?;
         match (non_null(&self.key), non_null(&key)) {
             (Some(invoked), Some(completed)) if invoked != completed => {
                 let place = operation.place();
@@ -84,7 +98,7 @@ impl Payload {
         let is_ok = operation.outcome == Outcome::Ok;
         let function = Function::of(operation);
         if function == Some(Function::Read) {
-            self.result = needed_if(is_ok, completion.value(&RESULT, Value::ne))?;
+            self.result = take(completion, &RESULT, is_ok, Value::ne)?;
             return Ok(());
         }
         let ignores_result = matches!(function, Some(Function::Write | Function::Append));
@@ -92,25 +106,27 @@ impl Payload {
         let conflicts = |first: &Value, other: &Value| {
             first != other && (first.is_boolean() || other.is_boolean())
         };
-        let output = needed_if(needs_result, completion.value(&OUTPUT, conflicts))?;
-        let may_be_late = is_ok && may_have_late_argument(operation);
-        let needs_argument = may_be_late && non_null(&self.argument).is_none();
+        let output = take(completion, &OUTPUT, needs_result, conflicts)?;
+        let may_be_late = operation.outcome != Outcome::Fail && may_have_late_argument(operation);
+        let needs_argument = is_ok && may_be_late && non_null(&self.argument).is_none();
         let needs_value = needs_argument || (needs_result && non_null(&output).is_none());
-        let input = needed_if(needs_argument, completion.value(&INPUT, Value::ne))?;
-        let value = needed_if(needs_value, completion.value(&VALUE, Value::ne))?;
+        let input = take(completion, &INPUT, needs_argument, Value::ne)?;
+        let value = take(completion, &VALUE, needs_value, Value::ne)?;
         if let Some(late) = non_null(&input).or(non_null(&value))
             && may_be_late
             && completes(self.argument.as_ref().unwrap_or(&Value::Null), late)
         {
-            self.argument = Some(late.clone());
-            self.is_late = true;
+            self.late = Some(match non_null(&input) {
+                Some(_) => Late::Stated(late.clone()),
+                None => Late::Guessed(late.clone()),
+            });
         }
         self.result = if non_null(&output).is_some() {
             output
         } else {
             value.or(output)
         };
-        match (&self.result, &self.argument) {
+        match (&self.result, self.argument()) {
             (Some(result), Some(argument))
                 if is_ok
                     && function == Some(Function::Cas)
@@ -124,31 +140,6 @@ impl Payload {
             }
             _ => Ok(()),
         }
-    }
-}
-
-/// Returns whether the value of this operation's completion repeats its argument, as in Jepsen. An increment may
-/// return the new count instead, and a delete the old value.
-pub(super) fn may_have_late_argument(operation: &Operation) -> bool {
-    match Function::of(operation) {
-        Some(Function::Write | Function::Append | Function::Cas) => true,
-        Some(Function::Delete) => operation.function.eq_ignore_ascii_case("remove"),
-        Some(Function::Add) => !operation.function.to_ascii_lowercase().starts_with("inc"),
-        _ => false,
-    }
-}
-
-/// Returns whether `late` differs from `argument` only by having values in place of nulls, also within pairs.
-fn completes(argument: &Value, late: &Value) -> bool {
-    match (argument, late) {
-        (Value::Null, _) => !late.is_null(),
-        (Value::Array(parts), Value::Array(late_parts))
-            if parts.len() == 2 && late_parts.len() == 2 =>
-        {
-            let mut pairs = parts.iter().zip(late_parts);
-            argument != late && pairs.all(|(part, late)| part == late || completes(part, late))
-        }
-        _ => false,
     }
 }
 

@@ -1,6 +1,6 @@
 //! Assembles operations from the records of a history's files.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::BufRead;
 use std::sync::Arc;
 
@@ -12,18 +12,27 @@ use serde_json::Value;
 
 use super::field::{END, FUNCTION, PROCESS, START, TIME};
 use super::keys;
+use super::late::LateArguments;
+use super::mapping::Mapping;
 use super::omissions::{Interval, Omissions};
-use super::order::{self, Times};
+use super::order::{Side, Times};
 use super::payload::{self, Payload};
 use super::record::{Kind, Record, Taken};
 use crate::gaps::Need;
-use crate::values::{is_final_read, is_query};
-use crate::{History, Limits, LogError, Operation, Outcome};
+use crate::operation::ANONYMOUS;
+use crate::values::{USE_ELLE, is_final_read, is_query};
+use crate::{Event, History, Limits, LogError, Operation, Outcome};
+
+/// The process that injects faults in Jepsen.
+const NEMESIS: &str = "nemesis";
 
 pub(super) struct Reader<'a> {
     history: History,
-    /// The times of each operation in `history`.
-    times: Vec<Times>,
+    mapping: Option<&'a Mapping>,
+    /// For each optional field that the mapping has looked up, whether any record had it.
+    optional_fields: BTreeMap<String, bool>,
+    times: Times,
+    late_arguments: LateArguments,
     omissions: Omissions,
     has_intervals: bool,
     /// Whether the history has several files.
@@ -37,10 +46,15 @@ pub(super) struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(limits: &'a Limits) -> Self {
+    pub(super) fn new(limits: &'a Limits, mapping: Option<&'a Mapping>) -> Self {
+        let mut history = History::new();
+        history.advice.is_mapped = mapping.is_some();
         Reader {
-            history: History::new(),
-            times: Vec::new(),
+            history,
+            mapping,
+            optional_fields: BTreeMap::new(),
+            times: Times::default(),
+            late_arguments: LateArguments::default(),
             omissions: Omissions::default(),
             has_intervals: false,
             is_merged: false,
@@ -49,6 +63,17 @@ impl<'a> Reader<'a> {
             clock: Clock::start(limits),
             max_memory: limits.memory,
         }
+    }
+
+    pub(super) fn read_all(
+        mut self,
+        sources: &mut dyn Iterator<Item = (String, Box<dyn BufRead + '_>)>,
+    ) -> Result<History, LogError> {
+        let mut sources = sources.peekable();
+        while let Some((name, source)) = sources.next() {
+            self.read(&name, source, sources.peek().is_some())?;
+        }
+        self.finish()
     }
 
     /// Reads one file. `has_more` says whether others follow.
@@ -63,12 +88,12 @@ impl<'a> Reader<'a> {
         let first = self.history.operations.len();
         let file: Arc<str> = name.into();
         let place = |number: u64, unit: &str| format!("{name}, {unit} {number}");
-        for item in records::read(source, &Format::History, self.max_memory) {
+        let format = self
+            .mapping
+            .map_or(&Format::History, |mapping| mapping.0.format());
+        for item in records::read(source, format, self.max_memory) {
             match item {
-                Ok(Item::Record(record)) => {
-                    let file = Arc::clone(&file);
-                    self.add(Record { record, file })?;
-                }
+                Ok(Item::Record(record)) => self.add_record(Record::new(record, &file))?,
                 Ok(Item::Torn { number, unit }) => self.history.torn.push(place(number, unit)),
                 Ok(Item::Dropped { .. }) => self.history.ignored += 1,
                 Err(failure) => {
@@ -90,27 +115,79 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    pub(super) fn finish(self) -> Result<History, LogError> {
+    pub(super) fn finish(mut self) -> Result<History, LogError> {
         let mut history = self.history;
-        keys::split(&mut history.operations)?;
-        self.omissions.review(&mut history)?;
-        if self.has_intervals
-            || self.is_merged
-            || order::has_times_out_of_order(&history, &self.times)
+        self.late_arguments
+            .accept_proposals(&mut history.operations);
+        let has_pairs = keys::split(&mut history.operations)?;
+        self.late_arguments.finish(&mut history, has_pairs);
+        if let Some(read) = history
+            .operations
+            .iter()
+            .find(|it| keys::is_read_transaction(it))
         {
-            order::by_time(&mut history, &self.times)?;
+            let error = read.error(format_args!("this read is a transaction; {USE_ELLE}"));
+            history.add_gap(Need::SingleKeys, error);
+        }
+        let mut result = self.omissions.review(&mut history);
+        if self.has_intervals || self.is_merged {
+            result = result.and_then(|()| self.times.order(&mut history));
+        } else if self.times.are_out_of_order {
+            let note =
+                "the events are ordered by their times, which contradict the order of the records";
+            history.notes.push(note.to_owned());
+            result = result.and_then(|()| self.times.order(&mut history));
+        }
+        result.map_err(|error| history.advice.add_to(error))?;
+        for (path, _) in self
+            .optional_fields
+            .iter()
+            .filter(|(_, is_found)| !**is_found)
+        {
+            let note = format!("no record has the optional field `{path}` of the mapping");
+            history.notes.push(note);
         }
         history.validate()?;
         Ok(history)
     }
 
-    fn add(&mut self, mut record: Record) -> Result<(), LogError> {
+    /// Adds a record of a file, or the records that the mapping makes of it.
+    fn add_record(&mut self, mut record: Record) -> Result<(), LogError> {
         if let Some(stop) = self.clock.stop_growing() {
             return Err(record.error(format_args!("{} while reading", reached(stop))));
         }
+        self.history.advice.sample(&record.record.fields);
+        let is_nemesis = || {
+            record
+                .record
+                .fields
+                .get("process")
+                .is_some_and(|name| name == NEMESIS)
+        };
+        let Some(mapping) = self.mapping.filter(|_| !is_nemesis()) else {
+            return self
+                .add(record)
+                .map_err(|error| self.history.advice.add_to(error));
+        };
+        let mut fields = Value::Object(std::mem::take(&mut record.record.fields));
+        let translations = mapping.0.translate(&mut fields, &mut self.optional_fields);
+        let own = fields.as_object().expect("the mapping only adds fields");
+        for translation in translations.map_err(|why| record.error(why))? {
+            match translation {
+                Some(translation) => {
+                    let added = self.add(record.with_fields(mapping.merge(translation, own)));
+                    added.map_err(|error| self.history.advice.add_to(error))?;
+                }
+                None => self.history.ignored += 1,
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, mut record: Record) -> Result<(), LogError> {
         let mut process = record.process();
         match &process {
-            Ok(Some(name)) if name == "nemesis" => {
+            Ok(Some(name)) if name == NEMESIS => {
                 self.history.ignored += 1;
                 return Ok(());
             }
@@ -164,7 +241,7 @@ impl<'a> Reader<'a> {
         kind: Option<Kind>,
         start: Time,
     ) -> Result<(), LogError> {
-        let mut operation = operation(&mut record, name.unwrap_or_else(|| "?".to_owned()))?;
+        let mut operation = operation(&mut record, name.unwrap_or_else(|| ANONYMOUS.to_owned()))?;
         let has_end = END
             .names
             .iter()
@@ -191,9 +268,11 @@ impl<'a> Reader<'a> {
             _ if end.is_some() => Outcome::Ok,
             _ => Outcome::Info,
         };
-        let times = [Ok(Some(start)), Ok(end)];
-        operation.invoked = record.event(&times[0]);
-        operation.completed = end.map(|_| record.event(&times[1]));
+        let index = self.history.operations.len();
+        operation.invoked = self.event(&record, index, Side::Invocation, Ok(Some(start)));
+        if end.is_some() {
+            operation.completed = Some(self.event(&record, index, Side::Completion, Ok(end)));
+        }
         let process = process.unwrap_or_else(|error| {
             if is_query(&operation) {
                 self.history
@@ -211,13 +290,19 @@ impl<'a> Reader<'a> {
         let completion = payload::split_result(&operation, &mut record);
         self.has_intervals = true;
         self.history.push(operation);
-        self.times.push(times);
-        self.describe(
-            self.times.len() - 1,
-            record,
-            Some(completion),
-            Some(&interval),
-        )
+        self.describe(index, record, Some(completion), Some(&interval))
+    }
+
+    /// Records the time of an event of the operation with this index, and returns the event without its position.
+    fn event(&mut self, record: &Record, index: usize, side: Side, time: Taken<Time>) -> Event {
+        let known = time.as_ref().ok().and_then(Option::as_ref);
+        let event = Event {
+            position: 0,
+            time: known.and_then(|time| time.to_number()),
+            line: Some(record.record.number),
+        };
+        self.times.add(index, side, time);
+        event
     }
 
     fn invoke(&mut self, mut record: Record, process: String) -> Result<(), LogError> {
@@ -235,8 +320,8 @@ impl<'a> Reader<'a> {
         }
         let mut operation = operation(&mut record, process.clone())?;
         let time = record.time(&TIME);
-        operation.invoked = record.event(&time);
-        self.times.push([time, Ok(None)]);
+        let index = self.history.operations.len();
+        operation.invoked = self.event(&record, index, Side::Invocation, time);
         self.open
             .insert(process, (self.history.invoke(operation), record));
         Ok(())
@@ -265,9 +350,8 @@ impl<'a> Reader<'a> {
             )));
         }
         let time = record.time(&TIME);
-        let mut completed = record.event(&time);
+        let mut completed = self.event(&record, index, Side::Completion, time);
         completed.position = self.history.end;
-        self.times[index][1] = time;
         self.history.complete(index, outcome, ());
         self.history.operations[index].completed = Some(completed);
         self.describe(index, invocation, Some(record), None)
@@ -297,10 +381,19 @@ impl<'a> Reader<'a> {
         operation.key = payload.key.filter(|key| !key.is_null());
         operation.argument = payload.argument.into();
         operation.result = payload.result.into();
+        if let Some(late) = payload.late {
+            self.late_arguments.add(index, operation, late);
+        }
         operation.is_final = is_final_read(operation) || marks.contains(&Ok(Some(true)));
         if is_query(operation) {
             for error in marks.into_iter().filter_map(Result::err) {
                 self.history.add_gap(Need::FinalMarks, error);
+            }
+        }
+        for record in [invocation].into_iter().chain(completion) {
+            for conflict in record.conflicts {
+                self.omissions
+                    .add_conflict(index, conflict, &mut self.history);
             }
         }
         Ok(())

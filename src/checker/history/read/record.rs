@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use super::field::{FINAL, FUNCTION, Field, PROCESS, TYPE};
 use crate::operation::shown;
 use crate::values::Function;
-use crate::{Event, LogError, Outcome};
+use crate::{LogError, Outcome};
 
 /// A field's value: `None` if the record lacks the field, or an error if it is duplicated or not understood.
 pub(super) type Taken<T> = Result<Option<T>, LogError>;
@@ -39,6 +39,16 @@ impl Kind {
 pub(super) struct Record {
     pub(super) record: records::Record,
     pub(super) file: Arc<str>,
+    /// The fields that the record has under two names, with different values.
+    pub(super) conflicts: Vec<Conflict>,
+}
+
+/// Two names of one field with different values in one record.
+pub(super) struct Conflict {
+    /// The name whose value is read.
+    pub(super) name: &'static str,
+    pub(super) ignored: &'static str,
+    pub(super) error: LogError,
 }
 
 /// Returns whether two values differ although they have one type. Under two names of a field, a value of another type
@@ -48,19 +58,27 @@ pub(super) fn differs_within_type(first: &Value, other: &Value) -> bool {
 }
 
 impl Record {
+    pub(super) fn new(record: records::Record, file: &Arc<str>) -> Self {
+        Record {
+            record,
+            file: Arc::clone(file),
+            conflicts: Vec::new(),
+        }
+    }
+
+    /// Returns a record with other fields at the same place.
+    pub(super) fn with_fields(&self, fields: Map<String, Value>) -> Record {
+        let record = records::Record {
+            fields,
+            span: None,
+            ..self.record
+        };
+        Record::new(record, &self.file)
+    }
+
     pub(super) fn error(&self, why: impl Display) -> LogError {
         let records::Record { unit, number, .. } = &self.record;
         LogError::new(format_args!("{}, {unit} {number}", self.file), why)
-    }
-
-    /// Returns the event that this record describes, without its position.
-    pub(super) fn event(&self, time: &Taken<Time>) -> Event {
-        let time = time.as_ref().ok().and_then(|time| time.as_ref());
-        Event {
-            position: 0,
-            time: time.and_then(|time| time.to_number()),
-            line: Some(self.record.number),
-        }
     }
 
     pub(super) fn has(&self, field: &Field) -> bool {
@@ -78,18 +96,11 @@ impl Record {
         let names = field.names.iter();
         let moved = names.filter_map(|name| self.record.fields.remove_entry(*name));
         let fields = Map::from_iter(moved);
-        Record {
-            record: records::Record {
-                fields,
-                span: None,
-                ..self.record
-            },
-            file: Arc::clone(&self.file),
-        }
+        self.with_fields(fields)
     }
 
-    /// Takes a field under all its names, and returns the first value that is not null, or else null. Fails if a later
-    /// value `conflicts` with it.
+    /// Takes a field under all its names, and returns the first value that is not null, or else null. Records a
+    /// [`Conflict`] if a later value `conflicts` with it.
     pub(super) fn value(
         &mut self,
         field: &Field,
@@ -103,7 +114,7 @@ impl Record {
         field: &Field,
         conflicts: impl Fn(&Value, &Value) -> bool,
     ) -> Taken<(&'static str, Value)> {
-        let mut found: Option<(&str, Value)> = None;
+        let mut found: Option<(&'static str, Value)> = None;
         for &name in field.names {
             let value = self.record.take(name);
             match (found.as_ref().filter(|(_, first)| !first.is_null()), value) {
@@ -112,11 +123,16 @@ impl Record {
                 (Some((first_name, first)), Ok(Some(value)))
                     if !value.is_null() && conflicts(first, &value) =>
                 {
-                    return Err(self.error(format_args!(
+                    let error = self.error(format_args!(
                         "\"{first_name}\" is {} but \"{name}\" is {}, and both name one field",
                         shown(first),
                         shown(&value)
-                    )));
+                    ));
+                    self.conflicts.push(Conflict {
+                        name: first_name,
+                        ignored: name,
+                        error,
+                    });
                 }
                 _ => {}
             }

@@ -217,6 +217,9 @@ impl Anomaly {
         let Level::Eventual(options) = execution.level else {
             return "";
         };
+        if matches!(self.pattern, Pattern::CyclicCo) {
+            return "";
+        }
         let sessions = self
             .chain
             .iter()

@@ -146,7 +146,7 @@ impl<'a> Execution<'a> {
             let last = &self.nodes[session.last];
             let follows = session.last == INITIAL
                 || last.operation.precedes(node.operation)
-                || is_causal && last.operation.end() == node.start();
+                || self.level.has_sessions() && last.end() == node.start();
             let previous = if follows { session.last } else { last.previous };
             let before = &self.nodes[previous];
             let previous_read = if before.is_read {

@@ -14,14 +14,14 @@ mod search;
 mod set;
 mod views;
 
-use concord_search::readable::counted;
+use std::time::Instant;
 
 use self::execution::Execution;
 use self::register::Registers;
 use self::search::DataType;
 use self::set::Sets;
 use super::convergence::FinalReads;
-use super::meter::Meter;
+use super::meter::{Meter, remaining};
 use super::values::{Function, is_mismatch};
 use super::{Eventual, History, Limits, LogError, Model, Operation, Report, Violation};
 
@@ -55,15 +55,16 @@ impl Level {
     fn has_sessions(self) -> bool {
         match self {
             Level::Causal => true,
-            Level::Eventual(options) => options.read_your_writes || options.monotonic_reads,
+            Level::Eventual(options) => options.has_sessions(),
         }
     }
 }
 
 impl History {
-    /// Checks that a register, a key-value store or a set is causally consistent and converges.
+    /// Checks that a register, a key-value store or a set is causally convergent (CCv).
     ///
-    /// Each process is a session, and causality spans all keys. Final reads are those of [`History::check_eventual`].
+    /// Each process is a session, and causality spans all keys. Final reads are those of [`History::check_eventual`], but
+    /// a violation that rests only on inferred ones is a [warning](Report::warnings).
     /// The check takes polynomial time if each result has one possible source, as with distinct written values.
     /// Otherwise it searches within the `limits`.
     ///
@@ -80,27 +81,53 @@ impl History {
             let why = "causal consistency is defined only for registers, key-value stores and sets";
             return Err(LogError::new(format_args!("model {model}"), why));
         }
-        self.validate()?;
-        let finals = FinalReads::new(self, options.only_marked_final);
-        let (mut report, implies_eventual) = check(self, model, Level::Causal, &finals, limits)?;
-        if !implies_eventual && report.violation.is_none() && report.limit.is_none() {
-            let sessions = Eventual::new().read_your_writes(true).monotonic_reads(true);
-            let weaker = self.eventual_report(model, sessions, &finals, limits)?;
-            if weaker.violation.is_some() || weaker.limit.is_some() {
-                let violation = weaker.violation.map(|violation| Violation {
-                    pattern: Some("NotEventuallyConsistent"),
-                    ..violation
-                });
-                report = Report {
-                    consistency: report.consistency,
-                    violation,
-                    ..weaker
-                };
-            } else {
-                report.set_unfinished_keys(weaker.unfinished_keys);
+        self.check_readings(true, limits, &|history, limits| {
+            let started = Instant::now();
+            let report = history.causal_report(model, options.only_marked_final, limits)?;
+            let inferred = report.convergence.filter(|finals| finals.inferred && finals.final_reads > 0);
+            let (Some(violation), Some(_)) = (&report.violation, inferred) else {
+                return Ok(report);
+            };
+            // Causal consistency sets no deadline for an update to arrive, and nothing says that the run waited.
+            let mut unsettled = history.causal_report(model, true, &remaining(limits, started))?;
+            if unsettled.violation.is_none() {
+                unsettled.convergence = inferred;
+                unsettled.warn(format!(
+                    "the replicas had not converged by the last reads: {}; \
+                     mark the final reads if the run waited for convergence, or else pass --only-marked-final",
+                    violation.summary()
+                ));
             }
+            Ok(unsettled)
+        })
+    }
+
+    fn causal_report(
+        &self,
+        model: Model,
+        only_marked_final: bool,
+        limits: &Limits,
+    ) -> Result<Report, LogError> {
+        let started = Instant::now();
+        let finals = FinalReads::new(self, only_marked_final);
+        let (mut report, implies_eventual) = check(self, model, Level::Causal, &finals, limits)?;
+        if implies_eventual || !report.is_unrefuted() {
+            return Ok(report);
         }
-        self.without_gaps(report, true)
+        let sessions = Eventual::new().read_your_writes(true).monotonic_reads(true);
+        let weaker = self.eventual_report(model, sessions, &finals, &remaining(limits, started))?;
+        if weaker.is_unrefuted() {
+            report.set_unfinished_keys(weaker.unfinished_keys);
+            return Ok(report);
+        }
+        Ok(Report {
+            consistency: report.consistency,
+            violation: weaker.violation.map(|violation| Violation {
+                pattern: Some("NotEventuallyConsistent"),
+                ..violation
+            }),
+            ..weaker
+        })
     }
 }
 
@@ -151,12 +178,8 @@ fn check(
     report.counts.partitions = finals.keys.len();
     report.counts.states = meter.states;
     report.convergence = Some(finals.convergence);
-    if level.has_sessions() && execution.overlapping > 0 {
-        let operations = counted(execution.overlapping, "operation");
-        let note = format!(
-            "sessions omit {operations} that began before the previous one of the process had completed"
-        );
-        report.notes.push(note);
+    if level.has_sessions() {
+        report.omit_from_sessions(execution.overlapping);
     }
     if let Level::Eventual(options) = level
         && options.monotonic_reads
@@ -169,12 +192,10 @@ fn check(
     let mismatches = history.operations().iter().filter(|operation| {
         Function::of(operation) == Some(Function::Cas) && is_mismatch(operation)
     });
-    if let count @ 1.. = mismatches.count()
-        && report.violation.is_none()
-    {
-        let operations = counted(count, "cas operation");
-        let note = format!("{operations} with a mismatch did not constrain the verdict");
-        report.notes.push(note);
+    if report.violation.is_none() {
+        report.omit(mismatches.count(), "cas operation", |operations| {
+            format!("{operations} with a mismatch did not constrain the verdict")
+        });
     }
     if is_inferred {
         let note = "the violation relies on an inferred final read; if the run does not wait for convergence, pass --only-marked-final";

@@ -51,6 +51,12 @@ fn check(history: &History, model: Model, level: Level) -> Report {
     report.unwrap()
 }
 
+/// Returns whether a report warns of a violation that rests only on inferred final reads.
+fn has_diverged(report: &Report) -> bool {
+    let mut warnings = report.warnings.iter();
+    warnings.any(|warning| warning.contains("had not converged"))
+}
+
 /// Parses operations such as `a write x 1; b read x 1 final; c write y 2 info`. They run one after another, except
 /// that those after `all;` run at one instant. A final read of another key keeps final reads from being inferred.
 fn history(text: &str) -> History {
@@ -164,15 +170,48 @@ fn violation_that_needs_an_inferred_final_read_says_so() {
         Operation::new("b", "read", ()).during(2, 3).ok(()),
     ];
     let stale = History::from_iter(stale);
-    let report = check(&stale, Model::Register, Level::Causal);
+    let report = check(&stale, Model::Register, Level::EVENTUAL[0]);
     assert_eq!(report.verdict, Conformance::Refused);
     assert!(
         report.to_string().contains("--only-marked-final"),
         "{report}"
     );
+    let report = check(&stale, Model::Register, Level::Causal);
+    report.assert_conforms();
+    assert!(has_diverged(&report), "{report}");
     let options = Causal::new().only_marked_final(true);
-    let report = stale.check_causal(Model::Register, options, &Limits::default());
-    report.unwrap().assert_conforms();
+    let report = stale
+        .check_causal(Model::Register, options, &Limits::default())
+        .unwrap();
+    report.assert_conforms();
+    assert!(report.warnings.is_empty(), "{report}");
+}
+
+/// Returns a history without a marked final read.
+fn unmarked(history: &History) -> History {
+    let operations = history
+        .operations()
+        .iter()
+        .filter(|operation| !operation.is_final);
+    operations.cloned().collect()
+}
+
+/// The histories are those of figure 2 in Bouajjani et al., "On Verifying Causal Consistency".
+#[test]
+#[rustfmt::skip]
+fn verdicts_without_final_reads_are_those_of_causal_convergence() {
+    for (text, pattern) in [
+        ("a write x 1; b write x 2; a read x 2; b read x 1", Some("CyclicCF")),
+        ("a write z 1; a write x 1; a write y 1; b write x 2; b read z null; b read y 1; b read x 2", None),
+        ("a write x 1; b write x 2; b read x 1; b read x 2", Some("CyclicCF")),
+        ("a write x 1; b write x 2; a read y null; b read y null; a write y 1; b write y 2; a read x 1; b read x 2", None),
+        ("a write x 1; a write y 1; b read y 1; b write x 2; c read x 2; c read x 1", Some("WriteCORead")),
+    ] {
+        let report = check(&unmarked(&history(text)), Model::Register, Level::Causal);
+        let found = report.violation.as_ref().and_then(|violation| violation.pattern);
+        assert_eq!(found, pattern, "{text}: {report}");
+        assert_eq!(has_diverged(&report), pattern.is_none(), "{text}: {report}");
+    }
 }
 
 #[test]
@@ -194,9 +233,10 @@ fn operations_outside_their_session_are_reported() {
     let report = check(&pipelined, Model::Register, Level::Causal);
     report.assert_conforms();
     assert!(
-        report.notes[0].starts_with("sessions omit 1 operation"),
+        report.warnings[0].starts_with("sessions omit 1 operation"),
         "{report}"
     );
+    assert_eq!(report.counts.omitted, 1);
 }
 
 #[test]
@@ -219,7 +259,11 @@ fn unchecked_cas_mismatches_are_reported() {
     for level in [Level::Causal, Level::EVENTUAL[0]] {
         let report = check(&history, Model::Register, level);
         report.assert_conforms();
-        assert!(report.notes[0].starts_with("1 cas operation"), "{report}");
+        assert!(
+            report.warnings[0].starts_with("1 cas operation"),
+            "{report}"
+        );
+        assert_eq!(report.counts.omitted, 1);
     }
 }
 
@@ -296,6 +340,24 @@ fn stores_with_causal_delivery_conform() {
             assert_eq!(report.verdict, Conformance::Conforms, "{store:?}: {report}");
         }
     }
+}
+
+#[test]
+fn stores_with_causal_delivery_conform_before_they_converge() {
+    let mut diverged = 0;
+    for seed in 0..200 {
+        let store = Store {
+            clients: 4,
+            operations: 40,
+            keys: 2,
+            seed,
+            ..stores().next().unwrap()
+        };
+        let report = check(&unmarked(&store.run()), store.model, Level::Causal);
+        assert_eq!(report.verdict, Conformance::Conforms, "{store:?}: {report}");
+        diverged += usize::from(has_diverged(&report));
+    }
+    assert!(diverged > 0);
 }
 
 #[test]

@@ -66,7 +66,7 @@ fn is_final(operations: &[Operation], index: usize) -> bool {
     let is_superseded = operations.iter().enumerate().any(|(later, other)| {
         let covers = other.function == "read"
             || other.function == read.function && other.argument == read.argument;
-        let is_later = (end(other), later) > (end(read), index);
+        let is_later = (end(other), start(other), later) > (end(read), start(read), index);
         other.process == read.process && other.key == read.key && covers && is_later
     });
     !is_superseded
@@ -150,8 +150,7 @@ impl Oracle<'_> {
                 & self.select(|other| {
                     other.process == operation.process && (is_causal || other.key == operation.key)
                 });
-            let earlier =
-                own & self.select(|other| end(other) + u64::from(!is_causal) <= start(operation));
+            let earlier = own & self.select(|other| end(other) <= start(operation));
             self.sessions.push(earlier);
             chain |= View::from(earlier == own && is_certain(operation)) << index;
         }
@@ -231,6 +230,7 @@ impl Oracle<'_> {
             }
             self.sets_are_explained(views)
                 && self.dependencies_have_happened(views)
+                && self.is_acyclic(views)
                 && self.try_views(views, rest)
         });
         views[index] = None;
@@ -344,6 +344,16 @@ impl Oracle<'_> {
                         || views[at].is_none_or(|view| is_subset(on_key, view))
                 })
         })
+    }
+
+    /// Checks that no operation depends on itself through sessions and views, as is possible with equal times.
+    fn is_acyclic(&self, views: &[Option<View>]) -> bool {
+        let causes = |index: usize| views[index].map_or(0, |view| view | self.sessions[index]);
+        let mut rest = self.select(|_| true);
+        while let Some(first) = members(rest).find(|index| causes(*index) & rest == 0) {
+            rest &= !(1 << first);
+        }
+        rest == 0 || self.level == Level::EVENTUAL[0]
     }
 
     /// Checks the results of the reads whose view is chosen, as are those of the updates in it.

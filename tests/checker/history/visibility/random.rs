@@ -8,7 +8,9 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
-use super::{History, Level, Model, Operation, Outcome, check, oracle};
+use super::{
+    Causal, History, Level, Limits, Model, Operation, Outcome, check, has_diverged, oracle,
+};
 
 const MAX_UPDATES: usize = 5;
 
@@ -48,6 +50,8 @@ impl Generator {
         let max_duration = *[0, 1, 2, 12].choose(&mut self.rng).unwrap();
         let mut clocks = vec![0_u64; processes];
         let mut now = 0;
+        // A coarse clock gives many events equal times, also within one process.
+        let tick = *[1, 1, 2, 4].choose(&mut self.rng).unwrap();
         for index in 0..count + self.rng.random_range(0..3) {
             let process = self.rng.random_range(0..processes);
             now += self.rng.random_range(0..3) + 50 * u64::from(index == count);
@@ -60,7 +64,7 @@ impl Generator {
             clocks[process] = start + self.rng.random_range(0..=max_duration);
             let mut operation = self
                 .call(process, index < count)
-                .during(start, clocks[process])
+                .during(start / tick, clocks[process] / tick)
                 .ok(());
             let is_update = !matches!(&*operation.function, "read" | "contains");
             operation.is_final =
@@ -222,6 +226,7 @@ fn compare_with(
 ) -> BTreeMap<&'static str, u64> {
     let histories = soak(150, 10_000);
     let mut patterns = BTreeMap::new();
+    let mut times = Vec::new();
     for seed in 0..histories {
         let mut generator = Generator::new(model, seed);
         generate(&mut generator);
@@ -246,6 +251,10 @@ fn compare_with(
             String::from_iter(lines)
         );
         assert_eq!(report.limit, None, "{context}");
+        for operation in operations {
+            let events = [&operation.invoked].into_iter().chain(&operation.completed);
+            times.extend(events.map(|event| (seed, event.position)));
+        }
         let mut is_allowed = oracle::allows(model, level, initial, operations);
         // Causal consistency includes the rules of eventual consistency, which have their own oracles.
         if level == Level::Causal {
@@ -253,14 +262,27 @@ fn compare_with(
                 .violation
                 .is_none();
         }
-        assert_eq!(report.violation.is_none(), is_allowed, "{context}");
+        assert_eq!(
+            report.violation.is_none() && !has_diverged(&report),
+            is_allowed,
+            "{context}"
+        );
+        if level == Level::Causal && !operations.iter().any(|operation| operation.is_final) {
+            // The verdict itself does not depend on inferred final reads.
+            let options = Causal::new().only_marked_final(true);
+            let unsettled = history.check_causal(model, options, &Limits::default());
+            assert_eq!(report.verdict, unsettled.unwrap().verdict, "{context}");
+        }
         if let Some(violation) = &report.violation {
             *patterns
                 .entry(violation.pattern.unwrap_or("refused"))
                 .or_default() += 1;
         }
     }
-    println!("{model}, {level:?}: of {histories} histories, {patterns:?}");
+    let repeated = 100 - 100 * BTreeSet::from_iter(&times).len() / times.len();
+    println!(
+        "{model}, {level:?}: of {histories} histories, {patterns:?}; {repeated} % of times repeat"
+    );
     let refused: u64 = patterns.values().sum();
     assert!(
         (histories / 10..histories * 9 / 10).contains(&refused),
@@ -315,7 +337,7 @@ fn causal_consistency_implies_the_session_guarantees() {
             let weaker = check(&history, model, Level::EVENTUAL[3]);
             let causal = check(&history, model, Level::Causal);
             assert!(
-                weaker.violation.is_none() || causal.violation.is_some(),
+                weaker.violation.is_none() || causal.violation.is_some() || has_diverged(&causal),
                 "seed {seed}: {weaker}{causal}"
             );
         }

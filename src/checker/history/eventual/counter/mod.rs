@@ -98,9 +98,16 @@ impl<'a> Pass<'a> for Counter {
                         self.check_agreement(steps, value)?;
                     }
                 }
+                self.check_session(steps, value, options)?;
             }
         }
-        self.check_session(steps, options)
+        Ok(())
+    }
+
+    fn add_own_update(&mut self, steps: &[Step<'a>], update: usize, session: usize) {
+        let session = self.sessions.entry(session).or_default();
+        session.seen = session.seen.after(steps[update].action, self.initial);
+        session.steps.push(update);
     }
 
     fn search(
@@ -169,6 +176,8 @@ impl Counter {
                 .to_owned()
         } else if read.is_fresh {
             "no such sum includes the updates that had succeeded by then".to_owned()
+        } else if causes.iter().any(|at| steps[*at].follows(read)) {
+            "that needs an update which the process invoked only after this read".to_owned()
         } else if causes.iter().all(|at| steps[*at].session == read.session) {
             return session_message(steps, causes, value);
         } else {
@@ -270,44 +279,43 @@ impl Counter {
         None
     }
 
-    /// Checks the session guarantees for the last step: the updates so far must explain every value that its session
-    /// read.
-    fn check_session(&mut self, steps: &[Step<'_>], options: Eventual) -> Result<(), Anomaly> {
+    /// Checks the session guarantees for the last step, a read of `value`: the updates so far must explain every value
+    /// that its session read.
+    fn check_session(
+        &mut self,
+        steps: &[Step<'_>],
+        value: i128,
+        options: Eventual,
+    ) -> Result<(), Anomaly> {
         let index = steps.len() - 1;
-        let step = &steps[index];
-        let Some(id) = step.session else {
+        let Some(id) = steps[index].session else {
             return Ok(());
         };
         let (low, high) = self.possible.bounds();
         let is_impossible = |seen: SeenBounds| seen.up > high || seen.down > -low;
         let session = self.sessions.entry(id).or_default();
-        let seen = session.seen.after(step.action, self.initial);
-        let is_kept = match step.action {
-            Action::Add(_) => options.read_your_writes,
-            Action::Read(_) if !is_impossible(seen) => options.monotonic_reads,
-            Action::Read(value) => {
-                let earlier = std::mem::take(&mut session.steps);
-                let own = self.fewest_updates(steps, earlier.iter().copied(), value);
-                let (causes, minimal) = own.map(|own| (own, true)).unwrap_or_else(|| {
-                    minimize(&earlier, |causes| {
-                        let actions = causes.iter().chain([&index]).map(|at| steps[*at].action);
-                        let after = |seen: SeenBounds, action| seen.after(action, self.initial);
-                        is_impossible(actions.fold(SeenBounds::default(), after))
-                    })
-                });
-                let message = session_message(steps, &causes, value);
-                return Err(Anomaly {
-                    message,
-                    causes,
-                    minimal,
-                });
+        let seen = session.seen.after(Action::Read(value), self.initial);
+        if !is_impossible(seen) {
+            if options.monotonic_reads {
+                session.seen = seen;
+                session.steps.push(index);
             }
-        };
-        if is_kept {
-            session.seen = seen;
-            session.steps.push(index);
+            return Ok(());
         }
-        Ok(())
+        let earlier = std::mem::take(&mut session.steps);
+        let own = self.fewest_updates(steps, earlier.iter().copied(), value);
+        let (causes, minimal) = own.map(|own| (own, true)).unwrap_or_else(|| {
+            minimize(&earlier, |causes| {
+                let actions = causes.iter().chain([&index]).map(|at| steps[*at].action);
+                let after = |seen: SeenBounds, action| seen.after(action, self.initial);
+                is_impossible(actions.fold(SeenBounds::default(), after))
+            })
+        });
+        Err(Anomaly {
+            message: session_message(steps, &causes, value),
+            causes,
+            minimal,
+        })
     }
 }
 

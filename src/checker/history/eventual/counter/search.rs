@@ -17,7 +17,7 @@ use crate::eventual::budget::{Budget, Cutoff};
 /// The work of computing the bounds on one count of a view.
 const WORK_PER_COUNT: usize = 4;
 
-/// A count that grows over time, as its totals at ascending real-time positions.
+/// A count that grows over time, as its totals at ascending positions.
 #[derive(Default)]
 struct Tally(Vec<(u64, i128)>);
 
@@ -33,6 +33,13 @@ impl Tally {
     }
 }
 
+/// The successful updates of one session and amount.
+#[derive(Default)]
+struct OwnUpdates {
+    by_rank: Tally,
+    by_invocation: Tally,
+}
+
 /// The updates with one amount.
 #[derive(Default)]
 struct Class {
@@ -41,8 +48,8 @@ struct Class {
     successful: Tally,
     /// The successful updates, by completion.
     completed: Tally,
-    /// The updates that each session must see because of read-your-writes.
-    own: BTreeMap<usize, Tally>,
+    /// The successful updates of each session.
+    own: BTreeMap<usize, OwnUpdates>,
     /// The reads whose views have more unknown updates of this class than any before, each with that number.
     observers: Vec<(usize, i128)>,
 }
@@ -54,6 +61,8 @@ struct Read {
     /// The sum of the updates in the read's view.
     sum: i128,
     session: Option<usize>,
+    /// The read's place in its session.
+    rank: u64,
     is_fresh: bool,
     /// The previous read of the session, if reads are monotonic.
     previous: Option<usize>,
@@ -90,6 +99,7 @@ struct Search {
     choices: Vec<Choice>,
     /// For each read, the views that fail whatever the earlier reads saw.
     nogoods: Vec<Vec<Vec<i128>>>,
+    read_your_writes: bool,
 }
 
 /// The history of one counter, as a [search](crate::eventual::budget::Search) problem.
@@ -146,8 +156,10 @@ impl Problem<'_> {
                     if kept[index] {
                         class.successful.add(start, count);
                         completions.push((end, id, count));
-                        if let Some(id) = step.session.filter(|_| self.options.read_your_writes) {
-                            class.own.entry(id).or_default().add(start, count);
+                        if let Some(id) = step.session {
+                            let own = class.own.entry(id).or_default();
+                            own.by_rank.add(step.rank as u64, count);
+                            own.by_invocation.add(start, count);
                         }
                     }
                 }
@@ -159,6 +171,7 @@ impl Problem<'_> {
                         end,
                         sum: value - self.initial,
                         session: step.session,
+                        rank: step.rank as u64,
                         is_fresh: step.is_fresh,
                         previous: monotonic.and_then(|id| last_reads.insert(id, reads.len())),
                     });
@@ -176,6 +189,7 @@ impl Problem<'_> {
             nogoods: vec![Vec::new(); reads.len()],
             reads,
             choices: Vec::new(),
+            read_your_writes: self.options.read_your_writes,
         }
     }
 }
@@ -253,8 +267,12 @@ impl Search {
     /// `causes`.
     fn bounds(&self, read: &Read, id: usize, causes: &mut Vec<(usize, usize)>) -> Bounds {
         let class = &self.classes[id];
-        let own = read.session.and_then(|session| class.own.get(&session));
-        let own = |read: &Read| own.map_or(0, |own| own.total(|at| at < read.start));
+        let session = read.session.and_then(|session| class.own.get(&session));
+        let earlier = |read: &Read| session.map_or(0, |own| own.by_rank.total(|at| at < read.rank));
+        let own = |read: &Read| earlier(read) * i128::from(self.read_your_writes);
+        // The session may invoke further updates at the instant at which this read completes.
+        let invoked = session.map_or(0, |own| own.by_invocation.total(|at| at <= read.end));
+        let later = invoked - earlier(read);
         let mut min = own(read);
         let mut cause = None;
         if read.is_fresh {
@@ -275,8 +293,8 @@ impl Search {
             }
         }
         causes.extend(cause.map(|read| (read, id)));
-        let max = class.invoked.total(|at| at <= read.end);
-        let successful = class.successful.total(|at| at <= read.end);
+        let max = class.invoked.total(|at| at <= read.end) - later;
+        let successful = class.successful.total(|at| at <= read.end) - later;
         let observed = class.observers.last().map_or(0, |(_, count)| *count);
         Bounds {
             min,

@@ -171,8 +171,8 @@ impl<'a> Pass<'a> for Set<'a> {
                 self.elements[id].steps.push(index);
                 self.elements[id].has_unknown_update |= step.operation.outcome != Outcome::Ok;
                 match step.action {
-                    Action::Add(_) => self.add(id, steps, options),
-                    _ => self.remove(id, index, step, options),
+                    Action::Add(_) => self.add(id, steps),
+                    _ => self.remove(id),
                 }
                 return Ok(());
             }
@@ -192,6 +192,7 @@ impl<'a> Pass<'a> for Set<'a> {
         let process = &step.operation.process;
         self.check_possible(&read, process)?;
         if let Some(session) = step.session {
+            self.check_later_adds(&read, steps)?;
             if options.read_your_writes {
                 self.check_own_updates(session, &read, process)?;
             }
@@ -212,6 +213,22 @@ impl<'a> Pass<'a> for Set<'a> {
             self.reads.push(read);
         }
         Ok(())
+    }
+
+    fn add_own_update(&mut self, steps: &[Step<'a>], update: usize, session: usize) {
+        match steps[update].action {
+            Action::Add(value) => {
+                let id = self.id(value);
+                let session = self.sessions.entry(session).or_default();
+                session.added.insert(id, update);
+                session.trails.entry(id).or_default().own_adds += 1;
+            }
+            Action::Remove(value) if steps[update].cancels() => {
+                let id = self.id(value);
+                self.add_own_remove(id, update, session);
+            }
+            _ => {}
+        }
     }
 
     /// Searches each element that has a remove. The pass is exact for the others.
@@ -301,21 +318,32 @@ impl<'a> Set<'a> {
         let whole = reads.iter().map(|read| (read.step, Some(!read.lacks(id))));
         let mut items = Vec::from_iter(own.chain(whole));
         items.sort();
-        // Whether each session can repeat a view without the element, and one with it.
-        let mut repeatable = BTreeMap::<Option<usize>, [bool; 2]>::new();
+        /// The views that the later reads of a session can repeat.
+        #[derive(Default)]
+        struct Repeatable {
+            /// Whether there is one without the element, and one with it.
+            results: [bool; 2],
+            /// The rank of the session's latest update.
+            update: usize,
+        }
+        let mut sessions = BTreeMap::<Option<usize>, Repeatable>::new();
         items.retain(|&(at, found)| {
             let step = &steps[at];
-            let results = repeatable.entry(step.session).or_default();
-            let is_needed = step.is_fresh || found.is_none_or(|found| !results[usize::from(found)]);
+            let session = sessions.entry(step.session).or_default();
+            let is_needed =
+                step.is_fresh || found.is_none_or(|found| !session.results[usize::from(found)]);
             let binds_session = match found {
                 Some(_) => options.monotonic_reads,
                 None => options.read_your_writes,
             };
             if binds_session && step.session.is_some() {
-                *results = [false; 2];
+                session.results = [false; 2];
             }
-            if let Some(found) = found {
-                results[usize::from(found)] = true;
+            match found {
+                None => session.update = step.rank,
+                // The view lacks a deferred update, which the later reads may have to see.
+                Some(_) if step.session.is_some() && step.rank < session.update => {}
+                Some(found) => session.results[usize::from(found)] = true,
             }
             is_needed
         });
@@ -333,28 +361,24 @@ impl<'a> Set<'a> {
         }
     }
 
-    fn add(&mut self, id: Id, steps: &[Step<'_>], options: Eventual) {
+    fn add(&mut self, id: Id, steps: &[Step<'_>]) {
         let index = steps.len() - 1;
-        let step = &steps[index];
         self.elements[id].adds.push(index);
-        if step.operation.outcome == Outcome::Ok {
+        if steps[index].operation.outcome == Outcome::Ok {
             self.witness(id, steps);
-        }
-        if let Some(session) = step.session.filter(|_| options.read_your_writes) {
-            let session = self.sessions.entry(session).or_default();
-            session.added.insert(id, index);
-            session.trails.entry(id).or_default().own_adds += 1;
         }
     }
 
-    fn remove(&mut self, id: Id, index: usize, step: &Step<'_>, options: Eventual) {
-        let element = &mut self.elements[id];
-        element.removes += 1;
+    fn remove(&mut self, id: Id) {
+        self.elements[id].removes += 1;
         self.required.remove(&id);
         self.initial.remove(&id);
-        let is_effective = options.read_your_writes && step.cancels();
-        let session = step.session.filter(|_| is_effective);
-        let session = session.and_then(|session| self.sessions.get_mut(&session));
+    }
+
+    /// Records the removal of an element if the session of the remove at `index` has seen all its adds.
+    fn add_own_remove(&mut self, id: Id, index: usize, session: usize) {
+        let element = &mut self.elements[id];
+        let session = self.sessions.get_mut(&session);
         let Some(trail) = session.and_then(|session| session.trails.get_mut(&id)) else {
             return;
         };
@@ -401,6 +425,23 @@ impl<'a> Set<'a> {
             };
             let message = format!("process {process} read {}{cause}", self.name(*id));
             return Err(Anomaly::new(message, []));
+        }
+        Ok(())
+    }
+
+    /// Checks that no element of a read has only adds that its session invoked after it, at the same instant.
+    fn check_later_adds(&self, read: &Observation, steps: &[Step<'_>]) -> Result<(), Anomaly> {
+        let step = &steps[read.step];
+        for id in &read.present {
+            let element = &self.elements[*id];
+            if !element.is_initial && element.adds.iter().all(|add| steps[*add].follows(step)) {
+                let message = format!(
+                    "process {} read {} before adding it",
+                    step.operation.process,
+                    self.name(*id)
+                );
+                return Err(Anomaly::new(message, element.adds.clone()));
+            }
         }
         Ok(())
     }

@@ -72,6 +72,14 @@ struct Node<'a> {
     extras: Vec<usize>,
 }
 
+/// A remove that cancels the adds in the view of a read, which is computed after its own.
+struct DeferredRemove {
+    /// The bit of the remove.
+    bit: usize,
+    /// The index of the read in [`Search::nodes`].
+    read: usize,
+}
+
 /// A way to explain a result: `read` sees one more add, or one more remove, which is not in `excluded`.
 struct Repair {
     read: usize,
@@ -90,6 +98,8 @@ struct Search<'a> {
     initial: View,
     /// Whether read-your-writes holds. Otherwise an update sees only the initial add, and its view has one word.
     has_own_updates: bool,
+    /// The removes that precede the previous read of their session in `nodes`.
+    deferred: Vec<DeferredRemove>,
     /// The views of a prefix of `nodes`. With read-your-writes, an update's view includes the update.
     views: Vec<View>,
 }
@@ -127,14 +137,13 @@ impl<'a> Problem<'a> {
                 seen: empty.clone(),
                 cancelled: empty,
             },
+            deferred: Vec::new(),
             views: Vec::new(),
         };
         if self.is_initial {
             search.adds.insert(0);
             search.initial.seen.insert(0);
         }
-        // The last update and the last read of each session.
-        let mut sessions = BTreeMap::<usize, [Option<usize>; 2]>::new();
         for (item, &(step, is_present)) in items.iter().enumerate() {
             if step.is_read && !kept[item] {
                 continue;
@@ -147,30 +156,49 @@ impl<'a> Problem<'a> {
                 Action::Contains(..) | Action::Read(_) => search.reads.push(index),
             }
             search.updates.extend((!step.is_read).then_some(index));
-            let mut parents = [None; 2];
-            if let Some(session) = step.session.filter(|_| kept[item]) {
-                let last = sessions.entry(session).or_default();
-                parents = [
-                    last[0].filter(|_| self.options.read_your_writes),
-                    last[1].filter(|_| self.options.monotonic_reads),
-                ];
-                last[usize::from(step.is_read)] = Some(index);
-            }
             search.nodes.push(Node {
                 item,
                 step,
                 is_present,
                 bit,
                 is_successful: kept[item],
-                parents,
+                parents: [None; 2],
                 extras: Vec::new(),
             });
         }
+        search.link_sessions(self.options);
         search
     }
 }
 
 impl Search<'_> {
+    fn link_sessions(&mut self, options: Eventual) {
+        let mut order = Vec::new();
+        for (index, node) in self.nodes.iter().enumerate() {
+            if let Some(session) = node.step.session.filter(|_| node.is_successful) {
+                order.push((node.step.rank, session, index));
+            }
+        }
+        order.sort_unstable();
+        // The last update and the last read of each session.
+        let mut sessions = BTreeMap::<usize, [Option<usize>; 2]>::new();
+        for (_, session, index) in order {
+            let node = &mut self.nodes[index];
+            let last = sessions.entry(session).or_default();
+            let update = last[0].filter(|_| options.read_your_writes);
+            let read = last[1].filter(|_| options.monotonic_reads);
+            node.parents = [update, read.filter(|read| *read < index)];
+            if let Some(read) = read.filter(|read| *read > index)
+                && options.read_your_writes
+                && node.step.cancels()
+            {
+                let bit = node.bit;
+                self.deferred.push(DeferredRemove { bit, read });
+            }
+            last[usize::from(node.step.is_read)] = Some(index);
+        }
+    }
+
     fn run(mut self, budget: &mut Budget<'_>) -> Result<Option<usize>, Cutoff> {
         // The reads that were given an extra update, each with the rank of that update among the candidates.
         let mut decisions = Vec::new();
@@ -186,6 +214,7 @@ impl Search<'_> {
             };
             let earlier = &self.reads[..self.reads.partition_point(|read| *read < index)];
             budget.spend(earlier.len() * (4 + self.adds.0.len()) / WORDS_PER_WORK)?;
+            budget.spend(self.deferred.len() * self.adds.0.len() / WORDS_PER_WORK)?;
             let repairs = self.repairs(index, is_present, earlier);
             if repairs.is_empty() {
                 continue;
@@ -256,16 +285,41 @@ impl Search<'_> {
         }
     }
 
+    /// Returns the updates that the removes in the view of a read had seen, as far as the views so far show.
+    fn cancelled(&self, read: usize) -> Bits {
+        let view = &self.views[read];
+        let mut cancelled = view.cancelled.clone();
+        for remove in &self.deferred {
+            if let Some(earlier) = self.views.get(remove.read)
+                && view.seen.contains(remove.bit)
+            {
+                cancelled.extend(&earlier.seen);
+            }
+        }
+        cancelled
+    }
+
     /// Returns the alternative repairs for the first rule that a read's view breaks, or none if it explains the result.
     fn repairs(&self, read: usize, is_present: bool, earlier: &[usize]) -> Vec<Repair> {
-        let View { seen, cancelled } = &self.views[read];
+        let seen = &self.views[read].seen;
         let repair = |read, needs_add, excluded: &Bits| Repair {
             read,
             needs_add,
             excluded: excluded.clone(),
         };
-        if is_present && !seen.exceeds(cancelled, &self.adds) {
-            return vec![repair(read, true, cancelled)];
+        // The view of this read may complete that of a remove, which the reads of the same instant can see.
+        let end = |read: usize| self.nodes[read].step.operation.end();
+        let completes_remove = self.deferred.iter().any(|remove| remove.read == read);
+        let simultaneous = earlier.iter().copied().rev();
+        let affected =
+            simultaneous.take_while(|other| completes_remove && end(*other) == end(read));
+        for other in affected.chain([read]) {
+            if self.nodes[other].is_present == Some(true) {
+                let cancelled = self.cancelled(other);
+                if !self.views[other].seen.exceeds(&cancelled, &self.adds) {
+                    return vec![repair(other, true, &cancelled)];
+                }
+            }
         }
         if !is_present && seen.intersects(&self.adds) && !seen.intersects(&self.removes) {
             return vec![repair(read, false, seen)];
@@ -298,6 +352,7 @@ impl Search<'_> {
             let useful = invoked.filter(move |at| {
                 let update = &self.nodes[**at];
                 update.is_successful == is_successful
+                    && !(is_successful && update.step.follows(self.nodes[repair.read].step))
                     && self.adds.contains(update.bit) == repair.needs_add
                     && !repair.excluded.contains(update.bit)
             });

@@ -17,6 +17,16 @@ pub(super) fn is_update(operation: &Operation) -> bool {
     matches!(&*operation.function, "add" | "remove")
 }
 
+/// Returns the key that orders the operations of one process. The line stands for the order of the records.
+fn by_invocation(operation: &Operation) -> (u64, u64, Option<u64>) {
+    let start = &operation.invoked;
+    (start.position, operation.end(), start.line)
+}
+
+fn by_completion(operation: &Operation) -> (u64, (u64, u64, Option<u64>)) {
+    (operation.end(), by_invocation(operation))
+}
+
 impl Case {
     /// Returns whether the history conforms if only the successful operations in `kept` count as successful.
     pub(super) fn allows(&self, kept: &[Operation]) -> bool {
@@ -50,7 +60,9 @@ impl Case {
                     object.reads.push(entry);
                 }
             }
-            object.reads.sort_by_key(|read| read.operation.end());
+            object
+                .reads
+                .sort_by_key(|read| by_completion(read.operation));
             object.has_views(&mut Vec::new())
         })
     }
@@ -77,17 +89,18 @@ impl Case {
                 return has_ended(other) || other.outcome == Outcome::Fail && !read.precedes(other);
             }
             let covers = other.function == "read" || other.argument == read.argument;
-            !(other.process == read.process && covers && other.end() > read.end())
+            !(other.process == read.process && covers && by_completion(other) > by_completion(read))
         })
     }
 
     fn is_in_session(&self, operation: &Operation) -> bool {
         let mut earlier = self.operations.iter().filter(|other| {
-            other.process == operation.process
-                && other.invoked.position < operation.invoked.position
+            other.process == operation.process && by_invocation(other) < by_invocation(operation)
         });
         operation.outcome == Outcome::Ok
-            && earlier.all(|other| other.precedes(operation) || !self.is_in_session(other))
+            && earlier.all(|other| {
+                other.end() <= operation.invoked.position || !self.is_in_session(other)
+            })
     }
 }
 
@@ -104,7 +117,7 @@ impl Entry<'_> {
             && self.is_in_session
             && later.is_in_session
             && self.operation.process == later.operation.process
-            && self.operation.precedes(later.operation)
+            && by_invocation(self.operation) < by_invocation(later.operation)
     }
 }
 
@@ -120,9 +133,15 @@ impl Object<'_> {
     /// Returns whether the remaining reads have views, given the `views` of the first reads.
     fn has_views(&self, views: &mut Vec<u32>) -> bool {
         let Some(read) = self.reads.get(views.len()) else {
-            return true;
+            // A read may see a remove that follows a later read of the same instant, whose view is known only now.
+            let mut reads = self.reads.iter().zip(&*views);
+            return reads.all(|(read, view)| self.explains(read, *view, views));
         };
-        let possible = self.select(|update| !read.operation.precedes(update.operation));
+        let possible = self.select(|update| {
+            let is_later = update.is_successful && read.is_earlier_in_session(update);
+            !(read.operation.precedes(update.operation)
+                || self.case.options.has_sessions() && is_later)
+        });
         let Some(required) = self.required(read, views) else {
             return false;
         };

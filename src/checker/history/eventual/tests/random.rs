@@ -1,5 +1,7 @@
 //! Compares the checks with the oracle and with linearizability on small random histories.
 
+use std::collections::BTreeSet;
+
 use fuzzer::soak;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -54,6 +56,14 @@ impl Generator {
         for _ in 0..rounds {
             generator.round(8 / rounds, is_marked);
         }
+        // A coarse clock gives many events equal times, also within one process.
+        let tick = [1, 2, 3, 6][generator.rng.random_range(0..4)];
+        for (operation, line) in generator.case.operations.iter_mut().zip(1..) {
+            *operation = operation
+                .clone()
+                .during(operation.invoked.position / tick, operation.end() / tick);
+            operation.invoked.line = Some(line);
+        }
         generator.case
     }
 
@@ -79,7 +89,7 @@ impl Generator {
         }
     }
 
-    /// Gives an operation its times and outcome. Those of one process may overlap, but start and end at distinct times.
+    /// Gives an operation its times and outcome. Those of one process may overlap.
     fn push(&mut self, process: usize, mut operation: Operation) {
         let now = self
             .case
@@ -218,10 +228,14 @@ fn assert_agrees_with_oracle(model: Model) {
             .read_your_writes(flags & 1 != 0)
             .monotonic_reads(flags & 2 != 0);
         let mut refused = 0;
+        let mut times = Vec::new();
         for seed in flags * cases..(flags + 1) * cases {
             let case = Generator::generate(model, options, seed);
             let report = check(&history(&case), model, case.options);
             let context = || format!("{}{report}", context(seed, &case));
+            for operation in &case.operations {
+                times.extend([(seed, operation.invoked.position), (seed, operation.end())]);
+            }
             let is_allowed = case.allows(&case.operations);
             assert_eq!(report.violation.is_none(), is_allowed, "{}", context());
             assert!(!is_cut_short(&report), "{}", context());
@@ -231,7 +245,13 @@ fn assert_agrees_with_oracle(model: Model) {
             refused += 1;
             assert_is_sound_and_minimal(&case, violation, context);
         }
-        println!("{model}, {}: {refused} of {cases} refused", options.name());
+        let distinct = BTreeSet::from_iter(&times).len();
+        let repeated = 100 - 100 * distinct / times.len();
+        println!(
+            "{model}, {}: {refused} of {cases} refused, {repeated} % of times repeat",
+            options.name()
+        );
+        assert!(repeated > 33);
         assert!((cases / 8..cases * 3 / 4).contains(&refused));
     }
 }
@@ -255,10 +275,8 @@ fn linearizability_implies_eventual_consistency() {
     for (seed, model) in (0..cases).zip([Model::Counter, Model::Set].into_iter().cycle()) {
         let case = Generator::generate(model, options, seed);
         let history = history(&case);
-        let verdict = history
-            .check(model, &limits)
-            .expect("a valid history")
-            .verdict;
+        let checked = history.check(model, &limits).expect("a valid history");
+        let verdict = checked.verdict;
         let searched = history.linearize(model, &limits).expect("a valid history");
         let is_set = model == Model::Set;
         let mut results = case
@@ -278,7 +296,7 @@ fn linearizability_implies_eventual_consistency() {
             searched.verdict
         };
         assert_eq!(verdict, expected, "{}", context(seed, &case));
-        if verdict == Conformance::Conforms {
+        if verdict == Conformance::Conforms && checked.warnings.is_empty() {
             linearizable += 1;
             let report = check(&history, model, case.options);
             let may_disagree = report.counts.unknown > 0

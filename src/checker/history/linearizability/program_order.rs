@@ -1,0 +1,290 @@
+//! Checks that a linearization can also keep the order of each process's operations.
+//!
+//! Real time implies that order, unless a process invokes an operation at the instant at which its previous one
+//! completes, as is common with a clock of milliseconds. The main search takes such *tied* operations for concurrent, and
+//! its prunings are valid only for an order of intervals. A plain depth-first search with a cache of visited nodes
+//! therefore follows it (Lowe, "Testing for Linearizability", 2017), within a budget.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::iter;
+
+use concord_search::readable::counted;
+use foldhash::{HashMap, HashSet};
+use xxhash_rust::xxh3::xxh3_128;
+
+use super::plan::{Completion, NONE, Plan, Pool, Step};
+use super::view::View;
+use crate::meter::Meter;
+use crate::operation::ANONYMOUS;
+use crate::{LogError, Report, Sequential};
+
+/// The operations that the searches of one history may examine: a constant, plus a number per operation of each key
+/// with a tie. Examining one takes some tens of nanoseconds.
+const BUDGET: (usize, usize) = (1 << 24, 256);
+/// The cost of visiting a node, in the unit of [`BUDGET`]. This bounds the cache at about 2 bytes for each unit.
+const NODE_COST: usize = 16;
+/// The number of visited nodes between two checks of the limits.
+const LIMITS_INTERVAL: usize = 1024;
+
+/// Adds a warning to the report of a linearizable history, unless each key has a linearization in program order.
+pub(super) fn check<S: Sequential>(
+    spec: &S,
+    views: &[View<'_>],
+    meter: &Meter<'_>,
+    report: &mut Report,
+) -> Result<(), LogError> {
+    let mut budget = BUDGET.0;
+    let mut unfinished = 0;
+    for view in views {
+        let ties = ties(view);
+        if ties.is_empty() {
+            continue;
+        }
+        budget += BUDGET.1 * view.entries.len();
+        let mut plan = Plan::new(spec, view)?;
+        let mut search = Search::new(&plan.steps, &plan.completions, &plan.pools, &ties);
+        match search.run(
+            &mut |state, step| plan.apply(state, step),
+            &mut budget,
+            meter,
+        ) {
+            Answer::Linearizable => {}
+            Answer::Undecided => unfinished += 1,
+            Answer::Refused(step) => {
+                let culprit = &view.operations[plan.step(step).operation];
+                report.warn(format!(
+                    "the history is linearizable only if operations of one process overtake each other at equal times: \
+                     in their own order, {culprit} of process {} ({}) is impossible",
+                    culprit.process,
+                    culprit.place()
+                ));
+                return Ok(());
+            }
+        }
+    }
+    if unfinished > 0 {
+        report.unfinished_keys = unfinished;
+        report.warn(format!(
+            "the order of each process's operations at equal times was not checked for {}, since the search was cut short",
+            counted(unfinished, "key")
+        ));
+    }
+    Ok(())
+}
+
+/// Returns the previous successful operation of the process, for each operation that is tied with it. Operations are
+/// identified by their indices in the history.
+fn ties(view: &View<'_>) -> HashMap<usize, usize> {
+    let mut order = Vec::new();
+    for entry in &view.entries {
+        let operation = &view.operations[entry.operation];
+        if operation.process != ANONYMOUS {
+            order.push((entry.start, operation.end(), entry.operation));
+        }
+    }
+    order.sort_unstable();
+    let mut latest = HashMap::<&str, usize>::default();
+    let mut ties = HashMap::default();
+    for (start, _, index) in order {
+        let operation = &view.operations[index];
+        let previous = latest.get(&*operation.process).copied();
+        let previous_end = previous.map(|previous| view.operations[previous].end());
+        if let Some(previous) = previous.filter(|_| previous_end == Some(start)) {
+            ties.insert(index, previous);
+        }
+        // As in a session, nothing follows an operation that overlaps the previous one, or whose outcome is unknown.
+        if operation.deadline().is_some() && previous_end <= Some(start) {
+            latest.insert(&operation.process, index);
+        }
+    }
+    ties
+}
+
+enum Answer {
+    Linearizable,
+    /// No linearization gets past the completion of this step.
+    Refused(u32),
+    Undecided,
+}
+
+/// A linearized step and the object's state after it.
+#[derive(Clone, Copy)]
+struct Move {
+    step: u32,
+    state: u32,
+}
+
+/// A node on the path of the search.
+struct Frame {
+    /// The step that led here, or `NONE` at the root.
+    step: u32,
+    /// The first completion whose step is not linearized.
+    cursor: usize,
+    /// The index in `Search::moves` of the node's first untried move.
+    first_move: usize,
+}
+
+struct Search {
+    steps: Vec<Step>,
+    completions: Vec<Completion>,
+    /// For each step, the step that it must follow because of a tie, or `NONE`.
+    previous: Vec<u32>,
+    /// For each step, the last completion whose result may depend on it.
+    expiries: Vec<u32>,
+    /// The steps that are not linearized, and that may matter.
+    open: BTreeSet<u32>,
+    /// A hash of the linearized steps, whatever their order.
+    hash: u128,
+    moves: Vec<Move>,
+}
+
+fn hash(number: u64) -> u128 {
+    xxh3_128(&number.to_le_bytes())
+}
+
+impl Search {
+    fn new(
+        steps: &[Step],
+        completions: &[Completion],
+        pools: &[Pool],
+        ties: &HashMap<usize, usize>,
+    ) -> Self {
+        let numbers: HashMap<usize, u32> =
+            steps.iter().map(|step| step.operation).zip(0..).collect();
+        let previous = |step: &Step| {
+            // The specification may have dropped an operation in between.
+            let earlier = iter::successors(ties.get(&step.operation), |index| ties.get(index));
+            earlier
+                .filter_map(|index| numbers.get(index).copied())
+                .next()
+                .unwrap_or(NONE)
+        };
+        let expiry = |step: &Step| {
+            pools
+                .get(step.pool as usize)
+                .map_or(NONE, |pool| pool.expiry)
+        };
+        let matters = |step: &u32| {
+            let step = &steps[*step as usize];
+            step.cursor != NONE || step.pool != NONE
+        };
+        Search {
+            steps: steps.to_vec(),
+            completions: completions.to_vec(),
+            previous: steps.iter().map(previous).collect(),
+            expiries: steps.iter().map(expiry).collect(),
+            open: (0..steps.len() as u32).filter(matters).collect(),
+            hash: 0,
+            moves: Vec::new(),
+        }
+    }
+
+    /// Searches with `apply`, which returns the state after a step if that is possible.
+    fn run(
+        &mut self,
+        apply: &mut dyn FnMut(u32, u32) -> Option<u32>,
+        budget: &mut usize,
+        meter: &Meter<'_>,
+    ) -> Answer {
+        let mut visited = HashSet::default();
+        let mut path = Vec::<Frame>::new();
+        let mut furthest = 0;
+        let mut next = Move {
+            step: NONE,
+            state: 0,
+        };
+        loop {
+            self.toggle(next.step);
+            let mut cursor = path.last().map_or(0, |frame| frame.cursor);
+            while self
+                .completions
+                .get(cursor)
+                .is_some_and(|due| !self.open.contains(&due.step))
+            {
+                cursor += 1;
+            }
+            if cursor == self.completions.len() {
+                return Answer::Linearizable;
+            }
+            furthest = furthest.max(cursor);
+            path.push(Frame {
+                step: next.step,
+                cursor,
+                first_move: self.moves.len(),
+            });
+            // The complement keeps the hash of a state from being that of a step.
+            let state = u64::from(next.state) << 1 | u64::from(self.is_unknown(next.step));
+            if visited.insert(self.hash ^ hash(!state)) {
+                let work = NODE_COST + self.expand(next, cursor, apply);
+                *budget = budget.saturating_sub(work);
+                if *budget == 0 || visited.len() % LIMITS_INTERVAL == 0 && meter.check().is_err() {
+                    return Answer::Undecided;
+                }
+            }
+            while let Some(frame) = path.pop_if(|frame| frame.first_move == self.moves.len()) {
+                self.toggle(frame.step);
+            }
+            match self.moves.pop() {
+                Some(untried) => next = untried,
+                None => return Answer::Refused(self.completions[furthest].step),
+            }
+        }
+    }
+
+    fn is_unknown(&self, step: u32) -> bool {
+        self.steps
+            .get(step as usize)
+            .is_some_and(|step| step.cursor == NONE)
+    }
+
+    /// Linearizes a step, or undoes that.
+    fn toggle(&mut self, step: u32) {
+        if step != NONE {
+            self.hash ^= hash(step.into());
+            if !self.open.remove(&step) {
+                self.open.insert(step);
+            }
+        }
+    }
+
+    /// Pushes the moves that can follow `last`, the most promising last. Returns the number of examined steps.
+    fn expand(
+        &mut self,
+        last: Move,
+        cursor: usize,
+        apply: &mut dyn FnMut(u32, u32) -> Option<u32>,
+    ) -> usize {
+        let first = self.moves.len();
+        let mut examined = 0;
+        for &step in self.open.range(..self.completions[cursor].invoked) {
+            examined += 1;
+            let index = step as usize;
+            if self.open.contains(&self.previous[index]) || (self.expiries[index] as usize) < cursor
+            {
+                continue;
+            }
+            // An unknown update need not happen if an overwrite hides it, and equal ones are interchangeable.
+            let Step { effect, pool, .. } = self.steps[index];
+            let is_equal = |other: &Move| self.steps[other.step as usize].pool == pool;
+            if effect.is_overwrite() && self.is_unknown(last.step)
+                || pool != NONE && self.moves[first..].iter().any(is_equal)
+            {
+                continue;
+            }
+            let Some(state) = apply(last.state, step) else {
+                continue;
+            };
+            if effect.is_read_only() {
+                // Nothing is gained by postponing a read that is possible now.
+                self.moves.truncate(first);
+                self.moves.push(Move { step, state });
+                return examined;
+            }
+            self.moves.push(Move { step, state });
+        }
+        // Successful steps go before unknown ones, and those that complete soon go first.
+        self.moves[first..].sort_by_key(|next| Reverse(self.steps[next.step as usize].cursor));
+        examined
+    }
+}

@@ -1,0 +1,107 @@
+//! Checks a history under both readings of an update that is invoked with null and completes with a `value`.
+//!
+//! That value is the update's argument if the client chose it late, as Jepsen's clients do. It is a result if an `add`
+//! returns the new count, or a write returns "OK". The records alone cannot tell which.
+
+use std::time::Instant;
+
+use concord_search::readable::counted;
+
+use super::meter::remaining;
+use super::{History, Limits, LogError, Report};
+
+/// The search states for the second reading of a history that conforms under the first, beyond twice those of the
+/// first. That search decides only whether there is a warning.
+const CONFIRMATION_STATES: usize = 100_000;
+
+/// A check of one reading of a valid history.
+type Check<'a> = &'a dyn Fn(&History, &Limits) -> Result<Report, LogError>;
+
+/// How well a reading explains a history, from worst to best.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fit {
+    /// A value does not fit the model, so the reading is not plausible.
+    Invalid,
+    /// The reading explains the operations that were invoked before this position.
+    Refuted(u64),
+    /// The verdict depends on a missing field.
+    Doubtful,
+    Undecided,
+    Unrefuted,
+}
+
+impl History {
+    /// Returns the report of the reading that fits best, with a note that names it.
+    pub(super) fn check_readings(
+        &self,
+        has_sessions: bool,
+        limits: &Limits,
+        check: Check<'_>,
+    ) -> Result<Report, LogError> {
+        self.validate()?;
+        let started = Instant::now();
+        let (first_fit, first) = self.check_reading(has_sessions, limits, check);
+        let Some(other) = self.with_values_as_results() else {
+            return first;
+        };
+        let mut limits = remaining(limits, started);
+        if let (Fit::Unrefuted, Ok(report)) = (first_fit, &first) {
+            let states = CONFIRMATION_STATES + 2 * report.counts.states;
+            limits.max_states = Some(limits.state_limit().min(states));
+        }
+        let (second_fit, second) = other.check_reading(has_sessions, &limits, check);
+        let (mut report, [chosen, rejected]) = if first_fit >= second_fit {
+            (first?, ["argument", "result"])
+        } else {
+            (second?, ["result", "argument"])
+        };
+        let updates = counted(self.guessed_arguments.len(), "update");
+        let note = format!("the value in the completion of {updates} is read as the {chosen}");
+        match (first_fit.max(second_fit), first_fit.min(second_fit)) {
+            (Fit::Unrefuted, Fit::Refuted(_) | Fit::Doubtful | Fit::Undecided) => {
+                report.warn(format!(
+                    "{note}; read as the {rejected}, it does not explain the history. \
+                     Say which it is with a mapping (--mapping)"
+                ));
+            }
+            (Fit::Refuted(_), Fit::Refuted(_)) => report.notes.push(format!(
+                "{note}; read as the {rejected}, it does not explain the history either"
+            )),
+            _ => report.notes.push(note),
+        }
+        Ok(report)
+    }
+
+    fn check_reading(
+        &self,
+        has_sessions: bool,
+        limits: &Limits,
+        check: Check<'_>,
+    ) -> (Fit, Result<Report, LogError>) {
+        let report = match check(self, limits) {
+            Ok(report) => self.without_gaps(report, has_sessions),
+            Err(error) => return (Fit::Invalid, Err(error)),
+        };
+        let fit = match &report {
+            Err(_) => Fit::Doubtful,
+            Ok(Report {
+                violation: Some(violation),
+                ..
+            }) => Fit::Refuted(violation.operations[violation.culprit].invoked.position),
+            Ok(report) if report.limit.is_some() => Fit::Undecided,
+            Ok(_) => Fit::Unrefuted,
+        };
+        (fit, report)
+    }
+
+    /// Returns the second reading, in which every update keeps the argument of its invocation, if it differs.
+    pub(super) fn with_values_as_results(&self) -> Option<History> {
+        self.guessed_arguments.first()?;
+        let mut other = self.clone();
+        for (index, argument) in std::mem::take(&mut other.guessed_arguments) {
+            other.operations[index].argument = argument;
+        }
+        other.forget_late_arguments();
+        Some(other)
+    }
+}
