@@ -7,9 +7,7 @@ use concord_search::readable::short;
 use serde_json::{Map, Value};
 use toml::Spanned;
 
-use super::{Rules, field, optional, read_file, templates};
-use crate::LogError;
-use crate::records::Format;
+use super::{Format, LogError, Rules, field, optional, read_file, templates};
 
 /// The fields of a history's record that a rule can give.
 const FIELDS: [&str; 11] = [
