@@ -1,13 +1,14 @@
-//! Benchmarks the CPU time of reading a history as JSON Lines and checking it for causal consistency, at two lengths.
+//! Benchmarks reading a history as JSON Lines and checking it for causal consistency, at two lengths.
 //!
-//! The shorter histories are checked first, within a memory limit for the whole process.
+//! Each check runs in a process of its own, which reports its CPU time and its peak memory.
 
 #[path = "../tests/checker/history/visibility/store.rs"]
 mod store;
 
-use std::env;
-use std::io::Write as _;
+use std::io::{self, Write as _};
+use std::process::{Command, Stdio};
 use std::time::Duration;
+use std::{env, fs};
 
 use concord::history::{Causal, History, Limits, Model, Operation, Outcome};
 use rustix::time::{ClockId, clock_gettime};
@@ -16,8 +17,9 @@ use serde_json::json;
 use store::Store;
 
 const OPERATIONS: usize = 100_000;
-const MAX_MEMORY: usize = 1 << 30;
 const ROUNDS: usize = 3;
+/// The argument that makes this program check the history on its standard input.
+const CHECK: &str = "--check";
 
 fn json_lines(history: &History) -> Vec<u8> {
     let mut text = Vec::new();
@@ -38,28 +40,66 @@ fn json_lines(history: &History) -> Vec<u8> {
     text
 }
 
-/// Returns the least CPU time to read and check a store's history, in seconds.
-fn measure(store: Store, memory: Option<usize>) -> f64 {
-    let now =
-        || Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).expect("it is not negative");
+/// The resources that reading and checking a history took.
+struct Cost {
+    seconds: f64,
+    mebibytes: f64,
+}
+
+/// Checks the history on standard input, and prints the two parts of the [`Cost`].
+fn check() {
+    let history =
+        History::parse("history", io::stdin().lock()).expect("the history is well formed");
+    let model = history.infer_model().expect("the history has a model");
+    let report = history.check_causal(model, Causal::new(), &Limits::default());
+    report
+        .expect("the history fits the model")
+        .assert_conforms();
+    let time =
+        Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).expect("it is not negative");
+    // Only Linux has this file.
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let peak = status
+        .split_whitespace()
+        .skip_while(|word| *word != "VmHWM:")
+        .nth(1);
+    let kibibytes = peak.and_then(|peak| peak.parse().ok()).unwrap_or(f64::NAN);
+    println!("{} {}", time.as_secs_f64(), kibibytes / 1024.0);
+}
+
+/// Returns the cost of the fastest check of a store's history.
+fn measure(store: Store) -> Cost {
     let text = json_lines(&store.run());
-    let limits = Limits {
-        memory,
-        ..Limits::default()
+    let run = |_| {
+        let mut command = Command::new(env::current_exe().expect("the program has a path"));
+        command
+            .arg(CHECK)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped());
+        let mut child = command.spawn().expect("the program starts");
+        let mut input = child.stdin.take().expect("it is piped");
+        input.write_all(&text).expect("the check reads its input");
+        drop(input);
+        let output = child.wait_with_output().expect("the check ends");
+        let output = String::from_utf8_lossy(&output.stdout);
+        let mut numbers = output
+            .split_whitespace()
+            .map(|word| word.parse().expect("a number"));
+        Cost {
+            seconds: numbers.next().expect("the check has succeeded"),
+            mebibytes: numbers.next().expect("the check has succeeded"),
+        }
     };
-    let times = (0..ROUNDS).map(|_| {
-        let start = now();
-        let history = History::parse("history", &text[..]).expect("the history is well formed");
-        let report = history.check_causal(store.model, Causal::new(), &limits);
-        report
-            .expect("the history fits the model")
-            .assert_conforms();
-        now() - start
-    });
-    times.min().unwrap_or_default().as_secs_f64()
+    let fastest = (0..ROUNDS)
+        .map(run)
+        .min_by(|one, other| one.seconds.total_cmp(&other.seconds));
+    fastest.expect("there are rounds")
 }
 
 fn main() {
+    if env::args().skip(1).eq([CHECK]) {
+        return check();
+    }
     if !env::args().skip(1).eq(["--bench"]) {
         return;
     }
@@ -90,27 +130,20 @@ fn main() {
             seed: 1,
         })
     });
-    let short = Vec::from_iter(stores.map(|store| (store, measure(store, Some(MAX_MEMORY)))));
-    println!("model      keys unknown 100,000 s 1,000,000 s ratio");
-    for (store, short) in short {
+    println!("model      keys unknown 100,000 s 1,000,000 s ratio 1,000,000 MiB");
+    for store in stores {
+        let short = measure(store).seconds;
         let operations = 10 * OPERATIONS;
-        let long = measure(
-            Store {
-                operations,
-                ..store
-            },
-            None,
-        );
-        let Store {
-            model,
-            keys,
-            unknown,
-            ..
-        } = store;
-        let ratio = long / short;
+        let Cost { seconds, mebibytes } = measure(Store {
+            operations,
+            ..store
+        });
         println!(
-            "{:8} {keys:>6} {unknown:>5} % {short:>9.2} {long:>11.2} {ratio:>5.1}",
-            model.name()
+            "{:8} {:>6} {:>5} % {short:>9.2} {seconds:>11.2} {:>5.1} {mebibytes:>13.0}",
+            store.model.name(),
+            store.keys,
+            store.unknown,
+            seconds / short
         );
     }
 }

@@ -381,6 +381,9 @@ impl<'a> Reader<'a> {
         operation.key = payload.key.filter(|key| !key.is_null());
         operation.argument = payload.argument.into();
         operation.result = payload.result.into();
+        if let Value::Array(elements) = &mut operation.result {
+            elements.shrink_to_fit();
+        }
         if let Some(late) = payload.late {
             self.late_arguments.add(index, operation, late);
         }

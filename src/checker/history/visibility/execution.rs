@@ -1,16 +1,16 @@
 //! The facts that a history records: its operations in the order of invocation, their keys and their sessions.
 
-use concord_search::readable::sorted_by_key;
 use foldhash::HashMap;
 use indexmap::IndexSet;
 use serde_json::Value;
 
 use super::Level;
+use super::table::{Table, narrow};
 use crate::convergence::FinalReads;
 use crate::{History, LogError, Operation, Outcome};
 
 /// The index of an operation in [`Execution::nodes`].
-pub(super) type Id = usize;
+pub(super) type Id = u32;
 
 /// The update that gives every object its initial value. It precedes every operation.
 pub(super) const INITIAL: Id = 0;
@@ -18,7 +18,7 @@ pub(super) const INITIAL: Id = 0;
 /// An update with its writer: the entry of a vector clock that counts it. One writer's updates are ordered by session.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Stamp {
-    pub(super) writer: usize,
+    pub(super) writer: u32,
     pub(super) update: Id,
 }
 
@@ -42,22 +42,22 @@ pub(super) struct Access {
 /// An operation that succeeded, or an update with an unknown outcome.
 pub(super) struct Node<'a> {
     pub(super) operation: &'a Operation,
-    pub(super) key: usize,
+    pub(super) key: u32,
     pub(super) is_read: bool,
     pub(super) is_update: bool,
     /// Whether the operation has certainly taken effect. Any other takes effect only if a read needs it.
     pub(super) is_certain: bool,
     pub(super) is_final: bool,
     /// The number of earlier invocations of updates of the key.
-    round: usize,
-    pub(super) session: usize,
+    round: u32,
+    pub(super) session: u32,
     /// Whether the later operations of the session follow this one: it is certain, and overlaps no earlier one.
     pub(super) extends_session: bool,
     /// The latest operation that this one follows in its session, or [`INITIAL`].
     pub(super) previous: Id,
     pub(super) previous_read: Id,
     pub(super) previous_update: Id,
-    writer: usize,
+    writer: u32,
 }
 
 #[derive(Default)]
@@ -72,14 +72,14 @@ pub(super) struct Key {
 #[derive(Default)]
 struct Session {
     last: Id,
-    writer: Option<usize>,
+    writer: Option<u32>,
 }
 
 pub(super) struct Execution<'a> {
     pub(super) level: Level,
-    pub(super) nodes: Vec<Node<'a>>,
-    pub(super) keys: Vec<Key>,
-    pub(super) writers: usize,
+    pub(super) nodes: Table<Node<'a>>,
+    pub(super) keys: Table<Key>,
+    pub(super) writers: u32,
     pub(super) are_finals_marked: bool,
     /// The number of successful operations that overlap the previous one of their session.
     pub(super) overlapping: usize,
@@ -96,12 +96,17 @@ impl<'a> Execution<'a> {
         level: Level,
         access: impl Fn(&Operation) -> Result<Access, String>,
     ) -> Result<Self, LogError> {
-        let mut nodes = vec![Node::new(initial, Access::default())];
+        let operations = history.operations();
+        let mut nodes = Vec::with_capacity(operations.len() + 1);
+        nodes.push(Node::new(initial, Access::default()));
         let mut keys = IndexSet::<&Option<Value>, foldhash::fast::RandomState>::default();
-        let operations = history.operations().iter().zip(&finals.is_final);
-        let order =
-            |(operation, _): &(&Operation, _)| (operation.invoked.position, operation.end());
-        for (operation, &is_final) in sorted_by_key(operations, order) {
+        let mut order = Vec::with_capacity(operations.len());
+        for (index, operation) in operations.iter().enumerate() {
+            order.push((operation.invoked.position, operation.end(), index));
+        }
+        order.sort_unstable();
+        for (_, _, index) in order {
+            let operation = &operations[index];
             let access = access(operation).map_err(|why| operation.error(why))?;
             let is_relevant = match operation.outcome {
                 Outcome::Ok => access.is_read || access.is_update,
@@ -110,16 +115,16 @@ impl<'a> Execution<'a> {
             };
             if is_relevant {
                 nodes.push(Node {
-                    key: keys.insert_full(&operation.key).0,
-                    is_final,
+                    key: narrow(keys.insert_full(&operation.key).0),
+                    is_final: finals.is_final[index],
                     ..Node::new(operation, access)
                 });
             }
         }
         let mut execution = Execution {
             level,
-            nodes,
-            keys: Vec::from_iter(keys.iter().map(|_| Key::default())),
+            nodes: Table(nodes),
+            keys: Table(keys.iter().map(|_| Key::default()).collect()),
             writers: 0,
             overlapping: 0,
             has_optional: false,
@@ -161,7 +166,7 @@ impl<'a> Execution<'a> {
             };
 
             let node = &mut self.nodes[id];
-            node.session = number;
+            node.session = narrow(number);
             node.extends_session = follows && node.is_certain;
             self.has_optional |= !node.is_certain && node.operation.outcome == Outcome::Ok;
             self.overlapping += usize::from(!follows && node.is_certain);
@@ -188,11 +193,11 @@ impl<'a> Execution<'a> {
             let stamp = self.stamp(id);
             let node = &mut self.nodes[id];
             let key = &mut self.keys[node.key];
-            node.round = key.updates.len();
+            node.round = narrow(key.updates.len());
             key.updates.extend(node.is_update.then_some(stamp));
             key.has_uncertain_update |= !node.is_certain;
         }
-        for key in &mut self.keys {
+        for key in self.keys.iter_mut() {
             key.updates.sort_unstable();
         }
         let final_reads = self.ids().filter(|id| self.nodes[*id].is_final);
@@ -211,12 +216,13 @@ impl<'a> Execution<'a> {
 
     /// Returns every operation but [`INITIAL`].
     pub(super) fn ids(&self) -> std::ops::Range<Id> {
-        1..self.nodes.len()
+        1..narrow(self.nodes.len())
     }
 
     pub(super) fn by_completion(&self, ids: impl Iterator<Item = Id>) -> Vec<Id> {
-        let ends = sorted_by_key(ids.map(|id| (self.nodes[id].end(), id)), |pair| *pair);
-        ends.into_iter().map(|(_, id)| id).collect()
+        let mut ends: Vec<_> = ids.map(|id| (self.nodes[id].end(), id)).collect();
+        ends.sort_unstable();
+        ends.iter().map(|(_, id)| *id).collect()
     }
 
     pub(super) fn stamp(&self, update: Id) -> Stamp {

@@ -6,10 +6,13 @@ use std::iter;
 use foldhash::HashMap;
 
 use super::execution::Id;
+use super::table::{Arena, Table};
 use crate::Relation;
 
 /// The index of no edge.
-const NONE: usize = usize::MAX;
+const NONE: u32 = u32::MAX;
+/// The number of edges from a node that are compared with a new one.
+const RECENT: usize = 4;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Edge {
@@ -34,63 +37,79 @@ impl Edge {
 /// A directed graph whose latest edges can be removed.
 pub(super) struct Graph {
     /// Each edge, with the index of the previous edge from the same node.
-    edges: Vec<(Edge, usize)>,
+    edges: Arena<(Edge, u32)>,
     /// The index of the latest edge from each node.
-    latest: Vec<usize>,
+    latest: Table<u32>,
     /// For each node, `epoch` while the current cycle search visits its descendants, and `epoch + 1` afterwards.
-    marks: Vec<usize>,
-    epoch: usize,
+    marks: Table<u64>,
+    epoch: u64,
 }
 
 impl Graph {
     pub(super) fn new(nodes: usize) -> Self {
         Graph {
-            edges: Vec::new(),
-            latest: vec![NONE; nodes],
-            marks: vec![0; nodes],
+            edges: Arena::new(),
+            latest: Table::filled(NONE, nodes),
+            marks: Table::filled(0, nodes),
             epoch: 0,
         }
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.edges.len()
+    pub(super) fn len(&self) -> u32 {
+        self.edges.end()
     }
 
-    pub(super) fn truncate(&mut self, len: usize) {
-        for (edge, previous) in self.edges.drain(len..).rev() {
+    pub(super) fn truncate(&mut self, len: u32) {
+        for index in (len..self.len()).rev() {
+            let (edge, previous) = self.edge(index);
             self.latest[edge.from] = previous;
         }
+        self.edges.truncate(len);
     }
 
     pub(super) fn add(&mut self, edge: Edge) {
-        let previous = std::mem::replace(&mut self.latest[edge.from], self.edges.len());
-        self.edges.push((edge, previous));
+        self.latest[edge.from] = self.edges.push(&[(edge, self.latest[edge.from])]);
+    }
+
+    /// Returns whether one of the latest few edges from a node leads to another by arbitration.
+    pub(super) fn has_recent_arbitration(&self, from: Id, to: Id) -> bool {
+        let edge = |index: u32| (index != NONE).then(|| self.edge(index));
+        let edges = iter::successors(edge(self.latest[from]), |(_, previous)| edge(*previous));
+        edges
+            .take(RECENT)
+            .any(|(edge, _)| edge.to == to && edge.relation == Relation::Arbitration)
+    }
+
+    /// Returns an edge, and the index of the previous one from the same node.
+    fn edge(&self, index: u32) -> (Edge, u32) {
+        self.edges.tail(index)[0]
     }
 
     /// Returns a short cycle through one of the edges that were added since [`Graph::len`] returned `len`. The cycle ends
     /// with its latest edge.
-    pub(super) fn cycle(&mut self, len: usize) -> Option<Vec<Edge>> {
+    pub(super) fn cycle(&mut self, len: u32) -> Option<Vec<Edge>> {
         self.epoch += 2;
-        let closing = (len..self.len()).find_map(|index| self.visit(self.edges[index].0.to))?;
-        let (last, _) = self.edges[closing];
+        let closing = (len..self.len()).find_map(|index| self.visit(self.edge(index).0.to))?;
+        let (last, _) = self.edge(closing);
         let mut cycle = self.search(last.to, last.from, |index, _| index < closing);
         cycle.push(last);
         Some(cycle)
     }
 
     /// Searches depth-first from a node, and returns the index of the latest edge of the first cycle found.
-    fn visit(&mut self, start: Id) -> Option<usize> {
+    fn visit(&mut self, start: Id) -> Option<u32> {
         if self.marks[start] >= self.epoch {
             return None;
         }
         self.marks[start] = self.epoch;
         let mut stack = vec![(start, self.latest[start])];
         while let Some((node, index)) = stack.last_mut() {
-            let Some(&(Edge { to, .. }, previous)) = self.edges.get(*index) else {
+            if *index == NONE {
                 self.marks[*node] = self.epoch + 1;
                 stack.pop();
                 continue;
-            };
+            }
+            let (Edge { to, .. }, previous) = self.edge(*index);
             if self.marks[to] > self.epoch {
                 *index = previous;
             } else if self.marks[to] == self.epoch {
@@ -110,7 +129,7 @@ impl Graph {
     }
 
     /// Returns the path with the fewest edges between sessions, with each stretch of a session as one edge.
-    fn search(&self, from: Id, to: Id, is_usable: impl Fn(usize, &Edge) -> bool) -> Vec<Edge> {
+    fn search(&self, from: Id, to: Id, is_usable: impl Fn(u32, &Edge) -> bool) -> Vec<Edge> {
         let mut reached_by = HashMap::default();
         let mut queue = VecDeque::from([(from, None)]);
         while let Some((node, via)) = queue.pop_front() {
@@ -122,18 +141,19 @@ impl Graph {
                 break;
             }
             let mut index = self.latest[node];
-            while let Some((edge, previous)) = self.edges.get(index) {
-                if is_usable(index, edge) {
+            while index != NONE {
+                let (edge, previous) = self.edge(index);
+                if is_usable(index, &edge) {
                     match edge.relation {
                         Relation::Session => queue.push_front((edge.to, Some(edge))),
                         _ => queue.push_back((edge.to, Some(edge))),
                     }
                 }
-                index = *previous;
+                index = previous;
             }
         }
         let backwards = iter::successors(reached_by[&to], |edge| reached_by[&edge.from]);
-        let mut path = Vec::from_iter(backwards.copied());
+        let mut path = Vec::from_iter(backwards);
         path.reverse();
         merge_sessions(&mut path);
         path

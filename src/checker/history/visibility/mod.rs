@@ -8,10 +8,12 @@
 mod anomaly;
 mod clock;
 mod execution;
+mod expiry;
 mod graph;
 mod register;
 mod search;
 mod set;
+mod table;
 mod views;
 
 use std::time::Instant;

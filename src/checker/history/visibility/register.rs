@@ -1,61 +1,102 @@
 //! Registers and key-value stores. A read returns the result of its visible updates in arbitration order: the last
 //! write, and the appends after it.
 
-use std::borrow::Cow;
-use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::hash::BuildHasher;
 
+use foldhash::fast::RandomState;
 use foldhash::{HashMap, HashSet};
+use hashbrown::HashTable;
 use serde_json::Value;
+use smallvec::{SmallVec, smallvec};
 
 use super::Level;
 use super::anomaly::{Anomaly, Pattern};
 use super::execution::{Access, Execution, INITIAL, Id};
+use super::expiry::{self, Expiries};
 use super::search::{Choice, DataType, Halt, Search};
+use super::table::{Table, narrow};
 use super::views::Views;
 use crate::models::kv::{appended, encode, has_lists};
 use crate::values::{Function, cas_arguments, is_mismatch, unknown_function};
 use crate::{History, Model, Operation};
 
-/// A value, encoded so that an append is a concatenation.
-type Text<'a> = Cow<'a, [u8]>;
+/// The *texts* of all operations: their values, encoded so that an append is a concatenation.
+struct Texts {
+    bytes: Vec<u8>,
+    /// Operation `id` has found the bytes between the bounds `2 * id` and `2 * id + 1`, and written those up to the next.
+    bounds: Vec<usize>,
+}
+
+impl Texts {
+    fn push(&mut self, text: &[u8]) {
+        self.bytes.extend_from_slice(text);
+        self.bounds.push(self.bytes.len());
+    }
+
+    fn get(&self, index: usize) -> &[u8] {
+        &self.bytes[self.bounds[index]..self.bounds[index + 1]]
+    }
+
+    /// Returns the value that a read found. It is empty for other operations.
+    fn found(&self, id: Id) -> &[u8] {
+        self.get(2 * id as usize)
+    }
+
+    /// Returns the value that an update wrote or appended.
+    fn written(&self, id: Id) -> &[u8] {
+        self.get(2 * id as usize + 1)
+    }
+}
 
 /// The updates of one kind and key, by their text.
 #[derive(Default)]
-struct Updates<'a> {
-    by_text: HashMap<Text<'a>, Vec<Id>>,
+struct Updates {
+    /// The lists of updates with equal texts, in the order of invocation.
+    by_text: HashTable<SmallVec<[Id; 4]>>,
+    hasher: RandomState,
     lengths: BTreeSet<usize>,
 }
 
-impl<'a> Updates<'a> {
-    fn insert(&mut self, text: Text<'a>, id: Id) {
+impl Updates {
+    fn insert(&mut self, texts: &Texts, id: Id) {
+        let text = texts.written(id);
         self.lengths.insert(text.len());
-        self.by_text.entry(text).or_default().push(id);
+        let hash = self.hasher.hash_one(text);
+        match self
+            .by_text
+            .find_mut(hash, |ids| texts.written(ids[0]) == text)
+        {
+            Some(ids) => ids.push(id),
+            None => {
+                let rehash = |ids: &SmallVec<_>| self.hasher.hash_one(texts.written(ids[0]));
+                self.by_text.insert_unique(hash, smallvec![id], rehash);
+            }
+        }
     }
 
-    fn with_text(&self, text: &[u8]) -> &[Id] {
+    fn with_text(&self, texts: &Texts, text: &[u8]) -> &[Id] {
         // Hashing each prefix of a long value would take quadratic time.
-        let ids = self
-            .lengths
-            .contains(&text.len())
-            .then(|| self.by_text.get(text));
-        ids.flatten().map_or(&[], Vec::as_slice)
+        if !self.lengths.contains(&text.len()) {
+            return &[];
+        }
+        let hash = self.hasher.hash_one(text);
+        let ids = self.by_text.find(hash, |ids| texts.written(ids[0]) == text);
+        ids.map_or(&[], SmallVec::as_slice)
     }
 }
 
 #[derive(Default)]
-struct Key<'a> {
-    writes: Updates<'a>,
-    appends: Updates<'a>,
+struct Key {
+    writes: Updates,
+    appends: Updates,
 }
 
-pub(super) struct Registers<'a> {
-    keys: Vec<Key<'a>>,
-    /// The value that each read found. Empty for other operations.
-    found: Vec<Text<'a>>,
-    /// The length of each append's text, and `None` for other operations.
-    appended: Vec<Option<usize>>,
+pub(super) struct Registers {
+    keys: Table<Key>,
+    texts: Texts,
+    is_append: Table<bool>,
 }
 
 pub(super) fn access(operation: &Operation, model: Model) -> Result<Access, String> {
@@ -83,63 +124,79 @@ pub(super) fn access(operation: &Operation, model: Model) -> Result<Access, Stri
     })
 }
 
-impl<'a> Registers<'a> {
-    pub(super) fn new(history: &'a History, execution: &Execution<'a>, model: Model) -> Self {
-        let numbers = RefCell::new(HashMap::default());
-        let text = |value: &'a Value| -> Text<'a> {
-            if model == Model::Kv {
-                return encode(value);
+impl Registers {
+    pub(super) fn new<'a>(history: &'a History, execution: &Execution<'a>, model: Model) -> Self {
+        let mut texts = Texts {
+            bytes: Vec::new(),
+            bounds: Vec::with_capacity(2 * execution.nodes.len() + 1),
+        };
+        texts.bounds.push(0);
+        let mut numbers = HashMap::default();
+        let mut push = |texts: &mut Texts, value: Option<&'a Value>| match value {
+            None => texts.push(&[]),
+            Some(value) if model == Model::Kv => texts.push(&encode(value)),
+            // A register has no appends, so a number can stand for each value.
+            Some(value) => {
+                let next = narrow(numbers.len());
+                texts.push(&numbers.entry(value).or_insert(next).to_le_bytes());
             }
-            let mut numbers = numbers.borrow_mut();
-            let next = numbers.len();
-            numbers
-                .entry(value)
-                .or_insert(next)
-                .to_le_bytes()
-                .to_vec()
-                .into()
         };
-        let has_lists = has_lists(history);
-        let mut registers = Registers {
-            keys: Vec::from_iter(execution.keys.iter().map(|_| Key::default())),
-            found: vec![Text::default(); execution.nodes.len()],
-            appended: vec![None; execution.nodes.len()],
-        };
-        for key in &mut registers.keys {
-            key.writes.insert(text(&history.initial), INITIAL);
-        }
+        push(&mut texts, None);
+        push(&mut texts, Some(&history.initial));
+        let has_lists = model == Model::Kv && has_lists(history);
+        let mut is_append = Table::filled(false, execution.nodes.len());
         for id in execution.ids() {
-            let node = &execution.nodes[id];
-            let key = &mut registers.keys[node.key];
-            let argument = &node.operation.argument;
-            match Function::of(node.operation) {
-                Some(Function::Write) => key.writes.insert(text(argument), id),
-                Some(Function::Delete) => key.writes.insert(text(&Value::Null), id),
-                Some(Function::Cas) => {
-                    registers.found[id] = text(&argument[0]);
-                    key.writes.insert(text(&argument[1]), id);
-                }
+            let operation = execution.nodes[id].operation;
+            let argument = &operation.argument;
+            let [found, written] = match Function::of(operation) {
+                Some(Function::Write) => [None, Some(argument)],
+                Some(Function::Delete) => [None, Some(&Value::Null)],
+                Some(Function::Cas) => [Some(&argument[0]), Some(&argument[1])],
                 Some(Function::Append) => {
-                    let suffix = appended(argument, has_lists);
-                    registers.appended[id] = Some(suffix.len());
-                    key.appends.insert(suffix.into(), id);
+                    is_append[id] = true;
+                    texts.push(&[]);
+                    texts.push(&appended(argument, has_lists));
+                    continue;
                 }
-                _ => registers.found[id] = text(&node.operation.result),
+                _ => [Some(&operation.result), None],
+            };
+            push(&mut texts, found);
+            push(&mut texts, written);
+        }
+        let mut keys: Table<Key> = Table(execution.keys.iter().map(|_| Key::default()).collect());
+        for key in keys.iter_mut() {
+            key.writes.insert(&texts, INITIAL);
+        }
+        for id in execution.ids().filter(|id| execution.nodes[*id].is_update) {
+            let key = &mut keys[execution.nodes[id].key];
+            match is_append[id] {
+                true => key.appends.insert(&texts, id),
+                false => key.writes.insert(&texts, id),
             }
         }
-        registers
+        Registers {
+            keys,
+            texts,
+            is_append,
+        }
+    }
+
+    /// Returns the length of an append's text, or `None` for any other operation.
+    fn appended(&self, id: Id) -> Option<usize> {
+        self.is_append[id].then(|| self.texts.written(id).len())
     }
 
     /// Returns the lists of updates that may be the last in producing a text.
-    fn producers(&self, key: usize, text: &[u8]) -> Vec<&[Id]> {
+    fn producers(&self, key: u32, text: &[u8]) -> Vec<&[Id]> {
         let Key { writes, appends } = &self.keys[key];
         let lengths = appends
             .lengths
             .iter()
             .take_while(|length| **length <= text.len());
         let lengths = lengths.filter(|length| **length > 0);
-        let suffixes = lengths.map(|length| appends.with_text(&text[text.len() - length..]));
-        let mut lists = Vec::from_iter(suffixes.chain([writes.with_text(text)]));
+        let suffixes =
+            lengths.map(|length| appends.with_text(&self.texts, &text[text.len() - length..]));
+        let mut lists = Vec::from_iter(suffixes.chain([writes.with_text(&self.texts, text)]));
         lists.reverse();
         lists
     }
@@ -147,7 +204,7 @@ impl<'a> Registers<'a> {
     /// Chooses the sources of a read, from its last append back to a write. Returns whether it reached the write.
     fn choose_sources(&self, search: &mut Search<'_, '_>, read: Id) -> Result<bool, Halt> {
         let execution = search.execution;
-        let mut text = &*self.found[read];
+        let mut text = self.texts.found(read);
         for position in 0.. {
             if position == search.views[read].sources.len() {
                 let lists = self.producers(execution.nodes[read].key, text);
@@ -160,7 +217,7 @@ impl<'a> Registers<'a> {
                     }
                 }
             }
-            match self.appended[search.views[read].sources[position]] {
+            match self.appended(search.views[read].sources[position]) {
                 Some(length) => text = &text[..text.len() - length],
                 None => break,
             }
@@ -176,7 +233,7 @@ impl<'a> Registers<'a> {
         if distinct.len() < sources.len() {
             return Err(Anomaly::new(Pattern::DuplicateRead, read, Vec::new()).into());
         }
-        let is_shown = |id| distinct.contains(&id) || self.appended[id] == Some(0);
+        let is_shown = |id| distinct.contains(&id) || self.appended(id) == Some(0);
         let others = views.others(read, base, is_shown);
         let is_causal = search.execution.level == Level::Causal;
         let is_later = |update: &&Id| base == INITIAL || is_causal && views.sees(**update, base);
@@ -201,9 +258,33 @@ fn rank(views: &Views<'_>, read: Id, source: Id) -> impl Ord + use<> {
     (is_overwritten, !is_visible, Reverse(source))
 }
 
-impl DataType for Registers<'_> {
+impl DataType for Registers {
     fn has_exact_chains(&self) -> bool {
         true
+    }
+
+    fn expiries(&self, execution: &Execution<'_>, completions: &[Id]) -> Option<Expiries> {
+        let deadlines = expiry::deadlines(execution, completions);
+        let mut sources = Table::filled(0, execution.nodes.len());
+        for read in execution.ids().filter(|id| execution.nodes[*id].is_read) {
+            let mut text = Some(self.texts.found(read));
+            while let Some(rest) = text {
+                let lists = self.producers(execution.nodes[read].key, rest);
+                let mut candidates = lists.into_iter().flatten().copied();
+                let Some(source) = candidates.next() else {
+                    break;
+                };
+                // The pass that makes choices is likely to follow, and it needs every clock.
+                if candidates.next().is_some() {
+                    return None;
+                }
+                sources[source] = deadlines[read].max(sources[source]);
+                text = self
+                    .appended(source)
+                    .map(|length| &rest[..rest.len() - length]);
+            }
+        }
+        Some(Expiries::new(execution, &deadlines, sources))
     }
 
     fn explain(&self, search: &mut Search<'_, '_>, read: Id) -> Result<(), Halt> {
@@ -219,7 +300,7 @@ impl DataType for Registers<'_> {
         let is_settled = execution.are_finals_marked || !key.has_uncertain_update;
         let read = round
             .iter()
-            .find(|read| is_settled && self.found[**read] != self.found[other])?;
+            .find(|read| is_settled && self.texts.found(**read) != self.texts.found(other))?;
         Some(Anomaly::new(
             Pattern::DivergentFinalReads { other },
             *read,

@@ -13,9 +13,12 @@ use std::iter;
 
 use foldhash::HashMap;
 
+use super::Level;
 use super::anomaly::{Anomaly, Pattern};
 use super::execution::{Execution, INITIAL, Id};
+use super::expiry::Expiries;
 use super::graph::{Edge, merge_sessions};
+use super::table::narrow;
 use super::views::{Checkpoint, Phase, Views};
 use crate::meter::Meter;
 use crate::{Relation, Stop};
@@ -27,6 +30,11 @@ const RANKED: usize = 32;
 pub(super) trait DataType {
     /// Whether the chain of an anomaly includes every read whose choice of sources contributes to it.
     fn has_exact_chains(&self) -> bool;
+
+    /// Returns when a pass without choices can discard each clock, or `None` if any may be needed until its end.
+    fn expiries(&self, _execution: &Execution<'_>, _completions: &[Id]) -> Option<Expiries> {
+        None
+    }
 
     /// Adds sources to a read until they explain its result. After [`Halt::Needs`], it is called again for that read.
     fn explain(&self, search: &mut Search<'_, '_>, read: Id) -> Result<(), Halt>;
@@ -64,8 +72,8 @@ pub(super) enum Choice {
 #[derive(Clone, Copy)]
 struct Restart {
     /// The number of earlier completions.
-    completions: usize,
-    decisions: usize,
+    completions: u32,
+    decisions: u32,
     views: Checkpoint,
 }
 
@@ -114,14 +122,16 @@ pub(super) fn find_anomaly(
     let completions = execution.by_completion(certain);
     // The first pass takes polynomial time, so a hard search does not hide a plain violation.
     for is_exhaustive in [false, true] {
+        let may_discard = !is_exhaustive && execution.level == Level::Causal;
+        let expiries = may_discard.then(|| data_type.expiries(execution, &completions));
         let mut search = Search {
             execution,
-            views: Views::new(execution),
+            views: Views::new(execution, expiries.flatten()),
             now: 0,
             meter,
             is_exhaustive,
             has_skipped: false,
-            restarts: Vec::new(),
+            restarts: Vec::with_capacity(if is_exhaustive { completions.len() } else { 0 }),
             optional_sources: HashMap::default(),
             decisions: Vec::new(),
             decided: 0,
@@ -145,11 +155,12 @@ impl Search<'_, '_> {
             self.now = self.execution.nodes[id].end();
             if self.is_exhaustive {
                 self.restarts.push(Restart {
-                    completions: next,
-                    decisions: self.decided,
+                    completions: narrow(next),
+                    decisions: narrow(self.decided),
                     views: self.views.checkpoint(),
                 });
             }
+            self.views.discard_clocks(narrow(next));
             next += 1;
             let restart = match self.resolve(id, data_type) {
                 Ok(()) => continue,
@@ -157,7 +168,7 @@ impl Search<'_, '_> {
                 Err(Halt::Repeat(position)) => {
                     let is_earlier = |id: &Id| self.execution.nodes[*id].end() < position;
                     let restart = self.restarts[completions.partition_point(is_earlier)];
-                    self.decisions.truncate(restart.decisions);
+                    self.decisions.truncate(restart.decisions as usize);
                     restart
                 }
                 Err(Halt::Anomaly(mut anomaly)) => match self.backtrack(&mut anomaly, data_type) {
@@ -166,10 +177,10 @@ impl Search<'_, '_> {
                 },
                 Err(Halt::Limit(stop)) => return Err(stop),
             };
-            self.restarts.truncate(restart.completions);
+            next = restart.completions as usize;
+            self.restarts.truncate(next);
             self.views.restore(restart.views);
-            self.decided = restart.decisions;
-            next = restart.completions;
+            self.decided = restart.decisions as usize;
         }
         Ok(self.cycle(0))
     }
@@ -351,6 +362,10 @@ impl Search<'_, '_> {
     ) -> Result<(), Halt> {
         let len = self.views.graph.len();
         for (from, to) in pairs {
+            // Each read of a list repeats the order of its appends.
+            if self.views.graph.has_recent_arbitration(from, to) {
+                continue;
+            }
             self.views.graph.add(Edge {
                 witness: read,
                 ..Edge::new(from, to, Relation::Arbitration)
@@ -361,7 +376,7 @@ impl Search<'_, '_> {
         cycle.map_or(Ok(()), |anomaly| Err(anomaly.into()))
     }
 
-    fn cycle(&mut self, len: usize) -> Option<Anomaly> {
+    fn cycle(&mut self, len: u32) -> Option<Anomaly> {
         let cycle = self.views.graph.cycle(len)?;
         let Edge {
             from, to, witness, ..

@@ -8,12 +8,14 @@ use std::cmp::Reverse;
 use foldhash::HashMap;
 use indexmap::IndexMap;
 use serde_json::Value;
+use smallvec::SmallVec;
 
 use super::anomaly::{Anomaly, Pattern};
 use super::clock::Clock;
 use super::execution::{Access, Execution, INITIAL, Id, Stamp, by_writer};
 use super::graph::Edge;
 use super::search::{Choice, DataType, Halt, Search};
+use super::table::{Table, narrow};
 use super::views::Views;
 use crate::operation::shown;
 use crate::values::{Function, elements, result, unknown_function};
@@ -29,9 +31,9 @@ type ElementId = usize;
 #[derive(Default)]
 struct Updates {
     /// In the order of invocation.
-    ids: Vec<Id>,
+    ids: SmallVec<[Id; 4]>,
     /// Sorted.
-    stamps: Vec<Stamp>,
+    stamps: SmallVec<[Stamp; 2]>,
 }
 
 #[derive(Default)]
@@ -83,14 +85,14 @@ enum Flaw {
 }
 
 pub(super) struct Sets<'a> {
-    elements: IndexMap<(usize, &'a Value), Element, foldhash::fast::RandomState>,
-    calls: Vec<Call>,
+    elements: IndexMap<(u32, &'a Value), Element, foldhash::fast::RandomState>,
+    calls: Table<Call>,
     /// The initial elements of each key, sorted.
-    initial: Vec<Vec<ElementId>>,
+    initial: Table<Vec<ElementId>>,
     /// The reads that extend each session, by session, key and the element of a membership test.
-    reads: HashMap<(usize, usize, Option<ElementId>), Vec<Id>>,
+    reads: HashMap<(u32, u32, Option<ElementId>), SmallVec<[Id; 4]>>,
     /// The membership tests among `reads`, by session and key.
-    tests: HashMap<(usize, usize), Vec<(Id, ElementId)>>,
+    tests: HashMap<(u32, u32), Vec<(Id, ElementId)>>,
 }
 
 pub(super) fn access(operation: &Operation) -> Result<Access, String> {
@@ -125,12 +127,13 @@ impl<'a> Sets<'a> {
     pub(super) fn new(initial: &'a [Value], execution: &Execution<'a>) -> Self {
         let mut sets = Sets {
             elements: IndexMap::default(),
-            calls: vec![Call::Read(Vec::new())],
-            initial: Vec::new(),
+            calls: Table(Vec::with_capacity(execution.nodes.len())),
+            initial: Table(Vec::new()),
             reads: HashMap::default(),
             tests: HashMap::default(),
         };
-        for key in 0..execution.keys.len() {
+        sets.calls.push(Call::Read(Vec::new()));
+        for key in 0..narrow(execution.keys.len()) {
             let mut ids = sets.ids(key, initial);
             ids.dedup();
             ids.iter()
@@ -157,8 +160,10 @@ impl<'a> Sets<'a> {
         if node.is_read && node.extends_session {
             let reads = self.reads.entry((node.session, node.key, element));
             reads.or_default().push(id);
-            let tests = self.tests.entry((node.session, node.key)).or_default();
-            tests.extend(element.map(|element| (id, element)));
+            if let Some(element) = element {
+                let tests = self.tests.entry((node.session, node.key)).or_default();
+                tests.push((id, element));
+            }
         }
         match element {
             None => Call::Read(self.ids(node.key, elements(&operation.result).unwrap_or_default())),
@@ -177,14 +182,14 @@ impl<'a> Sets<'a> {
         }
     }
 
-    fn id(&mut self, key: usize, value: &'a Value) -> ElementId {
+    fn id(&mut self, key: u32, value: &'a Value) -> ElementId {
         let entry = self.elements.entry((key, value));
         let id = entry.index();
         entry.or_default();
         id
     }
 
-    fn ids(&mut self, key: usize, values: &'a [Value]) -> Vec<ElementId> {
+    fn ids(&mut self, key: u32, values: &'a [Value]) -> Vec<ElementId> {
         let mut ids = Vec::from_iter(values.iter().map(|value| self.id(key, value)));
         ids.sort_unstable();
         ids
@@ -207,7 +212,7 @@ impl<'a> Sets<'a> {
     fn earlier(&self, execution: &Execution<'_>, read: Id, element: Option<ElementId>) -> Id {
         let node = &execution.nodes[read];
         let reads = self.reads.get(&(node.session, node.key, element));
-        let reads = reads.map_or(&[][..], Vec::as_slice);
+        let reads = reads.map_or(&[][..], SmallVec::as_slice);
         let earlier = &reads[..reads.partition_point(|id| *id <= node.previous)];
         earlier.last().copied().unwrap_or(INITIAL)
     }
@@ -326,7 +331,7 @@ impl<'a> Sets<'a> {
     }
 
     /// Returns the elements of a read of the whole set. [`INITIAL`] stands for a read of the initial set.
-    fn present(&self, read: Id, key: usize) -> &[ElementId] {
+    fn present(&self, read: Id, key: u32) -> &[ElementId] {
         match &self.calls[read] {
             Call::Read(present) if read != INITIAL => present,
             _ => &self.initial[key],
@@ -375,7 +380,7 @@ impl<'a> Sets<'a> {
     fn updated(
         &self,
         search: &Search<'_, '_>,
-        key: usize,
+        key: u32,
         clocks: [Clock; 2],
         max: usize,
     ) -> Option<Vec<ElementId>> {

@@ -3,11 +3,14 @@
 use std::iter;
 
 use foldhash::HashMap;
+use smallvec::SmallVec;
 
 use super::Level;
 use super::clock::{Clock, Clocks};
 use super::execution::{Execution, INITIAL, Id, Stamp, by_writer};
+use super::expiry::{Expiries, Tick};
 use super::graph::{Edge, Graph};
+use super::table::{Table, narrow};
 use crate::{Eventual, Relation};
 
 /// The number of writers whose updates a read orders at once, before it omits those that they are known to follow.
@@ -34,7 +37,7 @@ pub(super) struct View {
     /// Under causal consistency, the visible updates. A resolved update includes itself.
     pub(super) clock: Clock,
     /// The updates that were chosen to explain the result of a read.
-    pub(super) sources: Vec<Id>,
+    pub(super) sources: SmallVec<[Id; 4]>,
     /// The operation that needed this one before it completed, if any.
     pub(super) needed_by: Option<Id>,
 }
@@ -42,30 +45,34 @@ pub(super) struct View {
 /// A state of [`Views`] that [`Views::restore`] returns to.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Checkpoint {
-    visited: usize,
-    clocks: usize,
-    edges: usize,
-    precedents: usize,
-    answers: usize,
+    visited: u32,
+    clocks: u32,
+    edges: u32,
+    precedents: u32,
+    answers: u32,
 }
 
 pub(super) struct Views<'a> {
     execution: &'a Execution<'a>,
-    views: Vec<View>,
+    views: Table<View>,
     pub(super) clocks: Clocks,
     pub(super) graph: Graph,
     /// The visited operations, in order.
     visited: Vec<Id>,
     /// The resolved updates of each key with the position of their resolution, in order.
-    happened: Vec<Vec<(u64, Id)>>,
+    happened: Table<Vec<(u64, Id)>>,
     /// A resolved read for each update of a register, or for each key of sets, whose work later reads need not repeat.
-    precedents: Vec<Id>,
+    precedents: Table<Id>,
     /// The replaced entries of `precedents`, in order.
-    replaced: Vec<(usize, Id)>,
+    replaced: Vec<(u32, Id)>,
     /// The reads that gave each answer to a conflict, in order.
     answers: HashMap<Answer, Vec<Id>>,
     /// The key of each entry of `answers`, in order.
     answered: Vec<Answer>,
+    /// The clocks that are still needed, if the others are discarded. Then no checkpoint can be restored.
+    expiries: Option<Expiries>,
+    /// The size of `clocks` after the last time that some were discarded.
+    kept: u32,
 }
 
 impl std::ops::Index<Id> for Views<'_> {
@@ -77,8 +84,8 @@ impl std::ops::Index<Id> for Views<'_> {
 }
 
 impl<'a> Views<'a> {
-    pub(super) fn new(execution: &'a Execution<'a>) -> Self {
-        let mut views = vec![View::default(); execution.nodes.len()];
+    pub(super) fn new(execution: &'a Execution<'a>, expiries: Option<Expiries>) -> Self {
+        let mut views = Table::filled(View::default(), execution.nodes.len());
         views[INITIAL].phase = Phase::Resolved(0);
         Views {
             execution,
@@ -86,49 +93,71 @@ impl<'a> Views<'a> {
             clocks: Clocks::new(execution.writers),
             graph: Graph::new(execution.nodes.len()),
             visited: Vec::new(),
-            happened: vec![Vec::new(); execution.keys.len()],
-            precedents: vec![INITIAL; execution.nodes.len()],
+            happened: Table::filled(Vec::new(), execution.keys.len()),
+            precedents: Table::filled(INITIAL, execution.nodes.len()),
             replaced: Vec::new(),
             answers: HashMap::default(),
             answered: Vec::new(),
+            expiries,
+            kept: 0,
         }
+    }
+
+    /// Discards the clocks that have expired by a tick, if the storage has grown enough to pay for copying the others.
+    pub(super) fn discard_clocks(&mut self, tick: Tick) {
+        let has_grown = self.clocks.len() / 2 > self.kept;
+        let Some(expiries) = self.expiries.as_mut().filter(|_| has_grown) else {
+            return;
+        };
+        let mut old = self.clocks.take();
+        let live = expiries.expire(tick, |id| self.views[id].clock = Clock::default());
+        for &id in live {
+            self.views[id].clock = self.clocks.rescue(&mut old, self.views[id].clock);
+        }
+        self.kept = self.clocks.len().max(narrow(live.len()));
+        // Nothing will be undone.
+        self.visited.clear();
+        self.replaced.clear();
     }
 
     pub(super) fn checkpoint(&self) -> Checkpoint {
         Checkpoint {
-            visited: self.visited.len(),
+            visited: narrow(self.visited.len()),
             clocks: self.clocks.len(),
             edges: self.graph.len(),
-            precedents: self.replaced.len(),
-            answers: self.answered.len(),
+            precedents: narrow(self.replaced.len()),
+            answers: narrow(self.answered.len()),
         }
     }
 
     pub(super) fn restore(&mut self, checkpoint: Checkpoint) {
-        for id in self.visited.split_off(checkpoint.visited) {
+        for id in self.visited.split_off(checkpoint.visited as usize) {
             let node = &self.execution.nodes[id];
             if node.is_update && self.is_resolved(id) {
                 self.happened[node.key].pop();
             }
             self.views[id] = View::default();
         }
-        for (subject, read) in self.replaced.drain(checkpoint.precedents..).rev() {
+        for (subject, read) in self.replaced.drain(checkpoint.precedents as usize..).rev() {
             self.precedents[subject] = read;
         }
-        for answer in self.answered.drain(checkpoint.answers..) {
+        for answer in self.answered.drain(checkpoint.answers as usize..) {
             self.answers.entry(answer).or_default().pop();
         }
         self.clocks.truncate(checkpoint.clocks);
         self.graph.truncate(checkpoint.edges);
     }
 
-    pub(super) fn precedent(&self, subject: usize) -> Id {
+    pub(super) fn precedent(&self, subject: u32) -> Id {
         self.precedents[subject]
     }
 
-    pub(super) fn set_precedent(&mut self, subject: usize, read: Id) {
+    pub(super) fn set_precedent(&mut self, subject: u32, read: Id) {
         let replaced = std::mem::replace(&mut self.precedents[subject], read);
         self.replaced.push((subject, replaced));
+        if let Some(expiries) = &mut self.expiries {
+            expiries.add_precedent(subject, read);
+        }
     }
 
     pub(super) fn add_answer(&mut self, answer: Answer, read: Id) {
@@ -218,6 +247,9 @@ impl<'a> Views<'a> {
         let node = &self.execution.nodes[id];
         let view = &mut self.views[id];
         view.phase = Phase::Resolved(now);
+        if let Some(expiries) = &mut self.expiries {
+            expiries.add(self.execution, id);
+        }
         if node.is_update {
             self.happened[node.key].push((now, id));
             if self.execution.level == Level::Causal {
@@ -260,9 +292,10 @@ impl<'a> Views<'a> {
 
     /// Returns a clock whose updates of the same key are known to be ordered before an update, or equal to it.
     fn ordered_before(&self, update: Id) -> Clock {
-        match self.precedents[update] {
-            INITIAL => self.views[update].clock,
-            read => self.views[read].clock,
+        // The precedent's clock is empty if there is none, or if it was discarded.
+        match self.views[self.precedents[update]].clock {
+            clock if clock == Clock::default() => self.views[update].clock,
+            clock => clock,
         }
     }
 
