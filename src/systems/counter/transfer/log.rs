@@ -8,7 +8,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::defect::Defect;
-use super::entries::Version;
+use super::entries::{Entries, Version};
 use super::replica::{Config, Replica, Update};
 use super::retention::Retention;
 use super::table::{self, Table};
@@ -371,7 +371,8 @@ impl<A: BlockAddress> Replica<A> {
             chain.push(MARKER, 1, Bytes::from_slice(nonce), writes, hash);
             (chain, String::new())
         });
-        let (page, next) = table::page(table, &first, config.page_bytes)?;
+        let mut page = Entries::default();
+        let next = table::fill_page(table, &first, None, config.page_bytes, &mut page)?;
         for (key, version) in page.iter() {
             if !log.withheld.applies_to(key) {
                 chain.push_entry((key, version), writes, hash);

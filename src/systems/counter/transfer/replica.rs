@@ -144,7 +144,8 @@ impl<A: BlockAddress> Replica<A> {
         image: Disk<Text<A>>,
         table: &T,
     ) -> Result<Self, T::Error> {
-        let (first, _) = table::page(table, "", 0)?;
+        let mut first = Entries::default();
+        table::fill_page(table, "", None, 0, &mut first)?;
         Ok(Self {
             config,
             own: SortedMap::new(),

@@ -1,7 +1,7 @@
 //! The sending side of one connection (CTR-23, CTR-24).
 
 use std::collections::VecDeque;
-use std::ops::{ControlFlow, Range};
+use std::ops::Range;
 
 use serde::Serialize;
 
@@ -12,7 +12,7 @@ use super::ranges::{CoarseRanges, successor};
 use super::relay::{Report, Sources, Writer};
 use super::replica::Config;
 use super::summary::Summary;
-use super::table::Table;
+use super::table::{self, Table};
 
 /// The maximum number of coarse ranges in one message, which bounds the time for which either side reads its table.
 const MAX_COARSE_RANGES: usize = 256;
@@ -234,20 +234,12 @@ impl Sender {
         let mut ranges = Vec::new();
         while let Some(span) = self.spans.pop_front() {
             let start = self.page.len();
-            let mut next = None;
-            table.scan(&span.first, &mut |key, version| {
-                if span.last.as_deref().is_some_and(|last| key > last) {
-                    return ControlFlow::Break(());
-                }
-                if !self.page.is_empty() && self.page.bytes() >= config.page_bytes {
-                    next = Some(key.to_owned());
-                    return ControlFlow::Break(());
-                }
-                self.page.push(key, version);
-                ControlFlow::Continue(())
-            })?;
+            let last = span.last.as_deref();
+            let next =
+                table::fill_page(table, &span.first, last, config.page_bytes, &mut self.page)?;
             // A range that reached into the next span would cover keys that the page lacks.
-            let (end, step) = (self.page.len(), config.range_len.max(1));
+            let end = self.page.len();
+            let step = config.range_len.max(1);
             ranges.extend(
                 (start..end)
                     .step_by(step)

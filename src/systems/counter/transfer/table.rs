@@ -76,14 +76,20 @@ pub(super) fn lookup<T: Table>(table: &T, wanted: &Entries) -> Result<Entries, T
     Ok(found)
 }
 
-/// Returns the entries from `first` on until they take `max_bytes`, and the key of the next entry, if any.
-pub(super) fn page<T: Table>(
+/// Appends the entries from `first` to `last`, inclusive, to `page` until it takes `max_bytes`. Returns the key of the
+/// first entry that did not fit, if any. An empty page always takes one entry.
+pub(super) fn fill_page<T: Table>(
     table: &T,
     first: &str,
+    last: Option<&str>,
     max_bytes: usize,
-) -> Result<(Entries, Option<String>), T::Error> {
-    let (mut page, mut next) = (Entries::default(), None);
+    page: &mut Entries,
+) -> Result<Option<String>, T::Error> {
+    let mut next = None;
     table.scan(first, &mut |key, version| {
+        if last.is_some_and(|last| key > last) {
+            return ControlFlow::Break(());
+        }
         if !page.is_empty() && page.bytes() >= max_bytes {
             next = Some(key.to_owned());
             return ControlFlow::Break(());
@@ -91,7 +97,7 @@ pub(super) fn page<T: Table>(
         page.push(key, version);
         ControlFlow::Continue(())
     })?;
-    Ok((page, next))
+    Ok(next)
 }
 
 #[cfg(test)]
