@@ -61,13 +61,12 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
         let entries = entries
             .map(|(key, entry)| (Arc::clone(key), Version::of(entry)))
             .collect();
-        let writer = format!("{}/{}", config.node, config.generation);
         let mut storage = Self {
             snapshot: OnceCell::new(),
             filters: Arc::new(Filters::new(
                 budget.filters(),
                 counter_prefix,
-                writer.as_bytes(),
+                config.writer().as_bytes(),
             )),
             disk,
             archive,

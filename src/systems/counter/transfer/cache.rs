@@ -21,7 +21,7 @@ use super::slot::{Counts, Slot};
 use super::slots::{SLOT_BYTES, Slots};
 use super::summary::Summary;
 use super::table::Table;
-use crate::counter::space::{counter_of, place, prefix_of, push_prefix, push_writer};
+use crate::counter::space::{counter_of, place, prefix_of, push_prefix};
 use crate::counter::{DataKey, Direction, Place};
 
 const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
@@ -112,10 +112,8 @@ pub struct Published {
 impl Cache {
     /// Creates an empty cache. Pass every stored entry to [`Cache::preload`].
     pub fn new(config: &Config, capacity: Capacity) -> Self {
-        let mut writer = String::new();
-        push_writer(&config.node, &config.generation, &mut writer);
         Self {
-            writer,
+            writer: config.writer(),
             capacity,
             // A random seed keeps clients from choosing keys that collide.
             slots: Slots::new(u128::from_le_bytes(config.generation.0) as u64),

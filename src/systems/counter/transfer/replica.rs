@@ -68,6 +68,14 @@ impl Config {
         }
     }
 
+    /// Returns the last two segments of the store keys that this generation writes.
+    #[doc(hidden)]
+    pub fn writer(&self) -> String {
+        let mut writer = String::new();
+        push_writer(&self.node, &self.generation, &mut writer);
+        writer
+    }
+
     pub(super) fn has(&self, defect: Defect) -> bool {
         self.defect == Some(defect)
     }
