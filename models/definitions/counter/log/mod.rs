@@ -208,7 +208,7 @@ impl Model for Log {
             Action::Open => {
                 let opened = store.open(self.config()).ok()?;
                 state.observed = Observed::of(self, &state, &opened);
-                state.store.written &= opened.records(&state.store);
+                state.store.written &= opened.records;
                 return Some(state);
             }
         }

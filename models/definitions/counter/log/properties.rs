@@ -41,19 +41,7 @@ impl Observed {
         let is_damaged = damages > 0;
         let has_two_faults = is_damaged && damages + power_failures > 1;
         let is_refused = recovered.is_some_and(|recovered| recovered.damage().is_some());
-        let mut found = store.database.records;
-        let mut wrong = 0;
-        for record in recovered
-            .into_iter()
-            .flat_map(Recovered::unfolded)
-            .flatten()
-        {
-            let is_appended = record.is_power_of_two() && *record < 1 << store.appends;
-            if !is_appended || *record <= found {
-                wrong |= record;
-            }
-            found |= record;
-        }
+        let found = opened.records;
         let missing = store.acknowledged & !found;
         let is_end = missing & missing.wrapping_neg() > found;
         let has_wrong_len = !store.database.lens.contains(&opened.database_len);
@@ -66,7 +54,7 @@ impl Observed {
         Self {
             skipped: if is_checked && !may_lose { lost } else { 0 },
             missing: if is_checked { missing } else { 0 },
-            wrong,
+            wrong: recovered.map_or(0, |recovered| wrong_records(store, recovered)),
             is_refused,
             is_false_alarm: is_refused && !is_damaged,
             wrong_len: (is_checked && has_wrong_len).then_some(opened.database_len),
@@ -101,6 +89,20 @@ impl Observed {
             || self.wrong != 0
             || self.wrong_len.is_some()
     }
+}
+
+/// Returns the recovered records that were never appended, are already folded, or are out of order.
+fn wrong_records(store: &Store, recovered: &Recovered) -> u8 {
+    let mut earlier = store.database.records;
+    let mut wrong = 0;
+    for record in recovered.unfolded().flatten() {
+        let is_appended = record.is_power_of_two() && *record < 1 << store.appends;
+        if !is_appended || *record <= earlier {
+            wrong |= record;
+        }
+        earlier |= record;
+    }
+    wrong
 }
 
 /// Returns the numbers of a set of records.

@@ -80,18 +80,8 @@ pub(super) fn is_empty(records: &u8) -> bool {
 pub(super) struct Opened {
     pub(super) database_len: u64,
     pub(super) recovered: Option<Recovered>,
-}
-
-impl Opened {
-    /// Returns the records that the store has after its recovery.
-    pub(super) fn records(&self, store: &Store) -> u8 {
-        let recovered = self
-            .recovered
-            .iter()
-            .flat_map(Recovered::unfolded)
-            .flatten();
-        recovered.fold(store.database.records, |all, record| all | record)
-    }
+    /// The records that the store has after its recovery.
+    pub(super) records: u8,
 }
 
 impl Store {
@@ -244,6 +234,7 @@ impl Store {
         Ok(Opened {
             database_len,
             recovered,
+            records: self.database.records | fold.map_or(0, |(_, records)| records),
         })
     }
 }
