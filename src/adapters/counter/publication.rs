@@ -24,12 +24,10 @@ const PAUSE_PER_ENTRY: Duration = Duration::from_micros(15);
 /// The pause between two slices of a sweep, in which other threads get the engine's lock.
 pub(super) const SLICE_PAUSE: Duration = Duration::from_millis(1);
 
-/// The sweeps that are in progress.
+/// The schedule of the sweeps for the peers.
 pub(super) struct Publication {
     /// The end of the sweep for the peers, and the pause that it has earned so far.
     for_peers: Option<(Sweep, Duration)>,
-    /// The end of the sweep that the storage's checkpoint waits for.
-    for_checkpoint: Option<Sweep>,
     /// The earliest time of the next slice for the peers.
     due: Instant,
 }
@@ -38,7 +36,6 @@ impl Publication {
     pub(super) fn new() -> Self {
         Self {
             for_peers: None,
-            for_checkpoint: None,
             due: Instant::now(),
         }
     }
@@ -131,15 +128,14 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
         let is_idle = self.check_write(is_idle)?;
         let changed_bytes =
             self.staging.cache().unpublished_bytes() + self.storage.memtable_bytes();
-        if is_idle && !self.storage.has_checkpoint() {
-            let begun = self
-                .storage
-                .begin_checkpoint_at(self.budget.log(changed_bytes));
-            if self.check_write(begun)? {
-                self.publication.for_checkpoint = Some(self.staging.cache().sweep_end());
-            }
+        if is_idle
+            && self.storage.awaited_sweep().is_none()
+            && self.storage.unfolded_bytes() >= self.budget.log(changed_bytes)
+        {
+            self.storage
+                .begin_checkpoint(self.staging.cache().sweep_end());
         }
-        let Some(end) = self.publication.for_checkpoint else {
+        let Some(end) = self.storage.awaited_sweep() else {
             return Ok(());
         };
         // A slice that fills the memtable would have to wait for the fold in progress.
@@ -152,7 +148,6 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
         if self.staging.cache().has_swept(end) {
             let is_idle = self.storage.end_fold(false);
             if self.check_write(is_idle)? {
-                self.publication.for_checkpoint = None;
                 let begun = self.storage.begin_fold();
                 self.check_write(begun)?;
             }
@@ -163,7 +158,6 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
     /// Publishes everything, folds the log and removes it.
     pub(super) fn close_log(&mut self) -> Result<(), CallError<B::Error>> {
         self.publish()?;
-        self.publication.for_checkpoint = None;
         let closed = self.storage.close_log();
         self.check(closed)
     }

@@ -9,8 +9,9 @@ use std::sync::Arc;
 
 use concord_systems::counter::Generation;
 use concord_systems::counter::transfer::{
-    Config, Entries, Memtable, Record, Replica, Table, Version, Visitor,
+    Config, Entries, Memtable, Record, Replica, Sweep, Table, Version, Visitor,
 };
+use concord_systems::counter::wal::Checkpoint;
 use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{Disk, SortedMap, Write};
 
@@ -19,7 +20,6 @@ use super::budget::Budget;
 use super::failure::Applied;
 use super::fold;
 use super::network::{Address, Ids};
-use crate::database::Apply;
 use crate::database::runs::Filters;
 use crate::database::schema::Flaw;
 use crate::error::Error;
@@ -39,10 +39,19 @@ pub(super) struct Storage<B: Backend<Disk<Ids>, Write<Ids>>> {
     memtable: Memtable,
     /// The actions of users that were logged since the last checkpoint began.
     actions: Vec<Vec<u8>>,
-    /// The actions of the checkpoint that has begun, if any. Unlike entries, they must be written exactly once.
-    checkpoint: Option<Vec<Vec<u8>>>,
+    checkpoint: Option<PendingCheckpoint>,
     /// The entries of the fold in progress.
     folding: Option<Arc<Memtable>>,
+}
+
+/// A checkpoint that has begun, and that no fold has taken yet.
+struct PendingCheckpoint {
+    /// The last record that the checkpoint covers.
+    log_end: Checkpoint,
+    /// The progress at which the cache has published the counts of all these records.
+    sweep_end: Sweep,
+    /// The actions in these records. Unlike entries, they must be written exactly once.
+    actions: Vec<Vec<u8>>,
 }
 
 /// A disk error, and whether the write was applied.
@@ -144,52 +153,58 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
         self.memtable.bytes()
     }
 
-    /// Returns whether a checkpoint has begun, and awaits [`Storage::begin_fold`].
-    pub(super) fn has_checkpoint(&self) -> bool {
-        self.checkpoint.is_some()
+    /// Returns the size of the records that were logged since the last checkpoint began.
+    pub(super) fn unfolded_bytes(&self) -> u64 {
+        self.store().map_or(0, Store::unfolded_bytes)
     }
 
-    /// Begins or extends a checkpoint if the log has grown by `min_bytes` since the last began, and returns whether it
-    /// did. No fold may be in progress.
-    pub(super) fn begin_checkpoint_at(&mut self, min_bytes: u64) -> Result<bool, B::Error> {
-        let is_due = self
-            .store()
-            .is_some_and(|store| store.unfolded_bytes() >= min_bytes);
-        if is_due {
-            self.checkpoint
-                .get_or_insert_default()
-                .append(&mut self.actions);
-            self.on_store(|store| {
-                store.begin_checkpoint();
-                Ok(())
-            })?;
-        }
-        Ok(is_due)
+    /// Returns the end of the sweep that the pending checkpoint awaits, or `None` if no checkpoint is pending.
+    pub(super) fn awaited_sweep(&self) -> Option<Sweep> {
+        Some(self.checkpoint.as_ref()?.sweep_end)
     }
 
-    /// Begins to write the memtable in the background, and to end the checkpoint, all of whose entries must have been
-    /// inserted.
+    /// Begins or extends a checkpoint of all records, whose counts are published by `sweep_end`. No fold may be in
+    /// progress.
+    pub(super) fn begin_checkpoint(&mut self, sweep_end: Sweep) {
+        let Some(log_end) = self.store().and_then(Store::begin_checkpoint) else {
+            return;
+        };
+        let extended = self.checkpoint.take();
+        let mut actions = extended.map_or_else(Vec::new, |extended| extended.actions);
+        actions.append(&mut self.actions);
+        self.checkpoint = Some(PendingCheckpoint {
+            log_end,
+            sweep_end,
+            actions,
+        });
+    }
+
+    /// Begins to write the memtable in the background, and to end the pending checkpoint, all of whose entries must have
+    /// been inserted. Does nothing if no checkpoint is pending.
     pub(super) fn begin_fold(&mut self) -> Result<(), B::Error> {
-        let actions = self.checkpoint.take().unwrap_or_default();
-        let apply = self.take_memtable(actions)?;
-        self.on_store(|store| store.begin_fold(apply))
+        match self.checkpoint.take() {
+            Some(pending) => self.fold_memtable(pending.actions, Some(pending.log_end)),
+            None => Ok(()),
+        }
     }
 
     /// Begins to write the memtable in the background. The log keeps its records.
     pub(super) fn begin_partial_fold(&mut self) -> Result<(), B::Error> {
-        let apply = self.take_memtable(Vec::new())?;
-        self.on_store(|store| store.begin_partial_fold(apply))
+        self.fold_memtable(Vec::new(), None)
     }
 
-    /// Waits for the fold in progress, and returns the writes of the next.
-    fn take_memtable(&mut self, actions: Vec<Vec<u8>>) -> Result<Apply, B::Error> {
+    /// Waits for the fold in progress, and begins the next.
+    fn fold_memtable(
+        &mut self,
+        actions: Vec<Vec<u8>>,
+        checkpoint: Option<Checkpoint>,
+    ) -> Result<(), B::Error> {
         self.end_fold(true)?;
         let memtable = Arc::new(std::mem::take(&mut self.memtable));
         self.folding = Some(Arc::clone(&memtable));
         let filters = Arc::clone(&self.filters);
-        Ok(Box::new(move |to| {
-            fold::apply(to, memtable.iter_from(""), &actions, Some(&filters))
-        }))
+        let apply = move |to: &_| fold::apply(to, memtable.iter_from(""), &actions, Some(&filters));
+        self.on_store(|store| store.begin_fold(Box::new(apply), checkpoint))
     }
 
     /// Returns whether no fold is in progress, after waiting for it if `waits` is set.
@@ -204,10 +219,12 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
     /// Folds the whole log, all of whose entries must have been inserted, and removes it from the file.
     pub(super) fn close_log(&mut self) -> Result<(), B::Error> {
         self.end_fold(true)?;
-        if self.begin_checkpoint_at(1)? || self.has_checkpoint() {
-            self.begin_fold()?;
-            self.end_fold(true)?;
+        if self.unfolded_bytes() > 0 {
+            // All counts are published, so there is no sweep to await.
+            self.begin_checkpoint(Sweep::default());
         }
+        self.begin_fold()?;
+        self.end_fold(true)?;
         self.snapshot.take();
         self.on_store(Store::remove_log)
     }

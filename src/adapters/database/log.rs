@@ -31,8 +31,6 @@ pub(crate) type Apply = Box<dyn FnOnce(&WriteTransaction) -> Result<(), redb::Er
 pub(super) struct Log {
     file: LoggedFile,
     has_local: bool,
-    /// The checkpoint that has begun, until a fold takes it.
-    checkpoint: Option<Checkpoint>,
     /// The thread of the fold in progress.
     fold: Option<JoinHandle<Result<(), redb::Error>>>,
 }
@@ -42,7 +40,6 @@ impl Log {
         Self {
             file,
             has_local: false,
-            checkpoint: None,
             fold: None,
         }
     }
@@ -118,26 +115,23 @@ impl<S: Schema> Database<S> {
         self.log.file.unfolded_bytes()
     }
 
-    /// Begins a checkpoint of all records so far, or extends the one that has begun. No fold may be in progress.
-    pub(crate) fn begin_checkpoint(&mut self) {
-        self.log.checkpoint = self.log.file.begin_fold();
+    /// Begins a checkpoint of all records so far, or extends the one that has begun. Returns it for
+    /// [`Self::begin_fold`], or `None` if the file has no log. No fold may be in progress.
+    pub(crate) fn begin_checkpoint(&self) -> Option<Checkpoint> {
+        self.log.file.begin_fold()
     }
 
-    /// Ends the checkpoint in the background. Together with earlier folds, `apply` must write all its records.
+    /// Runs `apply` in the background, and ends `checkpoint` in the same transaction. Together with earlier folds, `apply`
+    /// must write all its records. Without a checkpoint, the log keeps its records, so a recovery must be able to apply
+    /// them again.
     ///
     /// The previous fold must have [ended](Self::end_fold). Until this one has, reads may lack its writes, and other
     /// transactions wait.
-    pub(crate) fn begin_fold(&mut self, apply: Apply) -> Result<(), Error> {
-        let checkpoint = self.log.checkpoint.take();
-        self.spawn_fold(apply, checkpoint)
-    }
-
-    /// Like [`Self::begin_fold`], but the log keeps its records, so a recovery must be able to apply them again.
-    pub(crate) fn begin_partial_fold(&mut self, apply: Apply) -> Result<(), Error> {
-        self.spawn_fold(apply, None)
-    }
-
-    fn spawn_fold(&mut self, apply: Apply, checkpoint: Option<Checkpoint>) -> Result<(), Error> {
+    pub(crate) fn begin_fold(
+        &mut self,
+        apply: Apply,
+        checkpoint: Option<Checkpoint>,
+    ) -> Result<(), Error> {
         self.refuse_if_stopped()?;
         let file = self.log.file.clone();
         let failure = self.image.failure.clone();

@@ -30,7 +30,6 @@ use crate::error::Error;
 use crate::integrity::Event;
 use deferred::Failure;
 use file::{Kind, Opened, begin};
-pub(crate) use log::Apply;
 use log::Log;
 use monitor::Monitor;
 use rebuild::Fill;
