@@ -242,13 +242,14 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
         let Some(archive) = &self.archive else {
             return Ok(());
         };
-        let read = (archive.store_ref)(&self.disk).read(|from| {
-            if let Some(snapshot) = self.snapshot.get() {
-                return read(snapshot);
-            }
-            let opened = MerkleTables::<Ids>::snapshot(from)?;
-            read(self.snapshot.get_or_init(|| opened))
-        });
+        let store = (archive.store_ref)(&self.disk);
+        let read = match self.snapshot.get() {
+            Some(snapshot) => store.read_opened(|| read(snapshot)),
+            None => store.read(|from| {
+                let opened = MerkleTables::<Ids>::snapshot(from)?;
+                read(self.snapshot.get_or_init(|| opened))
+            }),
+        };
         read.map_err(archive.error)
     }
 

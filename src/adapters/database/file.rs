@@ -151,7 +151,7 @@ pub(crate) fn read<K: Kind>(
 }
 
 /// Runs `read` in a new read transaction, and adds the file's name to errors.
-pub(crate) fn read_by<K: Kind, T>(
+fn read_by<K: Kind, T>(
     name: &str,
     redb: &redb::Database,
     kind: &K,
@@ -162,7 +162,7 @@ pub(crate) fn read_by<K: Kind, T>(
     read(&transaction).map_err(|flaw| flawed(name, flaw, kind))
 }
 
-fn flawed<K: Kind>(name: &str, flaw: Flaw, kind: &K) -> Error {
+pub(super) fn flawed<K: Kind>(name: &str, flaw: Flaw, kind: &K) -> Error {
     match flaw {
         Flaw::Database(error) => refused(name, error, kind),
         Flaw::Record(found) => damaged(name, found, kind),

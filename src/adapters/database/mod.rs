@@ -24,7 +24,7 @@ use std::marker::PhantomData;
 use std::path::Path;
 
 use concord_systems::merkle::driver::Backend;
-use redb::{Durability, ReadTransaction, StorageBackend, WriteTransaction};
+use redb::{Durability, ReadTransaction, ReadableDatabase as _, StorageBackend, WriteTransaction};
 
 use crate::error::Error;
 use crate::integrity::Event;
@@ -166,6 +166,14 @@ impl<S: Schema> Database<S> {
         &self,
         read: impl FnOnce(&ReadTransaction) -> Result<T, Flaw>,
     ) -> Result<T, Error> {
+        self.read_opened(|| read(&self.redb.begin_read()?))
+    }
+
+    /// Like [`Self::read`], but begins no transaction: `read` uses tables that an earlier read has opened.
+    pub(crate) fn read_opened<T>(
+        &self,
+        read: impl FnOnce() -> Result<T, Flaw>,
+    ) -> Result<T, Error> {
         if self.image.failure.get().is_none() {
             self.refuse_if_stopped()?;
         }
@@ -173,7 +181,7 @@ impl<S: Schema> Database<S> {
         if let Some(damage) = self.monitor().damage() {
             return Err(file::damaged(&self.file, damage.detail(), &self.image));
         }
-        file::read_by(&self.file, &self.redb, &self.image, read)
+        read().map_err(|flaw| file::flawed(&self.file, flaw, &self.image))
     }
 
     /// Runs `apply` as a separate transaction, like [`Backend::write`]. It may also write tables outside the schema.
