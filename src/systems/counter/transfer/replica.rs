@@ -406,7 +406,7 @@ impl<A: BlockAddress> Replica<A> {
         }
         let context = Context {
             depth: self.depth(),
-            report: self.report_for(peer),
+            new_report: self.new_report_for(peer),
             config: &self.config,
             summary: self.summary,
             coarse: &mut self.coarse,
@@ -415,22 +415,27 @@ impl<A: BlockAddress> Replica<A> {
         sender.map_or(Ok(None), |sender| sender.next(table, context))
     }
 
-    /// Returns the writers from which this replica receives directly, other than `peer` (CTR-40). A replica that has a
-    /// single peer reports nothing, since nobody can relay to it or for it.
-    fn report_for(&self, peer: Incarnation) -> Option<Report> {
-        let has_reported = self.senders.get(&peer)?.has_reported();
-        if self.summary.is_none() || (self.senders.len() < 2 && !has_reported) {
+    /// Returns the writers from which this replica receives directly, other than `peer` (CTR-40), unless `peer` already
+    /// has that report. A replica that has a single peer reports nothing, since nobody can relay to it or for it.
+    fn new_report_for(&self, peer: Incarnation) -> Option<Report> {
+        let last = self.senders.get(&peer)?.last_report();
+        if self.summary.is_none() || (self.senders.len() < 2 && last.is_none()) {
             return None;
         }
         // A writer is a source only after its first pass, so that omissions concern no count from before it connected.
-        let sources = self.reports.iter().filter(|(connection, (origin, _))| {
-            *origin != peer && self.depths.get(*connection).is_some_and(Option::is_some)
-        });
+        let sources = || {
+            let direct = self.reports.iter().filter(|(connection, (origin, _))| {
+                *origin != peer && self.depths.get(*connection).is_some_and(Option::is_some)
+            });
+            direct.map(|(_, (_, report))| &report.writer)
+        };
+        // The replica's own writer never changes, so only the sources can differ.
+        if last.is_some_and(|last| sources().eq(&last.sources)) {
+            return None;
+        }
         Some(Report {
             writer: self.own_suffix().into(),
-            sources: sources
-                .map(|(_, (_, report))| Arc::clone(&report.writer))
-                .collect(),
+            sources: sources().cloned().collect(),
         })
     }
 

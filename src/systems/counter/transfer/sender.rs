@@ -73,7 +73,8 @@ pub(super) struct Context<'a> {
     pub(super) depth: u8,
     pub(super) summary: Option<Summary>,
     pub(super) coarse: &'a mut CoarseRanges,
-    pub(super) report: Option<Report>,
+    /// The replica's report, if it differs from the last one that was sent.
+    pub(super) new_report: Option<Report>,
 }
 
 impl Sender {
@@ -102,8 +103,8 @@ impl Sender {
         !self.is_in_pass() && self.in_flight.is_none() && !has_queue
     }
 
-    pub(super) fn has_reported(&self) -> bool {
-        self.last_report.is_some()
+    pub(super) fn last_report(&self) -> Option<&Report> {
+        self.last_report.as_ref()
     }
 
     /// Returns whether the queue is more than half full, and its overflow would cost a further pass.
@@ -115,7 +116,7 @@ impl Sender {
     pub(super) fn enqueue(&mut self, changes: &Entries, config: &Config) {
         // The first pass will read these changes from the table.
         let has_sent =
-            self.has_begun_pass() || self.reported_depth.is_some() || self.has_reported();
+            self.has_begun_pass() || self.reported_depth.is_some() || self.last_report.is_some();
         let is_new = self.needs_pass && !has_sent;
         if is_new || (config.has(Defect::ChangesDuringPassDropped) && self.has_begun_pass()) {
             return;
@@ -144,9 +145,7 @@ impl Sender {
         if self.in_flight.is_some() {
             return Ok(None);
         }
-        if let Some(report) = context.report.take()
-            && self.last_report.as_ref() != Some(&report)
-        {
+        if let Some(report) = context.new_report.take() {
             self.in_flight = Some(InFlight::Other);
             return Ok(Some(self.last_report.insert(report).message()));
         }
