@@ -300,6 +300,21 @@ provable!(
     }
 );
 
+/// Inverts [`push_prefix`] without allocating. Unlike [`counter_of`], rejects a path that is not in normal form.
+pub(super) fn parse_prefix(prefix: &str) -> Option<(Direction, &str)> {
+    let (segment, path) = prefix.strip_prefix(STATS)?.split_once(SLASH)?;
+    let mut directions = [Direction::Incr, Direction::Decr].into_iter();
+    let direction = directions.find(|direction| direction.segment() == segment)?;
+    if path.is_empty() {
+        return Some((direction, path));
+    }
+    let path = path.strip_suffix(SLASH)?;
+    let is_normal = path
+        .split(SLASH)
+        .all(|part| !matches!(part, "" | "." | ".."));
+    is_normal.then_some((direction, path))
+}
+
 fn push_digits(generation: &Generation, out: &mut String) {
     HEXLOWER.encode_append(&generation.0, out);
 }
@@ -437,5 +452,24 @@ impl Debug for SmallAddress {
         let sign = if field(44, 1) == 0 { '+' } else { '-' };
         let (life, key, value, height) = (field(45, 8), field(40, 4), field(32, 8), self.0 >> 56);
         write!(f, "{node}{life}{sign}k{key}={value}@{height}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn parse_prefix_accepts_exactly_the_prefixes_in_normal_form(
+            prefix in "/STATS/(incr|decr|incrs)/((k|é|[.]{0,3})/){0,3}",
+        ) {
+            let normal = counter_of(&format!("{prefix}a/0"))
+                .filter(|(direction, key)| below_stats(*direction, key, 0) == prefix);
+            let expected = normal.as_ref().map(|(direction, key)| (*direction, &key.as_str()[1..]));
+            prop_assert_eq!(parse_prefix(&prefix), expected);
+        }
     }
 }

@@ -21,7 +21,7 @@ use super::slot::{Counts, Slot};
 use super::slots::{SLOT_BYTES, Slots};
 use super::summary::Summary;
 use super::table::Table;
-use crate::counter::space::{counter_of, place, prefix_of, push_prefix};
+use crate::counter::space::{parse_prefix, place, prefix_of, push_prefix};
 use crate::counter::{DataKey, Direction, Place};
 
 const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
@@ -131,14 +131,11 @@ impl Cache {
 
     /// Adds a stored entry to its counter, unless there is no room for that counter.
     pub fn preload(&mut self, key: &str, version: Version) {
-        let Some(((direction, counter), prefix)) = counter_of(key).zip(prefix_of(key)) else {
+        let prefix = prefix_of(key).unwrap_or_default();
+        // No read includes an entry whose key is not in normal form.
+        let Some((direction, path)) = parse_prefix(prefix) else {
             return;
         };
-        let path = &counter.as_str()[1..];
-        // No read includes an entry whose key is not in normal form. Normalization shortens such a key.
-        if prefix.len() != "/STATS/incr/".len() + path.len() + usize::from(!path.is_empty()) {
-            return;
-        }
         let is_own = key[prefix.len()..] == self.writer;
         let Some(position) = self.find_or_admit(direction, path) else {
             self.has_uncached_own |= is_own;
