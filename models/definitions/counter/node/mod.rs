@@ -435,6 +435,8 @@ impl Checkable for Transfer {
         let has_links = self.nodes > 1;
         let has_faults = self.faults != Faults::default();
         let has_spared_nodes = has_faults && self.faulty_nodes < self.nodes;
+        // Each call adds at most one entry. A coarse range ends with its page, and a pass skips a sole range.
+        let has_one_range = !self.has_coarse_ranges && self.calls.len() <= self.page_len.into();
         let restrictions = possible_kinds(&[
             ("one message in flight per connection", has_links),
             ("replies arrive at once", has_links),
@@ -442,6 +444,10 @@ impl Checkable for Transfer {
             (
                 "no summaries before a pass",
                 has_links && !self.has_summaries,
+            ),
+            (
+                "no coarse ranges in a pass",
+                has_links && self.has_summaries && has_one_range,
             ),
             ("the nodes have caught up at the start", self.is_mesh),
             (
