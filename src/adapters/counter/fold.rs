@@ -1,6 +1,6 @@
 //! Applies the counter's log records to its tables: in a fold, after a crash, or while a damaged store is rebuilt.
 
-use concord_systems::counter::transfer::{Entries, Replay, Version};
+use concord_systems::counter::transfer::{Replay, Version};
 use redb::WriteTransaction;
 
 use super::network::Ids;
@@ -38,13 +38,10 @@ pub(crate) fn replay(
     let bytes: usize = records.iter().map(|record| record.len()).sum();
     let max_entries = MIN_REPLAYED.max(bytes / LOG_BYTES_PER_REPLAYED);
     // A later batch replaces the entries of an earlier one, and the log's versions of a key only rise.
-    let mut batch = Replay::default();
-    for (number, record) in (1..).zip(&records) {
-        batch.add(record).ok_or_else(malformed)?;
-        if batch.entries.len() >= max_entries || number == records.len() {
-            let Replay { entries, local } = std::mem::take(&mut batch);
-            apply(to, Entries::from_iter(entries).iter(), &local, None)?;
-        }
+    let mut records = records.into_iter();
+    while records.len() > 0 {
+        let batch = Replay::decode_batch(&mut records, max_entries).ok_or_else(malformed)?;
+        apply(to, batch.entries.iter(), &batch.local, None)?;
     }
     Ok(())
 }

@@ -77,7 +77,7 @@ fn fill(old: &Salvage, new: &WriteTransaction, on_damage: OnDamage) -> Result<()
         ));
     }
     fold::apply(new, std::iter::empty(), &log.replay.local, None)?;
-    let gaps = MerkleTables::<Ids>::salvage(old, log.replay, new)?.into_iter();
+    let gaps = MerkleTables::<Ids>::salvage(old, log.replay.entries, new)?.into_iter();
     let gaps = gaps.chain(log.has_lost_entries.then(Gap::default));
     let gaps = gaps.map(|Gap { after, before }| KeyRange { after, before });
     let rebuild = Rebuild::plan(salvage_lost(old), gaps.collect(), None);

@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use concord_systems::counter::transfer::{Entries, Replay, Version, Visitor};
+use concord_systems::counter::transfer::{Entries, Version, Visitor};
 use concord_systems::merkle::{Block, Disk, Entry, Lookups, Records, Write, value};
 use data_encoding::HEXLOWER;
 use redb::{ReadTransaction, ReadableTable, TableDefinition, TableHandle, WriteTransaction};
@@ -154,19 +154,19 @@ impl<I: Codec> MerkleTables<I> {
     /// gaps of the entries.
     pub(crate) fn salvage(
         from: &Salvage,
-        mut logged: Replay,
+        mut logged: Entries,
         to: &WriteTransaction,
     ) -> Result<Vec<Gap>, redb::Error> {
         note_pruned(to)?;
         let gaps = ENTRIES.salvage(from, to, &mut |key, entry| {
             let logged = str::from_utf8(key)
                 .ok()
-                .and_then(|key| logged.entries.get_mut(key));
+                .and_then(|key| logged.version_mut(key));
             if let Some((logged, stored)) = logged.zip(decode_version(entry)) {
                 *logged = stored.max(*logged);
             }
         })?;
-        Self::write_versions(to, Entries::from_iter(logged.entries).iter(), None)?;
+        Self::write_versions(to, logged.iter(), None)?;
         Ok(gaps)
     }
 

@@ -218,11 +218,10 @@ impl Cached {
         }
         let replay = Replay::decode(node.log.iter().map(Vec::as_slice));
         // A recovery does not join: the log's versions replace those of the database.
-        let recovered = replay.map(|mut replay| {
-            for (key, version) in node.database.iter() {
-                replay.entries.entry(key.to_owned()).or_insert(version);
-            }
-            Entries::from_iter(replay.entries)
+        let recovered = replay.map(|Replay { entries, .. }| {
+            let is_logged = |key: &str| entries.iter().any(|(logged, _)| logged == key);
+            let kept = node.database.iter().filter(|(key, _)| !is_logged(key));
+            kept.chain(entries.iter()).collect::<Entries>()
         });
         compare!(
             "the entries after a crash",

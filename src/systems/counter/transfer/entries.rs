@@ -223,6 +223,18 @@ impl Entries {
 
     /// Returns the sub-counters whose keys are at least `first`, in ascending order.
     pub(super) fn iter_from(&self, first: &str) -> impl Iterator<Item = (&str, Version)> + use<'_> {
+        (self.lower_bound(first)..self.len()).map(|index| self.get(index))
+    }
+
+    /// Returns the version of a sub-counter. O(log n).
+    #[doc(hidden)]
+    pub fn version_mut(&mut self, key: &str) -> Option<&mut Version> {
+        let index = self.lower_bound(key);
+        (index < self.len() && self.key(index) == key).then(|| &mut self.versions[index])
+    }
+
+    /// Returns the number of keys below `first`.
+    fn lower_bound(&self, first: &str) -> usize {
         let mut candidates = 0..self.len();
         while !candidates.is_empty() {
             let middle = candidates.start.midpoint(candidates.end);
@@ -232,7 +244,7 @@ impl Entries {
                 candidates.end = middle;
             }
         }
-        (candidates.start..self.len()).map(|index| self.get(index))
+        candidates.start
     }
 
     /// Splits the entries into consecutive parts. Each but the last is the shortest that has at least `bytes` bytes.
@@ -416,6 +428,14 @@ pub(super) mod tests {
             }
             let entries: Entries = keys.iter().zip(versions).collect();
             prop_assert!(entries.iter().eq(expected.iter().map(|(key, version)| (&**key, *version))));
+        }
+
+        #[test]
+        fn version_mut_finds_exactly_the_stored_keys(stored in reference(), others in reference()) {
+            let mut entries = Entries::from_iter(stored.clone());
+            for key in stored.keys().chain(others.keys()) {
+                prop_assert_eq!(entries.version_mut(key).copied(), stored.get(key).copied());
+            }
         }
 
         #[test]

@@ -3,11 +3,9 @@
 //! A payload is a sequence of items, each a tag byte and its fields. Numbers are varints, and byte strings have a length
 //! prefix. A key is stored as the length of the prefix that it shares with the previous key, and the rest.
 
-use foldhash::fast::FixedState;
-use hashbrown::HashMap;
 use prost::encoding::{decode_varint, encode_varint};
 
-use super::entries::{Entries, Version};
+use super::entries::{Entries, Version, sorted};
 use crate::counter::Direction;
 use crate::counter::space::push_prefix;
 
@@ -20,6 +18,9 @@ const ENTRY: u8 = 2;
 const WRITER: u8 = 3;
 /// Bytes that the driver commits together with the counts.
 const LOCAL: u8 = 4;
+
+/// The minimum number of decoded entries that are sorted together.
+const MIN_SORTED: usize = 1 << 14;
 
 /// Encodes the payload of one record.
 #[derive(Clone, Debug, Default)]
@@ -83,7 +84,7 @@ impl Record {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Replay {
     /// The greatest version of each entry.
-    pub entries: HashMap<String, Version, FixedState>,
+    pub entries: Entries,
     /// The arguments of [`Record::push_local`], in order.
     pub local: Vec<Vec<u8>>,
 }
@@ -91,19 +92,36 @@ pub struct Replay {
 impl Replay {
     /// Decodes the payloads of records. Returns `None` if one is malformed.
     pub fn decode<'a>(payloads: impl IntoIterator<Item = &'a [u8]>) -> Option<Self> {
+        Self::decode_batch(&mut payloads.into_iter(), usize::MAX)
+    }
+
+    /// Like [`Replay::decode`], but stops after the record with which `max_entries` entries are in memory.
+    pub fn decode_batch(
+        payloads: &mut dyn Iterator<Item = &[u8]>,
+        max_entries: usize,
+    ) -> Option<Self> {
         let mut replay = Self::default();
+        // Duplicates are removed by sorting. A hash table would need a random seed, since clients choose the keys.
+        let mut unsorted = Entries::default();
         for payload in payloads {
-            replay.add(payload)?;
+            replay.add(payload, &mut unsorted)?;
+            // A join copies all entries, so it waits for as many new ones.
+            if unsorted.len() >= MIN_SORTED.max(replay.entries.len()) {
+                replay.entries.join(&sorted(std::mem::take(&mut unsorted)));
+            }
+            if replay.entries.len() + unsorted.len() >= max_entries {
+                break;
+            }
         }
+        replay.entries.join(&sorted(unsorted));
         Some(replay)
     }
 
-    /// Adds the changes of a record. Returns `None` if it is malformed.
-    pub fn add(&mut self, mut payload: &[u8]) -> Option<()> {
+    /// Adds the local bytes of a record, and appends its entries to `unsorted`. Returns `None` if it is malformed.
+    fn add(&mut self, mut payload: &[u8], unsorted: &mut Entries) -> Option<()> {
         let rest = &mut payload;
         let mut writer = None;
         let mut key = Vec::new();
-        let mut own_key = String::new();
         while let Some(&tag) = rest.split_off_first() {
             let direction = match tag {
                 INCR => Some(Direction::Incr),
@@ -125,16 +143,15 @@ impl Replay {
                 priority: decode_varint(rest).ok()?,
                 total: decode_varint(rest).ok()?,
             };
-            let mut key = str::from_utf8(&key).ok()?;
+            let key = str::from_utf8(&key).ok()?;
             if let Some(direction) = direction {
-                own_key.clear();
-                push_prefix(direction, key, &mut own_key);
-                own_key.push_str(writer?);
-                key = &own_key;
-            }
-            match self.entries.get_mut(key) {
-                Some(known) => *known = version.join(*known),
-                None => drop(self.entries.insert(key.to_owned(), version)),
+                let writer = writer?;
+                unsorted.push_with(version, |own_key| {
+                    push_prefix(direction, key, own_key);
+                    own_key.push_str(writer);
+                });
+            } else {
+                unsorted.push(key, version);
             }
         }
         Some(())
@@ -167,9 +184,34 @@ mod tests {
                 record
             });
             let replay = Replay::decode(records.iter().map(Record::bytes)).expect("valid records");
-            prop_assert_eq!(Entries::from_iter(replay.entries), first.into_iter().chain(second).collect());
+            prop_assert_eq!(replay.entries, first.into_iter().chain(second).collect());
             prop_assert_eq!(replay.local, [local.clone(), local]);
         }
+    }
+
+    #[test]
+    fn batch_is_bounded_by_its_distinct_keys() {
+        let entries = |first: usize, priority| -> Entries {
+            let version = Version { priority, total: 1 };
+            let keys = first..first + MIN_SORTED;
+            keys.map(|key| (key.to_string(), version)).collect()
+        };
+        let logged = [
+            entries(0, 1),
+            entries(0, 3),
+            entries(0, 2),
+            entries(MIN_SORTED, 1),
+            entries(0, 4),
+        ];
+        let records = logged.each_ref().map(|entries| {
+            let mut record = Record::default();
+            record.push_entries(entries);
+            record
+        });
+        let mut payloads = records.iter().map(Record::bytes);
+        let batch = Replay::decode_batch(&mut payloads, 2 * MIN_SORTED).expect("valid records");
+        assert!(batch.entries == logged[1].iter().chain(logged[3].iter()).collect());
+        assert_eq!(payloads.len(), 1);
     }
 
     /// Stores that a crash left must open in later releases.
@@ -190,7 +232,7 @@ mod tests {
         let replay = Replay::decode([record.bytes()]).expect("a valid record");
         let keys = ["/STATS/decr/ken/a/0", "/STATS/incr/key/a/0", "k"];
         assert_eq!(
-            Entries::from_iter(replay.entries),
+            replay.entries,
             keys.map(|key| (key, version)).into_iter().collect()
         );
     }
