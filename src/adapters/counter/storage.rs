@@ -343,7 +343,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Table for Storage<B> {
     }
 }
 
-/// Returns a store key without its node and generation.
+/// Returns a store key without its node and generation. It must agree with the core's `prefix_of`, which takes text:
+/// validating each key of a fold as UTF-8 would cost more than this search.
 fn counter_prefix(key: &[u8]) -> &[u8] {
     let mut slashes = key
         .iter()
