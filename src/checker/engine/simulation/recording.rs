@@ -175,14 +175,7 @@ fn with_saved_texts(
         let mut attempts = (0..MAX_POSITIONS)
             .filter(|index| *index != saved.index)
             .map(|index| {
-                let mut shifted = script.clone();
-                for event in &mut shifted.events[step..] {
-                    let is_same_link = (event.node, event.peer)
-                        == (script.events[step].node, script.events[step].peer);
-                    if is_same_link && event.messages == [saved] {
-                        event.messages[0].index = index;
-                    }
-                }
+                let shifted = with_position(&script, step, index);
                 (record(&shifted), shifted)
             });
         let Some(better) = attempts.find(|(attempt, _)| matched(attempt) > step) else {
@@ -191,6 +184,19 @@ fn with_saved_texts(
         (recording, script) = better;
     }
     recording
+}
+
+/// Returns a script in which the only message of `step` has the position `index`, there and in later events of its link.
+fn with_position(script: &Script, step: usize, index: u8) -> Script {
+    let first = &script.events[step];
+    let mut shifted = script.clone();
+    for event in &mut shifted.events[step..] {
+        let is_same_link = (event.node, event.peer) == (first.node, first.peer);
+        if is_same_link && event.messages == first.messages {
+            event.messages[0].index = index;
+        }
+    }
+    shifted
 }
 
 /// Describes the step with this number, or the start for 0.
