@@ -68,6 +68,35 @@ fn durations_order_timers_unless_drift_or_a_reset_intervenes() {
 }
 
 #[test]
+fn rerun_warns_that_an_earlier_counterexample_starves_a_timer() {
+    // Two nodes with different views answer each other forever, and their timers may not fire.
+    let project = Project::new("nodes = 2\ncalls = [[], []]\nquiesces = true\ntimer_firings = 0");
+    let script = r#"while read -r line; do
+        case "$line" in *'"node":0'*) peer=1;; *) peer=0;; esac
+        echo '{"state":0,"view":'$peer',"timers":["retry"],"sends":[['$peer',0]]}'
+    done"#;
+    fs::write(project.0.path().join("node"), script).unwrap();
+    let run = |arguments: &str| {
+        let mut command = project.command(arguments, None);
+        ran(command.args(["--scenario", "scenario", "--node", "sh node"]))
+    };
+    assert_ran(&run("check --out ."), 1, &[]);
+    let file = project.0.path().join("node-cluster-correct-quiesces.json");
+    let mut saved: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+    // Earlier releases recorded no scenario, and also took such a cycle for a violation of `converges`.
+    saved["explanation"]["scenario"] = Value::Null;
+    let mut rerun = |property: &str| {
+        saved["property"] = property.into();
+        fs::write(project.0.path().join("earlier"), saved.to_string()).unwrap();
+        run("rerun earlier")
+    };
+    let warning = "warning: earlier: at the end of this path the bound `timer_firings` keeps timer retry at a from firing";
+    assert_ran(&rerun("converges"), 0, &["confirmed", warning]);
+    let real = rerun("quiesces");
+    assert_eq!((real.code, &*real.errors), (0, ""));
+}
+
+#[test]
 fn timed_lines_match_the_schema() {
     let project = Project::new(format!("{ONE_CALL}audit = false"));
     assert_ran(&project.check("time-resets", ""), 1, &[]);
