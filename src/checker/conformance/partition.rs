@@ -176,6 +176,8 @@ impl LoadedLog {
         for (file, reads) in reading.files().enumerate() {
             for read in reads {
                 clock.stop_growing().map_or(Ok(()), Err)?;
+                clock.reserve(&mut loaded.events, 1)?;
+                clock.reserve(&mut details, 1)?;
                 let Entry {
                     mut line,
                     node,

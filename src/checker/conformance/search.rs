@@ -69,7 +69,7 @@ impl Specification {
             LogReader::new(log, self.model.model.reads_lines(), self.limits.memory),
             None,
         );
-        let clock = Clock::start(&self.limits);
+        let clock = Clock::for_input(&self.limits);
         let halt = Partitions::of(&reading, &clock).and_then(|partitions| {
             ignored = partitions.loaded.as_ref().map(|loaded| loaded.ignored);
             for partition in partitions.iter(&clock) {

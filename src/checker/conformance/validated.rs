@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::{self, Display};
 
 use concord_search::limits::{Clock, Stop};
+use concord_search::memory::has_address_space_limit;
 use concord_search::readable::{counted, visible};
 use serde::Serialize;
 
@@ -311,6 +312,9 @@ pub fn reached(limit: Stop) -> &'static str {
     match limit {
         Stop::States => "the maximum number of states was reached",
         Stop::Time => "the timeout was reached",
+        Stop::Memory if has_address_space_limit() => {
+            "the memory limit or that of `ulimit` was reached"
+        }
         Stop::Memory => "the memory limit was reached",
         Stop::Interrupt => "interrupted",
     }

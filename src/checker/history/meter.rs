@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use concord_search::limits::Clock;
+use concord_search::memory::has_address_space_limit;
 
 use super::{Limits, Stop};
 
@@ -30,7 +31,7 @@ pub(super) struct Meter<'a> {
 impl<'a> Meter<'a> {
     pub(super) fn new(limits: &'a Limits) -> Self {
         Meter {
-            clock: Clock::start(limits),
+            clock: Clock::for_input(limits),
             limits,
             states: 0,
         }
@@ -48,15 +49,19 @@ impl<'a> Meter<'a> {
     }
 
     pub(super) fn check(&self) -> Result<(), Stop> {
-        match self.limits.memory {
-            Some(_) => self.clock.stop_growing().map_or(Ok(()), Err),
-            None => self.clock.check(),
+        match self.has_memory_limit() {
+            true => self.clock.stop_growing().map_or(Ok(()), Err),
+            false => self.clock.check(),
         }
+    }
+
+    fn has_memory_limit(&self) -> bool {
+        self.limits.memory.is_some() || has_address_space_limit()
     }
 
     /// Fails if allocating `bytes` would exceed the memory limit.
     pub(super) fn reserve(&self, bytes: usize) -> Result<(), Stop> {
-        if bytes < 1 << 20 || self.limits.memory.is_none() {
+        if bytes < 1 << 20 || !self.has_memory_limit() {
             return Ok(());
         }
         self.clock.memory().stop_before(bytes).map_or(Ok(()), Err)

@@ -31,7 +31,7 @@ pub mod limits;
 pub mod liveness;
 pub mod lookahead;
 pub mod memo;
-pub(crate) mod memory;
+pub mod memory;
 pub mod model;
 pub mod notes;
 pub(crate) mod numbers;

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::assurance::Assurance;
 use super::diagnostics::{AuditReport, Diagnosis};
-use super::memory::Memory;
+use super::memory::{Memory, has_address_space_limit};
 use super::progress::Estimate;
 use super::sampling::FindingGroup;
 use super::time::Deadline;
@@ -57,7 +57,8 @@ pub enum Stop {
     States,
     /// [`Limits::timeout`] expired.
     Time,
-    /// [`Limits::memory`] was reached, or a search on disk failed as a [`Notice`] describes.
+    /// [`Limits::memory`] was reached, a log or a history has reached the limit of `ulimit -v`, or a search on disk
+    /// failed as a [`Notice`] describes.
     Memory,
     /// [`Limits::interrupt`] was set.
     Interrupt,
@@ -213,6 +214,16 @@ impl<'a> Clock<'a> {
         Clock::until(limits, None)
     }
 
+    /// Starts measuring work on a log or a history against its limits and that of the address space.
+    ///
+    /// Searches of a model ignore the latter: glibc maps 64 MB for each of their threads, so that a small search would
+    /// seem to have no room.
+    pub fn for_input(limits: &'a Limits) -> Self {
+        let clock = Clock::start(limits);
+        clock.memory().heeds_address_space = has_address_space_limit();
+        clock
+    }
+
     /// Starts measuring a search against its limits and the end of its stage.
     pub fn until(limits: &'a Limits, end: Option<Deadline<'a>>) -> Self {
         let started = Instant::now();
@@ -267,6 +278,16 @@ impl<'a> Clock<'a> {
         // While one thread measures the memory, the others need not.
         let memory = || self.memory.try_lock().ok()?.stop();
         self.stop().or_else(memory)
+    }
+
+    /// Makes room for `more` elements in a list that grows with the input. Fails if the system has none.
+    pub fn reserve<T>(&self, list: &mut Vec<T>, more: usize) -> Result<(), Stop> {
+        if list.len() + more <= list.capacity() || size_of_val(&list[..]) < 1 << 20 {
+            return Ok(());
+        }
+        list.try_reserve(more).map_err(|_| Stop::Memory)?;
+        // The list may have taken the room that the last measurement found.
+        self.memory().stop_before(0).map_or(Ok(()), Err)
     }
 
     /// Locks the record of the search's memory use.

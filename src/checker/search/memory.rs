@@ -1,13 +1,20 @@
-//! Chooses default memory limits and watches the process's memory use.
+//! Chooses default memory limits, and watches the process's memory use against them and against those of the system.
 
 use std::path::Path;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
+use std::{fs, hint, io};
 
 use super::cgroup;
 use super::limits::{Limits, Stop};
 
 /// The minimum time between two measurements of memory use. One takes a few microseconds.
 const LOOK_EVERY: Duration = Duration::from_millis(2);
+
+/// The memory, in bytes, that stays free below a limit of the system for the allocations between two measurements.
+const MARGIN: usize = 16 << 20;
+
+static SYSTEM_LIMITS: LazyLock<SystemLimits> = LazyLock::new(|| SystemLimits::read(Path::new("/")));
 
 impl Limits {
     /// Returns a default for [`Limits::memory`]: `preferred` bytes, or three quarters of the process's cgroup
@@ -25,9 +32,121 @@ fn capped(preferred: usize, cgroup_limit: Option<u64>) -> usize {
     usable.map_or(preferred, |usable| usable.min(preferred))
 }
 
+/// The limits, in bytes, beyond which Linux fails an allocation or kills the process.
+struct SystemLimits {
+    /// The lower of the limits on the address space and on its writable part, with its name.
+    address_space: Option<(usize, &'static str)>,
+    cgroup: Option<u64>,
+    /// The resident memory when the limits were read, which is mostly the program's code.
+    baseline: usize,
+}
+
+/// The memory of the process, in bytes.
+#[derive(Clone, Copy, Default)]
+struct Usage {
+    resident: usize,
+    mapped: usize,
+}
+
+impl Usage {
+    fn measure() -> Self {
+        memory_stats::memory_stats().map_or_else(Usage::default, |stats| Usage {
+            resident: stats.physical_mem,
+            mapped: stats.virtual_mem,
+        })
+    }
+}
+
+impl SystemLimits {
+    /// Reads the limits below the root of a file system. Missing and malformed files impose no limit.
+    fn read(root: &Path) -> Self {
+        let table = fs::read_to_string(root.join("proc/self/limits")).unwrap_or_default();
+        let rows = [
+            ("Max address space", "address space limit (`ulimit -v`)"),
+            ("Max data size", "data size limit (`ulimit -d`)"),
+        ];
+        let limits = rows.into_iter().filter_map(|(row, name)| {
+            let soft_limit = table.split_once(row)?.1.split_whitespace().next()?;
+            Some((soft_limit.parse().ok()?, name))
+        });
+        SystemLimits {
+            address_space: limits.min(),
+            cgroup: cgroup::memory_limit(root),
+            baseline: Usage::measure().resident,
+        }
+    }
+
+    /// Returns the limit on the address space if it leaves no room for `more` bytes.
+    fn exceeded_address_space(&self, usage: Usage, more: usize) -> Option<(usize, &'static str)> {
+        // One failed allocation aborts the process, and a table that doubles is mapped long before it is resident.
+        let data = usage.resident.saturating_sub(self.baseline);
+        let needed = more.saturating_add(data / 2 + MARGIN);
+        self.address_space.filter(|(limit, _)| {
+            let unmapped = limit.saturating_sub(usage.mapped);
+            needed > unmapped && !has_mapped_room(needed - unmapped)
+        })
+    }
+
+    /// Returns the cgroup's limit if it leaves no room for `more` bytes. A `max_memory` above its default overrides it.
+    fn exceeded_cgroup(
+        &self,
+        usage: Usage,
+        more: usize,
+        max_memory: Option<usize>,
+    ) -> Option<(usize, &'static str)> {
+        let limit = usize::try_from(self.cgroup?).ok()?;
+        let is_overridden = max_memory.is_some_and(|max| capped(max, self.cgroup) < max);
+        // The cgroup is also charged for other processes, and for both copies of a table that doubles.
+        let needed = more.saturating_add(usage.resident + usage.resident / 4);
+        (needed > limit && !is_overridden).then_some((limit, "cgroup's memory limit"))
+    }
+
+    fn check_room(&self, usage: Usage, more: usize, max_memory: Option<usize>) -> io::Result<()> {
+        let exceeded = self
+            .exceeded_cgroup(usage, more, max_memory)
+            .or_else(|| self.exceeded_address_space(usage, more));
+        let Some((limit, name)) = exceeded else {
+            return Ok(());
+        };
+        let megabytes = limit / 1_000_000;
+        let why = format!("the input does not fit into the {name} of {megabytes} MB");
+        Err(io::Error::new(io::ErrorKind::OutOfMemory, why))
+    }
+}
+
+/// Returns whether the allocator can provide this number of bytes from memory that it has already mapped. mimalloc maps
+/// up to a gigabyte at once, and only an allocation shows how much of that is free. No page is touched.
+fn has_mapped_room(bytes: usize) -> bool {
+    let mapped = Usage::measure().mapped;
+    let mut probe = Vec::<u8>::new();
+    let is_reserved = probe.try_reserve_exact(bytes).is_ok();
+    // The compiler may remove an unused allocation.
+    hint::black_box(&mut probe);
+    is_reserved && Usage::measure().mapped <= mapped
+}
+
+/// Returns whether `ulimit` limits the process's memory.
+pub fn has_address_space_limit() -> bool {
+    SYSTEM_LIMITS.address_space.is_some()
+}
+
+/// Checks that `ulimit` and the cgroup leave a reader room for `more` bytes. `max_memory` is its [`Limits::memory`].
+///
+/// # Errors
+///
+/// If there is no room. The message names the limit.
+pub fn check_room(more: usize, max_memory: Option<usize>) -> io::Result<()> {
+    if !has_address_space_limit() && SYSTEM_LIMITS.cgroup.is_none() {
+        return Ok(());
+    }
+    SYSTEM_LIMITS.check_room(Usage::measure(), more, max_memory)
+}
+
 /// Watches the memory of the process.
 pub struct Memory {
     most: Option<usize>,
+    /// Whether the limit on the address space applies too.
+    pub(crate) heeds_address_space: bool,
     looked: Option<Instant>,
     /// The process's memory use at the last measurement.
     bytes: usize,
@@ -51,6 +170,7 @@ impl Memory {
     pub(crate) fn limited(most: Option<usize>) -> Self {
         Memory {
             most,
+            heeds_address_space: false,
             looked: None,
             bytes: 0,
             growth: 0,
@@ -97,9 +217,13 @@ impl Memory {
 
     /// Measures the process's resident memory in bytes.
     pub fn look(&mut self) -> usize {
-        let bytes = memory_stats::memory_stats().map_or(0, |stats| stats.physical_mem);
-        self.peak_bytes = self.peak_bytes.max(bytes);
-        bytes
+        self.measure().resident
+    }
+
+    fn measure(&mut self) -> Usage {
+        let usage = Usage::measure();
+        self.peak_bytes = self.peak_bytes.max(usage.resident);
+        usage
     }
 
     /// Returns [`Stop::Memory`] if the process is about to exceed its limit, according to the operating system.
@@ -115,7 +239,8 @@ impl Memory {
 
     /// Returns [`Stop::Memory`] if allocating `more` bytes would exceed the limit.
     pub fn stop_before(&mut self, more: usize) -> Option<Stop> {
-        let bytes = self.look();
+        let usage = self.measure();
+        let bytes = usage.resident;
         if self.looked.replace(Instant::now()).is_some() {
             let added = bytes.saturating_sub(self.bytes);
             self.growth = added.max(self.growth - self.growth / 16);
@@ -123,7 +248,10 @@ impl Memory {
         self.bytes = bytes;
         // A table that doubles adds twice what it added before.
         let next = bytes.saturating_add(2 * self.growth).saturating_add(more);
-        self.exceeds(next).then_some(Stop::Memory)
+        let is_exceeded = self.exceeds(next)
+            || self.heeds_address_space
+                && SYSTEM_LIMITS.exceeded_address_space(usage, more).is_some();
+        is_exceeded.then_some(Stop::Memory)
     }
 }
 
@@ -138,5 +266,65 @@ mod tests {
             limits.map(|limit| capped(1000, limit)),
             [1000, 1000, 750, 300]
         );
+    }
+
+    const MB: usize = 1_000_000;
+
+    fn system_limits(files: &[(&str, &str)]) -> SystemLimits {
+        let root = tempfile::tempdir().unwrap();
+        for (path, text) in files {
+            let path = root.path().join(path);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        }
+        SystemLimits::read(root.path())
+    }
+
+    #[test]
+    fn lower_soft_limit_of_data_and_address_space_applies() {
+        let limit = |data: &str, space: &str| {
+            let table = format!(
+                "Max data size  {data}  unlimited  bytes\nMax address space  {space}  900  bytes\n"
+            );
+            let limits = system_limits(&[("proc/self/limits", &table)]);
+            limits.address_space.map(|(bytes, _)| bytes)
+        };
+        assert_eq!(limit("unlimited", "unlimited"), None);
+        assert_eq!(limit("unlimited", "600"), Some(600));
+        assert_eq!(limit("500", "600"), Some(500));
+        assert_eq!(system_limits(&[]).address_space, None);
+    }
+
+    #[test]
+    fn reader_heeds_the_cgroup_unless_its_own_limit_is_higher() {
+        let limits = system_limits(&[
+            ("proc/self/cgroup", "0::/"),
+            ("proc/self/mountinfo", "3 2 0:2 / /cg rw - cgroup2 none rw"),
+            ("cg/memory.max", "400000000"),
+        ]);
+        let check = |resident, more, max_memory| {
+            let mapped = resident;
+            limits.check_room(Usage { resident, mapped }, more, max_memory)
+        };
+        assert!(check(100 * MB, 200 * MB, None).is_ok());
+        assert!(check(350 * MB, 0, None).is_err());
+        assert!(check(100 * MB, 300 * MB, Some(300 * MB)).is_err());
+        assert!(check(100 * MB, 300 * MB, Some(900 * MB)).is_ok());
+        assert_eq!(
+            check(100 * MB, 300 * MB, None).unwrap_err().to_string(),
+            "the input does not fit into the cgroup's memory limit of 400 MB"
+        );
+    }
+
+    #[test]
+    fn refusal_names_the_address_space_limit() {
+        let limits = system_limits(&[("proc/self/limits", "Max address space 600000000")]);
+        let usage = Usage {
+            resident: 0,
+            mapped: 100 * MB,
+        };
+        assert!(limits.check_room(usage, 400 * MB, None).is_ok());
+        let error = limits.check_room(usage, usize::MAX, None).unwrap_err();
+        assert!(error.to_string().ends_with("(`ulimit -v`) of 600 MB"));
     }
 }

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use concord_conformance::time::{Scale, Time};
+use concord_search::limits::Clock;
 
 use super::record::Taken;
 use crate::values::is_relevant;
-use crate::{History, LogError, Outcome};
+use crate::{History, LogError, Outcome, Stop};
 
 /// One of the two events of an operation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +30,11 @@ pub(super) struct Times {
 }
 
 impl Times {
+    /// Makes room for the two times of a record, within the limits of a clock.
+    pub(super) fn reserve(&mut self, clock: &Clock<'_>) -> Result<(), Stop> {
+        clock.reserve(&mut self.known, 2)
+    }
+
     pub(super) fn add(&mut self, index: usize, side: Side, time: Taken<Time>) {
         match time {
             Ok(Some(time)) => {

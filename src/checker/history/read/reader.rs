@@ -60,7 +60,7 @@ impl<'a> Reader<'a> {
             is_merged: false,
             taken_names: HashSet::new(),
             open: HashMap::new(),
-            clock: Clock::start(limits),
+            clock: Clock::for_input(limits),
             max_memory: limits.memory,
         }
     }
@@ -153,9 +153,7 @@ impl<'a> Reader<'a> {
 
     /// Adds a record of a file, or the records that the mapping makes of it.
     fn add_record(&mut self, mut record: Record) -> Result<(), LogError> {
-        if let Some(stop) = self.clock.stop_growing() {
-            return Err(record.error(format_args!("{} while reading", reached(stop))));
-        }
+        self.make_room(&record)?;
         self.history.advice.sample(&record.record.fields);
         let is_nemesis = || {
             record
@@ -175,6 +173,7 @@ impl<'a> Reader<'a> {
         for translation in translations.map_err(|why| record.error(why))? {
             match translation {
                 Some(translation) => {
+                    self.make_room(&record)?;
                     let added = self.add(record.with_fields(mapping.merge(translation, own)));
                     added.map_err(|error| self.history.advice.add_to(error))?;
                 }
@@ -182,6 +181,16 @@ impl<'a> Reader<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Makes room for the operation of a record. Fails if a limit is reached.
+    fn make_room(&mut self, record: &Record) -> Result<(), LogError> {
+        let reserved = self.clock.reserve(&mut self.history.operations, 1);
+        let reserved = reserved.and_then(|()| self.times.reserve(&self.clock));
+        match reserved.err().or_else(|| self.clock.stop_growing()) {
+            Some(stop) => Err(record.error(format_args!("{} while reading", reached(stop)))),
+            None => Ok(()),
+        }
     }
 
     fn add(&mut self, mut record: Record) -> Result<(), LogError> {
