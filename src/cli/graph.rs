@@ -1,6 +1,5 @@
 //! `concord graph`: draws a state graph or a counterexample.
 
-use std::fs;
 use std::io::{ErrorKind, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -9,6 +8,7 @@ use std::thread;
 use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
 use concord_checker::checker::{CORRECT, Saved, Sequence};
+use concord_checker::conformance::records::read_document;
 
 use crate::options::BudgetName;
 use crate::registry::Registry;
@@ -107,7 +107,7 @@ impl Graph {
     /// Renders a saved counterexample as a sequence diagram or an ITF trace.
     fn sequence(&self, registry: &Registry, console: &mut Console<'_>) -> Result<String> {
         let context = || format!("cannot draw {}", self.name);
-        let bytes = fs::read(&self.name).with_context(context)?;
+        let bytes = read_document(self.name.as_ref()).with_context(context)?;
         let saved = Saved::read(&bytes)
             .map_err(|why| anyhow!(why))
             .with_context(context)?;

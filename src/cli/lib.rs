@@ -40,7 +40,7 @@ pub mod internal {
     pub use crate::console::with_process_console;
     pub use crate::http::{Reply, Server};
     pub use crate::list::List;
-    pub use crate::options::{Format, cores, parse_seconds, parse_size};
+    pub use crate::options::{Format, cores, limit_replay_memory, parse_seconds, parse_size};
     pub use crate::program::{EXIT_CODES, execute, renamed};
     pub use crate::registry::{Registry, Which};
     pub use crate::report::{Page, check_quick};

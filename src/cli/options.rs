@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use concord_checker::checker::{Explanation, Limits, Method, States};
+use concord_checker::conformance::records::check_room;
 use concord_checker::readable::{Selection, visible};
 use concord_checker::registry::{Budget, Subject};
+use concord_trace::internal::set_room_check;
 use serde::{Deserialize, Serialize};
 use wildmatch::WildMatch;
 
@@ -223,6 +225,11 @@ pub fn cores() -> usize {
 /// Returns the default of `--memory` for logs, test cases and histories.
 pub(crate) fn default_memory() -> Option<usize> {
     Some(Limits::default_memory(4 << 30))
+}
+
+/// Makes replays refuse a trace for which `ulimit` or the cgroup leaves no room.
+pub fn limit_replay_memory() {
+    set_room_check(|bytes| check_room(bytes, None));
 }
 
 /// The maximum duration, about 136 years. Longer ones are clamped, because adding them to the current time could

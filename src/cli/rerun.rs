@@ -1,11 +1,11 @@
 //! `concord rerun`: replays saved counterexamples.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use concord_checker::checker::{Explanation, Limits, Reproduction, RerunVerdict, Saved, Verdict};
+use concord_checker::conformance::records::read_document;
 use concord_checker::readable::visible;
 use concord_checker::registry::Subject;
 use serde_json::{Map, Value};
@@ -210,7 +210,8 @@ struct Loaded {
 
 impl Loaded {
     fn read(registry: &Registry, file: &Path) -> Result<Self, String> {
-        let bytes = fs::read(file).map_err(|error| format!("the file cannot be read: {error}"))?;
+        let bytes =
+            read_document(file).map_err(|error| format!("the file cannot be read: {error}"))?;
         let saved = Saved::read(&bytes)?;
         let subject = registry.find(&saved.counterexample.model);
         Ok(Loaded { saved, subject })

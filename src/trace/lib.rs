@@ -11,6 +11,7 @@ mod args;
 mod line;
 mod lines;
 mod live;
+mod memory;
 mod number;
 mod syntax;
 mod text;
@@ -20,6 +21,7 @@ mod text;
 pub mod internal {
     pub use crate::line::{MAX_DEPTH, TextLine, TextLines, kind};
     pub use crate::lines::MIN_HOLE;
+    pub use crate::memory::{Footprint, set_room_check};
     pub use crate::syntax::Syntax;
     pub use crate::text::decode;
 }

@@ -5,6 +5,7 @@ use std::io::{self, BufRead};
 use serde_json::{Map, Value, json};
 
 use super::lines::{End, LONGEST_LINE, Lines};
+use super::memory::{Footprint, check_room};
 use super::syntax::Syntax;
 use super::text::Text;
 use super::{Flaw, Vocabulary};
@@ -14,6 +15,12 @@ const VERSION: &str = "concord/1";
 
 /// The maximum nesting depth of objects and lists, including the line's own object. This is a limit of `serde_json`.
 pub const MAX_DEPTH: usize = 127;
+
+/// The length in bytes from which a line is parsed only if the process has room for it.
+const LONG_LINE: usize = 16 << 10;
+
+/// The number of copies of a parsed line that a replay and the report of a divergence may hold at once.
+const COPIES: usize = 3;
 
 /// The error for a blank line, unless only blank lines follow it.
 const BLANK: &str = "blank line, expected a JSON object";
@@ -194,6 +201,10 @@ fn too_long() -> Flaw {
 /// Parses one line. For the file's first line, `first` names the expected content. `is_last` means that the file ends
 /// without a line ending.
 fn parse(line: &[u8], first: Option<&str>, is_last: bool) -> Result<Map<String, Value>, Flaw> {
+    if line.len() >= LONG_LINE {
+        let bytes = Footprint::default().add(line).saturating_mul(COPIES);
+        check_room(bytes).map_err(|error| Flaw::of_line(error.to_string()))?;
+    }
     object(serde_json::from_slice(line), line, first, is_last)
 }
 
@@ -314,7 +325,8 @@ pub(crate) fn op(object: &Map<String, Value>) -> Result<String, Flaw> {
 /// Removes and returns the recorded result, which must be exactly one of `returns` and `fails`.
 pub(crate) fn expected(object: &mut Map<String, Value>) -> Result<Value, Flaw> {
     match (object.remove("returns"), object.remove("fails")) {
-        (Some(value), None) => Ok(json!({ "returns": value })),
+        // `json!` would copy the value.
+        (Some(value), None) => Ok(Value::from_iter([("returns", value)])),
         (None, Some(Value::String(code))) => Ok(json!({ "fails": code })),
         (None, Some(other)) => {
             let kind = kind(&other);

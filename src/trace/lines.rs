@@ -5,6 +5,7 @@ use std::{iter, mem};
 
 use memchr::memchr2;
 
+use super::memory::check_room;
 use super::text::Text;
 
 /// The maximum length of a line in UTF-8 bytes, excluding the line ending.
@@ -14,11 +15,16 @@ pub const LONGEST_LINE: usize = 64 << 20;
 /// of a sector.
 pub const MIN_HOLE: usize = 512;
 
+/// The number of bytes between two checks that the process has room for more.
+const CHECK_INTERVAL: usize = 128 << 10;
+
 pub(crate) struct Lines<'a> {
     text: Text<'a>,
     line: Vec<u8>,
     /// Whether the last line ended in CR, so that a following LF belongs to the same line ending.
     after_return: bool,
+    /// The number of bytes read since the last check for room.
+    unchecked: usize,
 }
 
 /// The way in which a line ended.
@@ -44,6 +50,7 @@ impl<'a> Lines<'a> {
             text,
             line: Vec::new(),
             after_return: false,
+            unchecked: 0,
         }
     }
 
@@ -63,6 +70,11 @@ impl<'a> Lines<'a> {
         // The number of zeros after the bytes read so far. They are not stored, since a file may have gigabytes of them.
         let mut zeros = 0;
         while self.line.len() <= LONGEST_LINE {
+            if self.unchecked >= CHECK_INTERVAL {
+                // The buffer may be about to double.
+                check_room(2 * self.line.len())?;
+                self.unchecked = 0;
+            }
             let bytes = match self.text.reader.fill_buf() {
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 bytes => bytes?,
@@ -90,6 +102,7 @@ impl<'a> Lines<'a> {
                 self.line.extend(iter::repeat_n(0, zeros));
             }
             self.text.reader.consume(read);
+            self.unchecked += read;
             if end.is_some() && self.line.len() <= LONGEST_LINE {
                 return Ok(End::Line);
             }

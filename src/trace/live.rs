@@ -5,6 +5,7 @@ use std::io::{self, BufRead, ErrorKind, Read, Seek, SeekFrom};
 use memchr::memchr2;
 
 use super::lines::LONGEST_LINE;
+use super::memory::check_room;
 use super::text::Text;
 
 /// A log that is checked while it is being written.
@@ -34,6 +35,8 @@ impl<'a> Live<'a> {
         let mut header = Vec::new();
         let mut is_whole = false;
         while !is_whole && header.len() <= LONGEST_LINE {
+            // The buffer may be about to double.
+            check_room(2 * header.len())?;
             let bytes = match text.reader.fill_buf() {
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 bytes => bytes?,

@@ -18,6 +18,7 @@ mod history;
 #[path = "../prove/installed.rs"]
 mod installed;
 mod logs;
+mod memory;
 mod names;
 mod output;
 mod own;

@@ -7,8 +7,8 @@ use std::thread;
 
 use anyhow::{Context, Result, ensure};
 use concord_checker::checker::{Limits, Observer, Outcome, Process, SearchError};
+use concord_checker::conformance::records::read_text_document;
 use concord_checker::readable::visible;
-use concord_trace::read_text;
 
 use super::{Check, MAX_WORKERS};
 use crate::Console;
@@ -71,7 +71,7 @@ pub(super) fn run(
 /// Reads a hosts file: one `HOST:PORT` per line, and `#` begins a comment.
 fn hosts(file: &Path) -> Result<Vec<String>> {
     let mut hosts = Vec::new();
-    for (number, line) in (1..).zip(read_text(&*fs::read(file)?)?.lines()) {
+    for (number, line) in (1..).zip(read_text_document(&mut fs::File::open(file)?)?.lines()) {
         let host = line.split('#').next().unwrap_or_default().trim().to_owned();
         if host.is_empty() {
             continue;

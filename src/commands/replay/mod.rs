@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering;
 
 use anyhow::{Result, bail};
 use clap::Args;
-use concord_cli::internal::{Format, GREEN, RED, Registry, YELLOW, counted};
+use concord_cli::internal::{Format, GREEN, RED, Registry, YELLOW, counted, limit_replay_memory};
 use concord_cli::{Console, exit};
 
 use crate::models::registry::{Source, System};
@@ -83,6 +83,7 @@ pub(super) struct Replay {
 impl Replay {
     pub(super) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         let system = registry.system(&self.system)?;
+        limit_replay_memory();
         let is_input = |file: &&PathBuf| is_input(file.as_os_str());
         if self.files.iter().filter(is_input).count() > 1 {
             bail!("standard input can be read only once: `-` is given more than once");

@@ -7,6 +7,7 @@ use std::io::BufRead;
 use std::time::Duration;
 
 use concord_checker::cluster::{Faults, letter};
+use concord_checker::conformance::records::read_text_document;
 use concord_checker::history::Model;
 use concord_checker::readable::visible_lines;
 use serde::Deserialize;
@@ -182,8 +183,8 @@ impl Scenario {
     /// # Errors
     ///
     /// If the text is in neither format, or a key is unknown or has an invalid value.
-    pub fn read(source: impl BufRead) -> Result<Self, Error> {
-        let text = concord_trace::read_text(source).map_err(|it| Error::Invalid(it.to_string()))?;
+    pub fn read(mut source: impl BufRead) -> Result<Self, Error> {
+        let text = read_text_document(&mut source).map_err(|it| Error::Invalid(it.to_string()))?;
         let is_json = text.trim_start().starts_with('{');
         // The typed parser below reports any error.
         let keys: Option<Map<String, Value>> = if is_json {

@@ -9,7 +9,6 @@ use std::path::Path;
 use std::str::FromStr;
 
 use concord_search::readable::cut;
-use concord_trace::read_text;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use toml::Spanned;
@@ -18,7 +17,7 @@ pub use self::history::{HistoryRules, Translation};
 use super::LogError;
 use super::event::{Event, FIELDS, Hidden, check_form, check_readable, check_spelling, is_ordered};
 use super::pattern::{child, is_record, matches, text};
-use super::records::Format;
+use super::records::{Format, read_text_document};
 use super::{spelling, value};
 
 /// The key of a table's entry for all values that have none of their own.
@@ -83,7 +82,7 @@ impl Mapping {
 }
 
 fn read_file(file: &Path) -> Result<String, LogError> {
-    let text = fs::read(file).and_then(|bytes| read_text(&*bytes));
+    let text = fs::File::open(file).and_then(|mut file| read_text_document(&mut file));
     text.map_err(|error| LogError::new(file.to_string_lossy(), error))
 }
 

@@ -26,6 +26,7 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::iter;
 use std::rc::Rc;
 
+pub use concord_search::memory::check_room;
 use concord_trace::internal::decode;
 use serde_json::{Map, Value};
 
@@ -35,6 +36,7 @@ pub use format::Format;
 pub(super) use itf::PARAMETERS;
 pub(super) use json::parse_all as parse_json;
 use meter::Meter;
+pub use meter::{read_document, read_text_document};
 
 /// The number of bytes at the start of a log from which its format is detected.
 const HEAD: u64 = 16 << 10;
@@ -179,7 +181,7 @@ trait Reader {
 }
 
 /// Returns the records of a log, which may be compressed or in UTF-16. A record that would take more than `max_memory`
-/// bytes is an error.
+/// bytes, or for which the system leaves no room, is an error.
 pub fn read<'a>(
     input: Box<dyn BufRead + 'a>,
     format: &Format,
@@ -213,8 +215,8 @@ impl<'a> Items<'a> {
         text.by_ref().take(HEAD).read_to_end(&mut head)?;
         let detected = Detected::of(&head);
         let mismatch = format.mismatch(detected, &head);
-        let estimate = Rc::default();
-        let text = Meter::new(text, Rc::clone(&estimate), max_memory);
+        let text = Meter::new(&head, text, max_memory);
+        let estimate = Rc::clone(&text.estimate);
         let text = Box::new(Cursor::new(head).chain(BufReader::new(text)));
         Ok(Items {
             reader: Some(format.reader(detected, text)),
