@@ -3,8 +3,8 @@
 use std::fmt::{self, Write as _};
 use std::ops::RangeInclusive;
 
+use concord_checker::readable::escape;
 use concord_cli::internal::WRITABLE;
-use maud::html;
 
 /// The side length of the plot area. All dimensions are in pixels.
 const SIDE: f64 = 210.0;
@@ -87,7 +87,7 @@ pub(super) fn svg(title: &str, diagrams: &[Diagram]) -> String {
 }
 
 fn draw(title: &str, diagrams: &[Diagram], svg: &mut String) -> fmt::Result {
-    let title = html! { (title) }.into_string();
+    let title = escape::xml(title);
     let lines = diagrams.iter().map(|diagram| diagram.lines.len());
     let most = lines.max().unwrap_or(0);
     let height = TOP + SIDE + 26.0 + LINE * most as f64 + 14.0;
@@ -112,7 +112,7 @@ fn draw(title: &str, diagrams: &[Diagram], svg: &mut String) -> fmt::Result {
 }
 
 fn draw_diagram(diagram: &Diagram, svg: &mut String) -> fmt::Result {
-    let title = html! { (diagram.title) }.into_string();
+    let title = escape::xml(&diagram.title);
     writeln!(svg, "<text class='area' x='{LEFT}' y='20'>{title}</text>")?;
     let (right, bottom) = (LEFT + SIDE, TOP + SIDE);
     let x = |value| LEFT + diagram.x.offset(value);
@@ -152,7 +152,7 @@ fn draw_diagram(diagram: &Diagram, svg: &mut String) -> fmt::Result {
         let points: Vec<String> = points.collect();
         let class = format!("cost o{}", at % 4);
         let middle = bottom + 26.0 + LINE * (at as f64 + 0.5);
-        let name = html! { (line.name) }.into_string();
+        let name = escape::xml(&line.name);
         writeln!(
             svg,
             "<polyline class='{class}' points='{}'/>\

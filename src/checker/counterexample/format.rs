@@ -1,6 +1,7 @@
 //! The file format of counterexamples: `concord.counterexample/1`.
 
 use concord_search::model::{Bounds, COMPUTABLE, Description, FairKinds, Kind, PropertyInfo};
+use concord_search::readable::escape;
 use concord_search::simulator::{EventKind, SEED};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -117,9 +118,11 @@ impl Counterexample {
     }
 
     /// Returns the counterexample's file name, such as `counter-replicated-node_keyed-no_lost_increment.json`.
+    ///
+    /// A name that is too long, or has characters that a file's name cannot have, is adapted and ends with a hash.
     pub fn file_name(&self) -> String {
         let model = self.model.replace('/', "-");
-        format!("{model}-{}-{}.json", self.variant, self.property)
+        escape::file_stem(&format!("{model}-{}-{}", self.variant, self.property)) + ".json"
     }
 
     /// Returns the recorded action of each step.

@@ -190,7 +190,8 @@ impl Matcher<'_> {
 
     /// Returns the action's text, unless it is that of the saved step with this index.
     pub(super) fn new_text(&self, action: &Action, at: usize) -> Option<String> {
-        let saved = &self.recorded.steps[at].text;
+        // Earlier releases escaped fewer characters.
+        let saved = &readable::visible(&self.recorded.steps[at].text);
         let text = readable::visible(&self.model.describe(action));
         // The last step to a failure has the reason after its text.
         let has_reason = self.recorded.is_failure() && saved.starts_with(&format!("{text} ("));

@@ -31,7 +31,7 @@ pub fn label(text: &str) -> String {
     let mut label = String::new();
     for char in readable::cut(readable::visible(text), MAX_LABEL).chars() {
         match char {
-            '#' | ';' | '<' | '>' | '"' | ':' | '%' | '{' | '}' => {
+            '#' | ';' | '<' | '>' | '"' | ':' | '%' | '{' | '}' | '&' | '`' | '$' => {
                 label += &format!("#{};", u32::from(char));
             }
             char => label.push(char),

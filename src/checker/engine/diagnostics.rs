@@ -11,6 +11,7 @@ use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Notice, Observer, Progress};
 use concord_search::model::{Description, Schema, Verdict};
 use concord_search::progress::Estimate;
+use concord_search::readable::escape;
 
 use super::backend::Backend;
 use super::findings::Findings;
@@ -141,7 +142,11 @@ impl<'a> LongSearchWatch<'a> {
     fn report(&self, notice: &Notice) {
         if self.prints {
             // A test harness would hold back the output of `eprintln` until the test ends.
-            let _ = writeln!(io::stderr(), "{notice}");
+            let _ = writeln!(
+                io::stderr(),
+                "{}",
+                escape::terminal(&notice.to_string(), None)
+            );
         }
         self.observer.notice(notice);
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use concord_search::model::Description;
+use concord_search::readable::visible_lines;
 use petgraph::algo::condensation;
 use petgraph::graph::DiGraph;
 use petgraph::visit::EdgeRef as _;
@@ -108,17 +109,12 @@ impl Drawing {
     /// Returns the drawing as Graphviz source. Initial states have a double frame.
     pub fn to_dot(&self, name: &str) -> String {
         let nodes = self.nodes.iter().map(|node| (node.clone(), false));
-        dot(name, nodes, &self.edges, str::to_owned)
+        dot(name, nodes, &self.edges)
     }
 }
 
 /// Returns Graphviz source. A node's digest is its label, and its flag says whether it violates an invariant.
-pub(super) fn dot(
-    name: &str,
-    nodes: impl Iterator<Item = (Node, bool)>,
-    edges: &[Edge],
-    label: fn(&str) -> String,
-) -> String {
+pub(super) fn dot(name: &str, nodes: impl Iterator<Item = (Node, bool)>, edges: &[Edge]) -> String {
     let mut dot = format!("digraph {} {{\n  node [shape=box];\n", quoted(name));
     for (number, (node, violates)) in nodes.enumerate() {
         let [label, tooltip] = [&node.digest, &node.text].map(|text| quoted(text));
@@ -132,7 +128,7 @@ pub(super) fn dot(
         dot += "];\n";
     }
     for Edge { from, to, text } in edges {
-        dot += &format!("  {from} -> {to} [label={}];\n", quoted(&label(text)));
+        dot += &format!("  {from} -> {to} [label={}];\n", quoted(text));
     }
     dot + "}\n"
 }
@@ -157,7 +153,10 @@ fn together(nodes: &[Node]) -> Node {
 /// Maximum number of states in a component's tooltip.
 const MAX_TOOLTIP_STATES: usize = 20;
 
+/// Returns text as a string of Graphviz source.
 fn quoted(text: &str) -> String {
+    // Graphviz decodes entities such as `&lt;` in labels.
+    let text = visible_lines(text).replace('&', "&amp;");
     let escaped = text.replace('\\', "\\\\").replace('"', "\\\"");
     format!("\"{}\"", escaped.replace('\n', "\\n"))
 }

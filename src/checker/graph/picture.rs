@@ -152,12 +152,12 @@ impl Picture {
         let nodes = nodes.map(|(node, state)| {
             let node = Node {
                 digest: text(state),
-                text: readable::visible_lines(&node.text),
+                text: node.text.clone(),
                 ..*node
             };
             (node, !state.violated.is_empty())
         });
-        dot(name, nodes, &self.drawing.edges, readable::visible_lines)
+        dot(name, nodes, &self.drawing.edges)
     }
 }
 
@@ -167,5 +167,5 @@ pub(super) fn text(state: &Pictured) -> String {
         .iter()
         .map(|property| format!("✗ violates {property}"));
     let lines = [state.label.clone()].into_iter().chain(violated);
-    readable::visible_lines(&lines.collect::<Vec<_>>().join("\n"))
+    lines.collect::<Vec<_>>().join("\n")
 }

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use concord_checker::checker::ProcessGroup;
+use concord_checker::readable::escape;
 
 use super::lifting::lift;
 use super::process::Launcher;
@@ -106,7 +107,8 @@ impl Solver {
         };
         if let Some((folder, prefix)) = &self.saved {
             let topic = topic.replace(|character: char| !character.is_alphanumeric(), "_");
-            let file = folder.join(format!("{prefix}-{:03}-{topic}.smt2", self.queries));
+            let stem = escape::file_stem(&format!("{prefix}-{:03}-{topic}", self.queries));
+            let file = folder.join(stem + ".smt2");
             let text = format!("(set-info :status {word})\n") + &script::write(assertions, &[]);
             let written = fs::create_dir_all(folder).and_then(|()| fs::write(&file, text));
             written.map_err(|error| format!("cannot write {}: {error}", file.display()))?;

@@ -7,7 +7,7 @@ mod tests;
 use std::fmt::{self, Write as _};
 
 use concord_search::model::{Mark, MarkKind};
-use concord_search::readable;
+use concord_search::readable::escape;
 
 use self::layout::{Arrow, Layout, Point, width};
 use super::explanation::Explanation;
@@ -114,7 +114,7 @@ impl<'a> Sequence<'a> {
             svg,
             "<svg class='sequence' xmlns='http://www.w3.org/2000/svg' width='{width}' height='{height}' \
              viewBox='0 0 {width} {height}' role='img'>\n<title>{}</title>",
-            escape(&self.title())
+            escape::xml(&self.title())
         )?;
         if !self.is_embedded {
             writeln!(svg, "{}", defined())?;
@@ -189,14 +189,14 @@ impl<'a> Sequence<'a> {
             (false, None) => write!(svg, "<text class='number' x='{x}' y='{base}'>{row}</text>")?,
             (false, Some(_)) => write!(svg, "<text x='{x}' y='{base}'>{row} ✗</text>")?,
             (true, _) => {
-                let text = escape(&readable::visible(&self.steps[row - 1].text));
+                let text = escape::xml(&self.steps[row - 1].text);
                 write!(svg, "<text class='step' x='{x}' y='{base}'>{row}. {text}")?;
                 let is_last = row == self.steps.len();
                 if let Some(property) = self.violates.filter(|_| is_last) {
                     if let Some(start) = self.cycle_start {
                         write!(svg, " ↻ repeats from {}", start + 1)?;
                     }
-                    write!(svg, " ✗ violates {}", escape(property))?;
+                    write!(svg, " ✗ violates {}", escape::xml(property))?;
                 }
                 write!(svg, "</text>")?;
             }
@@ -294,7 +294,7 @@ fn draw_label(svg: &mut String, class: &str, (x, y): Point, text: &str) -> fmt::
         svg,
         "<text class='{class}' x='{x}' y='{y}' textLength='{}' lengthAdjust='spacingAndGlyphs'>{}</text>",
         width(text),
-        escape(text)
+        escape::xml(text)
     )
 }
 
@@ -313,9 +313,4 @@ fn cross(svg: &mut String, (x, y): Point) -> fmt::Result {
         svg,
         "<path class='fault' d='M{left} {top}L{right} {bottom}M{left} {bottom}L{right} {top}'/>"
     )
-}
-
-fn escape(text: &str) -> String {
-    let text = text.replace('&', "&amp;");
-    text.replace('<', "&lt;").replace('>', "&gt;")
 }

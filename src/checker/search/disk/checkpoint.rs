@@ -17,6 +17,7 @@ use crate::digest::{digest, first_digits};
 use crate::fairness::Instance;
 use crate::fingerprint::Hashing;
 use crate::notes::{Notes, SharedNotes};
+use crate::readable::escape;
 use crate::signature::Signature;
 
 const NAME: &str = "checkpoint.json";
@@ -113,7 +114,7 @@ impl Identity {
     /// Returns the name of the search's checkpoint directory.
     pub(super) fn directory(&self) -> String {
         let is_plain = |c: char| c.is_alphanumeric() || "@_".contains(c);
-        self.model.replace(|c| !is_plain(c), "-")
+        escape::file_stem(&self.model.replace(|c| !is_plain(c), "-"))
     }
 
     /// Returns the fields that a checkpoint must match, the most informative first.

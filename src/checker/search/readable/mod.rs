@@ -5,6 +5,8 @@
 
 mod changes;
 mod debug;
+#[doc(hidden)]
+pub mod escape;
 mod patch;
 mod selection;
 mod sort;
@@ -25,6 +27,7 @@ pub use changes::{changes, compact, lines, short};
 pub use debug::groups;
 #[doc(hidden)]
 pub use debug::typed;
+pub use escape::{visible, visible_lines};
 pub use patch::{apply, patch};
 #[doc(hidden)]
 pub use patch::{nulls, set_null};
@@ -217,29 +220,4 @@ pub fn cut(mut text: String, most: usize) -> String {
         text.push('…');
     }
     text
-}
-
-/// Escapes control characters, so that a terminal prints them instead of interpreting them.
-#[must_use]
-pub fn visible(text: &str) -> String {
-    let is_hidden = |char: char| {
-        // Bidirectional marks can reorder the displayed text.
-        char.is_control()
-            || matches!(char, '\u{200e}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-    };
-    let mut visible = String::with_capacity(text.len());
-    for char in text.chars() {
-        match is_hidden(char) {
-            true => visible.extend(char.escape_default()),
-            false => visible.push(char),
-        }
-    }
-    visible
-}
-
-/// Escapes control characters except line breaks.
-#[must_use]
-pub fn visible_lines(text: &str) -> String {
-    let lines = text.split('\n').map(visible);
-    lines.collect::<Vec<_>>().join("\n")
 }
