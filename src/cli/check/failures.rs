@@ -127,6 +127,10 @@ impl Renderer<'_> {
         found: &Counterexample,
     ) -> fmt::Result {
         let explanation = done.explanations.get(&found.property);
+        let mut properties = done.outcome.run.properties.iter();
+        let property = properties.find(|property| property.name == found.property);
+        let name = property.and_then(|property| property.counterexample.as_ref()?.file.clone());
+        let name = name.unwrap_or_else(|| found.file_name());
         let saved = self.check.out.as_deref();
         out.write_str(&violation(
             self.rerun,
@@ -137,7 +141,7 @@ impl Renderer<'_> {
                 filter: &self.check.filter,
                 terminal: self.terminal,
             },
-            saved.map(|directory| directory.join(found.file_name())),
+            saved.map(|directory| directory.join(name)),
         ))
     }
 

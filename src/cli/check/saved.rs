@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, Result};
 use concord_checker::checker::{Counterexample, Explanation, Notice, Outcome, Saved};
+use concord_checker::readable::escape;
 use concord_checker::registry::Subject;
 
 use crate::files;
@@ -26,13 +27,32 @@ impl<'a> Out<'a> {
         })
     }
 
-    /// Saves a counterexample with the node's scenario, and returns its path.
-    fn write(self, name: &str, mut saved: Saved) -> Result<PathBuf> {
+    /// Saves a counterexample with the node's scenario, and returns its file's name. `earlier` is the number of earlier
+    /// counterexamples to its property.
+    fn write(self, mut saved: Saved, earlier: usize) -> Result<String> {
         if let Some(explanation) = &mut saved.explanation {
             explanation.scenario.clone_from(&self.registry.scenario);
         }
-        let file = self.directory.join(name);
-        write(&file, &saved).map(|()| file)
+        let name = self.file_name(&saved.counterexample, earlier);
+        write(&self.directory.join(&name), &saved).map(|()| name)
+    }
+
+    /// Returns a name that replaces no counterexample of another run or property. The models `a/b` and `a-b` would share
+    /// one, as would names that differ only in case on some file systems.
+    fn file_name(self, found: &Counterexample, earlier: usize) -> String {
+        let mut stem = found.file_name();
+        stem.truncate(stem.len() - ".json".len());
+        if earlier > 0 {
+            stem += &format!("-{}", earlier + 1);
+        }
+        let identity =
+            |it: &Counterexample| format!("{}\0{}\0{}", it.model, it.variant, it.property);
+        let bytes = fs::read(self.directory.join(format!("{stem}.json"))).unwrap_or_default();
+        if Saved::read(&bytes).is_ok_and(|other| identity(&other.counterexample) != identity(found))
+        {
+            stem = escape::hashed_file_stem(&stem, &format!("{}\0{earlier}", identity(found)));
+        }
+        stem + ".json"
     }
 }
 
@@ -70,8 +90,7 @@ pub(crate) fn save_all(out: Out<'_>, outcome: &mut Outcome, all: &[Saved]) -> Re
         let earlier = all[..index]
             .iter()
             .filter(|it| it.counterexample.property == found.property);
-        let name = file_name(found, earlier.count());
-        out.write(&name, saved.clone())?;
+        let name = out.write(saved.clone(), earlier.count())?;
         let mut properties = outcome.run.properties.iter_mut();
         let property = properties.find(|property| property.name == found.property);
         if let Some(reference) = property.and_then(|property| property.counterexample.as_mut()) {
@@ -82,15 +101,6 @@ pub(crate) fn save_all(out: Out<'_>, outcome: &mut Outcome, all: &[Saved]) -> Re
     Ok(names)
 }
 
-/// Returns the name of a counterexample's file, given the number of earlier ones to the same property.
-fn file_name(found: &Counterexample, earlier: usize) -> String {
-    let name = found.file_name();
-    match earlier {
-        0 => name,
-        _ => format!("{}-{}.json", name.trim_end_matches(".json"), earlier + 1),
-    }
-}
-
 /// Returns the note for a notice. Saves the counterexample of a run that has not ended, under the name with which the
 /// final one will replace it.
 pub(crate) fn note(notice: &Notice, out: Option<Out<'_>>) -> String {
@@ -99,7 +109,7 @@ pub(crate) fn note(notice: &Notice, out: Option<Out<'_>>) -> String {
     };
     let save = || {
         let saved: Saved = serde_json::from_value(found.saved.clone())?;
-        out.write(&file_name(&saved.counterexample, found.earlier), saved)
+        anyhow::Ok(out.directory.join(out.write(saved, found.earlier)?))
     };
     match save() {
         Ok(file) => format!("{notice}, and saved it in {} meanwhile", file.display()),
