@@ -257,7 +257,7 @@ impl Explorer<'_> {
                 Reply::wrong_method("GET, HEAD")
             }
             ("POST", "/walk") => match self.take(body) {
-                Ok(walk) => Reply::ok(HTML, walk.into_string()),
+                Ok(walk) => Reply::ok(HTML, page::render(&walk)),
                 Err(why) => Reply::error(400, why),
             },
             (_, "/walk") => Reply::wrong_method("POST"),

@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
 use concord_checker::history::{Operation, Relation, Violation};
-use concord_checker::readable::{cut, visible};
+use concord_checker::readable::cut;
 use maud::{Markup, html};
 
 use crate::text::counted;
@@ -342,6 +342,6 @@ fn number(arrow: &Arrow, tops: &[usize], columns: &HashSet<usize>) -> Markup {
 fn mention(operation: &Operation) -> Markup {
     html! {
         code { (cut(super::timeline::label(operation, true), MAX_TEXT)) }
-        span .quiet { " of process " (visible(&cut(operation.process.clone(), MAX_TEXT))) }
+        span .quiet { " of process " (cut(operation.process.clone(), MAX_TEXT)) }
     }
 }

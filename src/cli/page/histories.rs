@@ -1,8 +1,7 @@
 //! The page of `concord history`: a verdict and a timeline for each history.
 
 use concord_checker::history::{Conformance, History, Report};
-use concord_checker::readable::visible;
-use maud::{Markup, PreEscaped, html};
+use maud::{Markup, html};
 
 use super::page;
 use super::timeline::timeline;
@@ -19,20 +18,20 @@ pub(crate) struct HistoryView {
 
 impl HistoryView {
     pub(crate) fn new(history: &History, report: &Report) -> Self {
-        let name = visible(&report.files.join(", "));
+        let name = report.files.join(", ");
         let content = html! {
             h2 { (name) }
             p { (verdict(Some(report.verdict))) " " (report.model) ", " (report.consistency) span .quiet { " · " (report.counts) } }
             @if let Some(violation) = &report.violation {
                 p .message {
                     @if let Some(pattern) = violation.pattern { b .pattern { (pattern) } " " }
-                    (visible(&violation.message))
+                    (violation.message)
                 }
             }
             @if let Some(convergence) = &report.convergence { p .quiet { (convergence) } }
             @for note in &report.notes {
-                @if report.warnings.contains(note) { p { span .open { "warning:" } " " (visible(note)) } }
-                @else { p .quiet { (visible(note)) } }
+                @if report.warnings.contains(note) { p { span .open { "warning:" } " " (note) } }
+                @else { p .quiet { (note) } }
             }
             (timeline(history.operations(), report.violation.as_ref()))
             h3 { "Report" }
@@ -71,7 +70,6 @@ pub(crate) fn histories(program: &str, model: &str, views: &[HistoryView]) -> St
     let mut views = Vec::from_iter(views.iter().enumerate());
     views.sort_by_key(|(_, view)| view.verdict != Some(Conformance::Refused));
     let content = html! {
-        style { (PreEscaped(STYLE)) }
         nav aria-label="Histories" {
             h1 { (program) }
             label { "Filter " input #filter type="search" autocomplete="off"; }
@@ -85,5 +83,5 @@ pub(crate) fn histories(program: &str, model: &str, views: &[HistoryView]) -> St
             @for (at, view) in &views { section .view id={ "history-" (at) } { (view.content) } }
         }
     };
-    page(program, model, &content, None).into_string()
+    page(program, model, STYLE, &content)
 }

@@ -1,7 +1,6 @@
 //! The page of `concord validate`: the verdict on each log, and the coverage of the model.
 
 use concord_checker::conformance::{Coverage, Validated};
-use concord_checker::readable::visible;
 use maud::{Markup, html};
 
 use super::page;
@@ -48,7 +47,7 @@ pub(crate) fn logs(
             }
         }
     };
-    page(program, model, &content, None).into_string()
+    page(program, model, "", &content)
 }
 
 fn table(coverage: &Coverage) -> Markup {
@@ -68,7 +67,7 @@ fn table(coverage: &Coverage) -> Markup {
                             @if !share.missed.is_empty() {
                                 details {
                                     summary { (grouped((share.all - share.visited) as u64)) }
-                                    ul { @for missed in &share.missed { li { (visible(missed)) } } }
+                                    ul { @for missed in &share.missed { li { (missed) } } }
                                 }
                             }
                         }

@@ -1,7 +1,7 @@
 //! The HTML pages of `explore`, `report`, `validate` and `history`.
 //!
 //! All content is rendered here, so a page can be read, printed and searched without scripts. `page.js` shows one view
-//! at a time and steps through paths. `maud` escapes all text that comes from models.
+//! at a time and steps through paths. `maud` escapes the markup in users' text, and [`render`] its control characters.
 
 mod chain;
 mod histories;
@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use concord_checker::checker::{
     Assurance, Counterexample, Explanation, Judgement, Outcome, Sequence,
 };
+use concord_checker::readable::visible_lines;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use crate::check::saved;
@@ -145,7 +146,7 @@ pub(crate) fn report(program: &str, models: &[ModelView<'_>]) -> String {
         several => format!("{} models", several.len()),
     };
     let content = models::models(program, models, Mode::default());
-    page(program, &title, &content, None).into_string()
+    page(program, &title, "", &content)
 }
 
 /// Returns the page of `explore` before any check has finished. The script replaces its results with [`fragment`].
@@ -156,32 +157,42 @@ pub(crate) fn explorer(program: &str, selected: &[Selected], walk: &Markup) -> S
         variant: None,
     };
     let views: Vec<_> = selected.iter().map(ModelView::new).collect();
-    let content = html! { div #report { (models::models(program, &views, mode)) } };
-    page(program, selected[0].subject.name(), &content, Some(walk)).into_string()
+    let content = html! {
+        div #report { (models::models(program, &views, mode)) }
+        section #by-hand .view { (walk) }
+    };
+    page(program, selected[0].subject.name(), "", &content)
 }
 
 /// Returns the navigation and the views of models, without the enclosing page.
 pub(crate) fn fragment(program: &str, views: &[ModelView<'_>], mode: Mode<'_>) -> String {
-    models::models(program, views, mode).into_string()
+    render(&models::models(program, views, mode))
 }
 
-fn page(program: &str, title: &str, content: &Markup, walk: Option<&Markup>) -> Markup {
-    html! {
+/// Converts markup to HTML without control characters. JSON in an attribute must have passed through `escape::json`, or
+/// this would change it.
+pub(crate) fn render(markup: &Markup) -> String {
+    visible_lines(&markup.0)
+}
+
+/// Returns a whole page. `style` is added to the common style sheet.
+fn page(program: &str, title: &str, style: &str, content: &Markup) -> String {
+    let page = html! {
         (DOCTYPE)
         html lang="en" {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta http-equiv="Content-Security-Policy" content=(POLICY);
-                title { (program) ": " (title) }
-                style { (PreEscaped(STYLE)) }
+                title { (visible_lines(&format!("{program}: {title}"))) }
+                style { (PreEscaped(STYLE)) (PreEscaped(style)) }
             }
             body {
                 (PreEscaped(Sequence::page_style()))
-                (content)
-                @if let Some(walk) = walk { section #by-hand .view { (walk) } }
+                (PreEscaped(render(content)))
                 script { (PreEscaped(SCRIPT)) }
             }
         }
-    }
+    };
+    page.into_string()
 }

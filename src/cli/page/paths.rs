@@ -1,7 +1,7 @@
 //! Counterexamples and manual walks: the cause, the replicas' views, a sequence diagram and the list of steps.
 
 use concord_checker::checker::{Counterexample, Explanation, Saved, Sequence, Step, Walk};
-use concord_checker::readable::{lines, visible, visible_lines};
+use concord_checker::readable::{escape, lines};
 use maud::{Markup, PreEscaped, html};
 
 use super::views;
@@ -34,7 +34,7 @@ pub(super) fn counterexample(
             (cause(found, explanation))
             (path(&found.steps, explanation, Some(found), is_served))
         } @else {
-            ol { @for step in &found.steps { li { (visible(&step.text)) } } }
+            ol { @for step in &found.steps { li { (step.text) } } }
         }
     }
 }
@@ -43,7 +43,7 @@ pub(super) fn counterexample(
 fn cause(found: &Counterexample, explanation: &Explanation) -> Markup {
     html! {
         div .violation {
-            @if !explanation.cause.is_empty() { p .cause { (visible_lines(&explanation.cause)) } }
+            @if !explanation.cause.is_empty() { p .cause { (explanation.cause) } }
             p {
                 b { "✗ " (found.property) }
                 @if let Some(id) = explanation.id.as_ref().filter(|id| **id != found.property) { " (" (id) ")" }
@@ -64,8 +64,7 @@ fn path(
     });
     let changes = explanation.changes();
     let action = |step: &Step| is_served.then(|| step.action.to_string());
-    let conclusion = explanation.conclusion.iter().map(|line| visible(line));
-    let conclusion = Vec::from_iter(conclusion).join("\n");
+    let conclusion = explanation.conclusion.join("\n");
     let conclusion = html! { @if !conclusion.is_empty() { pre .conclusion { (conclusion) } } };
     // Without a cause, only the conclusion says what is wrong, so it comes first.
     let has_cause = !explanation.cause.is_empty();
@@ -101,13 +100,13 @@ fn path(
                 ol {
                     @for (at, (step, changes)) in steps.iter().zip(&changes).enumerate() {
                         @let starts_cycle = found.and_then(|found| found.cycle_start) == Some(at);
-                        li data-step=(at + 1) data-action=[action(step)] {
-                            button type="button" { (visible(&step.text)) }
+                        li data-step=(at + 1) data-action=[action(step).as_deref().map(escape::json)] {
+                            button type="button" { (step.text) }
                             @if let Some(explained) = explanation.steps.get(at) { (explained.time_suffix()) }
                             @if starts_cycle { " " span .bad { "↻ the cycle starts here" } }
                             @if let Some(end) = end(found, at, steps.len()) { " " span .bad { (end) } }
                             ul {
-                                @for change in changes { li { (visible(change)) } }
+                                @for change in changes { li { (change) } }
                                 @if changes.is_empty() { li .quiet { "no visible change" } }
                             }
                             (views::table(&explanation.views, at + 1))
@@ -169,7 +168,7 @@ pub(crate) fn walk(variants: &[&str], beginning: usize, walk: &Walk, saved: &Sav
                     }
                 }
                 button type="button" data-back disabled[walk.steps.is_empty()] { "Undo last step" }
-                button type="button" data-save=[serde_json::to_string_pretty(saved).ok()] data-name=(name) {
+                button type="button" data-save=[serde_json::to_string_pretty(saved).ok().as_deref().map(escape::json)] data-name=(name) {
                     "Save as file"
                 }
             }
@@ -187,7 +186,7 @@ pub(crate) fn walk(variants: &[&str], beginning: usize, walk: &Walk, saved: &Sav
             h3 { (counted(walk.enabled.len(), "enabled action")) }
             ul .enabled {
                 @for enabled in &walk.enabled {
-                    li { button type="button" data-take=(enabled.action.to_string()) { (enabled.text) } }
+                    li { button type="button" data-take=(escape::json(&enabled.action.to_string())) { (enabled.text) } }
                 }
             }
             (path(&walk.steps, &walk.explanation, None, true))

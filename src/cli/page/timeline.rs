@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::iter::repeat_n;
 
 use concord_checker::history::{Operation, Outcome, Violation};
-use concord_checker::readable::{cut, visible};
+use concord_checker::readable::cut;
 use maud::{Markup, html};
 use serde_json::Value;
 
@@ -309,7 +309,7 @@ fn caption(bars: &[Bar<'_>], total: usize, violation: Option<&Violation>) -> Str
     if let Some(violation) = violation {
         match keys(Some(violation))[..] {
             [] => {}
-            [key] => text += &format!(", on key {}", visible(&cut(key.to_string(), MAX_LABEL))),
+            [key] => text += &format!(", on key {}", cut(key.to_string(), MAX_LABEL)),
             ref keys => text += &format!(", on {}", counted(keys.len(), "key")),
         }
         let drawn = bars.iter().filter(|bar| bar.role != Role::Context).count();
@@ -346,7 +346,7 @@ pub(super) fn timeline(operations: &[Operation], violation: Option<&Violation>) 
                 div .canvas {
                     @for (lane, (process, rows)) in lanes.iter().enumerate() {
                         div .lane {
-                            div .process { "process " (visible(&cut((*process).to_owned(), MAX_NAME))) }
+                            div .process { "process " (cut((*process).to_owned(), MAX_NAME)) }
                             div .tracks {
                                 @for x in &gaps { span .gap style={ "left:" (x) "ch" } {} }
                                 @if lane == 0 { (chain.drawing()) }

@@ -1,6 +1,6 @@
 //! The table that compares the replicas' views of one state.
 
-use concord_checker::readable::{edits, visible_lines};
+use concord_checker::readable::edits;
 use maud::{Markup, html};
 
 /// The maximum size of the table for a longest common subsequence. Beyond it, all tokens between the common prefix
@@ -22,14 +22,14 @@ pub(super) fn table(views: &[Vec<(String, String)>], at: usize) -> Markup {
                         @let old = before.and_then(|all| all.iter().find(|old| old.0 == *name));
                         tr .differs[other.is_some()] {
                             th scope="row" {
-                                (visible_lines(name))
+                                (name)
                                 @if other.is_some() { " " abbr title="differs from another replica" { "≠" } }
                             }
                             td { (marked(view, other.unwrap_or(view))) }
                             td .quiet {
                                 @match old {
                                     Some((_, old)) if old == view => i { "unchanged" },
-                                    Some((_, old)) => (visible_lines(old)),
+                                    Some((_, old)) => (old),
                                     None => {},
                                 }
                             }
@@ -52,9 +52,8 @@ fn reference<'a>(view: &str, all: &[&'a str]) -> Option<&'a str> {
 
 /// Renders `view`, and highlights the tokens that `other` lacks.
 fn marked(view: &str, other: &str) -> Markup {
-    let (view, other) = (visible_lines(view), visible_lines(other));
-    let own = tokens(&view);
-    let flagged = Vec::from_iter(own.iter().zip(common(&own, &tokens(&other))));
+    let own = tokens(view);
+    let flagged = Vec::from_iter(own.iter().zip(common(&own, &tokens(other))));
     html! {
         @for run in flagged.chunk_by(|left, right| left.1 == right.1) {
             @let text = String::from_iter(run.iter().map(|(token, _)| **token));
