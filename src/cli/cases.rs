@@ -99,7 +99,7 @@ impl Cases {
                 Some(directory) => {
                     files::write(&directory.join(format!("{schedules:06}.jsonl")), &lines)?
                 }
-                None => console.print(lines)?,
+                None => console.print_json(&lines)?,
             }
         }
         let table = coverage.as_ref().map(table).unwrap_or_default();

@@ -1,17 +1,50 @@
 //! The input and output streams of a command.
+//!
+//! All text is escaped here, where it is written, so callers pass users' text as it is. They call `visible` only to keep a
+//! value on one line.
 
-use std::fmt::Display;
+use std::fmt::{self, Display};
+use std::hash::{BuildHasher as _, RandomState};
 use std::io::{self, ErrorKind, IsTerminal, Read, Write};
+use std::panic;
 use std::process::{self, ExitCode};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
 
 use anstream::AutoStream;
+use concord_checker::readable::escape;
 use serde::Serialize;
 
 use crate::exit;
 use crate::signals::on_signal;
 use crate::text::{RED, YELLOW};
+
+/// Stands for ESC in the command's own styles until the text is written. It is random, so that no input can contain it.
+static STYLE_MARKER: LazyLock<String> =
+    LazyLock::new(|| format!("<{:016x}>", RandomState::new().hash_one(())));
+
+/// A style for text that a [`Console`] writes: `{style}` begins it, and `{style:#}` ends it.
+#[derive(Clone, Copy)]
+pub struct Style(pub(crate) anstyle::Style);
+
+impl Display for Style {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&marked(&match f.alternate() {
+            true => self.0.render_reset().to_string(),
+            false => self.0.render().to_string(),
+        }))
+    }
+}
+
+/// Marks the ANSI sequences of a text as the command's own.
+fn marked(ansi: &str) -> String {
+    ansi.replace('\u{1b}', &STYLE_MARKER)
+}
+
+/// Escapes text for a terminal or a CI log, and converts each [`Style`] to its ANSI sequence.
+pub fn printable(text: impl Display) -> String {
+    escape::terminal(&text.to_string(), Some(&STYLE_MARKER))
+}
 
 /// The streams of a command. Output contains ANSI colours, so a stream that must not show them has to strip them, as
 /// `anstream` does.
@@ -39,22 +72,32 @@ pub struct OutputError(#[from] io::Error);
 // Like `internal`, these methods are not part of the public API.
 #[doc(hidden)]
 impl Console<'_> {
-    /// Writes results.
+    /// Writes results for people.
     pub fn print(&mut self, text: impl Display) -> Result<(), OutputError> {
-        self.output.write_all(text.to_string().as_bytes())?;
+        self.print_verbatim(&printable(text))
+    }
+
+    /// Writes serialized JSON.
+    pub fn print_json(&mut self, json: &str) -> Result<(), OutputError> {
+        self.print_verbatim(&escape::json(json))
+    }
+
+    /// Writes results without escaping them. They must contain no text of a user.
+    pub fn print_verbatim(&mut self, text: &str) -> Result<(), OutputError> {
+        self.output.write_all(text.as_bytes())?;
         Ok(self.output.flush()?)
     }
 
     /// Writes a pretty-printed JSON document.
     pub fn print_document(&mut self, document: &impl Serialize) -> anyhow::Result<()> {
         let text = serde_json::to_string_pretty(document)?;
-        Ok(self.print(text + "\n")?)
+        Ok(self.print_json(&(text + "\n"))?)
     }
 
     /// Writes a JSON document on one line.
     pub fn print_line(&mut self, document: &impl Serialize) -> anyhow::Result<()> {
         let text = serde_json::to_string(document)?;
-        Ok(self.print(text + "\n")?)
+        Ok(self.print_json(&(text + "\n"))?)
     }
 
     /// Writes a note to standard error.
@@ -73,13 +116,24 @@ impl Console<'_> {
     }
 
     /// Writes a line to standard error. A failure is ignored: there is nowhere to report it.
-    pub(crate) fn diagnose(&mut self, message: impl Display) {
-        let _ = self.errors.write_all(format!("{message}\n").as_bytes());
+    fn diagnose(&mut self, message: impl Display) {
+        let _ = self
+            .errors
+            .write_all((printable(message) + "\n").as_bytes());
     }
 
-    /// Prints clap's help or error, and returns the exit code.
-    pub(crate) fn usage(&mut self, error: &clap::Error) -> u8 {
+    /// Writes an annotation for GitHub Actions, which is the only workflow command that reaches the log.
+    pub(crate) fn annotate(&mut self, level: &str, title: &str, message: &str) {
+        let data = |text| printable(text).replace('%', "%25").replace('\n', "%0A");
+        let title = data(title).replace(':', "%3A").replace(',', "%2C");
+        let line = format!("::{level} title={title}::{}\n", data(message));
+        let _ = self.errors.write_all(line.as_bytes());
+    }
+
+    /// Prints clap's help or error, and returns the exit code. `is_styled` means that all its ANSI sequences are clap's.
+    pub(crate) fn usage(&mut self, error: &clap::Error, is_styled: bool) -> u8 {
         let text = error.render().ansi().to_string();
+        let text = printable(if is_styled { marked(&text) } else { text });
         let stream = match error.use_stderr() {
             true => &mut self.errors,
             false => &mut self.output,
@@ -108,6 +162,7 @@ impl Console<'_> {
 
 /// Runs `command` on the standard streams of this process.
 pub fn with_process_console(command: impl FnOnce(&mut Console<'_>) -> u8) -> ExitCode {
+    escape_panics();
     let is_terminal = io::stdout().is_terminal();
     let size = terminal_size::terminal_size_of(io::stdout()).filter(|_| is_terminal);
     ExitCode::from(command(&mut Console {
@@ -121,6 +176,20 @@ pub fn with_process_console(command: impl FnOnce(&mut Console<'_>) -> u8) -> Exi
         interrupt: Arc::default(),
         owns_process: true,
     }))
+}
+
+/// Escapes the messages of panics. Those that need no escaping keep the previous hook, and with it their backtrace.
+fn escape_panics() {
+    let previous = panic::take_hook();
+    panic::set_hook(Box::new(move |panic| {
+        let message = panic.to_string();
+        let escaped = printable(&message);
+        if escaped == message {
+            previous(panic);
+        } else {
+            let _ = writeln!(io::stderr(), "{escaped}");
+        }
+    }));
 }
 
 /// A stream that ignores a closed pipe, as in `concord list | head`, so that the command's exit code and files do not

@@ -67,7 +67,10 @@ impl Graph {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         if Path::new(&self.name).is_file() {
             let text = self.sequence(registry, console)?;
-            console.print(text)?;
+            match self.format {
+                Some(GraphFormat::Itf) => console.print_json(&text)?,
+                _ => console.print(text)?,
+            }
             return Ok(exit::HOLDS);
         }
         let (subject, variant) = registry.select_one(&self.name)?;
@@ -98,7 +101,10 @@ impl Graph {
         match self.format.unwrap_or(GraphFormat::Dot) {
             GraphFormat::Itf => bail!("`--format itf` needs a counterexample file, not a model"),
             GraphFormat::Dot => console.print(picture.to_dot(&name))?,
-            GraphFormat::Svg => console.print(svg(picture.to_dot(&name))?)?,
+            GraphFormat::Svg => {
+                let image = svg(picture.to_dot(&name), console)?;
+                console.print(image)?;
+            }
             GraphFormat::Mermaid => console.print(picture.to_mermaid())?,
         }
         Ok(exit::HOLDS)
@@ -140,12 +146,13 @@ impl Graph {
     }
 }
 
-fn svg(dot: String) -> Result<String> {
+fn svg(dot: String, console: &mut Console<'_>) -> Result<String> {
     let mut command = Command::new("dot");
     command
         .arg("-Tsvg")
         .stdin(Stdio::piped())
-        .stdout(Stdio::piped());
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     let mut child = match command.spawn() {
         Ok(child) => child,
         Err(error) if error.kind() == ErrorKind::NotFound => bail!(
@@ -160,6 +167,9 @@ fn svg(dot: String) -> Result<String> {
         .wait_with_output()
         .context("cannot read from Graphviz's `dot`")?;
     let written = writer.join().expect("writing to a pipe does not panic");
+    for line in String::from_utf8_lossy(&output.stderr).lines() {
+        console.note(format_args!("dot: {line}"));
+    }
     if !output.status.success() {
         bail!("Graphviz's `dot` failed: {}", output.status);
     }

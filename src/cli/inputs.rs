@@ -9,6 +9,7 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 use tempfile::NamedTempFile;
 
+use crate::check::junit;
 use crate::options::parse_size;
 use crate::text::grouped;
 use crate::{Console, files};
@@ -110,7 +111,8 @@ fn canonical(file: &Path) -> PathBuf {
     fs::canonicalize(file).unwrap_or_else(|_| file.to_owned())
 }
 
+/// Returns whether an entry of a folder counts as an input. A JUnit report does not: it may be this command's own.
 pub(crate) fn is_visible_file(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default();
-    !name.as_encoded_bytes().starts_with(b".") && path.is_file()
+    !name.as_encoded_bytes().starts_with(b".") && path.is_file() && !junit::is_report(path)
 }

@@ -2,6 +2,9 @@
 //!
 //! Results go to standard output; progress and diagnostics go to standard error.
 
+// Only the console escapes users' text.
+#![warn(clippy::print_stdout, clippy::print_stderr)]
+
 mod cases;
 mod check;
 mod command;
@@ -37,11 +40,11 @@ pub mod internal {
     pub use crate::check::prove::Prove;
     pub use crate::check::{Bar, Check, Resume, verdict};
     pub use crate::command::Inspect;
-    pub use crate::console::with_process_console;
+    pub use crate::console::{printable, with_process_console};
     pub use crate::http::{Reply, Server};
     pub use crate::list::List;
     pub use crate::options::{Format, cores, limit_replay_memory, parse_seconds, parse_size};
-    pub use crate::program::{EXIT_CODES, execute, renamed};
+    pub use crate::program::{EXIT_CODES, execute, refuse, renamed};
     pub use crate::registry::{Registry, Which};
     pub use crate::report::{Page, check_quick};
     pub use crate::signals::on_signal;

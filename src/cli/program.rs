@@ -3,13 +3,15 @@
 use std::env::consts::EXE_SUFFIX;
 use std::ffi::OsString;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use clap::builder::Styles;
 use clap::{Command, FromArgMatches};
 use concord_checker::check::Named;
 use concord_checker::checker::SearchError;
 use concord_checker::registry::System;
 
+use crate::check::{junit, resume};
 use crate::console::OutputError;
 use crate::registry::{Registry, check_names};
 use crate::{Console, exit};
@@ -51,28 +53,102 @@ pub fn execute<C: FromArgMatches>(
         proofs: Vec::new(),
         is_proving: false,
     };
-    let matches = renamed(parser, program).try_get_matches_from(&arguments);
-    let command = match matches.and_then(|mut matches| C::from_arg_matches_mut(&mut matches)) {
-        Ok(command) => command,
-        Err(error) => return console.usage(&error),
+    let (command, junit) = match parse(renamed(parser, program), &arguments, console) {
+        Ok(parsed) => parsed,
+        Err(code) => return code,
     };
+    if let Some(file) = &junit {
+        junit::begin_unchecked(file);
+    }
     // After a panic, only the streams are used, to report it.
     let result = catch_unwind(AssertUnwindSafe(|| {
         check_names(registry.named.iter().map(|model| model as _))?;
         dispatch(command, &registry, console)
     }));
     let (code, message) = match result.map_err(|panic| SearchError::of_panic(&*panic)) {
-        Ok(Ok(code)) => return code,
-        Ok(Err(error)) if error.is::<OutputError>() => (exit::INTERNAL, format!("{error:#}")),
-        Ok(Err(error)) => (exit::USAGE, format!("{error:#}")),
-        Err(Some(mistake)) => (exit::USAGE, mistake.to_string()),
+        Ok(Ok(code)) => (code, None),
+        Ok(Err(error)) if error.is::<OutputError>() => (exit::INTERNAL, Some(format!("{error:#}"))),
+        Ok(Err(error)) => (exit::USAGE, Some(format!("{error:#}"))),
+        Err(Some(mistake)) => (exit::USAGE, Some(mistake.to_string())),
         Err(None) => (
             exit::INTERNAL,
-            format!("{program} itself failed, the panic is above; please report it"),
+            Some(format!(
+                "{program} itself failed, the panic is above; please report it"
+            )),
         ),
     };
-    console.error(message);
+    if let Some(message) = &message {
+        console.error(message);
+    }
+    if let Some(file) = &junit {
+        junit::finish(file, code, message.as_deref());
+    }
     code
+}
+
+/// Returns the subcommand and its JUnit file. Otherwise prints the help or the error, and returns the exit code.
+fn parse<C: FromArgMatches>(
+    mut parser: Command,
+    arguments: &[OsString],
+    console: &mut Console<'_>,
+) -> Result<(C, Option<PathBuf>), u8> {
+    // Errors quote arguments, whose ANSI sequences could not be told from those of clap.
+    let is_styled = !arguments
+        .iter()
+        .any(|it| it.as_encoded_bytes().contains(&0x1b));
+    if !is_styled {
+        parser = parser.styles(Styles::plain());
+    }
+    let parsed = parser
+        .try_get_matches_from(arguments)
+        .and_then(|mut matches| {
+            let junit = match matches.subcommand() {
+                Some(("resume", resumed)) => resumed
+                    .get_one::<PathBuf>("directory")
+                    .and_then(|it| resume::junit_file(it)),
+                _ => junit_argument(arguments),
+            };
+            Ok((C::from_arg_matches_mut(&mut matches)?, junit))
+        });
+    parsed.map_err(|error| {
+        if let Some(file) = junit_argument(arguments).filter(|_| error.use_stderr()) {
+            let message = error.to_string();
+            junit::finish(
+                &file,
+                exit::USAGE,
+                Some(message.trim_start_matches("error: ")),
+            );
+        }
+        console.usage(&error, is_styled)
+    })
+}
+
+/// Reports why a command line cannot run, without parsing it, and returns the exit code.
+pub fn refuse(arguments: &[OsString], message: &str, console: &mut Console<'_>) -> u8 {
+    console.error(message);
+    if let Some(file) = junit_argument(arguments) {
+        junit::finish(&file, exit::USAGE, Some(message));
+    }
+    exit::USAGE
+}
+
+/// Returns the value of `--junit`. clap would not, if it rejects another argument.
+fn junit_argument(arguments: &[OsString]) -> Option<PathBuf> {
+    let mut words = arguments.iter().take_while(|word| *word != "--");
+    while let Some(word) = words.next() {
+        if word == "--junit" {
+            let is_flag =
+                |word: &OsString| word.len() > 1 && word.as_encoded_bytes().starts_with(b"-");
+            return words
+                .next()
+                .filter(|word| !is_flag(word))
+                .map(PathBuf::from);
+        }
+        if let Some(file) = word.to_str().and_then(|word| word.strip_prefix("--junit=")) {
+            return Some(file.into());
+        }
+    }
+    None
 }
 
 /// Replaces `concord` with `program` in the usage and the examples. Format names such as `concord.check/1` are kept.

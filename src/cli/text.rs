@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use anstyle::{AnsiColor, Style};
+use anstyle::AnsiColor;
 use concord_checker::checker::{
     self, Assurance, Bounds, Counterexample, Explanation, Line, Run, States,
 };
@@ -12,17 +12,19 @@ use concord_checker::readable::visible;
 use concord_checker::registry::{Origin, Status, Variant};
 use serde_json::Value;
 
+use crate::console::Style;
 use crate::options::StateFilter;
 
 /// The style of names and headings.
-pub const BOLD: Style = Style::new().bold();
-pub(crate) const DIM: Style = Style::new().dimmed();
+pub const BOLD: Style = Style(anstyle::Style::new().bold());
+pub(crate) const DIM: Style = Style(anstyle::Style::new().dimmed());
+const PLAIN: Style = Style(anstyle::Style::new());
 /// The style of successful results.
-pub const GREEN: Style = AnsiColor::Green.on_default().bold();
+pub const GREEN: Style = Style(AnsiColor::Green.on_default().bold());
 /// The style of failures.
-pub const RED: Style = AnsiColor::Red.on_default().bold();
+pub const RED: Style = Style(AnsiColor::Red.on_default().bold());
 /// The style of notes and inconclusive results.
-pub const YELLOW: Style = AnsiColor::Yellow.on_default().bold();
+pub const YELLOW: Style = Style(AnsiColor::Yellow.on_default().bold());
 
 /// The width of tables and bounds when output is not a terminal.
 pub(crate) const WIDTH: usize = 80;
@@ -195,15 +197,15 @@ pub(crate) fn explained(
         // Some invariants have their name as their id.
         let id = id.as_ref().filter(|id| **id != found.property);
         let id = id.map(|id| format!("{id}: ")).unwrap_or_default();
-        push(&format!("  {id}{}", visible(statement)), 2, Style::new());
+        push(&format!("  {id}{}", visible(statement)), 2, PLAIN);
     }
     let selected = explanation.map(|it| layout.filter.apply(it));
     for line in checker::tell_path(found, selected.as_ref(), layout.states, violates) {
         let (indent, style) = match &line {
-            Line::Step { violates: None, .. } => (7, Style::new()),
+            Line::Step { violates: None, .. } => (7, PLAIN),
             Line::Step { .. } | Line::Then(_) => (7, RED),
             Line::State(_) => (13, DIM),
-            _ => (8, Style::new()),
+            _ => (8, PLAIN),
         };
         push(&line.to_string(), indent, style);
     }

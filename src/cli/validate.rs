@@ -96,7 +96,7 @@ impl Validate {
         let (program, name) = (&registry.program, model(&[], console)?.name());
         let mut inputs = Inputs::new(&self.inputs, &[&self.mapping, &self.html, &self.junit]);
         let logs = self.runs(console, &mut inputs)?;
-        self.junit.as_deref().map(files::create).transpose()?;
+        self.junit.as_deref().map(junit::begin).transpose()?;
         if let Some(directory) = &self.out {
             saved::create(directory)?;
         }

@@ -24,7 +24,7 @@ impl Completions {
         let name = command.get_bin_name().unwrap_or_default().to_owned();
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut command, name, &mut script);
-        console.print(String::from_utf8(script)?)?;
+        console.print_verbatim(&String::from_utf8(script)?)?;
         Ok(exit::HOLDS)
     }
 }
@@ -49,7 +49,7 @@ impl Man {
         };
         let mut page = Vec::new();
         clap_mangen::Man::new(described).render(&mut page)?;
-        console.print(String::from_utf8(page)?)?;
+        console.print_verbatim(&String::from_utf8(page)?)?;
         Ok(exit::HOLDS)
     }
 }

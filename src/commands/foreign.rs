@@ -8,7 +8,6 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use clap::builder::ArgPredicate;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
-use concord_checker::readable::visible_lines;
 use concord_cli::internal::{Registry, parse_seconds};
 use concord_cli::{Console, exit};
 use concord_foreign::{Error, ForeignNode, Scenario};
@@ -89,7 +88,7 @@ impl NodeArgs {
                 Ok(exit::INTERRUPTED)
             }
             Ok(code) if shows_stderr && !stderr.trim().is_empty() => {
-                let stderr = visible_lines(stderr.trim_end());
+                let stderr = stderr.trim_end();
                 console.note(format_args!(
                     "the node's standard error ends with:\n{stderr}"
                 ));

@@ -1,5 +1,8 @@
 //! The `concord` command: the subcommands of `concord-cli`, `--node`, and the subcommands of the built-in systems.
 
+// Only the console escapes users' text.
+#![warn(clippy::print_stdout, clippy::print_stderr)]
+
 mod completions;
 mod dependency;
 mod foreign;
@@ -23,10 +26,10 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches, Parser};
 use concord_checker::registry::System;
+use concord_cli::Console;
 use concord_cli::internal::{
-    Check, EXIT_CODES, Inspect, Registry, Resume, execute, renamed, with_process_console,
+    Check, EXIT_CODES, Inspect, Registry, Resume, execute, refuse, renamed, with_process_console,
 };
-use concord_cli::{Console, exit};
 
 use foreign::NodeArgs;
 #[cfg(not(feature = "systems"))]
@@ -116,11 +119,11 @@ fn run_collected(systems: &'static [System], args: Vec<OsString>, console: &mut 
     if let Some(name) = words.find(|word| !matches!(*word, "help" | "man"))
         && let Some(feature) = missing_feature(name)
     {
-        console.error(format_args!(
+        let message = format!(
             "`{name}` needs the Cargo feature `{feature}`, which this build lacks; \
              install concord without --no-default-features"
-        ));
-        return exit::USAGE;
+        );
+        return refuse(&args, &message, console);
     }
     execute(parser(), systems, vec![], args, console, invoke)
 }

@@ -7,7 +7,7 @@ use std::io::Write as _;
 
 use anyhow::{Context, Result};
 use concord_checker::checker::{self, Judgement, Report, Sequence, States};
-use concord_checker::readable::{cut, visible_lines};
+use concord_checker::readable::{cut, visible, visible_lines};
 
 use super::failures::{stop_reason, unexpected, why, with_verdict};
 use super::{Check, Finished, summary, table};
@@ -91,8 +91,7 @@ fn annotate_runs(
     message: impl Fn(&Finished) -> String,
 ) {
     let mut annotate = |title: String, text: String| {
-        let (title, text) = (property(&title), data(&cut(text, MAX_MESSAGE)));
-        console.diagnose(format_args!("::{level} title={title}::{text}"));
+        console.annotate(level, &title, &cut(text, MAX_MESSAGE));
     };
     let (shown, rest) = match runs.len() > MAX_ANNOTATIONS {
         true => runs.split_at(MAX_ANNOTATIONS - 1),
@@ -110,17 +109,6 @@ fn annotate_runs(
 fn title(done: &Finished) -> String {
     let run = &done.outcome.run;
     format!("{} {}", table::verdict(run).0, run.name())
-}
-
-/// Escapes the message of a workflow command.
-fn data(text: &str) -> String {
-    let text = text.replace('%', "%25").replace('\r', "%0D");
-    text.replace('\n', "%0A")
-}
-
-/// Escapes a property value of a workflow command.
-fn property(text: &str) -> String {
-    data(text).replace(':', "%3A").replace(',', "%2C")
 }
 
 /// The summary of a check, in blocks of Markdown that can be left out.
@@ -149,7 +137,7 @@ impl Summary {
         report: &Report,
     ) -> Result<Self, fmt::Error> {
         let (word, _, details) = summary::verdict_of(report, done.len());
-        let mut verdict = format!("## {}: {word}\n\n{details}\n\n", check.program);
+        let mut verdict = format!("## {}: {word}\n\n{details}\n\n", escaped(&check.program));
         if let Some(line) = summary::restrictions(done) {
             writeln!(verdict, "{}\n", escaped(&cut(line, MAX_MESSAGE)))?;
         }
@@ -162,7 +150,7 @@ impl Summary {
             writeln!(
                 table,
                 "| {} | {} | {} | {} | {} |",
-                runs[0].outcome.run.system,
+                escaped(&runs[0].outcome.run.system),
                 number(Judgement::Pass),
                 number(Judgement::Fail),
                 number(Judgement::Inconclusive),
@@ -230,20 +218,16 @@ impl Failure {
     fn new(check: &Check, done: &Finished, with_details: bool) -> Result<Self, fmt::Error> {
         let mut failure = Failure::default();
         let (causes, [diagram, steps]) = (&mut failure.causes, &mut failure.details);
-        writeln!(causes, "\n### {}\n", title(done))?;
+        writeln!(causes, "\n### {}\n", escaped(&title(done)))?;
         for why in why(done) {
             writeln!(causes, "- {}", escaped(&cut(why, MAX_MESSAGE)))?;
         }
         let found = unexpected(done).into_iter().next();
         let explanation = found.and_then(|found| done.explanations.get(&found.property));
         if let Some(cause) = explanation.map(|it| &it.cause).filter(|it| !it.is_empty()) {
-            writeln!(
-                causes,
-                "\n{}",
-                escaped(&cut(visible_lines(cause), MAX_MESSAGE))
-            )?;
+            writeln!(causes, "\n{}", escaped(&cut(cause.clone(), MAX_MESSAGE)))?;
         }
-        writeln!(causes, "\n`{}`", check.command(&done.outcome.run))?;
+        writeln!(causes, "\n{}", code_span(&check.command(&done.outcome.run)))?;
         failure.has_counterexample = found.is_some();
         let Some(found) = found.filter(|_| with_details) else {
             return Ok(failure);
@@ -255,25 +239,41 @@ impl Failure {
             let drawn = Sequence::of(found, explanation).to_mermaid();
             writeln!(diagram, "\n```mermaid\n{drawn}```")?;
         }
-        writeln!(steps, "\n````text")?;
+        let mut lines = String::new();
         for line in checker::tell(found, explanation, States::Changes) {
-            writeln!(steps, "{}", line.to_string().replace("````", "'```"))?;
+            writeln!(lines, "{}", visible_lines(&line.to_string()))?;
         }
-        writeln!(steps, "````")?;
+        let fence = delimiter(&lines, 4);
+        writeln!(steps, "\n{fence}text\n{lines}{fence}")?;
         Ok(failure)
     }
 }
 
-/// Escapes Markdown syntax.
+/// Escapes text for Markdown. The result is one line, so that it stays in its heading, list item or cell.
 fn escaped(text: &str) -> String {
     let mut escaped = String::new();
-    for char in text.chars() {
-        if "\\`*_{}[]<>#|~!&".contains(char) {
-            escaped.push('\\');
+    for char in visible_lines(text).chars() {
+        match char {
+            '\n' => escaped += "<br>",
+            _ if "\\`*_{}[]<>#|~!&$".contains(char) => escaped.extend(['\\', char]),
+            _ => escaped.push(char),
         }
-        escaped.push(char);
     }
     escaped
+}
+
+/// Returns text as inline code.
+fn code_span(text: &str) -> String {
+    let delimiter = delimiter(text, 1);
+    // Markdown drops these spaces, which keep a backtick of the text apart from the delimiter.
+    let space = if text.contains('`') { " " } else { "" };
+    format!("{delimiter}{space}{}{space}{delimiter}", visible(text))
+}
+
+/// Returns at least `min` backticks, and more than `code` has in a row.
+fn delimiter(code: &str, min: usize) -> String {
+    let longest = code.split(|char| char != '`').map(str::len).max();
+    "`".repeat(min.max(longest.unwrap_or(0) + 1))
 }
 
 #[cfg(test)]

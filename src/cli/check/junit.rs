@@ -1,17 +1,31 @@
 //! JUnit reports: a suite for each model, and a case for each run, log or history.
+//!
+//! A command [begins](begin) with a report that says that it did not finish, which remains if the process is killed. Its
+//! results replace that report, and [`finish`] adds the error with which it ends.
 
+use std::cell::Cell;
+use std::fs::File;
+use std::io::Read as _;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
 use concord_checker::checker::{self, Judgement, States};
 use concord_checker::readable::visible_lines;
-use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
+use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite, XmlString};
 
 use super::failures::{stop_reason, unexpected, why};
 use super::{Check, Finished};
 use crate::text::caveats;
 use crate::{exit, files};
+
+/// The name of the suite and the case that stand for the command itself.
+const COMMAND: &str = "command";
+
+thread_local! {
+    /// The results that the command of this thread has saved, for [`finish`].
+    static RESULTS: Cell<Option<Report>> = const { Cell::new(None) };
+}
 
 /// The result of checking a log or a history.
 pub(crate) struct FileCase {
@@ -25,16 +39,16 @@ pub(crate) struct FileCase {
 
 /// Writes the report on all runs.
 pub(super) fn write(file: &Path, check: &Check, done: &[Finished], seconds: f64) -> Result<()> {
-    let mut report = quick_junit::Report::new(format!("{} {}", check.program, check.subcommand()));
+    let mut report = Report::new(xml(&format!("{} {}", check.program, check.subcommand())));
     report.set_time(Duration::from_secs_f64(seconds));
     for runs in done.chunk_by(|a, b| a.outcome.run.model == b.outcome.run.model) {
-        let mut suite = TestSuite::new(&runs[0].outcome.run.model);
+        let mut suite = TestSuite::new(xml(&runs[0].outcome.run.model));
         let seconds = runs.iter().map(|done| done.outcome.run.seconds).sum();
         suite.set_time(Duration::from_secs_f64(seconds));
         suite.add_test_cases(runs.iter().map(|done| case(check, done)));
         report.add_test_suite(suite);
     }
-    save(file, &report)
+    save(file, report)
 }
 
 /// Writes the report of `command` on files that were checked against one model.
@@ -45,7 +59,7 @@ pub(crate) fn write_files(
     cases: &[FileCase],
 ) -> Result<()> {
     let time = cases.iter().map(|case| case.time).sum();
-    let mut suite = TestSuite::new(model);
+    let mut suite = TestSuite::new(xml(model));
     suite.set_time(time);
     for case in cases {
         let verdict = case.text.lines().next().unwrap_or_default();
@@ -57,26 +71,108 @@ pub(crate) fn write_files(
         if case.code == exit::USAGE {
             status.set_type("unusable");
         }
-        let mut test = TestCase::new(&case.name, status);
-        test.set_classname(model).set_time(case.time);
+        let mut test = TestCase::new(xml(&case.name), status);
+        test.set_classname(xml(model)).set_time(case.time);
         // The report of a pass says what was left unchecked.
         if case.code == exit::HOLDS {
-            test.set_system_out(&case.text);
+            test.set_system_out(xml(&case.text));
         }
         suite.add_test_case(test);
     }
-    let mut report = quick_junit::Report::new(command);
+    let mut report = Report::new(xml(command));
     report.set_time(time).add_test_suite(suite);
-    save(file, &report)
+    save(file, report)
 }
 
-/// Writes a report. XML forbids two noncharacters even as references, and `quick_junit` lets them through.
-fn save(file: &Path, report: &quick_junit::Report) -> Result<()> {
-    let xml = report.to_string()?;
-    let xml = xml
-        .replace('\u{fffe}', "\\u{fffe}")
-        .replace('\u{ffff}', "\\u{ffff}");
-    files::write(file, &xml)
+fn save(file: &Path, report: Report) -> Result<()> {
+    files::write(file, &report.to_string()?)?;
+    RESULTS.set(Some(report));
+    Ok(())
+}
+
+/// Writes the report of a command that did not finish. Fails if the file cannot be written, so that a bad path fails before
+/// the search.
+pub(crate) fn begin(file: &Path) -> Result<()> {
+    // A pipe would keep this report in front of the final one.
+    if is_stream(file) {
+        return Ok(());
+    }
+    let why = "the command did not finish";
+    write_error(file, Report::new(COMMAND), "unfinished", why)
+}
+
+/// Like [`begin`], before the command has checked that the file is not one of its inputs.
+pub(crate) fn begin_unchecked(file: &Path) {
+    RESULTS.take();
+    if is_replaceable(file) {
+        // The command may yet create the file's directory, and reports a bad path itself.
+        let _ = begin(file);
+    }
+}
+
+/// Makes sure that the report of a command that ended with this exit code and this error does not look like a success.
+pub(crate) fn finish(file: &Path, code: u8, error: Option<&str>) {
+    let results = RESULTS.take();
+    let shows_failure = results
+        .as_ref()
+        .is_some_and(|it| it.failures + it.errors > 0);
+    let (kind, why) = match (code, error) {
+        (exit::INTERNAL, Some(error)) => ("internal", error),
+        (_, Some(error)) => ("unusable", error),
+        (exit::INTERRUPTED, _) => ("interrupted", "the command was interrupted"),
+        _ if code == exit::HOLDS || shows_failure => return,
+        _ => ("unfinished", "the command did not finish"),
+    };
+    let can_write = match is_stream(file) {
+        true => results.is_none(),
+        false => is_replaceable(file),
+    };
+    if can_write {
+        let report = results.unwrap_or_else(|| Report::new(COMMAND));
+        // The exit code already reports a failure, which may be this very file.
+        let _ = write_error(file, report, kind, why);
+    }
+}
+
+/// Writes a report with a further suite, whose only case is an error of the command itself.
+fn write_error(file: &Path, mut report: Report, kind: &str, why: &str) -> Result<()> {
+    let mut status = failed(
+        NonSuccessKind::Error,
+        why.lines().next().unwrap_or_default(),
+        why,
+    );
+    status.set_type(kind);
+    let mut case = TestCase::new(COMMAND, status);
+    case.set_classname(COMMAND);
+    let mut suite = TestSuite::new(COMMAND);
+    suite.add_test_case(case);
+    report.add_test_suite(suite);
+    files::write(file, &report.to_string()?)
+}
+
+fn is_stream(file: &Path) -> bool {
+    file.metadata()
+        .is_ok_and(|it| !it.is_file() && !it.is_dir())
+}
+
+/// Returns whether a file cannot be an input. In `history --junit h.edn`, the flag lacks its value and takes the history.
+fn is_replaceable(file: &Path) -> bool {
+    let has_content = file.metadata().is_ok_and(|it| it.len() > 0);
+    !has_content || file.extension().is_some_and(|it| it == "xml") || is_report(file)
+}
+
+/// Returns whether a regular file begins as a JUnit report does.
+pub(crate) fn is_report(file: &Path) -> bool {
+    let mut start = [0; 64];
+    let read = File::open(file).and_then(|mut file| file.read_exact(&mut start));
+    read.is_ok()
+        && start.starts_with(b"<?xml")
+        && String::from_utf8_lossy(&start).contains("<testsuite")
+}
+
+/// Escapes a name or a text. `quick_junit` would drop control characters, and keep the noncharacters that XML forbids.
+fn xml(text: &str) -> XmlString {
+    visible_lines(text).into()
 }
 
 fn case(check: &Check, done: &Finished) -> TestCase {
@@ -89,7 +185,7 @@ fn case(check: &Check, done: &Finished) -> TestCase {
                 let explanation = done.explanations.get(&found.property);
                 let lines = checker::tell(found, explanation, States::Changes);
                 let lines: String = lines.iter().map(|line| format!("{line}\n")).collect();
-                let cause = explanation.map_or_else(String::new, |it| visible_lines(&it.cause));
+                let cause = explanation.map_or("", |it| &it.cause);
                 let heading = format!("{}: {cause}", found.property);
                 format!("{}\n{lines}", heading.trim_end())
             });
@@ -104,12 +200,12 @@ fn case(check: &Check, done: &Finished) -> TestCase {
             &reproduce(),
         ),
     };
-    let mut case = TestCase::new(&run.variant, status);
-    case.set_classname(&run.model);
+    let mut case = TestCase::new(xml(&run.variant), status);
+    case.set_classname(xml(&run.model));
     case.set_time(Duration::from_secs_f64(run.seconds));
     let caveats = caveats(run, done.assurance.as_ref());
     if !caveats.is_empty() {
-        case.set_system_out(caveats.join("\n"));
+        case.set_system_out(xml(&caveats.join("\n")));
     }
     case
 }
@@ -122,7 +218,7 @@ fn failed(kind: NonSuccessKind, why: &str, description: &str) -> TestCaseStatus 
     };
     let mut status = TestCaseStatus::non_success(kind);
     status.set_type(ty);
-    status.set_message(why);
-    status.set_description(description);
+    status.set_message(xml(why));
+    status.set_description(xml(description));
     status
 }

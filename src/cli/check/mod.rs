@@ -10,7 +10,7 @@ mod github;
 pub(crate) mod junit;
 #[cfg(feature = "prove")]
 pub(crate) mod prove;
-mod resume;
+pub(crate) mod resume;
 mod runner;
 pub(crate) mod saved;
 pub(crate) mod summary;
@@ -38,7 +38,7 @@ use crate::options::{
 };
 use crate::registry::{Registry, Selected, Which, open, set_options};
 use crate::text::{counted, shell_word};
-use crate::{Console, exit, files};
+use crate::{Console, exit};
 
 pub(crate) use backend::Backend;
 pub use bar::Bar;
@@ -347,7 +347,7 @@ impl Check {
             saved::create(directory)?;
         }
         if let Some(file) = &self.junit {
-            files::create(file)?;
+            junit::begin(file)?;
         }
         console.catch_signals()?;
         let backend = match Backend::of(&self, console) {
@@ -367,6 +367,9 @@ impl Check {
             }
             Err(error) => {
                 // The error of one model does not hide the violations of earlier ones.
+                if let Some(file) = self.junit.as_ref().filter(|_| !done.is_empty()) {
+                    junit::write(file, &self, &done, started.elapsed().as_secs_f64())?;
+                }
                 done.retain(|done| done.outcome.run.judgement() == Judgement::Fail);
                 if self.format == Format::Human && !self.quiet {
                     let rerun = registry.rerun_command();

@@ -84,6 +84,11 @@ impl Resume {
     }
 }
 
+/// Returns the JUnit file of the check in a checkpoint.
+pub(crate) fn junit_file(directory: &Path) -> Option<PathBuf> {
+    read(directory).ok()??.junit
+}
+
 /// Stores the arguments of a check in its checkpoint. Fails if the checkpoint belongs to a different check.
 pub(super) fn prepare(directory: &Path, check: &Check) -> Result<()> {
     if let Some(earlier) = read(directory)? {

@@ -19,6 +19,7 @@ use super::backend::Backend;
 use super::bar::Bar;
 use super::saved::{self, Out};
 use crate::Console;
+use crate::console::printable;
 use crate::registry::Selected;
 
 /// The state limit of each run in the first round under a time limit, so that small models finish before large ones.
@@ -241,8 +242,11 @@ impl<'a> Runner<'a> {
         let subject = &selected.subject;
         let variant_name = variant.map(|variant| format!("@{variant}"));
         let name = format!("{}{}", subject.name(), variant_name.unwrap_or_default());
-        bar.0
-            .set_prefix(format!("[{}/{}] {name}", at + 1, self.runs.len()));
+        bar.0.set_prefix(printable(format_args!(
+            "[{}/{}] {name}",
+            at + 1,
+            self.runs.len()
+        )));
         let watcher = Watcher {
             name,
             bar,

@@ -6,6 +6,7 @@ use concord_checker::checker::{Assurance, Comparison, Judgement, Report, Run};
 
 use super::Finished;
 use super::table::verdict;
+use crate::console::Style;
 use crate::registry::Selected;
 use crate::text::{self, BOLD, DIM, GREEN, RED, YELLOW, counted};
 
@@ -85,7 +86,7 @@ fn words(numbers: &BTreeMap<&str, usize>) -> String {
 }
 
 /// Returns the overall verdict, its colour, and the counts of runs out of `all`.
-pub(super) fn verdict_of(report: &Report, all: usize) -> (&'static str, anstyle::Style, String) {
+pub(super) fn verdict_of(report: &Report, all: usize) -> (&'static str, Style, String) {
     let (word, style) = match report.verdict {
         Judgement::Pass => ("PASS", GREEN),
         Judgement::Fail => ("FAIL", RED),

@@ -4,11 +4,12 @@ use concord_checker::checker::{
     Bounds, CORRECT, Judgement, PropertyVerdict, Run, Strategy, Verdict,
 };
 
+use crate::console::Style;
 use crate::registry::Selected;
 use crate::text::{self, BOLD, DIM, GREEN, RED, WIDTH, YELLOW, counted, grouped};
 
 /// Returns the word for a run's verdict, and its colour.
-pub fn verdict(run: &Run) -> (&'static str, anstyle::Style) {
+pub fn verdict(run: &Run) -> (&'static str, Style) {
     let is_violated = |property: &PropertyVerdict| property.verdict == Verdict::Violated;
     match (run.judgement(), run.is_correct()) {
         (Judgement::Pass, true) if run.is_by(Strategy::Induction) => ("proved", GREEN),

@@ -195,36 +195,36 @@ impl NodeArguments {
 /// Logs an event to standard error. Exits the process if the node cannot write its files.
 fn tell(event: &Event<'_>, health: &Health) {
     match event {
-        Event::Incoming { from, error } => eprintln!("note: connection from {from}: {error}"),
-        Event::Accept(error) => eprintln!("note: cannot accept connections: {error}"),
-        Event::Lost { peer, error } => eprintln!("note: peer {peer}: {error}"),
-        Event::Reached { peer } => eprintln!("note: peer {peer} is reached again"),
-        Event::Late { peer } => eprintln!(
+        Event::Incoming { from, error } => diagnose!("note: connection from {from}: {error}"),
+        Event::Accept(error) => diagnose!("note: cannot accept connections: {error}"),
+        Event::Lost { peer, error } => diagnose!("note: peer {peer}: {error}"),
+        Event::Reached { peer } => diagnose!("note: peer {peer} is reached again"),
+        Event::Late { peer } => diagnose!(
             "warning: more than 64 MiB of messages wait for peer {peer}: it will be sent this node's state \
              instead, once it is reached"
         ),
-        Event::Unnamed => eprintln!(
+        Event::Unnamed => diagnose!(
             "warning: the certificate names no member of the group, so any certificate under the same root \
              can impersonate this node"
         ),
-        Event::Behind => eprintln!(
+        Event::Behind => diagnose!(
             "note: the directory was lost, damaged, restored or cloned; fetching the missing messages"
         ),
-        Event::CaughtUp { .. } => eprintln!("note: recovered the missing messages from a peer"),
+        Event::CaughtUp { .. } => diagnose!("note: recovered the missing messages from a peer"),
         Event::Incompatible { peer, reason } => {
-            eprintln!("warning: peer {peer} gets no messages until it is upgraded: {reason}");
+            diagnose!("warning: peer {peer} gets no messages until it is upgraded: {reason}");
         }
         Event::Store(event) => health.note(event),
-        Event::Unrepairable { messages } => eprintln!(
+        Event::Unrepairable { messages } => diagnose!(
             "warning: the directory was damaged: at least {messages} messages are lost or depend on lost \
              ones, and no peer has them; restart with --accept-loss to continue without them"
         ),
-        Event::Refused { peer, error } => eprintln!("warning: peer {peer}: {error}"),
+        Event::Refused { peer, error } => diagnose!("warning: peer {peer}: {error}"),
         Event::Duplicate { peer } => {
-            eprintln!("warning: two live processes use the name of peer {peer}");
+            diagnose!("warning: two live processes use the name of peer {peer}");
         }
         Event::Failed(error) => health.fail(error),
-        other => eprintln!("note: {other:?}"),
+        other => diagnose!("note: {other:?}"),
     }
 }
 

@@ -79,9 +79,9 @@ impl Health {
     pub(super) fn note(&self, event: &Event<'_>) {
         if matches!(event, Event::Repaired) {
             self.repairs.fetch_add(1, SeqCst);
-            eprintln!("note: {event}");
+            diagnose!("note: {event}");
         } else {
-            eprintln!("warning: {event}");
+            diagnose!("warning: {event}");
         }
         if matches!(event, Event::Found(_) | Event::Stopped(_)) {
             self.damages.fetch_add(1, SeqCst);
@@ -103,7 +103,7 @@ impl Health {
 
     /// Reports a fatal error, and exits if the node owns the process.
     pub(super) fn abort(&self, error: &dyn Display) {
-        eprintln!("error: {error}");
+        diagnose!("error: {error}");
         if self.owns_process {
             process::exit(exit::INTERNAL.into());
         }

@@ -1,5 +1,12 @@
 //! Subcommands that run a node of a system as a process, or check its store.
 
+/// Like `eprintln`, for threads without the console: escapes the line, which may quote a peer.
+macro_rules! diagnose {
+    ($($format:tt)*) => {
+        $crate::commands::nodes::write_diagnostic(format_args!($($format)*))
+    };
+}
+
 mod causal;
 mod counter;
 mod health;
@@ -9,10 +16,13 @@ mod serving;
 mod supervisor;
 mod verify;
 
+use std::fmt;
+use std::io::{self, Write as _};
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use concord_cli::Console;
+use concord_cli::internal::printable;
 
 use crate::adapters::peers::{Identity, IdentityError};
 
@@ -62,4 +72,9 @@ impl Certificates {
             _ => Ok(None),
         }
     }
+}
+
+/// Writes a line to standard error. A failure is ignored: there is nowhere to report it.
+fn write_diagnostic(message: fmt::Arguments<'_>) {
+    let _ = io::stderr().write_all((printable(message) + "\n").as_bytes());
 }

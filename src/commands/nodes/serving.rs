@@ -209,7 +209,7 @@ fn answer_requests<H: Handler>(
                 console.warning(warning);
             }
         }
-        console.print(String::from_utf8_lossy(&group.responses))?;
+        console.print_json(&String::from_utf8_lossy(&group.responses))?;
         if let Some(failure) = group.fatal {
             console.error(failure.message);
             return Ok(exit::INTERNAL);

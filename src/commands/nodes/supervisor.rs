@@ -97,7 +97,7 @@ impl<H: Send + 'static> Supervisor<H> {
         *lock(&self.gather) = None;
         if let Err(error) = shut_down() {
             self.health.count_failed_commit();
-            eprintln!("warning: writes that were not yet durable may be lost: {error}");
+            diagnose!("warning: writes that were not yet durable may be lost: {error}");
         }
         *handler = None;
         self.health.clear_stopped();
@@ -110,7 +110,7 @@ impl<H: Send + 'static> Supervisor<H> {
             "found damage more than {MAX_RESTARTS} times in a minute; check the disk"
         );
         let running = (starter.start)()?;
-        eprintln!("note: opened the store again");
+        diagnose!("note: opened the store again");
         *handler = Some(running.handler);
         *shutdown = Some(running.shutdown);
         *lock(&self.gather) = Some(running.gather);

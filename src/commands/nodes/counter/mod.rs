@@ -221,23 +221,23 @@ fn tell(event: &Event<'_>, health: &Health) {
     use peers::Event::{Accept, Incoming, Lost, Reached, Refused};
     match event {
         Event::Peers(Incoming { from, error }) => {
-            eprintln!("note: connection from {from}: {error}");
+            diagnose!("note: connection from {from}: {error}");
         }
-        Event::Peers(Accept(error)) => eprintln!("note: cannot accept connections: {error}"),
-        Event::Peers(Lost { peer, error }) => eprintln!("note: peer {peer}: {error}"),
-        Event::Peers(Reached { peer }) => eprintln!("note: peer {peer} is reached"),
-        Event::Peers(Refused { peer, error }) => eprintln!("warning: {peer}: {error}"),
-        Event::DuplicateName(name) => eprintln!(
+        Event::Peers(Accept(error)) => diagnose!("note: cannot accept connections: {error}"),
+        Event::Peers(Lost { peer, error }) => diagnose!("note: peer {peer}: {error}"),
+        Event::Peers(Reached { peer }) => diagnose!("note: peer {peer} is reached"),
+        Event::Peers(Refused { peer, error }) => diagnose!("warning: {peer}: {error}"),
+        Event::DuplicateName(name) => diagnose!(
             "warning: two live processes are called {name:?}, and the counts of both are merged; give each node its own \
              name, and keep deployments apart with --cluster"
         ),
-        Event::NewGeneration => eprintln!(
+        Event::NewGeneration => diagnose!(
             "note: starting a new generation: the store is a copy, or was not closed gracefully with --resume since this \
              machine started, or /dev/shm is not a memory file system separate from the store"
         ),
         Event::Store(event) => health.note(event),
         Event::Failed(error) => health.fail(error),
-        other => eprintln!("note: {other:?}"),
+        other => diagnose!("note: {other:?}"),
     }
 }
 

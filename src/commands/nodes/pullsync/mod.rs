@@ -207,26 +207,26 @@ impl NodeArguments {
 /// Logs an event to standard error. Exits the process if the node cannot use its store.
 fn tell(event: &Event<'_>, health: &Health) {
     match event {
-        Event::Incoming { from, error } => eprintln!("note: connection from {from}: {error}"),
-        Event::Accept(error) => eprintln!("note: cannot accept connections: {error}"),
-        Event::Lost { peer, error } => eprintln!("note: peer {peer}: {error}"),
-        Event::Connected { peer } => eprintln!("note: connected to {peer:?}"),
-        Event::Exposed { address } => eprintln!(
+        Event::Incoming { from, error } => diagnose!("note: connection from {from}: {error}"),
+        Event::Accept(error) => diagnose!("note: cannot accept connections: {error}"),
+        Event::Lost { peer, error } => diagnose!("note: peer {peer}: {error}"),
+        Event::Connected { peer } => diagnose!("note: connected to {peer:?}"),
+        Event::Exposed { address } => diagnose!(
             "warning: {address} is not a loopback address, and every client is trusted; give the node certificates"
         ),
-        Event::Rejected { peer } => eprintln!(
+        Event::Rejected { peer } => diagnose!(
             "note: skipping chunks of {peer:?}, because this node does not accept their stamps; start it with \
              their --batch, too"
         ),
-        Event::Cloned { peer, alias } => eprintln!(
+        Event::Cloned { peer, alias } => diagnose!(
             "warning: two running nodes have the overlay {peer:?}; pulling from both, and listing one as {alias:?}. \
              Give each node its own overlay"
         ),
-        Event::Refused(error) => eprintln!("warning: {error}"),
+        Event::Refused(error) => diagnose!("warning: {error}"),
         Event::Store(event) => health.note(event),
         Event::Unrestored(unrestored) => warn_unrestored(unrestored),
         Event::Failed(error) => health.fail(error),
-        other => eprintln!("note: {other:?}"),
+        other => diagnose!("note: {other:?}"),
     }
 }
 
@@ -237,7 +237,7 @@ fn warn_unrestored(unrestored: &Unrestored) {
     } else {
         ", and possibly others whose addresses are lost"
     };
-    eprintln!(
+    diagnose!(
         "warning: chunks of the damaged store that are still missing: {chunks}{more}; peers cannot restore chunks \
          that they never pulled (bin 0, below their depth, cached) or whose batch this node does not accept, so \
          upload those again"
