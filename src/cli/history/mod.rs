@@ -144,7 +144,7 @@ impl HistoryCommand {
         self.validate(self.model)?;
         let mut inputs = Inputs::new(&self.inputs, &[&self.mapping, &self.html, &self.junit]);
         let sources = sources::resolve(&self.files, self.merge, &mut inputs, console)?;
-        self.junit.as_deref().map(files::create).transpose()?;
+        self.junit.as_deref().map(junit::begin).transpose()?;
         let mapping = self.mapping.as_ref().map(Mapping::open).transpose()?;
         console.catch_signals()?;
         let reading = Limits {
