@@ -14,9 +14,13 @@ mod following;
 mod foreign;
 mod graph;
 mod history;
+#[cfg(all(unix, feature = "nodes", feature = "proofs"))]
+mod hostile;
 #[cfg(feature = "proofs")]
 #[path = "../prove/installed.rs"]
 mod installed;
+#[cfg(unix)]
+mod junit;
 mod logs;
 mod memory;
 mod names;

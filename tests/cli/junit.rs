@@ -1,0 +1,143 @@
+//! Tests that a command that fails leaves a JUnit report with an error.
+
+use std::fs;
+use std::io::Write as _;
+use std::process::Stdio;
+use std::sync::Arc;
+
+use quick_junit::Report;
+
+use crate::support::{command, run};
+use crate::toy;
+use crate::validate::Folder;
+
+const FILL: &str = "{\"kind\":\"fill\",\"args\":0}\n";
+const HISTORY: &str =
+    "{:process 0, :type :invoke, :f :read}\n{:process 0, :type :ok, :f :read, :value nil}\n";
+
+/// Returns a folder with inputs, and with the passing report `junit` of an earlier command.
+fn folder() -> Folder {
+    let folder = Folder::with(&[("log", FILL.as_bytes()), ("history", HISTORY.as_bytes())]);
+    assert_eq!(folder.toys("check tank --junit ~/junit").code, 0);
+    assert_eq!(report(&folder).errors, 0);
+    folder
+}
+
+fn xml(folder: &Folder) -> String {
+    fs::read_to_string(folder.expand("~/junit")).unwrap()
+}
+
+fn report(folder: &Folder) -> Report {
+    Report::deserialize_from_str(&xml(folder)).unwrap()
+}
+
+#[test]
+fn unusable_command_replaces_the_report_with_its_error() {
+    for arguments in [
+        "check --junit ~/junit nothing",
+        "check --junit=~/junit --threads many",
+        "check --quiet --verbose --junit ~/junit",
+        "check --junit ~/junit --node ~/missing",
+        "check --junit ~/junit --node true --scenario ~/history",
+        "prove --junit ~/junit nothing",
+        "prove --junit ~/junit --list",
+        "validate --junit ~/junit tank ~/missing",
+        "validate --junit ~/junit tank ~/log --mapping ~/history",
+        "history --junit ~/junit ~/history --monotonic-reads",
+        "history --junit ~/junit",
+    ] {
+        let folder = folder();
+        let ran = folder.toys(arguments);
+        assert_eq!(ran.code, 2, "{arguments}: {ran:?}");
+        let report = report(&folder);
+        assert_eq!((report.tests, report.errors), (1, 1), "{arguments}");
+        let word = ran.errors.split_whitespace().nth(1).unwrap();
+        let word = word.trim_matches(|char: char| !char.is_alphanumeric());
+        let xml = xml(&folder);
+        assert!(
+            xml.contains("type=\"unusable\"") && xml.contains(word),
+            "{xml}"
+        );
+    }
+}
+
+#[test]
+fn failed_resume_replaces_the_report_of_its_check() {
+    let folder = folder();
+    assert_eq!(
+        folder
+            .toys("check tank --junit ~/junit --checkpoint ~/run")
+            .code,
+        0
+    );
+    assert_eq!(folder.toys("resume ~/run --node ~/missing").code, 2);
+    assert_eq!(report(&folder).errors, 1);
+}
+
+#[test]
+fn interrupt_is_an_error_in_the_report() {
+    for arguments in ["check big", "history --model register ~/history"] {
+        let folder = folder();
+        let arguments = folder.expand(&format!("{arguments} --junit ~/junit"));
+        let ran = run(toy::SYSTEMS, &arguments, &Arc::new(true.into()));
+        assert_eq!(ran.code, 130, "{ran:?}");
+        assert!(report(&folder).errors > 0 && xml(&folder).contains("type=\"interrupted\""));
+    }
+}
+
+#[test]
+fn killed_command_leaves_an_unfinished_report() {
+    let folder = folder();
+    let mut history = command(&["history", "-", "--junit", &folder.expand("~/junit")]);
+    history.env("TMPDIR", folder.expand("~"));
+    let mut child = history.stdin(Stdio::piped()).spawn().unwrap();
+    // More than a pipe holds, so the command has begun to read.
+    child
+        .stdin
+        .as_mut()
+        .unwrap()
+        .write_all(&vec![b'\n'; 1 << 21])
+        .unwrap();
+    child.kill().unwrap();
+    child.wait().unwrap();
+    assert!(report(&folder).errors == 1 && xml(&folder).contains("type=\"unfinished\""));
+}
+
+#[test]
+fn late_error_keeps_the_results() {
+    let folder = folder();
+    let mut check = command(&[
+        "check",
+        "pullsync/intervals@correct",
+        "--junit",
+        &folder.expand("~/junit"),
+    ]);
+    check
+        .env("GITHUB_ACTIONS", "true")
+        .env("GITHUB_STEP_SUMMARY", folder.expand("~/missing/summary"));
+    assert_eq!(check.output().unwrap().status.code(), Some(2));
+    let report = report(&folder);
+    assert_eq!((report.tests, report.errors), (2, 1));
+}
+
+#[test]
+fn error_report_does_not_replace_an_input() {
+    let folder = folder();
+    for arguments in [
+        "history --junit ~/history",
+        "history ~/history --junit ~/history",
+    ] {
+        assert_eq!(folder.toys(arguments).code, 2);
+        assert_eq!(
+            fs::read_to_string(folder.expand("~/history")).unwrap(),
+            HISTORY
+        );
+    }
+}
+
+#[test]
+fn report_in_the_input_folder_is_not_an_input() {
+    let folder = Folder::with(&[("log", FILL.as_bytes())]);
+    let ran = folder.toys("validate tank ~ --junit ~/junit");
+    assert_eq!((ran.code, report(&folder).tests), (0, 1), "{ran:?}");
+}
