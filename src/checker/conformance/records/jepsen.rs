@@ -107,7 +107,10 @@ fn is_operation(text: &str, is_expected: bool) -> bool {
     };
     let is_type = matches!(kind, ":invoke" | ":ok" | ":fail" | ":info");
     let has_function = words.next().is_some_and(|word| word.starts_with(':'));
-    if process.parse::<i64>().is_ok() || is_nemesis(process) {
+    if is_nemesis(kind) {
+        // The first word is a prefix, such as the number of the line.
+        false
+    } else if process.parse::<i64>().is_ok() || is_nemesis(process) {
         // A misspelled type must reach the check, which names it.
         is_type && (is_expected || has_function)
             || is_expected && kind.starts_with(':') && has_function

@@ -44,6 +44,9 @@ pub(super) fn check<S: Sequential>(
         budget += BUDGET.1 * view.entries.len();
         let mut plan = Plan::new(spec, view)?;
         let mut search = Search::new(&plan.steps, &plan.completions, &plan.pools, &ties);
+        if plan.is_explicit {
+            search.count_demands(plan.states.len());
+        }
         match search.run(
             &mut |state, step| plan.apply(state, step),
             &mut budget,
@@ -125,6 +128,16 @@ struct Frame {
     first_move: usize,
 }
 
+/// The numbers of open steps that concern one state of the object.
+#[derive(Clone, Copy, Default)]
+struct Demand {
+    /// The steps that are possible only in this state.
+    consumers: i32,
+    /// Those of the `consumers` that succeeded, and so must be linearized.
+    successful: i32,
+    producers: i32,
+}
+
 struct Search {
     steps: Vec<Step>,
     completions: Vec<Completion>,
@@ -136,6 +149,8 @@ struct Search {
     open: BTreeSet<u32>,
     /// A hash of the linearized steps, whatever their order.
     hash: u128,
+    /// The demand for each state. Empty unless the effects of all steps name their states, as for a register.
+    demands: Vec<Demand>,
     moves: Vec<Move>,
 }
 
@@ -176,7 +191,32 @@ impl Search {
             expiries: steps.iter().map(expiry).collect(),
             open: (0..steps.len() as u32).filter(matters).collect(),
             hash: 0,
+            demands: Vec::new(),
             moves: Vec::new(),
+        }
+    }
+
+    fn count_demands(&mut self, states: usize) {
+        self.demands = vec![Demand::default(); states];
+        for step in self.open.clone() {
+            self.add_demand(step, 1);
+        }
+    }
+
+    fn add_demand(&mut self, step: u32, count: i32) {
+        let Step { effect, cursor, .. } = self.steps[step as usize];
+        if let Some(demand) = effect
+            .required()
+            .and_then(|state| self.demands.get_mut(state as usize))
+        {
+            demand.consumers += count;
+            demand.successful += count * i32::from(cursor != NONE);
+        }
+        if let Some(demand) = effect
+            .produced()
+            .and_then(|state| self.demands.get_mut(state as usize))
+        {
+            demand.producers += count;
         }
     }
 
@@ -242,8 +282,11 @@ impl Search {
     fn toggle(&mut self, step: u32) {
         if step != NONE {
             self.hash ^= hash(step.into());
-            if !self.open.remove(&step) {
+            if self.open.remove(&step) {
+                self.add_demand(step, -1);
+            } else {
                 self.open.insert(step);
+                self.add_demand(step, 1);
             }
         }
     }
@@ -257,6 +300,10 @@ impl Search {
     ) -> usize {
         let first = self.moves.len();
         let mut examined = 0;
+        let demand = |state: u32| self.demands.get(state as usize);
+        let is_unused = |state: u32| demand(state).is_some_and(|demand| demand.consumers == 0);
+        // An overwrite would then make a successful step impossible.
+        let is_needed = demand(last.state).is_some_and(|it| it.successful > 0 && it.producers == 0);
         for &step in self.open.range(..self.completions[cursor].invoked) {
             examined += 1;
             let index = step as usize;
@@ -267,7 +314,7 @@ impl Search {
             // An unknown update need not happen if an overwrite hides it, and equal ones are interchangeable.
             let Step { effect, pool, .. } = self.steps[index];
             let is_equal = |other: &Move| self.steps[other.step as usize].pool == pool;
-            if effect.is_overwrite() && self.is_unknown(last.step)
+            if effect.is_overwrite() && (is_needed || self.is_unknown(last.step))
                 || pool != NONE && self.moves[first..].iter().any(is_equal)
             {
                 continue;
@@ -275,8 +322,8 @@ impl Search {
             let Some(state) = apply(last.state, step) else {
                 continue;
             };
-            if effect.is_read_only() {
-                // Nothing is gained by postponing a read that is possible now.
+            // Nothing is gained by postponing a read, or a write that replaces one unused state by another.
+            if effect.is_read_only() || pool == NONE && is_unused(last.state) && is_unused(state) {
                 self.moves.truncate(first);
                 self.moves.push(Move { step, state });
                 return examined;

@@ -15,6 +15,7 @@ fn jepsen_operations_are_read_after_every_prefix() {
         "2020-02-03 04:05:06,789{GMT}\tINFO\t[jepsen worker 3] jepsen.util: [ 2327886777 ] ",
         "control-1  | INFO [2020-02-03 04:05:06,789] jepsen worker 3 - j.util ",
         "[12] ",
+        "12 ",
     ] {
         let lines = [
             "3 :invoke :cas [1 2]",
