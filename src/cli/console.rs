@@ -41,7 +41,7 @@ fn marked(ansi: &str) -> String {
     ansi.replace('\u{1b}', &STYLE_MARKER)
 }
 
-/// Escapes text for a terminal or a CI log, and converts each [`Style`] to its ANSI sequence.
+/// Escapes text for a terminal or a CI log, and converts each `Style` to its ANSI sequence.
 pub fn printable(text: impl Display) -> String {
     escape::terminal(&text.to_string(), Some(&STYLE_MARKER))
 }

@@ -18,7 +18,7 @@ pub struct Convergence {
     pub final_reads: usize,
     /// Whether the final reads were inferred: no read is marked, so the last read of each process counts as final.
     pub inferred: bool,
-    /// The number of keys without a final read after their last update.
+    /// The number of keys without a final read after their last update, or with only membership tests that miss an element.
     pub unchecked_keys: usize,
 }
 
@@ -89,18 +89,15 @@ impl FinalReads {
                 infer(operations, last_reads, all_updates_end, &mut is_final);
             }
             let mut updates_end = None;
-            let mut is_checked = false;
             for &index in &*indices {
                 let operation = &operations[index];
                 is_final[index] &= operation.outcome == Outcome::Ok
                     && updates_end < Some(operation.invoked.position);
-                is_checked |= is_final[index];
                 if !is_read[index] && operation.outcome != Outcome::Fail {
                     updates_end = updates_end.max(Some(operation.end()));
-                    is_checked = false;
                 }
             }
-            convergence.unchecked_keys += usize::from(!is_checked);
+            convergence.unchecked_keys += usize::from(!is_checked(operations, indices, &is_final));
         }
         convergence.final_reads = is_final.iter().filter(|is_final| **is_final).count();
         FinalReads {
@@ -109,6 +106,28 @@ impl FinalReads {
             convergence,
         }
     }
+}
+
+/// Returns whether the final reads after a key's last update cover all its updates. A membership test covers only those
+/// of its element.
+fn is_checked(operations: &[Operation], indices: &[usize], is_final: &[bool]) -> bool {
+    let mut tested = HashSet::new();
+    let mut has_passed_update = false;
+    for &index in indices.iter().rev() {
+        let operation = &operations[index];
+        if is_final[index] && !has_passed_update {
+            if Function::of(operation) != Some(Function::Contains) {
+                return true;
+            }
+            tested.insert(&operation.argument);
+        } else if !is_query(operation) && operation.outcome != Outcome::Fail {
+            if !tested.contains(&operation.argument) {
+                return false;
+            }
+            has_passed_update = true;
+        }
+    }
+    !tested.is_empty()
 }
 
 /// Marks a read as final if it began after `updates_end` and no later read of its process covers the same data.

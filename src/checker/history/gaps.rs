@@ -89,9 +89,17 @@ impl History {
     }
 }
 
-/// Returns whether another value in `operation` might remove the violation. An update might explain any read of its key.
+/// Returns whether another value in `operation` might remove the violation. An update might explain any read of its key
+/// that had not completed before it.
 fn depends_on(violation: &Violation, operation: &Operation) -> bool {
     let is_update = !is_query(operation);
+    if violation
+        .operations
+        .iter()
+        .all(|part| part.end() < operation.invoked.position)
+    {
+        return false;
+    }
     violation.operations.iter().any(|part| {
         part.key == operation.key
             && (is_update || (part.invoked == operation.invoked && part.file == operation.file))

@@ -59,6 +59,8 @@ pub struct History {
     files: Vec<String>,
     /// The number of records that are not client operations.
     ignored: usize,
+    /// The number of lines and operations that no check can use, although they may matter.
+    omitted: usize,
     /// The file locations at which records are missing because the file ends within a record.
     torn: Vec<String>,
     /// The value of every object before its first update. Null stands for the model's default.
@@ -119,6 +121,12 @@ impl History {
     #[must_use]
     pub fn operations(&self) -> &[Operation] {
         &self.operations
+    }
+
+    /// Adds a warning to each report.
+    fn warn(&mut self, warning: String) {
+        self.notes.push(warning.clone());
+        self.warnings.push(warning);
     }
 
     /// Returns the history's name in error messages.

@@ -140,6 +140,7 @@ impl Report {
                 failed: count(Outcome::Fail),
                 unknown: count(Outcome::Info),
                 ignored: history.ignored,
+                omitted: history.omitted,
                 constraining,
                 ..Counts::default()
             },

@@ -355,7 +355,6 @@ impl HistoryCommand {
         console: &mut Console<'_>,
     ) -> Result<(u8, String)> {
         let name = visible(&files.join(", "));
-        let why = visible(why);
         match self.format {
             Format::Human => console.print(format_args!("{name}: unusable\n"))?,
             Format::Json => results.runs.push(json!({
@@ -372,6 +371,7 @@ impl HistoryCommand {
                 "warnings": [],
             })),
         }
+        let why = visible(why);
         console.error(&why);
         results.views.push(HistoryView::unusable(&name, &why));
         Ok((exit::USAGE, format!("{name}: unusable\n  {why}\n")))

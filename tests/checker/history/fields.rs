@@ -83,6 +83,10 @@ fn needed_field_that_is_missing_or_unclear_is_named() {
             "result of a cas",
         ),
         (
+            ":f :cas :input [1 2] :output [false 1] :call 4 :return 5",
+            "result of a cas",
+        ),
+        (
             ":f :read :value 1 :call \"2024-01-01T00:00:00Z\" :return 5",
             "not comparable",
         ),
@@ -384,6 +388,56 @@ fn first_name_of_a_field_counts_and_the_other_is_reported() {
         let report = check(&history, Model::Register);
         assert_eq!((report.verdict, !report.warnings.is_empty()), (expected, is_warning), "{third}: {report}");
         assert!(report.notes[0].starts_with(&format!("\"{ignored}\" is ignored")), "{report}");
+    }
+}
+
+#[test]
+fn results_that_may_be_unchecked_are_warnings() {
+    let swap = ":f :cas :input [1 2] :output true :call 2 :return 3";
+    for (last, warning) in [
+        (
+            ":f :cas :input [2 3] :call 4 :return 5",
+            "omitted in 1 cas operation",
+        ),
+        (
+            ":f :read :output 9 :call 4 :return nil",
+            "1 read without a time of return",
+        ),
+    ] {
+        let report = check(
+            &parse(&format!("{WRITE}; {swap}; {last}")).unwrap(),
+            Model::Register,
+        );
+        report.assert_conforms();
+        assert!(report.warnings[0].contains(warning), "{report}");
+    }
+    let mismatch = format!("{WRITE}; {swap}; :f :cas :input [1 3] :call 4 :return 5");
+    assert_error(Model::Register, "linearizable", &mismatch, 3, "\"output\"");
+}
+
+#[test]
+fn missing_field_of_a_later_update_does_not_hide_a_violation() {
+    let records =
+        format!("{WRITE}; :f :read :value 2 :call 2 :return 3; :f :write :call 4 :return 5");
+    assert_eq!(
+        verdict(Model::Register, "linearizable", &records),
+        Ok(Refused)
+    );
+}
+
+#[test]
+fn final_membership_tests_must_cover_every_element() {
+    let adds = ":f :add :value 1 :call 0 :return 1; :f :add :value 2 :call 0 :return 1";
+    let test = |element| {
+        format!(":f :contains :input {element} :output true :call 2 :return 3 :final true")
+    };
+    for (tests, unchecked) in [(test(1), 1), (format!("{}; {}", test(1), test(2)), 0)] {
+        let history = parse(&format!("{adds}; {tests}")).unwrap();
+        let report = history.check_eventual(Model::Set, Eventual::new(), &Limits::default());
+        assert_eq!(
+            report.unwrap().convergence.unwrap().unchecked_keys,
+            unchecked
+        );
     }
 }
 

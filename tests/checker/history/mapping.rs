@@ -52,7 +52,10 @@ fn mapping_names_fields_functions_outcomes_and_times() {
         let report = report(mapping, &log(last));
         assert_eq!(report.verdict, expected, "{report}");
         assert_eq!((report.counts.failed, report.counts.unknown), (1, 1));
-        assert!(report.warnings.is_empty(), "{report}");
+        assert!(
+            expected == Refused || report.warnings.is_empty(),
+            "{report}"
+        );
     }
 }
 
@@ -80,6 +83,19 @@ fn mapping_reads_text_with_a_pattern() {
         let log = format!("1-2 a add 5\n3-4 b read {value}\n");
         assert_eq!(report(mapping, &log).verdict, expected);
     }
+    let log = "f=write value=1e+06 call=0 return=1\nf=read value=1000000.0 call=2 return=3\n";
+    report("format = 'logfmt'", log).assert_conforms();
+    for unmatched in ["5-6 b read -7", "5-6 b read 5.5"] {
+        let report = report(
+            mapping,
+            &format!("1-2 a add 5\n3-4 b read 5\n{unmatched}\n"),
+        );
+        assert_eq!(report.counts.omitted, 1, "{report}");
+        assert!(
+            report.warnings[0].contains("first at h, line 3"),
+            "{report}"
+        );
+    }
 }
 
 #[test]
@@ -94,11 +110,11 @@ fn mapping_decides_between_argument_and_result() {
 }
 
 #[test]
-fn optional_field_that_no_record_has_is_noted() {
+fn optional_field_that_no_record_has_is_a_warning() {
     let log = r#"{"f":"write","value":1,"call":0,"return":1}
                  {"f":"read","got":1,"call":2,"return":3}"#;
     let report = report("line = [{ when.f = 'read', output = '$?gott' }]", log);
-    assert!(report.notes[0].contains("`gott`"), "{report}");
+    assert!(report.warnings[0].contains("`gott`"), "{report}");
 }
 
 #[test]
@@ -125,6 +141,8 @@ fn mistakes_in_a_mapping_are_named() {
             "fields.f = '$f|names'\ntables.names.a = 'b'",
             "h, line 1: `f` is \"read\"",
         ),
+        ("fields.key = 'list'", "write \"$list\" for the field"),
+        ("fields.call = 0", "needs a field of the record"),
         ("fields.key = '$k'", "write \"$?k\""),
         ("line = [{ each = '$value' }]", "expected a list"),
         ("line = [{ each = '$list' }]", "applies to the item 1"),
@@ -245,9 +263,13 @@ fn etcd_example_checks_every_kind_of_update() {
             json!({}),
         );
         etcd.get("a", None, 1);
+        etcd.get("a", Some("1"), 0);
         etcd.get(key, value, 0);
         let report = report(mapping, &etcd.0.concat());
         assert_eq!(report.verdict, expected, "{key}: {report}");
-        assert!(report.warnings.is_empty(), "{report}");
+        assert!(
+            expected == Refused || report.warnings.is_empty(),
+            "{report}"
+        );
     }
 }

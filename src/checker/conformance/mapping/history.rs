@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use concord_search::readable::short;
-use serde_json::{Map, Value};
+use serde_json::{Map, Number, Value};
 use toml::Spanned;
 
-use super::{Format, LogError, Rules, field, optional, read_file, templates};
+use super::super::number;
+use super::{Format, LogError, Rules, field, optional, read_file, reference, templates};
 
 /// The fields of a history's record that a rule can give.
 const FIELDS: [&str; 11] = [
@@ -101,6 +102,11 @@ impl HistoryRules {
         is_found: &mut BTreeMap<String, bool>,
     ) -> Result<Vec<Option<Translation<'_>>>, String> {
         self.rules.resolve_duplicates(record);
+        if let (Format::Logfmt | Format::Regex(_), Value::Object(fields)) =
+            (self.format(), &mut *record)
+        {
+            fields.values_mut().for_each(parse_number);
+        }
         let mut translations = Vec::new();
         self.apply(0, record, is_found, &mut translations)?;
         Ok(translations)
@@ -124,12 +130,24 @@ impl HistoryRules {
         }
         let rule = rules.line[index].get_ref();
         let substituted = &self.references[index];
-        for (_, template) in templates(rule) {
-            if let Some(path) = template.as_str().and_then(optional) {
+        let in_rule = |why| format!("{why} (see {})", rules.places[index]);
+        for (key, template) in templates(rule) {
+            let Some(text) = template.as_str() else {
+                continue;
+            };
+            // A table says what an absent field means, so then it may be absent throughout.
+            if let Some(path) = optional(text).filter(|_| !text.contains('|')) {
                 *is_found.entry(path.to_owned()).or_default() |= field(record, path).is_some();
             }
+            if !matches!(&**key, "f" | "type")
+                && !text.starts_with('$')
+                && field(record, text).is_some()
+            {
+                return Err(in_rule(format!(
+                    "`{key}` is the text \"{text}\"; write \"${text}\" for the field"
+                )));
+            }
         }
-        let in_rule = |why| format!("{why} (see {})", rules.places[index]);
         let mut fields = rules.by_rule(Some(index), record).map_err(in_rule)?;
         let items = match fields.remove("each") {
             None if !fields.contains_key("ignore") => {
@@ -159,8 +177,29 @@ impl HistoryRules {
     }
 }
 
+/// Converts a number such as `1.0` or `1e+06`, which the text formats leave a string because a log compares it as text.
+fn parse_number(value: &mut Value) {
+    if let Some(text) = value.as_str()
+        && text.contains(['.', 'e', 'E'])
+        && text.parse::<Number>().is_ok()
+        && let Some(number) = number::parse(text)
+    {
+        *value = number;
+    }
+}
+
 /// Validates the keys of a rule.
 fn check(rule: &Map<String, Value>) -> Result<(), String> {
+    for key in ["time", "call", "return"] {
+        if rule
+            .get(key)
+            .is_some_and(|time| time.as_str().and_then(reference).is_none())
+        {
+            return Err(format!(
+                "`{key}` needs a field of the record, as in \"${key}\""
+            ));
+        }
+    }
     let mut keys = templates(rule).map(|(key, _)| key.as_str());
     match keys.find(|key| !FIELDS.contains(key)) {
         None => Ok(()),

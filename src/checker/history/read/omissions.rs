@@ -190,6 +190,8 @@ pub(super) struct Omissions {
     without_element: Option<usize>,
     /// The operations that count as successful for lack of a type, although they have an error.
     with_error: Vec<usize>,
+    /// The reads that have a result, but whose outcome is unknown for lack of a type and a completion time.
+    unfinished_reads: Vec<usize>,
     /// Whether an update has a field that is not read, which may be its key.
     has_update_with_spare_field: bool,
     /// The names of the fields that were read and ignored in each conflict.
@@ -249,8 +251,13 @@ impl Omissions {
         index: usize,
         operation: &Operation,
         interval: &Interval,
+        result: Option<&Value>,
         spare: &SpareFields<'_>,
     ) {
+        let is_unfinished = !interval.has_type && operation.outcome == Outcome::Info;
+        if is_unfinished && is_query(operation) && result.is_some_and(is_set) {
+            self.unfinished_reads.push(index);
+        }
         if is_relevant(operation) {
             self.processes
                 .add(index, interval.process.as_ref(), spare, |_, _| true);
@@ -324,6 +331,15 @@ impl Omissions {
     fn review_outcomes(&self, history: &mut History) -> Result<(), LogError> {
         self.types.check_spelling(&TYPE, history)?;
         self.cas_results.check_spelling(&OUTPUT, history)?;
+        let omissions = &self.cas_results.omissions;
+        if self.cas_results.is_present && !self.cas_results.has_zero && !omissions.is_empty() {
+            // A writer that records `true` and never `false` may omit it.
+            doubt(omissions, &OUTPUT, history);
+            let operations = counted(omissions.len(), "cas operation");
+            history.warn(format!(
+                "the result is omitted in {operations}, and counts as true"
+            ));
+        }
         self.ends.check_suspects(&END, history, |_, _| true)?;
         if !self.ends.is_present {
             self.ends.check_complete(&END, history)?;
@@ -334,6 +350,14 @@ impl Omissions {
             if is_query(operation) && !operation.result.is_null() && !is_zero(&operation.result) {
                 return Err(missing(operation, &END));
             }
+        }
+        if let Some(&index) = self.unfinished_reads.first() {
+            history.omitted += self.unfinished_reads.len();
+            history.warn(format!(
+                "the result of {} without a time of return is not checked, first at {}",
+                counted(self.unfinished_reads.len(), "read"),
+                history.operations[index].place()
+            ));
         }
         doubt(&self.with_error, &TYPE, history);
         Ok(())
@@ -374,12 +398,12 @@ impl Omissions {
 
     fn review_conflicts(&self, history: &mut History) {
         for (name, ignored) in &self.conflicts {
-            let mut note = format!("\"{ignored}\" is ignored where it differs from \"{name}\"");
-            if !is_authoritative(name) {
-                note += "; say which one counts with a mapping (--mapping)";
-                history.warnings.push(note.clone());
+            let note = format!("\"{ignored}\" is ignored where it differs from \"{name}\"");
+            if is_authoritative(name) {
+                history.notes.push(note);
+            } else {
+                history.warn(note + "; say which one counts with a mapping (--mapping)");
             }
-            history.notes.push(note);
         }
     }
 

@@ -147,6 +147,10 @@ impl Payload {
 fn suggests_mismatch(result: &Value, argument: &Value) -> bool {
     let is_negative = match result {
         Value::Object(fields) => fields.values().any(|value| *value == false),
+        // A result may repeat the argument, and one of an independent test is `[key, result]`.
+        Value::Array(parts) => {
+            result != argument && !argument[1].is_array() && parts.contains(&Value::Bool(false))
+        }
         Value::String(text) => {
             ["false", "fail", "failed", "mismatch"].contains(&&*text.to_ascii_lowercase())
         }

@@ -8,6 +8,7 @@ use concord_conformance::reached;
 use concord_conformance::records::{self, Format, Item};
 use concord_conformance::time::Time;
 use concord_search::limits::Clock;
+use concord_search::readable::counted;
 use serde_json::Value;
 
 use super::field::{END, FUNCTION, PROCESS, START, TIME};
@@ -34,6 +35,9 @@ pub(super) struct Reader<'a> {
     times: Times,
     late_arguments: LateArguments,
     omissions: Omissions,
+    /// The number of pieces of text that the mapping's format has not read, and the place and cause of the first.
+    skipped: usize,
+    first_skipped: Option<String>,
     has_intervals: bool,
     /// Whether the history has several files.
     is_merged: bool,
@@ -56,6 +60,8 @@ impl<'a> Reader<'a> {
             times: Times::default(),
             late_arguments: LateArguments::default(),
             omissions: Omissions::default(),
+            skipped: 0,
+            first_skipped: None,
             has_intervals: false,
             is_merged: false,
             taken_names: HashSet::new(),
@@ -95,7 +101,15 @@ impl<'a> Reader<'a> {
             match item {
                 Ok(Item::Record(record)) => self.add_record(Record::new(record, &file))?,
                 Ok(Item::Torn { number, unit }) => self.history.torn.push(place(number, unit)),
-                Ok(Item::Dropped { .. }) => self.history.ignored += 1,
+                // Most lines of Jepsen's log are no operations.
+                Ok(Item::Dropped { .. }) if matches!(format, Format::History | Format::Jepsen) => {
+                    self.history.ignored += 1;
+                }
+                Ok(Item::Dropped { number, unit, why }) => {
+                    self.skipped += 1;
+                    self.first_skipped
+                        .get_or_insert_with(|| format!("{}: {why}", place(number, unit)));
+                }
                 Err(failure) => {
                     let at = failure.at.map(|(number, unit)| place(number, unit));
                     return Err(LogError::new(at.as_deref().unwrap_or(name), failure.why));
@@ -144,8 +158,16 @@ impl<'a> Reader<'a> {
             .iter()
             .filter(|(_, is_found)| !**is_found)
         {
-            let note = format!("no record has the optional field `{path}` of the mapping");
-            history.notes.push(note);
+            history.warn(format!(
+                "no record has the optional field `{path}` of the mapping"
+            ));
+        }
+        if let Some(first) = self.first_skipped {
+            history.omitted += self.skipped;
+            let places = counted(self.skipped, "place");
+            history.warn(format!(
+                "text that is no record was skipped in {places}, first at {first}"
+            ));
         }
         history.validate()?;
         Ok(history)
@@ -384,8 +406,13 @@ impl<'a> Reader<'a> {
         self.omissions
             .add(index, operation, &payload, has_final_mark, &spare);
         if let Some(interval) = interval {
-            self.omissions
-                .add_interval(index, operation, interval, &spare);
+            self.omissions.add_interval(
+                index,
+                operation,
+                interval,
+                payload.result.as_ref(),
+                &spare,
+            );
         }
         operation.key = payload.key.filter(|key| !key.is_null());
         operation.argument = payload.argument.into();

@@ -172,7 +172,8 @@ impl Record {
             [Some(Kind::Completion(first)), Some(Kind::Completion(other))] => first != other,
             _ => false,
         };
-        self.parsed(&TYPE, conflicts, Kind::parse, "invoke, ok, fail or info")
+        let expected = "invoke, ok, fail or info (a table in a mapping can translate it)";
+        self.parsed(&TYPE, conflicts, Kind::parse, expected)
     }
 
     pub(super) fn function(&mut self) -> Taken<String> {
