@@ -34,10 +34,11 @@ impl History {
         self.gaps.push(Gap { need, error });
     }
 
-    /// Removes the gaps that exist only if updates get their arguments at completion.
-    pub(super) fn forget_late_arguments(&mut self) {
-        self.gaps
-            .retain(|gap| !matches!(gap.need, Need::LateArgument(_)));
+    /// Returns the gaps that remain if no update gets its argument at completion.
+    pub(super) fn gaps_without_late_arguments(&self) -> Vec<Gap> {
+        let mut gaps = self.gaps.clone();
+        gaps.retain(|gap| !matches!(gap.need, Need::LateArgument(_)));
+        gaps
     }
 
     /// Returns the report of a check, or an error if the check needed a missing field.

@@ -18,7 +18,7 @@ impl History {
     pub fn infer_model(&self) -> Result<Model, LogError> {
         self.validate()?;
         self.infer_from_operations().or_else(|error| {
-            let other = self.with_values_as_results();
+            let other = self.with_values_as_results(None)?;
             other
                 .and_then(|other| other.infer_from_operations().ok())
                 .ok_or(error)

@@ -5,10 +5,11 @@
 
 use std::time::Instant;
 
+use concord_conformance::reached;
 use concord_search::readable::counted;
 
-use super::meter::remaining;
-use super::{History, Limits, LogError, Report};
+use super::meter::{Meter, remaining};
+use super::{History, Limits, LogError, Operation, Report, Stop};
 
 /// The search states for the second reading of a history that conforms under the first, beyond twice those of the
 /// first. That search decides only whether there is a warning.
@@ -41,7 +42,7 @@ impl History {
         self.validate()?;
         let started = Instant::now();
         let (first_fit, first) = self.check_reading(has_sessions, limits, check);
-        let Some(other) = self.with_values_as_results() else {
+        let Some(other) = self.with_values_as_results(limits.memory)? else {
             return first;
         };
         let mut limits = remaining(limits, started);
@@ -94,14 +95,50 @@ impl History {
         (fit, report)
     }
 
-    /// Returns the second reading, in which every update keeps the argument of its invocation, if it differs.
-    pub(super) fn with_values_as_results(&self) -> Option<History> {
-        self.guessed_arguments.first()?;
-        let mut other = self.clone();
-        for (index, argument) in std::mem::take(&mut other.guessed_arguments) {
-            other.operations[index].argument = argument;
+    /// Returns the second reading, in which every update keeps the argument of its invocation, if it differs. Fails if
+    /// it does not fit into `max_memory` or the limits of the system.
+    pub(super) fn with_values_as_results(
+        &self,
+        max_memory: Option<usize>,
+    ) -> Result<Option<History>, LogError> {
+        if self.guessed_arguments.is_empty() {
+            return Ok(None);
         }
-        other.forget_late_arguments();
-        Some(other)
+        let limits = Limits {
+            memory: max_memory,
+            ..Limits::default()
+        };
+        let mut operations = self.copy_operations(&Meter::new(&limits)).map_err(|stop| {
+            let why = format!(
+                "{} by a second reading, which a mapping (--mapping) would avoid",
+                reached(stop)
+            );
+            LogError::new(self.name(), why)
+        })?;
+        for (index, argument) in &self.guessed_arguments {
+            operations[*index].argument = argument.clone();
+        }
+        Ok(Some(History {
+            operations,
+            files: self.files.clone(),
+            torn: self.torn.clone(),
+            initial: self.initial.clone(),
+            gaps: self.gaps_without_late_arguments(),
+            notes: self.notes.clone(),
+            warnings: self.warnings.clone(),
+            guessed_arguments: Vec::new(),
+            advice: self.advice.clone(),
+            ..*self
+        }))
+    }
+
+    fn copy_operations(&self, meter: &Meter<'_>) -> Result<Vec<Operation>, Stop> {
+        meter.reserve(size_of_val(&self.operations[..]))?;
+        let mut operations = Vec::with_capacity(self.operations.len());
+        for operation in &self.operations {
+            meter.check()?;
+            operations.push(operation.clone());
+        }
+        Ok(operations)
     }
 }

@@ -365,7 +365,9 @@ fn first_violation<'a, P: Pass<'a>>(
         if index % LIMITS_INTERVAL == 0 {
             budget.meter.check()?;
         }
-        if let Err(anomaly) = pass.advance(&steps[..=index], options) {
+        if let Err(mut anomaly) = pass.advance(&steps[..=index], options) {
+            // The read before a deferred update may be impossible on its own, which only the search would find.
+            anomaly.minimal &= !anomaly.causes.iter().any(|at| steps[*at].is_deferred);
             return Ok(Some(violation(steps, index, anomaly)));
         }
         if let Some(session) = steps[index].session
@@ -387,7 +389,12 @@ fn first_violation<'a, P: Pass<'a>>(
 }
 
 fn violation<A>(steps: &[Step<'_, A>], culprit: usize, anomaly: Anomaly) -> Violation {
-    let order = |index: &usize| (steps[*index].operation.invoked.position, *index);
+    let order = |index: &usize| {
+        let step = &steps[*index];
+        // A deferred update may be invoked at the same time as the read before it.
+        let rank = step.is_deferred.then_some(step.rank);
+        (step.operation.invoked.position, rank, *index)
+    };
     let indices = sorted_by_key(anomaly.causes.into_iter().chain([culprit]), order);
     Violation {
         message: anomaly.message,

@@ -214,7 +214,14 @@ fn assert_is_sound_and_minimal(case: &Case, violation: &Violation, context: impl
             .is_none_or(|amount| amount.abs() == 1),
         _ => operation.function != "remove",
     });
-    for at in (0..violation.operations.len()).filter(|_| is_simple) {
+    let has_tie = operations().any(|read| {
+        let is_tied = |update: &Operation| {
+            update.process == read.process && update.invoked.position == read.end()
+        };
+        !is_update(read) && operations().any(|update| is_update(update) && is_tied(update))
+    });
+    let must_be_minimal = is_simple && (violation.minimal || !has_tie);
+    for at in (0..violation.operations.len()).filter(|_| must_be_minimal) {
         let mut fewer = violation.operations.clone();
         fewer.remove(at);
         assert!(case.allows(&fewer), "not minimal: {}", context());
