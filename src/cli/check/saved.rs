@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
+use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context, Result};
 use concord_checker::checker::{Counterexample, Explanation, Notice, Outcome, Saved};
@@ -33,6 +34,9 @@ impl<'a> Out<'a> {
         if let Some(explanation) = &mut saved.explanation {
             explanation.scenario.clone_from(&self.registry.scenario);
         }
+        // Runs save from several threads. Two must not find one name free, or read a file that is half written.
+        static SAVING: Mutex<()> = Mutex::new(());
+        let _saving = SAVING.lock().unwrap_or_else(PoisonError::into_inner);
         let name = self.file_name(&saved.counterexample, earlier);
         write(&self.directory.join(&name), &saved).map(|()| name)
     }
