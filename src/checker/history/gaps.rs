@@ -82,9 +82,14 @@ impl History {
                 return Err(self.advice.add_to(LogError::new(&gap.error.place, why)));
             }
         }
-        let lacks_argument = |gap: &&Gap| matches!(gap.need, Need::LateArgument(index) if self.operations[index].argument.is_null());
-        report.omit(self.gaps.iter().filter(lacks_argument).count(), "update", |updates| {
-            format!("the value of {updates} with an unknown outcome is not recorded, and counts as null")
+        let mut unrecorded = 0;
+        for gap in &self.gaps {
+            if let Need::LateArgument(index) = gap.need {
+                unrecorded += usize::from(self.operations[index].argument.is_null());
+            }
+        }
+        report.omit(unrecorded, "update", |updates| {
+            format!("the value of {updates} with an unknown outcome is not recorded")
         });
         Ok(report)
     }
@@ -94,11 +99,8 @@ impl History {
 /// that had not completed before it.
 fn depends_on(violation: &Violation, operation: &Operation) -> bool {
     let is_update = !is_query(operation);
-    if violation
-        .operations
-        .iter()
-        .all(|part| part.end() < operation.invoked.position)
-    {
+    let last_end = violation.operations.iter().map(Operation::end).max();
+    if last_end < Some(operation.invoked.position) {
         return false;
     }
     violation.operations.iter().any(|part| {

@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::iter;
 
-use concord_search::readable::counted;
+use concord_search::readable::{counted, sorted_by_key};
 use foldhash::{HashMap, HashSet};
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -331,7 +331,9 @@ impl Search {
             self.moves.push(Move { step, state });
         }
         // Successful steps go before unknown ones, and those that complete soon go first.
-        self.moves[first..].sort_by_key(|next| Reverse(self.steps[next.step as usize].cursor));
+        let cursor = |next: &Move| Reverse(self.steps[next.step as usize].cursor);
+        let sorted = sorted_by_key(self.moves.drain(first..), cursor);
+        self.moves.extend(sorted);
         examined
     }
 }

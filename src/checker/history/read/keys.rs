@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 
-use crate::values::{Function, is_relevant};
-use crate::{LogError, Operation, Outcome};
+use crate::gaps::Need;
+use crate::values::{Function, USE_ELLE, is_relevant};
+use crate::{History, LogError, Operation, Outcome};
 
 /// Moves the keys out of the arguments and results if the history is of an independent test, and returns whether it is.
 pub(super) fn split(operations: &mut [Operation]) -> Result<bool, LogError> {
@@ -25,8 +26,16 @@ pub(super) fn split(operations: &mut [Operation]) -> Result<bool, LogError> {
     Ok(true)
 }
 
+/// Keeps the built-in models from taking transactions over several keys for reads and writes of lists.
+pub(super) fn flag_transactions(history: &mut History) {
+    if let Some(read) = history.operations.iter().find(|it| is_read_transaction(it)) {
+        let error = read.error(format_args!("this read is a transaction; {USE_ELLE}"));
+        history.add_gap(Need::SingleKeys, error);
+    }
+}
+
 /// Returns whether an operation is a transaction that is named like a read: its argument lists steps such as `[:r 1 nil]`.
-pub(super) fn is_read_transaction(operation: &Operation) -> bool {
+fn is_read_transaction(operation: &Operation) -> bool {
     let is_step = |step: &Value| matches!(step.as_array().map(Vec::as_slice), Some([f, _, Value::Null]) if f == "r");
     let steps = operation.argument.as_array();
     steps.is_some_and(|steps| steps.first().is_some_and(is_step)) && is_read(operation)

@@ -1,13 +1,15 @@
 //! Mappings, which say what the fields of a history's records mean.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::str::FromStr;
 
 use concord_conformance::{HistoryRules, Translation};
+use concord_search::readable::counted;
 use serde_json::{Map, Value};
 
 use super::field::{self, Field, INPUT, OUTPUT, VALUE};
-use crate::LogError;
+use crate::{History, LogError};
 
 /// A mapping file, which translates the records of a history that has its own names for fields, functions and outcomes.
 ///
@@ -70,6 +72,42 @@ impl Mapping {
             .collect();
         fields.extend(kept);
         fields
+    }
+}
+
+/// The signs that a mapping does not fit the files that it reads.
+#[derive(Default)]
+pub(super) struct Misfits {
+    /// For each optional field that the mapping has looked up, whether any record had it.
+    pub(super) optional_fields: BTreeMap<String, bool>,
+    /// The number of pieces of text that the mapping's format has not read.
+    skipped: usize,
+    /// The place of the first of them, and the reason.
+    first_skipped: Option<String>,
+}
+
+impl Misfits {
+    pub(super) fn skip(&mut self, place: &str, why: &str) {
+        self.skipped += 1;
+        self.first_skipped
+            .get_or_insert_with(|| format!("{place}: {why}"));
+    }
+
+    pub(super) fn warn(self, history: &mut History) {
+        for (path, is_found) in self.optional_fields {
+            if !is_found {
+                history.warn(format!(
+                    "no record has the optional field `{path}` of the mapping"
+                ));
+            }
+        }
+        if let Some(first) = self.first_skipped {
+            history.omitted += self.skipped;
+            let places = counted(self.skipped, "place");
+            history.warn(format!(
+                "text that is no record was skipped in {places}, first at {first}"
+            ));
+        }
     }
 }
 

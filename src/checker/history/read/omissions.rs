@@ -22,6 +22,9 @@ use crate::operation::shown;
 use crate::values::{Function, is_query, is_relevant};
 use crate::{History, LogError, Operation, Outcome};
 
+/// The maximum number of distinct values of spare fields that are kept. A key recurs, so it is among the first.
+const MAX_SPARE_VALUES: usize = 1024;
+
 /// The fields of an operation's records that are not read.
 pub(super) type SpareFields<'a> = [(&'a String, &'a Value)];
 
@@ -192,8 +195,8 @@ pub(super) struct Omissions {
     with_error: Vec<usize>,
     /// The reads that have a result, but whose outcome is unknown for lack of a type and a completion time.
     unfinished_reads: Vec<usize>,
-    /// Whether an update has a field that is not read, which may be its key.
-    has_update_with_spare_field: bool,
+    /// The first strings and numbers in the spare fields of updates. One of those fields may be the key.
+    spare_values: HashSet<Value, FixedState>,
     /// The names of the fields that were read and ignored in each conflict.
     conflicts: BTreeSet<(&'static str, &'static str)>,
 }
@@ -224,7 +227,14 @@ impl Omissions {
         let function = Function::of(operation);
         let argument = payload.argument();
         self.keys.add(index, payload.key.as_ref(), spare, any);
-        self.has_update_with_spare_field |= !spare.is_empty() && !is_query(operation);
+        if self.spare_values.len() < MAX_SPARE_VALUES
+            && !self.keys.is_present
+            && !is_query(operation)
+        {
+            let values = spare.iter().map(|(_, value)| *value);
+            let scalars = values.filter(|value| value.is_string() || value.is_number());
+            self.spare_values.extend(scalars.cloned());
+        }
         match function {
             Some(Function::Add | Function::Subtract) => {
                 let is_amount =
@@ -408,7 +418,7 @@ impl Omissions {
     }
 
     /// A read needs no argument, so one that does not repeat the result is its key or its options. It can be a key only
-    /// if the updates have room for one too.
+    /// if the updates have one too: in a spare field, or as a part of their argument.
     fn review_arguments_of_reads(&self, history: &mut History) {
         let operations = &history.operations;
         let mut reads: Vec<_> = (0..operations.len()).collect();
@@ -419,11 +429,8 @@ impl Omissions {
                 && operation.argument != operation.result
                 && Function::of(operation) == Some(Function::Read)
         });
-        let argument = |index: &usize| &operations[*index].argument;
-        let names_several = reads
-            .iter()
-            .any(|index| argument(index) != argument(&reads[0]));
-        let has_room = names_several && self.has_update_with_spare_field
+        let is_in_update = |index: &usize| self.spare_values.contains(&operations[*index].argument);
+        let has_room = reads.iter().any(is_in_update)
             || !reads.is_empty() && operations.iter().any(has_compound_argument);
         if has_room {
             doubt(&reads, &KEY, history);

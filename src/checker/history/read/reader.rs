@@ -1,6 +1,6 @@
 //! Assembles operations from the records of a history's files.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::io::BufRead;
 use std::sync::Arc;
 
@@ -8,20 +8,19 @@ use concord_conformance::reached;
 use concord_conformance::records::{self, Format, Item};
 use concord_conformance::time::Time;
 use concord_search::limits::Clock;
-use concord_search::readable::counted;
 use serde_json::Value;
 
 use super::field::{END, FUNCTION, PROCESS, START, TIME};
 use super::keys;
 use super::late::LateArguments;
-use super::mapping::Mapping;
+use super::mapping::{Mapping, Misfits};
 use super::omissions::{Interval, Omissions};
 use super::order::{Side, Times};
 use super::payload::{self, Payload};
 use super::record::{Kind, Record, Taken};
 use crate::gaps::Need;
 use crate::operation::ANONYMOUS;
-use crate::values::{USE_ELLE, is_final_read, is_query};
+use crate::values::{is_final_read, is_query};
 use crate::{Event, History, Limits, LogError, Operation, Outcome};
 
 /// The process that injects faults in Jepsen.
@@ -30,14 +29,10 @@ const NEMESIS: &str = "nemesis";
 pub(super) struct Reader<'a> {
     history: History,
     mapping: Option<&'a Mapping>,
-    /// For each optional field that the mapping has looked up, whether any record had it.
-    optional_fields: BTreeMap<String, bool>,
+    misfits: Misfits,
     times: Times,
     late_arguments: LateArguments,
     omissions: Omissions,
-    /// The number of pieces of text that the mapping's format has not read, and the place and cause of the first.
-    skipped: usize,
-    first_skipped: Option<String>,
     has_intervals: bool,
     /// Whether the history has several files.
     is_merged: bool,
@@ -56,12 +51,10 @@ impl<'a> Reader<'a> {
         Reader {
             history,
             mapping,
-            optional_fields: BTreeMap::new(),
+            misfits: Misfits::default(),
             times: Times::default(),
             late_arguments: LateArguments::default(),
             omissions: Omissions::default(),
-            skipped: 0,
-            first_skipped: None,
             has_intervals: false,
             is_merged: false,
             taken_names: HashSet::new(),
@@ -106,9 +99,7 @@ impl<'a> Reader<'a> {
                     self.history.ignored += 1;
                 }
                 Ok(Item::Dropped { number, unit, why }) => {
-                    self.skipped += 1;
-                    self.first_skipped
-                        .get_or_insert_with(|| format!("{}: {why}", place(number, unit)));
+                    self.misfits.skip(&place(number, unit), &why);
                 }
                 Err(failure) => {
                     let at = failure.at.map(|(number, unit)| place(number, unit));
@@ -135,14 +126,7 @@ impl<'a> Reader<'a> {
             .accept_proposals(&mut history.operations);
         let has_pairs = keys::split(&mut history.operations)?;
         self.late_arguments.finish(&mut history, has_pairs);
-        if let Some(read) = history
-            .operations
-            .iter()
-            .find(|it| keys::is_read_transaction(it))
-        {
-            let error = read.error(format_args!("this read is a transaction; {USE_ELLE}"));
-            history.add_gap(Need::SingleKeys, error);
-        }
+        keys::flag_transactions(&mut history);
         let mut result = self.omissions.review(&mut history);
         if self.has_intervals || self.is_merged {
             result = result.and_then(|()| self.times.order(&mut history));
@@ -153,22 +137,7 @@ impl<'a> Reader<'a> {
             result = result.and_then(|()| self.times.order(&mut history));
         }
         result.map_err(|error| history.advice.add_to(error))?;
-        for (path, _) in self
-            .optional_fields
-            .iter()
-            .filter(|(_, is_found)| !**is_found)
-        {
-            history.warn(format!(
-                "no record has the optional field `{path}` of the mapping"
-            ));
-        }
-        if let Some(first) = self.first_skipped {
-            history.omitted += self.skipped;
-            let places = counted(self.skipped, "place");
-            history.warn(format!(
-                "text that is no record was skipped in {places}, first at {first}"
-            ));
-        }
+        self.misfits.warn(&mut history);
         history.validate()?;
         Ok(history)
     }
@@ -177,20 +146,17 @@ impl<'a> Reader<'a> {
     fn add_record(&mut self, mut record: Record) -> Result<(), LogError> {
         self.make_room(&record)?;
         self.history.advice.sample(&record.record.fields);
-        let is_nemesis = || {
-            record
-                .record
-                .fields
-                .get("process")
-                .is_some_and(|name| name == NEMESIS)
-        };
-        let Some(mapping) = self.mapping.filter(|_| !is_nemesis()) else {
+        let process = record.record.fields.get("process");
+        let is_nemesis = process.is_some_and(|name| name == NEMESIS);
+        let Some(mapping) = self.mapping.filter(|_| !is_nemesis) else {
             return self
                 .add(record)
                 .map_err(|error| self.history.advice.add_to(error));
         };
         let mut fields = Value::Object(std::mem::take(&mut record.record.fields));
-        let translations = mapping.0.translate(&mut fields, &mut self.optional_fields);
+        let translations = mapping
+            .0
+            .translate(&mut fields, &mut self.misfits.optional_fields);
         let own = fields.as_object().expect("the mapping only adds fields");
         for translation in translations.map_err(|why| record.error(why))? {
             match translation {

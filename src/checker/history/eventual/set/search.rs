@@ -6,6 +6,8 @@
 
 use std::collections::BTreeMap;
 
+use concord_search::readable::sorted_by_key;
+
 use super::{Action, Step};
 use crate::Eventual;
 use crate::eventual::budget::{Budget, Cutoff};
@@ -179,10 +181,9 @@ impl Search<'_> {
                 order.push((node.step.rank, session, index));
             }
         }
-        order.sort_unstable();
         // The last update and the last read of each session.
         let mut sessions = BTreeMap::<usize, [Option<usize>; 2]>::new();
-        for (_, session, index) in order {
+        for (_, session, index) in sorted_by_key(order, |(rank, ..)| *rank) {
             let node = &mut self.nodes[index];
             let last = sessions.entry(session).or_default();
             let update = last[0].filter(|_| options.read_your_writes);
