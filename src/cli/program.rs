@@ -13,6 +13,7 @@ use concord_checker::registry::System;
 
 use crate::check::{junit, resume};
 use crate::console::OutputError;
+use crate::files;
 use crate::registry::{Registry, check_names};
 use crate::{Console, exit};
 
@@ -57,8 +58,20 @@ pub fn execute<C: FromArgMatches>(
         Ok(parsed) => parsed,
         Err(code) => return code,
     };
+    // In `history --junit runs/*`, the flag lacks its value and takes a history.
+    for flag in ["--junit", "--html"] {
+        if let Some(file) =
+            file_argument(&arguments, flag).filter(|file| !files::is_replaceable(file))
+        {
+            let message = format!(
+                "{flag} would overwrite {}, which is no report and may be an input; choose another name, or remove it",
+                file.display()
+            );
+            return refuse(&arguments, &message, console);
+        }
+    }
     if let Some(file) = &junit {
-        junit::begin_unchecked(file);
+        junit::begin_early(file);
     }
     // After a panic, only the streams are used, to report it.
     let result = catch_unwind(AssertUnwindSafe(|| {
@@ -106,12 +119,12 @@ fn parse<C: FromArgMatches>(
                 Some(("resume", resumed)) => resumed
                     .get_one::<PathBuf>("directory")
                     .and_then(|it| resume::junit_file(it)),
-                _ => junit_argument(arguments),
+                _ => file_argument(arguments, "--junit"),
             };
             Ok((C::from_arg_matches_mut(&mut matches)?, junit))
         });
     parsed.map_err(|error| {
-        if let Some(file) = junit_argument(arguments).filter(|_| error.use_stderr()) {
+        if let Some(file) = file_argument(arguments, "--junit").filter(|_| error.use_stderr()) {
             let message = error.to_string();
             junit::finish(
                 &file,
@@ -126,17 +139,17 @@ fn parse<C: FromArgMatches>(
 /// Reports why a command line cannot run, without parsing it, and returns the exit code.
 pub fn refuse(arguments: &[OsString], message: &str, console: &mut Console<'_>) -> u8 {
     console.error(message);
-    if let Some(file) = junit_argument(arguments) {
+    if let Some(file) = file_argument(arguments, "--junit") {
         junit::finish(&file, exit::USAGE, Some(message));
     }
     exit::USAGE
 }
 
-/// Returns the value of `--junit`. clap would not, if it rejects another argument.
-fn junit_argument(arguments: &[OsString]) -> Option<PathBuf> {
+/// Returns the value of a flag. clap would not, if it rejects another argument.
+fn file_argument(arguments: &[OsString], flag: &str) -> Option<PathBuf> {
     let mut words = arguments.iter().take_while(|word| *word != "--");
     while let Some(word) = words.next() {
-        if word == "--junit" {
+        if word == flag {
             let is_flag =
                 |word: &OsString| word.len() > 1 && word.as_encoded_bytes().starts_with(b"-");
             return words
@@ -144,7 +157,10 @@ fn junit_argument(arguments: &[OsString]) -> Option<PathBuf> {
                 .filter(|word| !is_flag(word))
                 .map(PathBuf::from);
         }
-        if let Some(file) = word.to_str().and_then(|word| word.strip_prefix("--junit=")) {
+        if let Some(file) = word
+            .to_str()
+            .and_then(|word| word.strip_prefix(flag)?.strip_prefix('='))
+        {
             return Some(file.into());
         }
     }

@@ -177,7 +177,8 @@ fn usage_errors_and_unusable_files_are_reported() {
         ("--model counter --initial [1] ~/h", "initial value"),
         ("~/h", "choose one with --model"),
         ("--model set ~/missing", "cannot read"),
-        ("--model set ~/h --junit ~/h", "given twice"),
+        ("--model set ~/h --junit ~/h", "would overwrite"),
+        ("--model set ~/h ~/h", "given twice"),
         (
             "--model counter --consistency eventual ~/h",
             "line 3: expected an integer",

@@ -121,17 +121,32 @@ fn late_error_keeps_the_results() {
 }
 
 #[test]
-fn error_report_does_not_replace_an_input() {
-    let folder = folder();
-    for arguments in [
-        "history --junit ~/history",
-        "history ~/history --junit ~/history",
-    ] {
-        assert_eq!(folder.toys(arguments).code, 2);
-        assert_eq!(
-            fs::read_to_string(folder.expand("~/history")).unwrap(),
-            HISTORY
-        );
+fn reports_do_not_replace_inputs() {
+    let mapping = "[[line]]\n";
+    let files = [
+        ("history", HISTORY),
+        ("history.xml", HISTORY),
+        ("mapping", mapping),
+    ];
+    let folder = Folder::with(&files.map(|(name, text)| (name, text.as_bytes())));
+    fs::hard_link(folder.expand("~/history"), folder.expand("~/link.html")).unwrap();
+    for flag in ["--junit", "--html"] {
+        for arguments in [
+            "history FLAG ~/history",
+            "history ~/history FLAG ~/history",
+            "history FLAG ~/history ~/history.xml",
+            "history ~ FLAG ~/history.xml",
+            "history ~/history FLAG=~/link.html",
+            "history ~/history --mapping ~/mapping FLAG ~/mapping",
+            "check --node true --scenario ~/mapping FLAG ~/mapping",
+        ] {
+            let ran = folder.toys(&arguments.replace("FLAG", flag));
+            assert_eq!(ran.code, 2, "{arguments}: {ran:?}");
+            for (name, text) in files {
+                let found = fs::read_to_string(folder.expand(&format!("~/{name}")));
+                assert_eq!(found.unwrap(), text, "{arguments} with {flag}");
+            }
+        }
     }
 }
 

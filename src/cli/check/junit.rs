@@ -101,13 +101,11 @@ pub(crate) fn begin(file: &Path) -> Result<()> {
     write_error(file, Report::new(COMMAND), "unfinished", why)
 }
 
-/// Like [`begin`], before the command has checked that the file is not one of its inputs.
-pub(crate) fn begin_unchecked(file: &Path) {
+/// Like [`begin`], but before the command starts, so that it ignores an error.
+pub(crate) fn begin_early(file: &Path) {
     RESULTS.take();
-    if is_replaceable(file) {
-        // The command may yet create the file's directory, and reports a bad path itself.
-        let _ = begin(file);
-    }
+    // The command may yet create the file's directory, and reports a bad path itself.
+    let _ = begin(file);
 }
 
 /// Makes sure that the report of a command that ended with this exit code and this error does not look like a success.
@@ -125,7 +123,7 @@ pub(crate) fn finish(file: &Path, code: u8, error: Option<&str>) {
     };
     let can_write = match is_stream(file) {
         true => results.is_none(),
-        false => is_replaceable(file),
+        false => files::is_replaceable(file),
     };
     if can_write {
         let report = results.unwrap_or_else(|| Report::new(COMMAND));
@@ -153,12 +151,6 @@ fn write_error(file: &Path, mut report: Report, kind: &str, why: &str) -> Result
 fn is_stream(file: &Path) -> bool {
     file.metadata()
         .is_ok_and(|it| !it.is_file() && !it.is_dir())
-}
-
-/// Returns whether a file cannot be an input. In `history --junit h.edn`, the flag lacks its value and takes the history.
-fn is_replaceable(file: &Path) -> bool {
-    let has_content = file.metadata().is_ok_and(|it| it.len() > 0);
-    !has_content || file.extension().is_some_and(|it| it == "xml") || is_report(file)
 }
 
 /// Returns whether a regular file begins as a JUnit report does.
