@@ -11,6 +11,8 @@ const LIST: usize = 150;
 const ELEMENT: usize = 80;
 /// The estimated memory of a string apart from its bytes.
 const STRING: usize = 32;
+/// The estimated memory of a character of a string once it is escaped, in bytes.
+const ESCAPED: usize = 10 * BYTE;
 /// The estimated memory for any other byte of the text, in bytes.
 const BYTE: usize = 3;
 
@@ -23,7 +25,7 @@ pub struct Footprint {
     is_quoted: bool,
     is_escaped: bool,
     follows_separator: bool,
-    /// The number of digits just before the next byte.
+    /// The number of digits just before the next byte. An exponent counts as almost [`MAX_DIGITS`].
     digits: usize,
 }
 
@@ -49,15 +51,22 @@ impl Footprint {
         }
         self.is_escaped = byte == b'\\' && !self.is_escaped;
         if self.is_quoted {
-            return if byte == b'"' { STRING } else { BYTE };
+            return match byte {
+                b'"' => STRING,
+                // DEL, and the first bytes of the other characters that a report may have to escape.
+                0x7f | 0xc2 | 0xd8 | 0xe2 | 0xef => ESCAPED,
+                _ => BYTE,
+            };
         }
         let is_separator = byte == b',' || byte.is_ascii_whitespace();
         let ends_element = is_separator && !self.follows_separator;
         self.follows_separator = is_separator;
-        self.digits = if byte.is_ascii_digit() {
-            self.digits + 1
-        } else {
-            0
+        self.digits = match byte {
+            b'0'..=b'9' => self.digits + 1,
+            // An exponent of three digits may make a number as long.
+            b'e' | b'E' if self.digits > 0 => MAX_DIGITS - 2,
+            b'+' | b'-' if self.digits == MAX_DIGITS - 2 => self.digits,
+            _ => 0,
         };
         match byte {
             b'{' => MAP,
@@ -108,6 +117,12 @@ mod tests {
         for start in [r#""a""#, r#""\\""#, "\"a\n", r#"\""#] {
             assert_eq!(footprint(&format!("{start}{{")), footprint(start) + MAP);
         }
+    }
+
+    #[test]
+    fn numbers_beyond_a_float_cost_as_much_as_a_map() {
+        assert!(footprint("1.5e-10") < MAP);
+        assert!(footprint("1e999") > MAP && footprint("1E-999") > MAP);
     }
 
     #[test]

@@ -71,6 +71,9 @@ fn trace_beyond_the_address_space_is_refused() {
     assert_refused("replay counter input", &trace);
     assert_refused("replay counter --follow input", &trace);
     assert_refused("replay causal --together input", step);
+    let escaped = "\u{7f}".repeat(16 << 20);
+    let step = format!(r#"{{"op":"read","args":{{}},"returns":"{escaped}"}}"#);
+    assert_refused("replay counter input", format!("{HEADER}\n{step}\n"));
 }
 
 #[test]
@@ -94,6 +97,14 @@ fn history_of_small_records_beyond_the_address_space_is_refused() {
     let value = format!("[{}0]", r#"{"a":0},"#.repeat(100));
     let ran = limited("history input", write_of(&value).repeat(10_000));
     assert!(ran.code == 2 && ran.errors.contains("`ulimit"), "{ran:?}");
+}
+
+#[test]
+fn history_of_many_keys_beyond_the_address_space_does_not_abort() {
+    let write = |key| write_of("1").replacen('{', &format!(r#"{{"key":{key},"#), 1);
+    let ran = limited("history input", (0..250_000).map(write).collect::<String>());
+    let is_named = ran.output.contains("`ulimit") || ran.errors.contains("`ulimit");
+    assert!([2, 3].contains(&ran.code) && is_named, "{ran:?}");
 }
 
 #[test]

@@ -55,6 +55,17 @@ impl<'a> Meter<'a> {
         }
     }
 
+    /// Fails if the memory limit is reached. Unlike [`Meter::check`], it lets a check parse all operations after a timeout.
+    pub(super) fn check_memory(&self) -> Result<(), Stop> {
+        self.check().or_else(|stop| {
+            if stop == Stop::Memory {
+                Err(stop)
+            } else {
+                Ok(())
+            }
+        })
+    }
+
     fn has_memory_limit(&self) -> bool {
         self.limits.memory.is_some() || has_address_space_limit()
     }

@@ -52,11 +52,21 @@ impl History {
     ) -> Result<Report, LogError> {
         let mut meter = Meter::new(limits);
         let views = self.partitions();
-        let plans = views.iter().map(|view| Ok((view, Plan::new(spec, view)?)));
-        let plans = plans.collect::<Result<Vec<_>, LogError>>()?;
+        let mut plans = Vec::new();
+        let mut room = meter.reserve(views.len() * size_of::<(&View<'_>, Plan<'_, S>)>());
+        if room.is_ok() {
+            plans.reserve_exact(views.len());
+        }
+        for view in &views {
+            room = room.and_then(|()| meter.check_memory());
+            if room.is_err() {
+                break;
+            }
+            plans.push((view, Plan::new(spec, view)?));
+        }
         let steps = plans.iter().flat_map(|(_, plan)| &plan.steps);
         let constraining = steps.filter(|step| step.is_constraining()).count();
-        let result = find_violation(plans, &mut meter);
+        let result = room.and_then(|()| find_violation(plans, &mut meter));
         let mut report = Report::new(self, spec.name(), "linearizable", constraining, result);
         (report.counts.partitions, report.counts.states) = (views.len(), meter.states);
         if report.is_unrefuted() {

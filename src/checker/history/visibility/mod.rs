@@ -27,6 +27,10 @@ use super::meter::{Meter, remaining};
 use super::values::{Function, is_mismatch};
 use super::{Eventual, History, Limits, LogError, Model, Operation, Report, Violation};
 
+/// The least memory that a check needs for each operation, and for each key.
+const BYTES_PER_OPERATION: usize = 150;
+const BYTES_PER_KEY: usize = 450;
+
 /// The options of [`History::check_causal`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[must_use]
@@ -155,6 +159,19 @@ fn check(
     limits: &Limits,
 ) -> Result<(Report, bool), LogError> {
     let mut meter = Meter::new(limits);
+    let name = match level {
+        Level::Causal => "causal".to_owned(),
+        Level::Eventual(options) => options.name(),
+    };
+    // The tables below are built without a check of the limits.
+    let bytes =
+        BYTES_PER_OPERATION * history.operations().len() + BYTES_PER_KEY * finals.keys.len();
+    if let Err(stop) = meter.reserve(bytes) {
+        return Ok((
+            Report::new(history, model.name(), &name, 0, Err(stop)),
+            false,
+        ));
+    }
     let initial = Operation::new("", "", ());
     let execution = Execution::new(history, &initial, finals, level, |operation| match model {
         Model::Set => set::access(operation),
@@ -168,10 +185,6 @@ fn check(
     let is_inferred = matches!(&anomaly, Ok(Some(anomaly)) if anomaly.needs_final_read())
         && finals.convergence.inferred;
     let result = anomaly.map(|anomaly| Some(anomaly?.violation(&execution)));
-    let name = match level {
-        Level::Causal => "causal".to_owned(),
-        Level::Eventual(options) => options.name(),
-    };
     let reads = execution
         .nodes
         .iter()
