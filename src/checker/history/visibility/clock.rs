@@ -207,13 +207,13 @@ impl Clocks {
             } else {
                 [0, u32::MAX]
             };
-            let count = |updates: &[Stamp], last: u32| {
-                updates
-                    .partition_point(|stamp| (slot(*stamp, level), stamp.update) <= (index, last))
-            };
-            updates = &updates[..count(updates, through)];
+            let is_until =
+                |stamp: &Stamp, last: u32| (slot(*stamp, level), stamp.update) <= (index, last);
+            updates = &updates[..updates.partition_point(|stamp| is_until(stamp, through))];
             let run;
-            (updates, run) = updates.split_at(count(updates, after));
+            (updates, run) = updates.split_at(partition_point_near_end(updates, |stamp| {
+                is_until(stamp, after)
+            }));
             match level.checked_sub(1) {
                 _ if run.is_empty() => {}
                 Some(lower) => {
@@ -223,6 +223,17 @@ impl Clocks {
             }
         }
     }
+}
+
+/// Like `partition_point`, but in time logarithmic in the distance from the end. Most runs are short, and a search of all
+/// stamps would miss the cache.
+fn partition_point_near_end(stamps: &[Stamp], is_before: impl Fn(&Stamp) -> bool) -> usize {
+    let mut distance = 1;
+    while distance < stamps.len() && !is_before(&stamps[stamps.len() - distance]) {
+        distance *= 2;
+    }
+    let start = stamps.len().saturating_sub(distance);
+    start + stamps[start..].partition_point(is_before)
 }
 
 fn slot(stamp: Stamp, level: u32) -> usize {

@@ -59,7 +59,7 @@ pub(super) struct Views<'a> {
     pub(super) graph: Graph,
     /// The visited operations, in order.
     visited: Vec<Id>,
-    /// The resolved updates of each key with the position of their resolution, in order.
+    /// Under eventual consistency, the resolved updates of each key with the position of their resolution, in order.
     happened: Table<Vec<(u64, Id)>>,
     /// A resolved read for each update of a register, or for each key of sets, whose work later reads need not repeat.
     precedents: Table<Id>,
@@ -251,9 +251,10 @@ impl<'a> Views<'a> {
             expiries.add(self.execution, id);
         }
         if node.is_update {
-            self.happened[node.key].push((now, id));
             if self.execution.level == Level::Causal {
                 view.clock = self.clocks.insert(view.clock, self.execution.stamp(id));
+            } else {
+                self.happened[node.key].push((now, id));
             }
         }
     }
