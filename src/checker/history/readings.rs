@@ -59,7 +59,11 @@ impl History {
         let updates = counted(self.guessed_arguments.len(), "update");
         let note = format!("the value in the completion of {updates} is read as the {chosen}");
         match (first_fit.max(second_fit), first_fit.min(second_fit)) {
-            (Fit::Unrefuted, Fit::Refuted(_) | Fit::Doubtful | Fit::Undecided) => {
+            (Fit::Unrefuted, Fit::Undecided) => report.warn(format!(
+                "{note}; the search that reads it as the {rejected} was cut short. \
+                 Say which it is with a mapping (--mapping)"
+            )),
+            (Fit::Unrefuted, Fit::Refuted(_) | Fit::Doubtful) => {
                 report.warn(format!(
                     "{note}; read as the {rejected}, it does not explain the history. \
                      Say which it is with a mapping (--mapping)"
