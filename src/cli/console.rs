@@ -29,10 +29,12 @@ pub struct Style(pub(crate) anstyle::Style);
 
 impl Display for Style {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&marked(&match f.alternate() {
-            true => self.0.render_reset().to_string(),
-            false => self.0.render().to_string(),
-        }))
+        let ansi = if f.alternate() {
+            self.0.render_reset().to_string()
+        } else {
+            self.0.render().to_string()
+        };
+        f.write_str(&marked(&ansi))
     }
 }
 

@@ -332,7 +332,8 @@ fn hostile_model() -> Named {
 
 /// Runs the command line of a program's own models, and keeps its colours.
 fn run_own(models: Vec<Named>, arguments: Vec<OsString>) -> Ran {
-    let (mut output, mut errors) = (Vec::new(), Vec::new());
+    let mut output = Vec::new();
+    let mut errors = Vec::new();
     let mut console = Console {
         input: &mut io::empty(),
         output: &mut output,
@@ -364,7 +365,8 @@ impl Project {
     }
 
     fn new() -> Self {
-        let (project, text) = (Self::empty(), text());
+        let project = Self::empty();
+        let text = text();
         let lines = |values: &[Value]| {
             values
                 .iter()
@@ -449,9 +451,10 @@ impl Project {
     }
 
     fn run(&self, line: &str) -> Ran {
-        match line.split(' ').any(|word| word == "own") {
-            true => run_own(vec![hostile_model()], self.arguments(line)),
-            false => self.command(line).spawn().unwrap().into(),
+        if line.split(' ').any(|word| word == "own") {
+            run_own(vec![hostile_model()], self.arguments(line))
+        } else {
+            self.command(line).spawn().unwrap().into()
         }
     }
 }

@@ -77,7 +77,8 @@ impl FinalReads {
         for indices in keys.values_mut() {
             indices.sort_by_cached_key(|&index| {
                 let operation = &operations[index];
-                let (start, end) = (operation.invoked.position, operation.end());
+                let start = operation.invoked.position;
+                let end = operation.end();
                 if is_read[index] {
                     (end, true, start)
                 } else {

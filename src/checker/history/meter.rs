@@ -49,21 +49,19 @@ impl<'a> Meter<'a> {
     }
 
     pub(super) fn check(&self) -> Result<(), Stop> {
-        match self.has_memory_limit() {
-            true => self.clock.stop_growing().map_or(Ok(()), Err),
-            false => self.clock.check(),
+        if self.has_memory_limit() {
+            self.clock.stop_growing().map_or(Ok(()), Err)
+        } else {
+            self.clock.check()
         }
     }
 
     /// Fails if the memory limit is reached. Unlike [`Meter::check`], it lets a check parse all operations after a timeout.
     pub(super) fn check_memory(&self) -> Result<(), Stop> {
-        self.check().or_else(|stop| {
-            if stop == Stop::Memory {
-                Err(stop)
-            } else {
-                Ok(())
-            }
-        })
+        match self.check() {
+            Err(Stop::Memory) => Err(Stop::Memory),
+            _ => Ok(()),
+        }
     }
 
     fn has_memory_limit(&self) -> bool {

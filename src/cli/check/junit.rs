@@ -121,9 +121,10 @@ pub(crate) fn finish(file: &Path, code: u8, error: Option<&str>) {
         _ if code == exit::HOLDS || shows_failure => return,
         _ => ("unfinished", "the command did not finish"),
     };
-    let can_write = match is_stream(file) {
-        true => results.is_none(),
-        false => files::is_replaceable(file),
+    let can_write = if is_stream(file) {
+        results.is_none()
+    } else {
+        files::is_replaceable(file)
     };
     if can_write {
         let report = results.unwrap_or_else(|| Report::new(COMMAND));

@@ -242,7 +242,8 @@ fn order_of_each_process_at_equal_times_agrees_with_brute_force() {
             let is_valid = is_linearizable(model, &operations);
             assert_eq!(report.violation.is_none(), is_valid, "{}", context());
             let keeps_order = has_linearization(model, &operations, |earlier, later| {
-                let (one, other) = (&operations[earlier], &operations[later]);
+                let one = &operations[earlier];
+                let other = &operations[later];
                 one.precedes(other)
                     || earlier < later && one.process == other.process && one.outcome == Outcome::Ok
             });

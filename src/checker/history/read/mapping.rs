@@ -61,10 +61,13 @@ impl Mapping {
                     .iter()
                     .any(|field| field.has(name) && is_given(field))
         };
-        let applies = |name: &str| match Field::is_accepted(name) {
-            true => !is_replaced(name) && !translation.substituted.iter().any(|used| used == name),
-            // Such a field is kept only to report it if it looks like a misspelling.
-            false => !self.0.mentions(name),
+        let applies = |name: &str| {
+            if Field::is_accepted(name) {
+                !is_replaced(name) && !translation.substituted.iter().any(|used| used == name)
+            } else {
+                // Such a field is kept only to report it if it looks like a misspelling.
+                !self.0.mentions(name)
+            }
         };
         let kept = own.iter().filter(|(name, _)| applies(name));
         let kept: Vec<_> = kept

@@ -169,9 +169,10 @@ impl Registers {
         }
         for id in execution.ids().filter(|id| execution.nodes[*id].is_update) {
             let key = &mut keys[execution.nodes[id].key];
-            match is_append[id] {
-                true => key.appends.insert(&texts, id),
-                false => key.writes.insert(&texts, id),
+            if is_append[id] {
+                key.appends.insert(&texts, id);
+            } else {
+                key.writes.insert(&texts, id);
             }
         }
         Registers {

@@ -27,9 +27,10 @@ fn is_hidden(char: char) -> bool {
 pub fn visible(text: &str) -> String {
     let mut visible = String::with_capacity(text.len());
     for char in text.chars() {
-        match is_hidden(char) {
-            true => visible.extend(char.escape_default()),
-            false => visible.push(char),
+        if is_hidden(char) {
+            visible.extend(char.escape_default());
+        } else {
+            visible.push(char);
         }
     }
     visible
@@ -81,9 +82,10 @@ pub fn json(document: &str) -> Cow<'_, str> {
     }
     let mut escaped = String::with_capacity(document.len());
     for char in document.replace(COMMAND, "##\\u005b").chars() {
-        match char > ' ' && is_hidden(char) {
-            true => escaped += &format!("\\u{:04x}", u32::from(char)),
-            false => escaped.push(char),
+        if char > ' ' && is_hidden(char) {
+            escaped += &format!("\\u{:04x}", u32::from(char));
+        } else {
+            escaped.push(char);
         }
     }
     Cow::Owned(escaped)
@@ -101,9 +103,10 @@ pub fn xml(text: &str) -> String {
 /// Returns `name` if it can be the stem of a file. Otherwise returns its [`hashed_file_stem`].
 #[must_use]
 pub fn file_stem(name: &str) -> String {
-    match name.len() > MAX_STEM || name.contains(is_reserved) {
-        true => hashed_file_stem(name, name),
-        false => name.to_owned(),
+    if name.len() > MAX_STEM || name.contains(is_reserved) {
+        hashed_file_stem(name, name)
+    } else {
+        name.to_owned()
     }
 }
 
