@@ -17,9 +17,11 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const REPORT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../reports/libraries.md");
 
+/// The heading of the first generated section. The opening before it is written, and `yjs/summary.js` checks its table.
+const SEARCHED_CRDTS: &str = "\n## Searched CRDTs\n";
 const SIMULATED_CRDTS: &str = "\n## Simulated CRDTs\n";
 const SIMULATED_PROTOCOLS: &str = "\n## Simulated protocols\n";
-/// The headings of the sections after the first, in order. The last section belongs to `yjs/survey.js`.
+/// The headings of the other generated sections, in order. The last section belongs to `yjs/survey.js`.
 const HEADINGS: [&str; 4] = [
     SIMULATED_CRDTS,
     protocols::HEADING,
@@ -88,12 +90,15 @@ fn run() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Replaces the sections that were checked.
+/// Replaces the sections that were checked, and keeps the opening.
 fn write_report(sections: [Option<String>; 4]) -> Result<(), String> {
     let old = std::fs::read_to_string(REPORT)
         .map_err(|error| format!("cannot read {REPORT}: {error}"))?;
-    let mut text = String::new();
-    let mut rest = old.as_str();
+    let start = old
+        .find(SEARCHED_CRDTS)
+        .ok_or(format!("{REPORT} lacks the heading {SEARCHED_CRDTS:?}"))?;
+    let (opening, mut rest) = old.split_at(start);
+    let mut text = opening.to_owned();
     for (section, next) in sections.iter().zip(HEADINGS) {
         let end = rest
             .find(next)

@@ -30,7 +30,7 @@ const { SIMULATED_FINDINGS } = require('./rows');
  * @property {{finding: Finding, walks: number, counterexample: Counterexample}[]} found
  */
 
-// `../src/markdown.rs` keeps everything from this heading on.
+// `../src/main.rs` keeps everything from this heading on.
 const HEADING = '\n## yjs\n';
 const DIRECTORY = '../tools/libraries/yjs';
 const FURTHER_STEPS = { losses: 'loss', crashes: 'crash', requests: 'request', reloads: 'reload', duplicates: 'duplicate' };
@@ -135,7 +135,7 @@ function renderSimulatedFinding(finding, simulated, confirmed) {
 /** @type {(checked: Checked[], simulated: Simulated[], confirmed: Confirmed[]) => string} */
 function render(checked, simulated, confirmed) {
   return `
-[\`concord check --node\`](../docs/use/any-language.md) and \`concord simulate --node\` checked yjs through a
+[\`concord check --node\`](../docs/use/code/any-language.md) and \`concord simulate --node\` checked yjs through a
 [node in JavaScript](${DIRECTORY}/node.js). Release ${simulated[0].version} passes the small exhaustive searches, but simulations find:
 
 ${SIMULATED_FINDINGS.map((finding) => `- ${link(finding)}: ${finding.title}`).join('\n')}

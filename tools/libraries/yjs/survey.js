@@ -1,5 +1,5 @@
 // @ts-check
-// Checks yjs and writes the final section of `reports/libraries.md`.
+// Checks yjs, writes the final section of `reports/libraries.md`, and checks that report's table of findings.
 'use strict';
 
 const { spawnSync } = require('node:child_process');
@@ -9,6 +9,7 @@ const path = require('node:path');
 
 const { render, replaceSection } = require('./markdown');
 const { ROWS, SIMULATIONS, SIMULATED_FINDINGS } = require('./rows');
+const { REPORT, checkSummary } = require('./summary');
 
 /**
  * @typedef {import('./rows').Row} Row
@@ -21,10 +22,9 @@ const { ROWS, SIMULATIONS, SIMULATED_FINDINGS } = require('./rows');
  * @typedef {{model: string, bounds: import('./markdown').Bounds, properties: Property[]}} Run
  */
 
-const REPORT = path.join(__dirname, '../../../reports/libraries.md');
 const USAGE = `usage: node survey.js PATH_OF_CONCORD [--check] [--quick]
   --check  compare the report instead of writing it
-  --quick  run only the old releases, the plain programs and one short simulation, and leave the report alone`;
+  --quick  run only the old releases, the plain programs and one short simulation, and check only the report's table of findings`;
 
 /** @param {string} release */
 const versionOf = (release) => require(`${release}/package.json`).version;
@@ -160,6 +160,8 @@ function main([binary, ...flags]) {
 
 try {
   main(process.argv.slice(2));
+  // This comes last, so that a stale table does not discard the results of a long run.
+  checkSummary();
 } catch (error) {
   console.error(`error: ${error instanceof Error ? error.message : error}`);
   process.exitCode = 1;
