@@ -141,28 +141,30 @@ pub mod prove {
 /// The programs of the manual.
 #[cfg(doctest)]
 mod manual {
-    #[doc = include_str!("../docs/use/broadcast.md")]
-    struct Broadcast;
-    #[doc = include_str!("../docs/use/catalog.md")]
-    struct Catalog;
-    #[doc = include_str!("../docs/use/counter.md")]
-    struct Counter;
-    #[doc = include_str!("../docs/use/crdts.md")]
-    struct Crdts;
-    #[doc = include_str!("../docs/use/histories.md")]
+    #[doc = include_str!("../docs/use/code/data-type.md")]
+    struct DataType;
+    #[doc = include_str!("../docs/use/code/model.md")]
+    struct Model;
+    #[doc = include_str!("../docs/use/code/node.md")]
+    struct Node;
+    #[doc = include_str!("../docs/use/code/prove.md")]
+    struct Prove;
+    #[doc = include_str!("../docs/use/code/wrap.md")]
+    struct Wrap;
+    #[doc = include_str!("../docs/use/reference/specifications.md")]
+    struct Specifications;
+    #[doc = include_str!("../docs/use/running/histories.md")]
     struct Histories;
-    #[doc = include_str!("../docs/use/library.md")]
-    struct Library;
-    #[doc = include_str!("../docs/use/logs.md")]
+    #[doc = include_str!("../docs/use/running/logs.md")]
     struct Logs;
-    #[doc = include_str!("../docs/use/nodes.md")]
-    struct Nodes;
-    #[doc = include_str!("../docs/use/proving.md")]
-    struct Proving;
-    #[doc = include_str!("../docs/use/pullsync.md")]
-    struct Pullsync;
-    #[doc = include_str!("../docs/use/tutorial.md")]
-    struct Tutorial;
+    #[doc = include_str!("../docs/use/start/rust.md")]
+    struct Rust;
+    #[doc = include_str!("../docs/use/systems/broadcast.md")]
+    struct Broadcast;
+    #[doc = include_str!("../docs/use/systems/catalog.md")]
+    struct Catalog;
+    #[doc = include_str!("../docs/use/systems/counter.md")]
+    struct Counter;
     #[doc = include_str!("../README.md")]
     struct Readme;
 }

@@ -83,27 +83,31 @@ fn files_named_in_the_manual_exist() {
 
 #[test]
 fn every_flag_is_documented() {
-    let nodes = Page::read("docs/use/any-language.md");
-    for (subcommand, page) in [
-        ("list", "command"),
-        ("init", "any-language"),
-        ("check", "command"),
-        ("resume", "large-spaces"),
-        ("simulate", "large-spaces"),
-        ("validate", "logs"),
-        ("history", "histories"),
-        ("cases", "logs"),
-        ("rerun", "command"),
-        ("explore", "command"),
-        ("graph", "command"),
-        ("report", "command"),
-        ("replay", "traces"),
-        ("counter node", "counter"),
-        ("causal node", "causal"),
-        ("causal certificates", "causal"),
-        ("pullsync node", "pullsync"),
+    for (subcommand, pages) in [
+        ("list", "reference/command"),
+        ("init", "reference/command"),
+        ("check", "reference/command"),
+        ("prove", "reference/command"),
+        ("resume", "reference/command"),
+        ("simulate", "reference/command systems/benchmark"),
+        ("validate", "running/logs"),
+        ("history", "running/histories"),
+        ("cases", "running/logs"),
+        ("rerun", "reference/command"),
+        ("explore", "reference/command"),
+        ("graph", "reference/command"),
+        ("report", "reference/command"),
+        ("replay", "running/traces"),
+        (
+            "counter node",
+            "systems/counter systems/redis systems/nodes",
+        ),
+        ("causal node", "systems/causal systems/nodes"),
+        ("causal certificates", "systems/causal systems/nodes"),
+        ("pullsync node", "systems/pullsync systems/nodes"),
     ] {
-        let page = Page::read(&format!("docs/use/{page}.md"));
+        let read = |page| Page::read(&format!("docs/use/{page}.md")).text;
+        let text: String = pages.split(' ').map(read).collect();
         let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
         command.args(subcommand.split(' ')).arg("--help");
         let output = command.output().expect("the command starts");
@@ -111,11 +115,7 @@ fn every_flag_is_documented() {
         let flags = help.lines().map(str::trim_start);
         let flags = flags.filter(|line| line.starts_with("--"));
         for flag in flags.filter_map(|line| line.split_whitespace().next()) {
-            assert!(
-                page.text.contains(flag) || nodes.text.contains(&format!("| `{flag} ")),
-                "{}: {subcommand} {flag}",
-                page.name
-            );
+            assert!(text.contains(flag), "{pages}: {subcommand} {flag}");
         }
     }
 }
@@ -173,14 +173,13 @@ fn every_dependency_is_documented() {
     assert_eq!(BTreeSet::from_iter(names), used);
 }
 
-/// The README's diagram must match the output of the commands beside it.
 #[test]
 fn readme_diagram_matches_its_counterexample() {
     let session = Session::new();
     let model = "counter/crdt@state_overwrites";
     let script =
         format!("concord check {model} --out found >log && concord graph found/*-converges.json");
-    let drawn = session.run("README.md", &script);
+    let drawn = session.run("README.md", &script, 0);
     assert_eq!(drawn, Page::read("docs/images/state_overwrites.svg").text);
     session.end();
 }

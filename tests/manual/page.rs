@@ -1,10 +1,7 @@
 //! Parses Markdown pages into their code blocks.
 
 use std::fs;
-use std::path::{Path, PathBuf};
-
-/// The start of the hidden comment that precedes a block that is not run, and gives the reason.
-const MARK: &str = "<!-- not run: ";
+use std::path::Path;
 
 /// A page of this repository.
 pub(crate) struct Page {
@@ -19,8 +16,15 @@ pub(crate) struct Block {
     pub(crate) line: usize,
     pub(crate) language: String,
     pub(crate) text: String,
-    /// Whether the block is marked as not run.
-    pub(crate) is_marked: bool,
+    /// The text of the hidden comment on the line above the block, or an empty string.
+    comment: String,
+}
+
+impl Block {
+    /// Returns the value of the comment `<!-- KEY: VALUE -->` above the block.
+    pub(crate) fn mark(&self, key: &str) -> Option<&str> {
+        self.comment.strip_prefix(key)?.strip_prefix(": ")
+    }
 }
 
 pub(crate) fn root() -> &'static Path {
@@ -36,17 +40,20 @@ impl Page {
         }
     }
 
-    /// Returns the pages in a folder, sorted by name.
+    /// Returns the pages in a folder and its subfolders, sorted by name.
     pub(crate) fn of(folder: &str) -> Vec<Self> {
-        let entries = fs::read_dir(root().join(folder)).expect("the folder exists");
-        let mut names: Vec<PathBuf> = entries
-            .map(|entry| PathBuf::from(entry.expect("it can be read").file_name()))
-            .collect();
-        names.sort();
-        let names = names
-            .iter()
-            .map(|name| format!("{folder}/{}", name.display()));
-        names.map(|name| Self::read(&name)).collect()
+        let mut pages = Vec::new();
+        for entry in fs::read_dir(root().join(folder)).expect("the folder exists") {
+            let entry = entry.expect("it can be read");
+            let name = format!("{folder}/{}", entry.file_name().display());
+            if entry.path().is_dir() {
+                pages.extend(Self::of(&name));
+            } else {
+                pages.push(Self::read(&name));
+            }
+        }
+        pages.sort_by(|a, b| a.name.cmp(&b.name));
+        pages
     }
 
     /// Returns the code blocks in order.
@@ -66,11 +73,14 @@ impl Page {
         for (at, line) in self.text.lines().enumerate() {
             let fence = line.strip_prefix("```");
             if let (false, Some(language)) = (is_open, fence) {
+                let comment = above
+                    .strip_prefix("<!-- ")
+                    .and_then(|it| it.strip_suffix(" -->"));
                 blocks.push(Block {
                     line: at + 1,
                     language: language.to_owned(),
                     text: String::new(),
-                    is_marked: above.starts_with(MARK),
+                    comment: comment.unwrap_or_default().to_owned(),
                 });
             }
             let into = match blocks.last_mut() {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::env;
 use std::fs;
 use std::net::TcpListener;
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use common::served::{Node, until};
@@ -37,6 +38,10 @@ pub(crate) struct Session {
     nodes: Vec<Node>,
     explorers: Vec<Node>,
     folder: TempDir,
+    /// The working directory, which `cd` changes.
+    directory: PathBuf,
+    /// Whether a command has needed a language that is not available.
+    is_skipping: bool,
 }
 
 /// A command after a prompt, with the output shown for it.
@@ -56,14 +61,34 @@ impl Session {
         Self {
             nodes: Vec::new(),
             explorers: Vec::new(),
+            directory: folder.path().to_owned(),
+            is_skipping: false,
             folder,
         }
     }
 
-    /// Runs the commands of a block, and compares their output wherever the page shows some.
-    pub(crate) fn type_in(&mut self, place: &str, block: &str) {
-        for Typed { command, shown } in typed(place, block) {
+    /// Writes a file into the working directory.
+    pub(crate) fn write(&self, name: &str, text: &str) {
+        fs::write(self.directory.join(name), text).expect("the folder is writable");
+    }
+
+    /// Runs the commands of a block, and compares their output wherever the page shows some. The last command must exit
+    /// with `last_code`, and the others with 0.
+    pub(crate) fn type_in(&mut self, place: &str, block: &str, last_code: i32) {
+        let mut commands = typed(place, block).into_iter().peekable();
+        while let Some(Typed { command, shown }) = commands.next() {
             let place = format!("{place}: {command}");
+            if let Some(folder) = command.strip_prefix("cd ") {
+                self.directory.push(folder);
+                assert!(self.directory.is_dir(), "{place}");
+                continue;
+            }
+            // Later commands may need the files that a skipped one would have written.
+            self.is_skipping = self.is_skipping || lacks_runtime(&command);
+            if self.is_skipping {
+                eprintln!("{place}: skipped without CONCORD_RUNTIMES");
+                continue;
+            }
             let is_node = NODES.iter().any(|node| command.starts_with(node));
             if is_node || command.starts_with(EXPLORER) {
                 let name = if is_node { "the node" } else { "the explorer" };
@@ -79,25 +104,30 @@ impl Session {
                 running.push(node);
                 continue;
             }
-            let printed = self.run(&place, &command);
+            let code = if commands.peek().is_none() {
+                last_code
+            } else {
+                0
+            };
+            let printed = self.run(&place, &command, code);
             if !shown.is_empty() {
                 assert!(agrees(&shown, &printed), "{place} printed\n{printed}");
             }
         }
     }
 
-    /// Runs a script that must succeed, and returns its combined standard output and error.
-    pub(crate) fn run(&self, place: &str, script: &str) -> String {
+    /// Runs a script that must exit with `code`, and returns its combined standard output and error.
+    pub(crate) fn run(&self, place: &str, script: &str, code: i32) -> String {
         let mut shell = self.shell(&format!("exec 2>&1\n{script}"));
         let output = shell
             .stdin(Stdio::null())
             .output()
             .expect("there is a shell");
         let printed = String::from_utf8(output.stdout).expect("text");
-        assert!(
-            output.status.success(),
-            "{place}: {}\n{printed}",
-            output.status
+        assert_eq!(
+            output.status.code(),
+            Some(code),
+            "{place} printed\n{printed}"
         );
         printed
     }
@@ -114,12 +144,30 @@ impl Session {
         let others = env::var_os("PATH").unwrap_or_default();
         let path = env::join_paths([own].into_iter().chain(env::split_paths(&others)));
         let mut shell = Command::new("sh");
-        shell.args(["-c", script]).current_dir(&self.folder);
+        shell.args(["-c", script]).current_dir(&self.directory);
         shell
             .env("PATH", path.expect("folders without colons"))
             .env("NO_COLOR", "1");
+        // The seeded violations must not annotate a CI run.
+        shell
+            .env_remove("GITHUB_ACTIONS")
+            .env_remove("GITHUB_STEP_SUMMARY");
         shell
     }
+}
+
+/// Returns whether a command needs a language that `cargo test` does not require. Python is used if it is recent enough.
+/// With `CONCORD_RUNTIMES`, as in CI, all three languages are required.
+fn lacks_runtime(command: &str) -> bool {
+    if env::var_os("CONCORD_RUNTIMES").is_some() {
+        return false;
+    }
+    if command.contains("python3 ") {
+        let is_recent = "import sys; sys.exit(sys.version_info < (3, 11))";
+        let output = Command::new("python3").args(["-c", is_recent]).output();
+        return !output.is_ok_and(|it| it.status.success());
+    }
+    command.contains("--node \"node ") || command.contains("--node \"go ")
 }
 
 fn typed(place: &str, block: &str) -> Vec<Typed> {
