@@ -19,6 +19,13 @@ pub(crate) fn create(file: &Path) -> Result<()> {
     write(file, "")
 }
 
+/// Returns the start of a file, or as much of it as can be read.
+pub(crate) fn head(file: &Path) -> Vec<u8> {
+    let mut head = Vec::new();
+    let _ = File::open(file).and_then(|file| file.take(HEAD).read_to_end(&mut head));
+    head
+}
+
 /// Returns whether a report or a page can be written to a path without destroying what may be an input: the path has no
 /// content, holds markup, or is named like a report and holds nothing that looks like a log.
 pub(crate) fn is_replaceable(file: &Path) -> bool {
@@ -26,9 +33,8 @@ pub(crate) fn is_replaceable(file: &Path) -> bool {
     if !file.is_file() || file.starts_with("/dev/fd") || file == Path::new("/dev/stdout") {
         return true;
     }
-    let mut head = Vec::new();
     // A file that cannot be read is no input either.
-    let _ = File::open(file).and_then(|file| file.take(HEAD).read_to_end(&mut head));
+    let head = head(file);
     let target = fs::canonicalize(file).unwrap_or_default();
     let is_named = target
         .extension()

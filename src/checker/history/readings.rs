@@ -146,3 +146,29 @@ impl History {
         Ok(operations)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::super::Model;
+    use super::*;
+
+    #[test]
+    fn unfinished_search_of_the_second_reading_is_a_warning() {
+        // Both readings conform, so only the limit can cause a warning.
+        let log = "0 :invoke :add nil\n0 :ok :add 1\n1 :invoke :read nil\n1 :ok :read 1\n";
+        let history = History::parse("log", log.as_bytes()).expect("the log is valid");
+        let is_second = Cell::new(false);
+        let check = |reading: &History, limits: &Limits| {
+            let mut report = reading.check(Model::Counter, limits)?;
+            assert!(report.warnings.is_empty(), "{report}");
+            report.limit = is_second.replace(true).then_some(Stop::States);
+            Ok(report)
+        };
+        let report = history.check_readings(false, &Limits::default(), &check);
+        let report = report.expect("the first reading conforms");
+        assert!(report.conforms(), "{report}");
+        assert!(report.warnings[0].contains("was cut short"), "{report}");
+    }
+}

@@ -4,8 +4,6 @@
 //! results replace that report, and [`finish`] adds the error with which it ends.
 
 use std::cell::Cell;
-use std::fs::File;
-use std::io::Read as _;
 use std::path::Path;
 use std::time::Duration;
 
@@ -156,11 +154,8 @@ fn is_stream(file: &Path) -> bool {
 
 /// Returns whether a regular file begins as a JUnit report does.
 pub(crate) fn is_report(file: &Path) -> bool {
-    let mut start = [0; 64];
-    let read = File::open(file).and_then(|mut file| file.read_exact(&mut start));
-    read.is_ok()
-        && start.starts_with(b"<?xml")
-        && String::from_utf8_lossy(&start).contains("<testsuite")
+    let head = files::head(file);
+    head.starts_with(b"<?xml") && String::from_utf8_lossy(&head).contains("<testsuite")
 }
 
 /// Escapes a name or a text. `quick_junit` would drop control characters, and keep the noncharacters that XML forbids.

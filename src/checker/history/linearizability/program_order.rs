@@ -36,11 +36,13 @@ pub(super) fn check<S: Sequential>(
 ) -> Result<(), LogError> {
     let mut budget = BUDGET.0;
     let mut unfinished = 0;
+    let mut tied_keys = 0;
     for view in views {
         let ties = ties(view);
         if ties.is_empty() {
             continue;
         }
+        tied_keys += 1;
         budget += BUDGET.1 * view.entries.len();
         let mut plan = Plan::new(spec, view)?;
         let mut search = Search::new(&plan.steps, &plan.completions, &plan.pools, &ties);
@@ -65,6 +67,10 @@ pub(super) fn check<S: Sequential>(
                 return Ok(());
             }
         }
+    }
+    if tied_keys > 0 && views.len() > 1 {
+        let note = "the order of each process's operations at equal times was checked within each key, not across keys";
+        report.notes.push(note.to_owned());
     }
     if unfinished > 0 {
         report.unfinished_keys = unfinished;
