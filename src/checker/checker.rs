@@ -32,6 +32,8 @@ pub use crate::graph::drawing::{Drawing, Edge, Node};
 pub use crate::graph::picture::{Picture, Pictured};
 #[doc(hidden)]
 pub use crate::group::ProcessGroup;
+#[doc(hidden)]
+pub use concord_counterexample::abbreviations::Abbreviations;
 pub use concord_counterexample::explanation::{Explained, Explanation, Saved};
 pub use concord_counterexample::format::{CORRECT, Counterexample, SCHEMA, Step};
 pub use concord_counterexample::rerun::{Reproduction, Rerun, RerunVerdict, Trial};

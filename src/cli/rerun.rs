@@ -345,8 +345,8 @@ impl Loaded {
             Reproduction::Unusable { .. } => ("once violated", Some(property)),
             _ => ("once violated", None),
         };
-        let (model, variant) = (&recorded.model, &recorded.variant);
+        let name = recorded.run_name();
         let steps = explained(recorded, explanation, layout, violates);
-        format!("  {BOLD}{model}@{variant}{BOLD:#} {tense} {BOLD}{property}{BOLD:#}\n{steps}")
+        format!("  {BOLD}{name}{BOLD:#} {tense} {BOLD}{property}{BOLD:#}\n{steps}")
     }
 }

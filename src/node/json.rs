@@ -97,6 +97,11 @@ impl Json {
         &self.0.text
     }
 
+    /// Returns whether a report can replace the text by a short form: it is an object or a list, and needs no escaping.
+    pub(crate) fn is_abbreviable(&self) -> bool {
+        (self.is_object() || self.is_array()) && visible(self.text()) == self.text()
+    }
+
     /// Converts the value back to the node's type. `subject` names it in an error.
     pub(crate) fn decode<T: DeserializeOwned + 'static>(&self, subject: &str) -> Result<T, Error> {
         // A node in another process takes the value as it is, which need not be parsed again.

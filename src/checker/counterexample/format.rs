@@ -125,6 +125,16 @@ impl Counterexample {
         escape::file_stem(&format!("{model}-{}-{}", self.variant, self.property)) + ".json"
     }
 
+    /// Returns the name of the model, followed by `@` and the variant unless that is the correct one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn run_name(&self) -> String {
+        match &*self.variant {
+            CORRECT => self.model.clone(),
+            variant => format!("{}@{variant}", self.model),
+        }
+    }
+
     /// Returns the recorded action of each step.
     pub fn actions(&self) -> Vec<Value> {
         self.steps.iter().map(|step| step.action.clone()).collect()

@@ -1,5 +1,6 @@
 //! Counterexamples: their file format, replay, text and diagrams.
 
+pub mod abbreviations;
 mod breach;
 mod cause;
 pub mod explanation;

@@ -198,7 +198,15 @@ impl Matcher<'_> {
         let is_reordered =
             || text.len() == saved.len() && text.contains('{') && items(&text) == items(saved);
         let is_stutter = matches!(action, Action::Stutter) && saved == OLD_STUTTER_TEXT;
-        (text != *saved && !has_reason && !is_stutter && !is_reordered()).then_some(text)
+        // Earlier releases truncated long messages.
+        let is_truncated = saved.split_once('…').is_some_and(|(head, tail)| {
+            head.contains(['{', '['])
+                && !text.contains('…')
+                && text.starts_with(head)
+                && text.ends_with(tail)
+        });
+        let is_same = text == *saved || has_reason || is_stutter || is_truncated || is_reordered();
+        (!is_same).then_some(text)
     }
 }
 

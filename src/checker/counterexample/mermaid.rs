@@ -96,6 +96,7 @@ impl Sequence<'_> {
                 "  Note over {everybody}: {missing} of {all} participants {WHY}"
             )?;
         }
+        let abbreviations = self.abbreviations();
         // The start of a cycle splits the omitted steps, so that the loop begins at the right one.
         let cycle_start = self.cycle_start.unwrap_or(usize::MAX);
         for (at, step) in self.steps.iter().enumerate() {
@@ -116,7 +117,7 @@ impl Sequence<'_> {
                 }
                 continue;
             }
-            let text = format!("{}. {}", at + 1, label(&step.text));
+            let text = format!("{}. {}", at + 1, label(&abbreviations.apply(&step.text)));
             let marks = self.marks(at);
             match marks.iter().find(|mark| mark.from.is_some()) {
                 Some(mark) => {

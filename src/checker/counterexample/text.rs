@@ -5,6 +5,7 @@ use std::fmt::{self, Display};
 use concord_search::readable;
 use serde_json::Value;
 
+use super::abbreviations::Abbreviations;
 use super::explanation::Explanation;
 use super::format::Counterexample;
 
@@ -20,7 +21,7 @@ pub enum States {
     /// Prints only the changes that each step makes to the state.
     #[default]
     Changes,
-    /// Prints the whole state after each step.
+    /// Prints the whole state after each step, and every message in full.
     Full,
     /// Prints the steps without states.
     None,
@@ -83,13 +84,19 @@ pub fn tell_path(
     states: States,
     violates: Option<&str>,
 ) -> Vec<Line> {
+    let abbreviations = match states {
+        States::Full => Abbreviations::default(),
+        States::Changes | States::None => Abbreviations::of(&found.steps, explanation),
+    };
+    let explanation = explanation.map(|it| abbreviations.apply_to(it));
+    let explanation = explanation.as_ref();
     let state_lines = match (explanation, states) {
         (None, _) | (_, States::None) => Vec::new(),
         (Some(explanation), States::Changes) => {
             let changes = explanation.changes().into_iter().zip(&found.steps);
             let changes = changes.map(|(mut changes, step)| {
                 // A delivery's label already names the message that leaves the network.
-                if let Some(message) = step.text.strip_prefix("deliver ")
+                if let Some(message) = abbreviations.apply(&step.text).strip_prefix("deliver ")
                     && changes.len() > 1
                 {
                     let removal = format!("{}: - {message}", readable::IN_FLIGHT);
@@ -138,7 +145,7 @@ pub fn tell_path(
         let time = explained.map(|it| it.time_suffix()).unwrap_or_default();
         lines.push(Line::Step {
             number: at + 1,
-            text: readable::visible(executed.unwrap_or(&step.text)) + &time,
+            text: readable::visible(&abbreviations.apply(executed.unwrap_or(&step.text))) + &time,
             violates: violates.filter(|_| is_last).map(str::to_owned),
         });
         lines.extend(state_at(at + 1));

@@ -1,6 +1,8 @@
 //! Counterexamples and manual walks: the cause, the replicas' views, a sequence diagram and the list of steps.
 
-use concord_checker::checker::{Counterexample, Explanation, Saved, Sequence, Step, Walk};
+use concord_checker::checker::{
+    Abbreviations, Counterexample, Explanation, Saved, Sequence, Step, Walk,
+};
 use concord_checker::readable::{escape, lines};
 use maud::{Markup, PreEscaped, html};
 
@@ -17,10 +19,7 @@ const LEGEND: [&str; 6] = [
 ];
 
 pub(super) fn title(found: &Counterexample) -> String {
-    format!(
-        "{}@{} violates {}",
-        found.model, found.variant, found.property
-    )
+    format!("{} violates {}", found.run_name(), found.property)
 }
 
 /// Renders a counterexample without its title. On a served page, a manual walk can start from any of its steps.
@@ -62,9 +61,11 @@ fn path(
     let sequence = found.map_or(Sequence::new(steps, explanation), |found| {
         Sequence::of(found, explanation)
     });
-    let changes = explanation.changes();
+    let abbreviations = Abbreviations::of(steps, Some(explanation));
+    let abbreviated = abbreviations.apply_to(explanation);
+    let changes = abbreviated.changes();
     let action = |step: &Step| is_served.then(|| step.action.to_string());
-    let conclusion = explanation.conclusion.join("\n");
+    let conclusion = abbreviated.conclusion.join("\n");
     let conclusion = html! { @if !conclusion.is_empty() { pre .conclusion { (conclusion) } } };
     // Without a cause, only the conclusion says what is wrong, so it comes first.
     let has_cause = !explanation.cause.is_empty();
@@ -101,7 +102,8 @@ fn path(
                     @for (at, (step, changes)) in steps.iter().zip(&changes).enumerate() {
                         @let starts_cycle = found.and_then(|found| found.cycle_start) == Some(at);
                         li data-step=(at + 1) data-action=[action(step).as_deref().map(escape::json)] {
-                            button type="button" { (step.text) }
+                            @let text = abbreviations.apply(&step.text);
+                            button type="button" title=[(text != step.text).then_some(&step.text)] { (text) }
                             @if let Some(explained) = explanation.steps.get(at) { (explained.time_suffix()) }
                             @if starts_cycle { " " span .bad { "↻ the cycle starts here" } }
                             @if let Some(end) = end(found, at, steps.len()) { " " span .bad { (end) } }

@@ -62,7 +62,7 @@ fn explanation(model: &Model, copy: Option<&Packet<Message>>) -> String {
     let subject = copy.map_or_else(
         || "a message".to_owned(),
         |Packet { to, from, message }| {
-            let text = model.protocol.table.describe(&message.body);
+            let text = crate::json::excerpt(&model.protocol.table.describe(&message.body));
             format!("{text} {} -> {}", letter(*from), letter(*to))
         },
     );

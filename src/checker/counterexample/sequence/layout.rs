@@ -3,7 +3,7 @@
 //! Labels cannot overlap anything, by construction. A message runs down in the margin beside its sender's lane, then
 //! across on a horizontal track of its own. Its label is above that track, between the margins of two adjacent lanes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use concord_search::model::{Mark, MarkKind};
 use concord_search::readable;
@@ -48,6 +48,8 @@ pub(super) struct Layout<'a> {
     pub(super) arrows: Vec<Arrow>,
     /// The x coordinate of the step texts.
     pub(super) texts: usize,
+    /// The displayed text of each step.
+    pub(super) steps: Vec<String>,
 }
 
 /// A message arrow in a sequence diagram. Its sender and receiver are lane indices.
@@ -73,12 +75,15 @@ impl Message {
 impl<'a> Layout<'a> {
     pub(super) fn of(sequence: &Sequence<'a>) -> Self {
         let names = sequence.explanation.lanes.iter().map(|lane| &*lane.name);
+        let abbreviations = sequence.abbreviations();
+        let steps = sequence.steps.iter();
         let mut layout = Layout {
             indices: names.clone().zip(0..).collect(),
             lanes: names.map(|name| (0, label(name))).collect(),
             rows: vec![TOP],
             arrows: Vec::new(),
             texts: 0,
+            steps: steps.map(|step| abbreviations.apply(&step.text)).collect(),
         };
         let mut messages = Vec::new();
         for row in 1..=sequence.steps.len() {
@@ -91,6 +96,10 @@ impl<'a> Layout<'a> {
             }
             layout.rows.push(y);
         }
+        for message in &mut messages {
+            message.label = abbreviations.apply(&message.label);
+        }
+        shorten_labels(&mut messages);
         layout.place_lanes(&messages);
         layout.route(messages);
         layout
@@ -126,7 +135,7 @@ impl<'a> Layout<'a> {
             sent: mark.sent.unwrap_or(row).min(row),
             received: row,
             track,
-            label: label(&format!("{repeated}{text}")),
+            label: format!("{repeated}{text}"),
         })
     }
 
@@ -187,6 +196,36 @@ impl<'a> Layout<'a> {
                 label: message.label,
                 label_start: (label_x, y - 5),
             });
+        }
+    }
+}
+
+/// Truncates the labels. One that would then look like another keeps its start and the place where the two differ.
+fn shorten_labels(messages: &mut [Message]) {
+    const HEAD: usize = 10;
+    let mut texts = BTreeSet::new();
+    texts.extend(messages.iter().map(|it| it.label.clone()));
+    for message in messages {
+        let text = &message.label;
+        // The longest common prefix is shared with a neighbour in sorted order.
+        let before = texts.range::<String, _>(..text).next_back();
+        let neighbours = before
+            .into_iter()
+            .chain(texts.range::<String, _>(text..).nth(1));
+        let common = |other: &String| {
+            text.chars()
+                .zip(other.chars())
+                .take_while(|(a, b)| a == b)
+                .count()
+        };
+        let shared = neighbours.map(common).max().unwrap_or(0);
+        if shared < MAX_LABEL {
+            message.label = label(text);
+        } else {
+            // A few characters before the difference usually name the field.
+            let rest = text.chars().skip(shared - HEAD);
+            let elided: String = text.chars().take(HEAD).chain(['…']).chain(rest).collect();
+            message.label = label(&elided);
         }
     }
 }

@@ -10,6 +10,7 @@ use concord_search::model::{Mark, MarkKind};
 use concord_search::readable::escape;
 
 use self::layout::{Arrow, Layout, Point, width};
+use super::abbreviations::Abbreviations;
 use super::explanation::Explanation;
 use super::format::{Counterexample, Step};
 
@@ -99,10 +100,14 @@ impl<'a> Sequence<'a> {
         step.map_or(&[], |step| &step.marks)
     }
 
+    pub(super) fn abbreviations(&self) -> Abbreviations {
+        Abbreviations::of(self.steps, Some(self.explanation))
+    }
+
     fn draw(&self, svg: &mut String) -> fmt::Result {
         let layout = Layout::of(self);
         let rows = self.steps.len();
-        let longest = self.steps.iter().map(|step| step.text.chars().count());
+        let longest = layout.steps.iter().map(|text| text.chars().count());
         let longest = longest.max().unwrap_or(0) + self.violates.map_or(0, |name| name.len() + 30);
         let texts = match self.is_embedded {
             true => 52,
@@ -189,7 +194,7 @@ impl<'a> Sequence<'a> {
             (false, None) => write!(svg, "<text class='number' x='{x}' y='{base}'>{row}</text>")?,
             (false, Some(_)) => write!(svg, "<text x='{x}' y='{base}'>{row} ✗</text>")?,
             (true, _) => {
-                let text = escape::xml(&self.steps[row - 1].text);
+                let text = escape::xml(&layout.steps[row - 1]);
                 write!(svg, "<text class='step' x='{x}' y='{base}'>{row}. {text}")?;
                 let is_last = row == self.steps.len();
                 if let Some(property) = self.violates.filter(|_| is_last) {

@@ -126,3 +126,27 @@ fn diagram_labels_do_not_overlap() {
         }
     }
 }
+
+#[test]
+fn labels_with_a_long_common_prefix_show_their_difference() {
+    let text = |term| format!("Append {{ entries: [1, 2, 3, 4, 5, 6, 7, 8], term: {term} }}");
+    let mark = |term| json!({"kind": "message", "lane": "b", "from": "a", "text": text(term)});
+    let explanation = json!({
+        "lanes": [{"name": "a", "runs": true}, {"name": "b", "runs": true}],
+        "start": {},
+        "steps": [{"change": {}, "marks": [mark(1), mark(2)]}],
+    });
+    let explanation: Explanation = serde_json::from_value(explanation).unwrap();
+    let steps = [Step {
+        action: Value::Null,
+        text: "step".to_owned(),
+        state: String::new(),
+    }];
+    let svg = Sequence::new(&steps, &explanation).to_svg();
+    for term in [1, 2] {
+        assert!(
+            svg.contains(&format!(">Append {{ e…8], term: {term} }}<")),
+            "{svg}"
+        );
+    }
+}
