@@ -27,7 +27,7 @@ pub(crate) const SYSTEMS: &[System] = &[System {
 #[derive(Parser)]
 enum Command {
     List(list::List),
-    /// Check that the correct models satisfy their properties, and that every variant is caught.
+    /// Check the properties of the models, and that every variant is caught.
     #[group(skip)]
     Check {
         #[command(flatten)]
@@ -139,10 +139,10 @@ fn dispatch(command: Command, registry: &Registry, console: &mut Console<'_>) ->
     }
 }
 
-/// Removes the examples that name a built-in system from a help text.
+/// Removes the examples that name a built-in system, a scenario or a proof from a help text.
 fn without_built_in_systems(help: &str) -> String {
     let help = help.replace("`counter/*`", "`prefix*`");
-    let is_system = |word| matches!(word, "counter" | "catalog");
+    let is_system = |word| matches!(word, "counter" | "catalog" | "scenario" | "prove");
     let mut lines: Vec<_> = help.lines().collect();
     lines.retain(|line| !line.split(|c: char| !c.is_alphabetic()).any(is_system));
     lines.join("\n").replace("Examples:\n\n", "")

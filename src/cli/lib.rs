@@ -12,6 +12,7 @@ mod console;
 mod explore;
 mod files;
 mod graph;
+mod help;
 mod history;
 mod http;
 mod inputs;

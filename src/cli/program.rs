@@ -15,7 +15,7 @@ use crate::check::{junit, resume};
 use crate::console::OutputError;
 use crate::files;
 use crate::registry::{Registry, check_names};
-use crate::{Console, exit};
+use crate::{Console, exit, help};
 
 /// The end of the long help of a command that has the built-in systems.
 pub const EXIT_CODES: &str = "\
@@ -167,21 +167,24 @@ fn file_argument(arguments: &[OsString], flag: &str) -> Option<PathBuf> {
     None
 }
 
-/// Replaces `concord` with `program` in the usage and the examples. Format names such as `concord.check/1` are kept.
+/// Lays out the help, with `program` in place of `concord` in the usage and the examples. Format names such as `concord.check/1` are kept.
 pub fn renamed(parser: Command, program: &str) -> Command {
-    edit_help(
-        parser.bin_name(program),
-        &|help| match help.starts_with("Examples:") {
-            true => help.replace("concord", program),
-            false => help.replace("`concord ", &format!("`{program} ")),
-        },
-    )
+    help::lay_out(edit_help(parser.bin_name(program), &|help| {
+        if help.starts_with("Examples:") {
+            help.replace("concord", program)
+        } else {
+            help.replace("`concord ", &format!("`{program} "))
+        }
+    }))
 }
 
 /// Applies `edit` to the examples and argument descriptions of a command and its subcommands.
 pub(crate) fn edit_help(mut command: Command, edit: &dyn Fn(&str) -> String) -> Command {
     if let Some(help) = command.get_after_help().map(ToString::to_string) {
         command = command.after_help(edit(&help));
+    }
+    if let Some(help) = command.get_after_long_help().map(ToString::to_string) {
+        command = command.after_long_help(edit(&help));
     }
     command
         .mut_args(|arg| match arg.get_help().map(ToString::to_string) {

@@ -35,12 +35,17 @@ use foreign::NodeArgs;
 #[cfg(not(feature = "systems"))]
 use light as simulate;
 
-/// Model-check replicated systems, and replay traces of other implementations against them.
-///
-/// Every model runs the production code. Each correct model has variants, each with one seeded bug that the model's
-/// properties must catch.
+const EXAMPLES: &str = "\
+Examples:
+  concord init --language python demo      check your own code: start from a working node
+  concord check --node \"python3 node.py\" --scenario scenario.toml      then, in that folder
+  concord history operations.jsonl         check a running system by its recorded operations
+  concord check counter                    check a built-in system; `list` names them all";
+
+/// Check that a replicated system converges, under every order of messages and faults.
 #[derive(Parser)]
-#[command(name = "concord", version, after_long_help = EXIT_CODES)]
+#[command(name = "concord", version, after_help = EXAMPLES)]
+#[command(after_long_help = format!("{EXAMPLES}\n\n{EXIT_CODES}"))]
 enum Command {
     #[cfg(feature = "systems")]
     List(concord_cli::internal::List),

@@ -29,6 +29,11 @@ Examples:
   concord causal node --name a --listen 127.0.0.1:7001 --peer b=127.0.0.1:7002 \\
     --dir a --ca pki/root.pem --cert pki/a.pem --key pki/a.key";
 
+/// The generated usage would not fit on one line.
+const USAGE: &str = "\
+concord causal node [OPTIONS] --name <NAME> --listen <ADDRESS> --dir <DIRECTORY>
+           --peer <NAME=HOST:PORT[,SERVER_NAME]> --ca <FILE> --cert <FILE> --key <FILE>";
+
 const REQUESTS: &str = "\
 Standard input has one request per line, in the format of a trace step without `node`:
   {\"op\":\"create\",\"args\":{\"user\":\"u\",\"mailbox\":\"M\",\"tag\":\"t1\"}}
@@ -47,7 +52,7 @@ pub(crate) enum Causal {
 
 /// Run one node of a group.
 #[derive(Args)]
-#[command(after_help = REQUESTS)]
+#[command(after_help = REQUESTS, override_usage = USAGE)]
 pub(crate) struct NodeArguments {
     /// Node name within the group.
     #[arg(long)]
