@@ -7,7 +7,7 @@ use std::thread;
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
-use concord_checker::checker::{CORRECT, Saved, Sequence};
+use concord_checker::checker::{Saved, Sequence};
 use concord_checker::conformance::records::read_document;
 
 use crate::options::BudgetName;
@@ -97,7 +97,8 @@ impl Graph {
             )),
             _ => {}
         }
-        let name = format!("{}@{}", subject.name(), variant.unwrap_or(CORRECT));
+        let suffix = variant.map(|variant| format!("@{variant}"));
+        let name = format!("{}{}", subject.name(), suffix.unwrap_or_default());
         match self.format.unwrap_or(GraphFormat::Dot) {
             GraphFormat::Itf => bail!("`--format itf` needs a counterexample file, not a model"),
             GraphFormat::Dot => console.print(picture.to_dot(&name))?,

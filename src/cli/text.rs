@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anstyle::AnsiColor;
 use concord_checker::checker::{
-    self, Assurance, Bounds, Counterexample, Explanation, Line, Run, States,
+    self, Assurance, Bounds, Counterexample, Explanation, Judgement, Line, Run, States,
 };
 use concord_checker::readable::visible;
 use concord_checker::registry::{Origin, Status, Variant};
@@ -70,9 +70,7 @@ pub(crate) fn caveats(run: &Run, assurance: Option<&Assurance>) -> Vec<String> {
         return Vec::new();
     };
     let warnings = assurance.warnings.iter().map(|it| format!("warning: {it}"));
-    let proof = assurance
-        .proof_lines()
-        .filter(|_| !assurance.has_failed_walk());
+    let proof = assurance.method_lines(run.judgement() == Judgement::Inconclusive);
     let proof = proof.unwrap_or_default();
     let proof = proof.lines().map(|line| line.trim().to_owned());
     let restrictions = assurance.restrictions_line();

@@ -129,7 +129,8 @@ impl Validate {
             }))?,
         }
         if let Some(file) = &self.html {
-            files::write(file, &page::logs(program, &name, &runs, coverage.as_ref()))?;
+            let title = name.strip_suffix("@correct").unwrap_or(&name);
+            files::write(file, &page::logs(program, title, &runs, coverage.as_ref()))?;
         }
         if let Some(file) = &self.junit {
             let command = format!("{program} validate");

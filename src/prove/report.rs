@@ -3,7 +3,7 @@
 use std::fmt::{self, Debug, Display};
 
 use concord_checker::checker::{Assurance, Induction, Saved, States, Stop, tell};
-use concord_checker::readable::visible;
+use concord_checker::readable::{MAX_COLUMNS, visible, wrap_list};
 
 use crate::proof::Proof;
 use crate::property::{NO_OVERFLOW, NO_PANIC, Property};
@@ -128,7 +128,8 @@ impl Display for Report {
         }
         writeln!(f, "{}: {}", self.name, self.induction)?;
         if self.verdict == Verdict::Proved && !self.restrictions.is_empty() {
-            writeln!(f, "  restrictions: {}", self.restrictions.join("; "))?;
+            let line = format!("  restrictions: {}", self.restrictions.join("; "));
+            writeln!(f, "{}", wrap_list(&line, MAX_COLUMNS))?;
         }
         for warning in &self.warnings {
             writeln!(f, "  warning: {warning}")?;

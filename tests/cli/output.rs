@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::support::toys;
+use crate::support::{concord, toys};
 
 #[test]
 fn verbose_table_matches_snapshot() {
@@ -30,6 +30,44 @@ fn single_variant_run_prints_its_counterexample() {
     assert_eq!(ran.code, 0);
     let told = "  never_overflows is violated in 4 steps (always)\n  step 4 leads to the state [4, 0]\n  TNK-S1: No tank holds";
     assert!(ran.output.contains(told), "{ran:?}");
+}
+
+#[test]
+fn short_help_of_every_subcommand_fits_on_one_screen() {
+    let mut pending = vec![Vec::new()];
+    let mut seen = 0;
+    while let Some(path) = pending.pop() {
+        let words = path.iter().map(String::as_str);
+        let arguments: Vec<_> = words.chain(["-h"]).collect();
+        let help = concord(&arguments, b"").output;
+        let is_narrow = help.lines().all(|line| line.chars().count() <= 100);
+        assert!(is_narrow && help.lines().count() <= 40, "{help}");
+        seen += 1;
+        let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
+        for line in listed.take_while(|line| !line.is_empty()) {
+            let name = line[2..].split(' ').next().unwrap_or_default();
+            if !matches!(name, "" | "help") {
+                pending.push([&path[..], &[name.to_owned()]].concat());
+            }
+        }
+    }
+    assert!(seen > 20, "{seen} subcommands");
+}
+
+#[test]
+fn help_leads_to_own_code_and_to_the_proofs() {
+    for flag in ["-h", "--help"] {
+        assert!(concord(&[flag], b"").output.contains("init --language"));
+        assert!(
+            concord(&["list", flag], b"")
+                .output
+                .contains("prove --list")
+        );
+    }
+    let short = concord(&["check", "-h"], b"").output;
+    let long = concord(&["check", "--help"], b"").output;
+    assert!(short.contains("\nLimits:\n") && !short.contains("--fingerprint-seed"));
+    assert!(long.contains("guards against collisions") && long.contains("Exit codes"));
 }
 
 /// Normalizes times, which differ from run to run: `0.1 s` becomes `0.0 s`.

@@ -46,7 +46,7 @@ fn exit_codes_follow_the_verdicts() {
         return;
     }
     let proved = command(correct(), "prove counter@correct counter@overwrites", 0);
-    assert_contains(&proved, "counter: proved: for any number of replicas");
+    assert_contains(&proved, "counter:\n  proved for any number of replicas");
     assert_contains(&proved, "restrictions: a test");
     assert_contains(&proved, "PASS  2 runs, 1 proved, 1 caught");
     let violated = command(

@@ -9,6 +9,7 @@ use concord_search::sampling::Sampling;
 use super::bounds::Bounds;
 use super::model::ConvergenceModel;
 use super::violation::Violation;
+use crate::engine::checked::write_wrapped;
 
 /// The verdict on a replicated type, with the executions that it covers.
 #[derive(Clone)]
@@ -207,14 +208,17 @@ impl Display for Report {
             writeln!(f)?;
         }
         if !self.restrictions().is_empty() {
-            writeln!(f, "  restrictions: {}", self.restrictions().join("; "))?;
+            write_wrapped(
+                f,
+                &format!("  restrictions: {}", self.restrictions().join("; ")),
+            )?;
         }
         let sampling = self
             .sampling
             .as_ref()
             .filter(|_| self.violation().is_none());
         if let Some(line) = sampling.and_then(Sampling::restrictions_line) {
-            writeln!(f, "  {line}")?;
+            write_wrapped(f, &format!("  {line}"))?;
         }
         for warning in self.warnings() {
             writeln!(f, "  warning: {warning}")?;

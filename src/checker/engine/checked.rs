@@ -9,6 +9,7 @@ use concord_counterexample::walk::explain_violation;
 use concord_search::assurance::Assurance;
 use concord_search::limits::{Notice, Stop};
 use concord_search::model::{COMPUTABLE, Description, Options, Property, Searchable, Verdict};
+use concord_search::readable::{MAX_COLUMNS, wrap_list};
 use concord_search::sampling::Sampling;
 use stateright::Model;
 
@@ -266,6 +267,7 @@ impl Summary {
     }
 }
 
+/// The alternate form (`{:#}`) also says why a method that was tried did not apply.
 impl<M: Model> Display for Checked<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.summary.fmt(f)
@@ -325,12 +327,15 @@ impl Display for Summary {
             )?;
         }
         if let Some(sampled) = &self.sampled {
-            writeln!(f, "sampled: {sampled}")?;
-            (sampled.restrictions_line().iter()).try_for_each(|line| writeln!(f, "{line}"))?;
+            write_wrapped(f, &format!("sampled: {sampled}"))?;
+            if let Some(line) = sampled.restrictions_line() {
+                write_wrapped(f, &line)?;
+            }
         }
         write_notices(f, |notice| matches!(notice, Notice::Growth(_)))?;
+        let is_verified = self.assurance.as_ref().is_some_and(|it| it.proof.is_some());
         for finding in &self.properties {
-            finding.fmt(f)?;
+            finding.write(f, is_verified)?;
         }
         if let Some(assumption) = self.assumption {
             writeln!(f, "liveness: {assumption}")?;
@@ -343,13 +348,11 @@ impl Display for Summary {
         if assurance.proof.is_none() && (has_proof || assurance.symmetry || self.options.is_exact) {
             writeln!(f, "{assurance}")?;
         }
-        if !assurance.has_failed_walk()
-            && let Some(lines) = assurance.proof_lines()
-        {
+        if let Some(lines) = assurance.method_lines(f.alternate() || self.has(Verdict::Unknown)) {
             writeln!(f, "{lines}")?;
         }
         if let Some(line) = assurance.restrictions_line().filter(|_| has_proof) {
-            writeln!(f, "{line}")?;
+            write_wrapped(f, &line)?;
         }
         write_notices(f, |notice| matches!(notice, Notice::Audit(_)))?;
         let mut warnings = assurance.warnings.iter();
@@ -357,9 +360,16 @@ impl Display for Summary {
     }
 }
 
-impl Display for PropertyResult {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+/// Writes a line that may list many items.
+pub(crate) fn write_wrapped(f: &mut fmt::Formatter<'_>, line: &str) -> fmt::Result {
+    writeln!(f, "{}", wrap_list(line, MAX_COLUMNS))
+}
+
+impl PropertyResult {
+    /// Writes the verdict and its path. `is_verified` means that a pair invariant has decided the check.
+    fn write(&self, f: &mut fmt::Formatter<'_>, is_verified: bool) -> fmt::Result {
         let verdict = match self.verdict {
+            Verdict::Holds if is_verified => "verified",
             Verdict::Holds => "holds",
             Verdict::Violated => "violated",
             Verdict::Reached => "reached",

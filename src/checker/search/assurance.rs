@@ -81,11 +81,21 @@ impl Assurance {
     /// Returns the lines about the pair invariant or the induction, or `None` if neither was tried.
     #[must_use]
     pub fn proof_lines(&self) -> Option<String> {
-        let unproved = |why| format!("no pass by the pair invariant: {why}");
+        let unproved = |why| format!("not verified by a pair invariant: {why}");
         let lines = self.proof.iter().map(Proof::to_string);
         let lines = lines.chain(self.unproved.iter().map(unproved));
         let lines = lines.chain(self.induction.iter().map(Induction::to_string));
         lines.reduce(|first, second| format!("{first}\n{second}"))
+    }
+
+    /// Returns the [`proof_lines`](Self::proof_lines) that belong beside a verdict. Why the pair invariant did not apply
+    /// matters only if nothing else has decided the check, or to a reader who asks for details.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn method_lines(&self, with_reason: bool) -> Option<String> {
+        let is_relevant = with_reason || self.proof.is_some() || self.induction.is_some();
+        let is_refuted = self.proof.is_some() && self.has_failed_walk();
+        self.proof_lines().filter(|_| is_relevant && !is_refuted)
     }
 
     /// Returns whether a random walk has violated a property. Walks exceed the bounds of a proof, so they can fail in

@@ -22,7 +22,7 @@ pub enum Method {
     Pairs,
 }
 
-/// The size and the scope of a pair invariant that proves the properties of nodes.
+/// The size and the scope of a pair invariant that verifies the properties of one fixed cluster, without a solver.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Proof {
@@ -39,7 +39,7 @@ pub struct Proof {
 /// Formats the proof on two lines.
 impl fmt::Display for Proof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "proved for any number of ")?;
+        write!(f, "verified for this cluster and any number of ")?;
         for (index, fault) in self.unbounded.iter().enumerate() {
             let separator = match index {
                 0 => "",
@@ -50,7 +50,7 @@ impl fmt::Display for Proof {
         }
         write!(
             f,
-            ", in any order and timing\n  by a pair invariant: {} local states, {} steps, {} audited",
+            "\n  by a pair invariant, for any order and timing: {} local states, {} steps, {} audited",
             self.local_states, self.steps, self.audited_steps
         )
     }
@@ -83,7 +83,12 @@ pub struct Induction {
 /// Formats the verdict, the states and the effort, each on its own lines.
 impl fmt::Display for Induction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{}: {}", self.verdict, self.reason)?;
+        let separator = if self.reason.starts_with("for ") {
+            ""
+        } else {
+            ":"
+        };
+        writeln!(f, "{}{separator} {}", self.verdict, self.reason)?;
         for (name, value) in &self.states {
             writeln!(f, "    {name} = {value}")?;
         }

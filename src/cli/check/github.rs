@@ -10,7 +10,7 @@ use concord_checker::checker::{self, Judgement, Report, Sequence, States};
 use concord_checker::readable::{cut, visible, visible_lines};
 
 use super::failures::{stop_reason, unexpected, why, with_verdict};
-use super::{Check, Finished, summary, table};
+use super::{Check, Finished, claims, summary, table};
 use crate::Console;
 use crate::text::{WRITABLE, counted, grouped};
 
@@ -138,7 +138,7 @@ impl Summary {
     ) -> Result<Self, fmt::Error> {
         let (word, _, details) = summary::verdict_of(report, done.len());
         let mut verdict = format!("## {}: {word}\n\n{details}\n\n", escaped(&check.program));
-        if let Some(line) = summary::restrictions(done) {
+        for line in claims::restrictions(done) {
             writeln!(verdict, "{}\n", escaped(&cut(line, MAX_MESSAGE)))?;
         }
         let mut table = String::from(

@@ -2,6 +2,7 @@
 
 mod backend;
 mod bar;
+mod claims;
 #[cfg(feature = "distributed")]
 mod distributed;
 mod document;
@@ -53,6 +54,7 @@ const MAX_WORKERS: i64 = 256;
 const EXAMPLES: &str = "\
 Examples:
   concord check                                  all models, with quick bounds
+  concord check --node \"python3 node.py\" --scenario scenario.toml
   concord check counter --faults                 only one system's variants
   concord check 'counter/*@upstream'             all runs that match a pattern
   concord check counter/replicated@correct --budget full --threads 8
@@ -64,8 +66,9 @@ A variant is a model with a seeded bug. It is caught if it violates every proper
 Exit codes: 0 if all correct models hold and all variants are caught, 1 if a run fails, 3 if a limit
 left a run inconclusive.";
 
-/// Check that the correct models satisfy their properties, and that every variant is caught.
+/// Check the properties of your node or of the built-in models.
 ///
+/// The correct models must satisfy their properties, and every variant must be caught.
 /// Prints one row per run on a terminal, and otherwise one line per system. Failures are always explained.
 #[derive(Args, Clone, Default, Serialize, Deserialize)]
 #[command(after_help = EXAMPLES)]
@@ -86,7 +89,7 @@ pub struct Check {
     #[arg(long, value_name = "M/N")]
     partition: Option<Partition>,
 
-    /// Preset bounds of the models.
+    /// Preset bounds.
     #[arg(long, value_enum, default_value_t)]
     budget: BudgetName,
 
@@ -194,7 +197,7 @@ pub struct Check {
     #[arg(long)]
     fail_fast: bool,
 
-    /// Print every run with its bounds and the properties that caught it, and explain every failure.
+    /// Print every run and its restrictions. Also explains every failure, and why a method did not apply.
     #[arg(short, long, conflicts_with = "quiet")]
     verbose: bool,
 
@@ -202,7 +205,7 @@ pub struct Check {
     #[arg(short, long)]
     quiet: bool,
 
-    /// How much of each state to print in a counterexample.
+    /// How much of each state to print in a counterexample. `full` also prints whole messages.
     #[arg(long, value_enum, default_value_t)]
     states: StatesShown,
 
@@ -240,6 +243,11 @@ pub struct Check {
     #[arg(skip)]
     #[serde(skip)]
     flags: String,
+
+    /// The names of the selected models that have variants, for hints.
+    #[arg(skip)]
+    #[serde(skip)]
+    with_variants: Vec<String>,
 
     /// The flags of `prove` that reproduce a run, if that subcommand has made these arguments.
     #[arg(skip)]
@@ -324,6 +332,9 @@ impl Check {
             registry.named = registry.named.into_iter().map(Named::may_stop).collect();
         }
         let mut selected = registry.select(&self.names, self.which())?;
+        let subjects = selected.iter().map(|it| &it.subject);
+        let with_variants = subjects.filter(|it| !it.faults().is_empty());
+        self.with_variants = with_variants.map(|it| it.name().to_owned()).collect();
         self.change_bounds(&mut selected, console)?;
         set_options(&mut selected, &self.options(), self.budget.budget())?;
         self.reduce(&mut selected)?;
@@ -413,15 +424,8 @@ impl Check {
                     ))?;
                     let explanations = done.iter().flat_map(|done| done.explanations.values());
                     self.filter.warn_unmatched(explanations, console);
-                    console.print(summary::assurances(&done, verbosity == Verbosity::All))?;
-                    console.print(summary::samples(&done))?;
-                    console.print(summary::audits(&done))?;
-                } else {
-                    if let Some(line) = summary::restrictions(&done) {
-                        console.print(format_args!("{line}\n"))?;
-                    }
-                    console.print(summary::samples(&done))?;
                 }
+                console.print(claims::text(&self, verbosity, &done, console.width))?;
                 let all = selected.iter().map(|selected| selected.variants.len());
                 console.print(summary::text(&report, all.sum()))?;
             }
@@ -466,7 +470,7 @@ impl Check {
             Format::Json => Verbosity::Verdict,
         };
         let mut table = table::Table::of(selected, console.width, verbosity == Verbosity::All);
-        let mut lines = summary::Lines::of(selected);
+        let mut lines = summary::Lines::default();
         let is_alone = runner.is_alone();
         let runs: usize = selected.iter().map(|it| it.variants.len()).sum();
         let started = Instant::now();
@@ -699,13 +703,17 @@ impl Check {
 
     /// Returns the command that reproduces one run.
     fn command(&self, run: &Run) -> String {
+        // The bare name of a model would select its variants too.
+        let name = if self.with_variants.contains(&run.model) {
+            format!("{}@{}", run.model, run.variant)
+        } else {
+            run.name()
+        };
         let mut words = vec![format!(
-            "{} {}{} {}@{}",
+            "{} {}{} {name}",
             self.program,
             self.subcommand(),
-            self.flags,
-            run.model,
-            run.variant
+            self.flags
         )];
         words.extend(self.prove_flags.iter().flatten().cloned());
         words.extend((self.budget == BudgetName::Full).then(|| "--budget full".to_owned()));

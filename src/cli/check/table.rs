@@ -13,6 +13,7 @@ pub fn verdict(run: &Run) -> (&'static str, Style) {
     let is_violated = |property: &PropertyVerdict| property.verdict == Verdict::Violated;
     match (run.judgement(), run.is_correct()) {
         (Judgement::Pass, true) if run.is_by(Strategy::Induction) => ("proved", GREEN),
+        (Judgement::Pass, true) if run.is_by(Strategy::Pairs) => ("verified", GREEN),
         (Judgement::Pass, true) => ("holds", GREEN),
         (Judgement::Pass, false) => ("caught", GREEN),
         (Judgement::Fail, true) if run.properties.iter().any(is_violated) => ("VIOLATED", RED),
@@ -24,7 +25,7 @@ pub fn verdict(run: &Run) -> (&'static str, Style) {
 
 /// The table of runs. Its rows are printed as runs finish, so the column widths are fixed in advance.
 pub(super) struct Table {
-    /// The width of the variant column.
+    /// The width of the variant column, which is empty if no model has variants.
     variant: usize,
     /// The width of the terminal, or the default width.
     width: usize,
@@ -38,8 +39,13 @@ impl Table {
     pub(super) fn of(selected: &[Selected], terminal: Option<usize>, is_full: bool) -> Self {
         let variants = selected.iter().flat_map(|selected| &selected.variants);
         let widths = variants.map(|variant| variant.unwrap_or(CORRECT).len());
+        let has_variants = selected.iter().any(|it| !it.subject.faults().is_empty());
         Table {
-            variant: widths.max().unwrap_or_default().max("variant".len()),
+            variant: if has_variants {
+                widths.max().unwrap_or_default().max("variant".len())
+            } else {
+                0
+            },
             width: terminal.unwrap_or(WIDTH),
             is_full,
             heading: None,
@@ -52,7 +58,7 @@ impl Table {
         let width = self.variant;
         if self.heading.is_none() {
             let header = format!(
-                "  {:<width$}  {:<12}  {:>10}  {:>5}  {:>7}",
+                "  {:<width$.width$}  {:<12}  {:>10}  {:>5}  {:>7}",
                 "variant", "verdict", "states", "depth", "time"
             );
             text.push_str(&format!("{DIM}{header}{DIM:#}\n"));
@@ -67,7 +73,7 @@ impl Table {
         });
         let (word, style) = verdict(run);
         text.push_str(&format!(
-            "  {:<width$}  {style}{word:<12}{style:#}  {:>10}  {:>5}  {:>7}\n",
+            "  {:<width$.width$}  {style}{word:<12}{style:#}  {:>10}  {:>5}  {:>7}\n",
             run.variant,
             grouped(run.states as u64),
             run.depth,

@@ -134,7 +134,7 @@ pub(super) fn summary(model: &ModelView<'_>) -> Markup {
 /// Renders the verdict of a run with a symbol, so that it does not rely on colour.
 pub(super) fn mark(run: &Run) -> Markup {
     match verdict(&run.outcome.run).0 {
-        word @ ("holds" | "caught") => html! { span .good { "✓ " (word) } },
+        word @ ("holds" | "verified" | "proved" | "caught") => html! { span .good { "✓ " (word) } },
         word @ "inconclusive" => html! { span .open { "? " (word) } },
         word => html! { span .bad { "✗ " (word.to_lowercase()) } },
     }

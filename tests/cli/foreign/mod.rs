@@ -135,6 +135,45 @@ fn proof_and_its_absence_match_the_schema() {
 }
 
 #[test]
+fn pass_names_its_method_and_explains_a_failed_one_only_if_verbose() {
+    let project = Project::new(SMALL);
+    let verified = project.check("snapshot", "--threads 1").output;
+    assert!(
+        verified.contains("1 model verified") && !verified.contains("proved"),
+        "{verified}"
+    );
+    let searched = project.check("once", "--threads 1").output;
+    assert!(
+        searched.contains("holds within these bounds") && !searched.contains("pair invariant"),
+        "{searched}"
+    );
+    let verbose = project.check("once", "-v").output;
+    assert!(
+        verbose.contains("not verified by a pair invariant: "),
+        "{verbose}"
+    );
+    for line in [verified, searched, verbose]
+        .iter()
+        .flat_map(|it| it.lines())
+    {
+        assert!(
+            line.chars().count() <= 100 && !line.contains("correct"),
+            "{line}"
+        );
+    }
+}
+
+#[test]
+fn violation_does_not_call_the_node_correct() {
+    let ran = Project::new(SMALL).check("by_value", "--threads 1");
+    assert!(
+        ran.output.contains(" node/cluster --threads 1\n"),
+        "{ran:?}"
+    );
+    assert!(!ran.output.contains("correct"), "{ran:?}");
+}
+
+#[test]
 fn each_distinct_step_is_requested_once_and_matches_the_schema() {
     let project = Project::new(format!("{SMALL}crashes = 1\naudit = false"));
     let ran = project.check("recorded", "--format json --method search");
@@ -181,7 +220,7 @@ fn scenario_properties_hold_or_report_their_values() {
         // A node that has failed meets every liveness property.
         ("exception", SMALL, "--property converges", 1, &["no_exception is violated"]),
         ("assertion", SMALL, "--property no_exception", 1, &["assertions is violated"]),
-        ("snapshot", SMALL, "", 0, &["proved for any number of losses, duplicates and partitions"]),
+        ("snapshot", SMALL, "", 0, &["verified for this cluster and any number of losses, duplicates and partitions"]),
         ("snapshot", SMALL, "--method search", 0, &["restrictions: at most 2 messages of a timer per link\n"]),
         ("snapshot", SMALL, "--max-states 400", 0, &["at most 1 message", "timer_messages=2 searched only up to 400 states"]),
         // A time limit searches in rounds of growing size, which must not end the second search early.

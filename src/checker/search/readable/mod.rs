@@ -221,3 +221,33 @@ pub fn cut(mut text: String, most: usize) -> String {
     }
     text
 }
+
+/// The maximum number of columns of the lines that qualify a verdict.
+#[doc(hidden)]
+pub const MAX_COLUMNS: usize = 100;
+
+/// Wraps a line at `width` columns, after a semicolon if possible, so that a search of the output finds each item of a
+/// list. Further lines are indented by two more spaces than the first.
+#[doc(hidden)]
+#[must_use]
+#[cold]
+pub fn wrap_list(line: &str, width: usize) -> String {
+    let mut rest = line.trim_start_matches(' ');
+    let indent = " ".repeat(line.len() - rest.len() + 2);
+    let mut wrapped = indent[2..].to_owned();
+    let mut room = width.saturating_sub(wrapped.len());
+    while let Some((limit, next)) = rest.char_indices().nth(room) {
+        let head = &rest[..limit + next.len_utf8()];
+        let space = head
+            .rfind("; ")
+            .map(|at| at + 1)
+            .or_else(|| head.rfind(' '));
+        let Some(space) = space.or_else(|| rest.find(' ')) else {
+            break;
+        };
+        wrapped.extend([&rest[..space], "\n", &indent]);
+        rest = &rest[space + 1..];
+        room = width.saturating_sub(indent.len());
+    }
+    wrapped + rest
+}

@@ -166,3 +166,11 @@ proptest! {
         prop_assert_eq!(changes(&before, &after).is_empty(), before == after);
     }
 }
+
+#[test]
+fn lists_wrap_between_items_and_long_items_between_words() {
+    let line = "  all: one two; three; föur five six seven eight; unbreakable-word-here x";
+    let wrapped = "  all: one two;\n    three;\n    föur five six\n    seven eight;\n    unbreakable-word-here\n    x";
+    assert_eq!(super::wrap_list(line, 18), wrapped);
+    assert_eq!(super::wrap_list(line, 100), line);
+}

@@ -120,7 +120,7 @@ fn five_nodes_are_proved_with_witnesses() {
     assert!(
         checked
             .to_string()
-            .contains("proved for any number of losses, "),
+            .contains("verified for this cluster and any number of losses, "),
         "{checked}"
     );
 }
