@@ -134,9 +134,12 @@ impl<'a> Search<'a> {
             .schema()
             .could_memoize
             .then(|| Notice::Hint(USE_ACTORS.to_owned()));
-        hint.iter().for_each(|hint| self.observer.notice(hint));
+        if let Some(hint) = &hint {
+            self.observer.notice(hint);
+        }
         let mut findings = phases.run(model)?;
         findings.notices.splice(..0, hint);
+        // A property that the search could not see is unknown, so that the check does not pass without it.
         let omitted = model.schema().omitted.iter();
         for property in omitted.filter(|_| !model.options.safety_only) {
             let why =
@@ -161,9 +164,11 @@ impl<'a> Search<'a> {
     /// Returns the indices of the invariants whose violation ends the search, and whether violating one of them
     /// suffices.
     fn awaited(&self, model: &Description<'_>) -> (Vec<usize>, bool) {
-        let select = |is_awaited: &dyn Fn(&PropertyInfo) -> bool| {
+        let select = |is_awaited: &dyn Fn(&PropertyInfo) -> bool| -> Vec<usize> {
             let indices = 0..model.properties.len();
-            Vec::from_iter(indices.filter(|at| is_awaited(&model.properties[*at])))
+            indices
+                .filter(|at| is_awaited(&model.properties[*at]))
+                .collect()
         };
         let fails_fast = model.options.fails_fast;
         match (model.guard, self.job.variant) {
@@ -205,6 +210,7 @@ impl Phases<'_> {
         result.unwrap_or_else(|panic| {
             let message = panic_message(&*panic);
             match refusal(&message) {
+                // A refusal names a mistake in the model, and needs no path.
                 Some(why) => Err(SearchError::invalid(why)),
                 None if model.options.mode == Mode::Trusted => resume_unwind(panic),
                 None => self.diagnose(model, message),
@@ -231,6 +237,8 @@ impl Phases<'_> {
         model: &Description<'_>,
         findings: &mut Findings,
     ) -> Result<(), SearchError> {
+        // The optimistic search assumes that every goal is met beyond the boundary, so a violation that it finds is
+        // real. The pessimistic one assumes that none is met, so its pass is real.
         for (beyond, name) in [
             (BoundaryPolicy::Optimistic, "within"),
             (BoundaryPolicy::Pessimistic, "beyond"),
@@ -239,6 +247,7 @@ impl Phases<'_> {
                 BoundaryPolicy::Optimistic => finding.why.as_deref() == Some(STARVES_CUT_ACTION),
                 _ => finding.property.kind.is_liveness() && finding.verdict == Verdict::Holds,
             };
+            // All processes of a distributed search must agree on whether to search again.
             if !self
                 .backend
                 .any(findings.properties.iter().any(is_in_doubt))?
@@ -251,6 +260,8 @@ impl Phases<'_> {
             findings.run.complete &= wider.stop.is_none();
             let pairs = findings.properties.iter_mut().zip(wider.properties);
             for (finding, wider) in pairs.filter(|(finding, _)| is_in_doubt(finding)) {
+                // If the wider search passes, the verdict stays: a pass is confirmed, and a withdrawn violation remains
+                // unknown.
                 if wider.path.as_ref().map(Path::last) == Some(&State::Beyond) {
                     let why =
                         "the last of these steps leads beyond the boundary, where nothing is known";
@@ -277,32 +288,31 @@ impl Phases<'_> {
             explored.stop = symmetry::audit(model, &explored, &self.clock).err();
             explored.complete = explored.stop.is_none();
         }
-        let (mut answers, mut stop) = (answers.into_iter(), explored.stop);
-        let finding = |index| {
-            let finding = self.finding(model, &explored, index, &mut answers);
-            let finding = finding.unwrap_or_else(|limit| {
-                stop = Some(limit);
-                Finding::new(model.properties[index], Verdict::Unknown)
-            });
+        let mut answers = answers.into_iter();
+        let mut stop = explored.stop;
+        let mut properties = Vec::new();
+        for index in (0..model.properties.len()).filter(|index| !model.premises.contains(index)) {
+            let finding = match self.finding(model, &explored, index, &mut answers) {
+                Ok(finding) => finding,
+                Err(limit) => {
+                    stop = Some(limit);
+                    Finding::new(model.properties[index], Verdict::Unknown)
+                }
+            };
             // A limit can end a search before it looks for cycles.
             let is_skipped = finding.property.kind.is_liveness()
                 && finding.verdict == Verdict::Unknown
                 && finding.path.is_none();
-            if is_skipped {
+            properties.push(if is_skipped {
                 finding
             } else {
                 finding.by(Strategy::Search)
-            }
-        };
-        let properties: Vec<_> = (0..model.properties.len())
-            .filter(|index| !model.premises.contains(index))
-            .map(finding)
-            .collect();
-        let (origin, threads) = (self.search.job.origin(), self.search.limits.threads);
-        let (states, seconds) = (
-            explored.states() + explored.ahead.states,
-            self.clock.elapsed().as_secs_f64(),
-        );
+            });
+        }
+        let origin = self.search.job.origin();
+        let threads = self.search.limits.threads;
+        let states = explored.states() + explored.ahead.states;
+        let seconds = self.clock.elapsed().as_secs_f64();
         let run = Run {
             depth: explored.depth(),
             complete: explored.complete && stop.is_none(),
@@ -322,6 +332,7 @@ impl Phases<'_> {
         let has_diverged = properties
             .iter()
             .any(|p| p.why.as_deref() == Some(DIVERGED));
+        // The depth-first order may have caused the divergence, so the search is repeated once without it.
         if has_diverged && self.speculation.withdraw() {
             return self.search(model, backend);
         }
@@ -352,7 +363,8 @@ impl Phases<'_> {
             ..
         } = self.search;
         let (enough, fails_fast) = self.search.awaited(model);
-        let (clock, goes_on) = (&self.clock, job.variant.is_none() && enough.is_empty());
+        let clock = &self.clock;
+        let goes_on = job.variant.is_none() && enough.is_empty();
         let speculation = &self.speculation;
         ThreadPool::run(limits.threads, observer, |pool, observer| {
             let observer = &Paced {
@@ -367,6 +379,7 @@ impl Phases<'_> {
                 fails_fast,
                 stops_at_once,
                 on_found: &|explored, index| {
+                    // A follow-up search at the boundary would announce each violation a second time.
                     if goes_on && model.options.beyond == BoundaryPolicy::Cut {
                         announce(model, job, explored, index, observer);
                     }
@@ -397,15 +410,19 @@ impl Phases<'_> {
             Kind::Sometimes => (Verdict::Reached, Verdict::Unreached),
             _ => (Verdict::Violated, Verdict::Holds),
         };
-        let found = match property.kind.is_liveness().then(|| answers.next()) {
-            None => explored.found[index].map(|id| Lasso {
+        let found = if property.kind.is_liveness() {
+            let Some(answer) = answers.next() else {
+                return Ok(finding(Verdict::Unknown));
+            };
+            answer?
+        } else {
+            explored.found[index].map(|id| Lasso {
                 stem: explored.ancestry.path_to(id),
                 cycle: Vec::new(),
-            }),
-            Some(Some(answer)) => answer?,
-            Some(None) => return Ok(finding(Verdict::Unknown)),
+            })
         };
         let Lasso { stem, cycle } = match found {
+            // The lookahead has seen a state that decides the property, but there is no path to it.
             None if explored.ahead.reached & mask != 0 => return Ok(finding(if_found)),
             None if explored.complete => return Ok(finding(otherwise)),
             None => return Ok(finding(Verdict::Unknown)),
@@ -420,7 +437,11 @@ impl Phases<'_> {
         // A cycle can revisit states, so it can cost more than the search did.
         for step in &cycle {
             self.clock.check()?;
-            path.take_if(|path| path.take_enabled(model, *step).is_none());
+            if let Some(prefix) = &mut path
+                && prefix.take_enabled(model, *step).is_none()
+            {
+                path = None;
+            }
         }
         let cycle_start = (!cycle.is_empty()).then(|| stem.len() - 1);
         let finding = match &path {
@@ -431,6 +452,7 @@ impl Phases<'_> {
                 }
                 finding(if_found)
             }
+            // The search has worked on fingerprints, so a violation counts only if the replayed path confirms it.
             Some(path) if path.objection(model, index, cycle_start).is_none() => {
                 match model.spurious(&property, &path.states, &path.actions, cycle_start) {
                     Some(why) => Finding {
@@ -440,6 +462,8 @@ impl Phases<'_> {
                     None => finding(if_found),
                 }
             }
+            // The graph lacks the transitions that leave the boundary, so a cycle can be fair in it and unfair in the
+            // model. `check_boundary` looks for another one.
             Some(_) if property.kind.is_liveness() && explored.cut > 0 => {
                 finding(Verdict::Unknown).because(STARVES_CUT_ACTION)
             }
@@ -482,9 +506,7 @@ fn announce(
         };
         observer.notice(&Notice::Violated(saved.provisional(0)));
         let text = |action| readable::visible(&model.describe(action));
-        observer.violated(
-            property.doc.name,
-            &Vec::from_iter(path.actions.iter().map(text)),
-        );
+        let steps: Vec<_> = path.actions.iter().map(text).collect();
+        observer.violated(property.doc.name, &steps);
     }
 }

@@ -22,12 +22,14 @@ pub(super) fn validate(model: &Description<'_>, job: Job<'_>) {
     }
     let (variant, violates) = job.variant.unwrap_or_default();
     for name in violates {
+        // A variant stays valid if this check leaves out the property that it violates.
         let mut all = schema
             .properties
             .iter()
             .chain(&schema.skipped)
             .chain(&schema.omitted);
         let why = match all.find(|p| p.doc.name == *name).map(|p| p.kind) {
+            // The checker adds `COMPUTABLE` itself, so no model declares it.
             None if *name != COMPUTABLE => "which is not one of its properties",
             Some(Kind::Sometimes) => "but no path violates a `sometimes`",
             _ => continue,
@@ -42,9 +44,11 @@ pub(super) fn validate(model: &Description<'_>, job: Job<'_>) {
 /// counterexample.
 pub(super) fn warnings(model: &Description<'_>, explored: &Explored, run: &Run) -> Vec<String> {
     let mut warnings = Vec::new();
+    // Premises are listed among the properties, but get no verdict.
     if run.is_correct() && model.properties.len() == model.premises.len() {
         warnings.push("no property is checked".to_owned());
     }
+    // An incomplete search may lack a trigger, a fault or an action only because it ended early.
     if !run.is_correct() || !run.complete {
         return warnings;
     }
@@ -75,7 +79,8 @@ pub(super) fn warnings(model: &Description<'_>, explored: &Explored, run: &Run) 
     warnings
 }
 
-/// Returns the warnings for the premises that are unreached, and for the faults and actions that a run has not taken.
+/// Returns the warnings for the premises that a run has not reached, and for the faults and actions that it has not
+/// taken. `is_unreached` takes the index of a premise among the model's properties.
 pub(super) fn unwitnessed(
     model: &Description<'_>,
     run: &Run,

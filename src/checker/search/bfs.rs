@@ -118,7 +118,9 @@ impl SearchContext<'_> {
 
     /// Returns the ids of the states to expand next and whether they form a whole layer, or `None` if the search ends.
     pub fn next_layer(&self, explored: &mut Explored) -> Option<(Range<u32>, bool)> {
-        let (first, states) = (explored.ancestry.families() - 1, explored.states() as u32);
+        // The initial states form a family without a parent, so this is the id of the first unexpanded state.
+        let first = explored.ancestry.families() - 1;
+        let states = explored.states() as u32;
         let last = explored.layers.last().copied().unwrap_or(0);
         explored.complete = first == states;
         let ends = explored.complete || (first == last && self.is_enough(explored));
@@ -182,6 +184,7 @@ impl Search<'_> {
                 self.explored.complete = true;
                 return Ok(());
             }
+            // Stopping only between layers keeps the counts independent of the number of threads.
             if self.setting.is_enough(&self.explored) {
                 return Ok(());
             }
@@ -204,7 +207,8 @@ impl Search<'_> {
     /// Keeps only the violation with the lowest state id, so that the result does not depend on the number of threads.
     /// Returns whether there is a violation.
     fn keep_first_violation(&mut self) -> bool {
-        let (found, awaited) = (&mut self.explored.found, self.setting.enough);
+        let found = &mut self.explored.found;
+        let awaited = self.setting.enough;
         let first = awaited.iter().filter_map(|at| found[*at]).min();
         for at in awaited {
             found[*at].take_if(|state| Some(*state) != first);
@@ -213,7 +217,8 @@ impl Search<'_> {
     }
 
     /// Processes a batch of expanded states: counts their transitions, assigns ids to their new successors, and
-    /// evaluates the properties on those.
+    /// evaluates the properties on those. `queue` is the number of states of the current layer that remain to be
+    /// expanded.
     fn take(
         &mut self,
         frontier: &mut dyn Frontier,
@@ -225,12 +230,14 @@ impl Search<'_> {
         let mut inserted = self.insert(block).into_iter();
         for steps in block {
             let mut new = Vec::with_capacity(steps.places.len());
+            // After a limit, the remaining successors get no ids. Their empty lists make the frontier discard them.
             if stop.is_none() {
                 let first = self.explored.states();
                 let inserted = inserted.next();
                 let numbered = self.number(steps, inserted.as_deref(), &mut new);
                 stop = numbered.err().or(steps.stop);
                 let found = self.explored.states() - first;
+                // A layer is recorded with its first state, so that an empty last layer does not add to the depth.
                 if self.next == 0 && found > 0 {
                     self.explored.layers.push(first as u32);
                 }
@@ -249,6 +256,7 @@ impl Search<'_> {
         }
         frontier.narrow(self.setting.compiled.open(&self.explored.found));
         self.explored.ahead = frontier.ahead();
+        // A limit takes effect only now, so that no violation among the numbered states is lost.
         if let Some(stop) = stop.or_else(|| self.setting.clock.memory().stop()) {
             return Err(stop);
         }
@@ -266,6 +274,8 @@ impl Search<'_> {
             let is_wide = steps.unknown.first().is_some_and(|first| first.high != 0);
             is_wide || steps.stop.is_some() || !steps.targets.is_empty()
         };
+        // Near the state limit, insertion in order makes the search end at the same transition with any number of
+        // threads.
         if self.setting.pool.threads() == 1
             || unknown < MANY
             || visited.len() + unknown > self.max_states
@@ -309,6 +319,7 @@ impl Search<'_> {
             } else {
                 let fingerprint = &steps.unknown[at];
                 let is_full = explored.visited.len() >= self.max_states;
+                // Only a new state exceeds the limit, so a space of exactly `max_states` states is completed.
                 if is_full && explored.visited.find(*fingerprint) == UNKNOWN {
                     full = Some(*place as usize);
                     break;
@@ -324,6 +335,8 @@ impl Search<'_> {
                 explored.ancestry.child(place - begun);
             }
         }
+        // At the state limit, the current source state stays unexpanded and gets no row of edges. A partial row would
+        // hide enabled actions from the liveness check.
         if full.is_none() {
             for _ in parent..steps.counts.len() {
                 explored.ancestry.end_family();
@@ -344,6 +357,7 @@ impl Search<'_> {
             }
         }
         if let Some(full) = full {
+            // The tally covers the whole chunk, but only the transitions before the limit were taken.
             steps.kinds.truncate(full);
             *steps = std::mem::take(steps).tally();
         }

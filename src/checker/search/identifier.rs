@@ -20,9 +20,9 @@ use super::invalid::refuse;
 
 /// The number of states up to which every fingerprint match is verified by `==`. Beyond it, only a sample is.
 pub const SMALL_SPACE: usize = 10_000;
-/// The initial sampling interval for `==` checks: one fingerprint in this many. It doubles every `SAMPLES` stored
-/// states.
+/// The initial sampling interval for `==` checks: one fingerprint in this many.
 const FIRST_INTERVAL: u64 = 64;
+/// The number of stored states after which the sampling interval doubles.
 const SAMPLES: usize = 2048;
 
 /// The part of an error message that says why a collision cannot be resolved.
@@ -155,8 +155,11 @@ impl Identifier {
                     return fingerprint;
                 }
                 self.collide(kept, value);
+                // The step is odd, so the probe repeats no fingerprint before it has tried them all.
                 fingerprint.low = fingerprint.low.wrapping_add(0x9e37_79b9_7f4a_7c15);
             }
+            // `insert` needs the write lock. If another thread takes the fingerprint in between, the next round
+            // compares with that thread's value.
             drop(table);
             if self.insert(fingerprint, value.keep()) {
                 return fingerprint;
@@ -173,6 +176,7 @@ impl Identifier {
         entry.insert(value);
         let count = self.count.fetch_add(1, Ordering::Relaxed) + 1;
         if count > SMALL_SPACE && !self.is_exact() {
+            // The mask only gains bits, so a fingerprint that is in the sample has been in it from the start.
             let mask = (FIRST_INTERVAL << ((count - SMALL_SPACE) / SAMPLES)) - 1;
             if self.mask.swap(mask, Ordering::Relaxed) != mask {
                 // Left in place, the remaining values would keep the allocator from reusing the pages of the others.
@@ -183,6 +187,7 @@ impl Identifier {
         true
     }
 
+    /// Records a collision between two unequal values, and switches from sampling to comparing all values.
     fn collide(&self, one: &dyn Debug, other: &dyn Debug) {
         let both = self
             .collision
@@ -190,7 +195,9 @@ impl Identifier {
         if self.is_shared {
             refuse_collision(both);
         }
+        // Without a mask, every state so far was compared and none was merged, so the search can go on.
         if self.mask.swap(0, Ordering::Relaxed) != 0 {
+            // Unlike `panic!`, this does not run the panic hook, so it prints nothing.
             resume_unwind(Box::new(Restart));
         }
     }

@@ -48,9 +48,10 @@ pub fn violations(
 ) -> Vec<Answer> {
     let needs = explored.states() * BYTES;
     // Each check needs its own memory, so under a memory limit they run one at a time.
-    let together = match clock.memory().is_limited() {
-        true => 1,
-        false => pool.threads(),
+    let together = if clock.memory().is_limited() {
+        1
+    } else {
+        pool.threads()
     };
     let mut answers = Vec::with_capacity(questions.len());
     for questions in questions.chunks(together) {
@@ -77,6 +78,8 @@ fn violation(
         .expect("a search for liveness stores its edges");
     let bit = |state: u32, bit: u32| explored.bits.get(state, bit);
     let initial = |state| explored.is_initial(state);
+    // The region of an `eventually_always` is the whole graph. Without a state that misses the goal, its components
+    // need not be computed.
     if let Expectation::Stays(goal) = question.compiled
         && (0..edges.rows()).all(|state| bit(state, goal))
     {
@@ -98,6 +101,7 @@ fn violation(
     };
     let constraints = Constraints::new(&question.by_kind, &explored.instances);
     let fair = FairComponents::find(&region, edges, &constraints, clock)?;
+    // The region is ordered by distance, so the first match has the shortest stem.
     let entry = region
         .order
         .iter()
@@ -109,9 +113,10 @@ fn violation(
     let within = |state| fair.partition.is_in(state, fair.partition.set(entry));
     Ok(Some(Lasso {
         stem: region.stem(explored, edges, entry),
-        cycle: match edges.is_terminal(entry) {
-            true => Vec::new(),
-            false => fair_cycle(edges, &constraints, entry, clock, within)?,
+        cycle: if edges.is_terminal(entry) {
+            Vec::new()
+        } else {
+            fair_cycle(edges, &constraints, entry, clock, within)?
         },
     }))
 }
@@ -146,6 +151,7 @@ impl Region {
             from: vec![UNSEEN; expanded as usize],
         };
         let mut begun = 0;
+        // A path that stays inside can be longer than the graph is deep, so the loop goes on beyond the last layer.
         for depth in 0.. {
             let until = region.order.len();
             for at in begun..until {
@@ -246,6 +252,7 @@ impl FairComponents {
         })
     }
 
+    /// Returns whether a state is in a fair component.
     fn holds(&self, state: u32) -> bool {
         let set = self.partition.set(state) as usize;
         self.fair.get(set).copied().unwrap_or(false)
@@ -264,9 +271,13 @@ enum ComponentVerdict {
 /// Counts, per fairness constraint, in how many states of a component it is enabled, and whether it is taken.
 struct Tally<'a> {
     constraints: &'a Constraints,
+    /// The number of states that enable each constraint.
     enabled: Vec<u32>,
+    /// Whether a transition within the component takes each constraint.
     taken: Vec<bool>,
+    /// The last state that enabled each constraint, so that several transitions of one state count once.
     last_state: Vec<u32>,
+    /// The constraints that the component enables. Only these are reset, so a small component costs little.
     touched: Vec<u32>,
 }
 
@@ -281,6 +292,8 @@ impl<'a> Tally<'a> {
         }
     }
 
+    /// Returns whether a strongly connected component is fair. Removes from `partition` the states that strong fairness
+    /// excludes.
     fn judge(
         &mut self,
         partition: &mut Partition,
@@ -299,9 +312,10 @@ impl<'a> Tally<'a> {
         let starves =
             |it: &u32| is_untaken(*it) && self.enabled[*it as usize] as usize == states.len();
         let judgement = if self.touched.iter().any(starves) {
-            // It stays enabled and untaken in every part of the component.
+            // A constraint that every state enables and no transition takes makes every part of the component unfair.
             ComponentVerdict::Unfair
         } else if self.touched.iter().copied().any(is_due) {
+            // A fair cycle cannot visit a state that enables an untaken strong constraint, but it may avoid them all.
             let mut rest = Vec::new();
             for state in states {
                 if self.constraints.enabled(edges.row(*state)).any(is_due) {
@@ -346,6 +360,7 @@ impl<'a> Tally<'a> {
                         }
                         self.enabled[at] += 1;
                     }
+                    // A transition that leaves the component enables its constraint, but no cycle can take it.
                     self.taken[at] |= partition.is_in(edge.target, set);
                 }
             }

@@ -27,11 +27,14 @@ const FIRST_SLICE: Duration = Duration::from_millis(300);
 /// The maximum number of states of the short search.
 const SHORT_SEARCH: usize = 2_000;
 
+/// The settings for deciding the properties under one value of the open bound.
 pub(super) struct Decision<'a> {
     pub(super) plan: &'a Plan<'a>,
     pub(super) search: Search<'a>,
     pub(super) stopwatch: &'a dyn Stopwatch,
+    /// The bound that differs from the model's own, if any.
     pub(super) change: Option<Change>,
+    /// Whether the automatic method may try a proof. The method `pairs` ignores it.
     pub(super) may_prove: bool,
 }
 
@@ -40,6 +43,7 @@ impl Decision<'_> {
         let model = models.audited(self.change.as_slice());
         let is_forced = model.options.method == Method::Pairs;
         let is_wanted = is_forced || model.options.method == Method::Auto && self.may_prove;
+        // A variant needs a counterexample and a mistake in the model needs an error, and only a search yields these.
         let is_provable = self.search.job.variant.is_none() && model.schema().mistake.is_none();
         let prover = model.schema().prover.clone();
         if let Some(prover) = prover.filter(|_| is_wanted && is_provable) {
@@ -60,6 +64,7 @@ impl Decision<'_> {
     ) -> Result<Findings, SearchError> {
         let changes = self.change.as_slice();
         let short = (!pacer.is_forced).then(|| self.short_search(models.with(changes)));
+        // The short search reports nothing to the observer, so the whole search has to find that result again.
         if short.as_ref().is_some_and(is_final) {
             return self.search(None, models);
         }
@@ -70,6 +75,7 @@ impl Decision<'_> {
         });
         if !pacer.is_forced && !matches!(attempt, Attempt::Proved(..)) {
             let findings = self.search(Some(pacer), models)?;
+            // The prover has advanced during the search. If it has succeeded, it has ended the search early.
             attempt = pacer.status();
             if !matches!(attempt, Attempt::Proved(..)) || is_final(&findings) {
                 return Ok(unproved(pacer, findings, pacer.reason(attempt)));
@@ -85,6 +91,7 @@ impl Decision<'_> {
             attempt => (self.undecided(pacer, model), pacer.reason(attempt)),
         };
         findings.changes = changes.to_vec();
+        // A proof that lacks a witness may be vacuous, so a search decides instead.
         if why.is_some() && !pacer.is_forced {
             findings = self.search(None, models)?;
         }
@@ -129,6 +136,7 @@ impl Decision<'_> {
         if second.run.complete || is_final(&second) {
             return Ok(second);
         }
+        // The second search is optional, so stopping it early only adds a restriction to the first result.
         first.run.seconds = second.run.seconds;
         first.run.peak_bytes = second.run.peak_bytes;
         if let Some(assurance) = &mut first.assurance {
@@ -169,8 +177,8 @@ impl Decision<'_> {
         findings
     }
 
-    /// Adds a proof to the findings of the short search, and random walks if that is incomplete. Returns the witness that
-    /// the findings lack.
+    /// Adds a proof to the findings of the short search. If that search is incomplete, random walks look for the
+    /// remaining witnesses. Returns the reason why the proof does not count, if one is still missing.
     fn witness(
         &self,
         pacer: &Pacer<'_>,
@@ -191,6 +199,7 @@ impl Decision<'_> {
             }
         }
         findings.run.strategy = Strategy::Pairs.name().to_owned();
+        // Walks cannot reach anything that a complete search has not.
         if findings.run.complete {
             return None;
         }
@@ -203,6 +212,7 @@ impl Decision<'_> {
         match catch_mistake(|| witnesses::find(model, findings, seed, &clock)) {
             Ok(missing) => {
                 findings.run.complete = missing.is_none();
+                // The state limit of the short search does not restrict the proof.
                 findings.stop = None;
                 missing.map(|what| format!("no random walk witnesses {what}"))
             }

@@ -27,7 +27,7 @@ pub(crate) const DEFAULT_WALKS: u64 = 10_000;
 /// The name and the new value of a bound.
 pub(crate) type Change = (&'static str, u64);
 
-/// Returns the model with these bounds changed. The previous result has been dropped.
+/// Returns the model with these bounds changed. The caller must first drop the description from the previous call.
 pub(crate) type Describe<'f, 'm> = dyn FnMut(&[Change]) -> Description<'m> + 'f;
 
 /// The settings of a check that may exceed the model's default bound.
@@ -170,9 +170,11 @@ struct Execution<'a, 'f, 'm> {
     models: Models<'f, 'm>,
     stopwatch: &'a dyn Stopwatch,
     started: Instant,
+    /// Counts this check among those that share the CPU time of the process.
     worker: Option<Workers>,
-    /// The findings of the last search that counts.
+    /// The findings of the last accepted search. A larger search that is discarded leaves them unchanged.
     searched: Option<Findings>,
+    /// The merged findings of all walks so far.
     walked: Option<Findings>,
     /// The expected duration of the search with the next value of the open bound.
     estimate: Duration,
@@ -181,6 +183,7 @@ struct Execution<'a, 'f, 'm> {
 }
 
 impl<'a> Execution<'a, '_, '_> {
+    /// Runs a stage, unless the findings so far make it unnecessary.
     fn run(&mut self, stage: &Stage) -> Result<(), SearchError> {
         let limits = self.plan.search.limits;
         let all = || self.searched.iter().chain(&self.walked);
@@ -200,6 +203,8 @@ impl<'a> Execution<'a, '_, '_> {
             // A search without walks has nothing to report about them.
             Task::WalkLive { .. } if self.plan.walks.count == 0 && self.searched.is_some() => {}
             Task::WalkLive { min_time } if may_walk => {
+                // A required search can run past the end of this stage, and the walks must still get their minimum
+                // time.
                 let end = stage
                     .end
                     .map(|end| end.max(self.stopwatch.elapsed() + min_time));
@@ -223,6 +228,8 @@ impl<'a> Execution<'a, '_, '_> {
 
     /// Returns whether only the audit may follow: after an error, an interrupt, or the state limit of a round.
     fn has_ended(&self, findings: &Findings, limits: &Limits) -> bool {
+        // A partial search under a larger bound leaves no `stop`, so its number of states shows whether it hit the
+        // limit.
         let partial = findings.assurance.as_ref().and_then(|it| it.partial_states);
         let is_limited = findings.stop == Some(Stop::States)
             || partial
@@ -243,6 +250,7 @@ impl<'a> Execution<'a, '_, '_> {
         Ok(())
     }
 
+    /// Runs [`Task::Enlarge`].
     fn enlarge(
         &mut self,
         bound: OpenBound,
@@ -251,7 +259,9 @@ impl<'a> Execution<'a, '_, '_> {
     ) -> Result<(), SearchError> {
         let limits = self.plan.search.limits;
         let limits = Limits {
+            // Reaching the limit of a round makes the caller repeat the check, which an optional search must not cause.
             max_states: limits.max_states.filter(|_| !self.plan.has_rounds),
+            // The user has not asked for these searches, so they have a memory limit in any case.
             memory: limits
                 .memory
                 .or_else(|| Some(Limits::default_memory(DEFAULT_MEMORY))),
@@ -264,6 +274,7 @@ impl<'a> Execution<'a, '_, '_> {
             let larger = self.decide(Some((bound.name, value)), &limits, deadline)?;
             let is_final = larger.has_violation() || self.has_ended(&larger, &limits);
             let is_saturated = self.searched.as_ref().map(Findings::size) == Some(larger.size());
+            // An unfinished search is discarded, so that the check still passes under the smaller bound.
             if !is_final && (!larger.run.complete || is_saturated && !is_thorough) {
                 break;
             }
@@ -275,6 +286,7 @@ impl<'a> Execution<'a, '_, '_> {
         Ok(())
     }
 
+    /// Runs a [`Decision`], and estimates the duration of the one with the next value of the open bound.
     fn decide(
         &mut self,
         change: Option<Change>,
@@ -306,6 +318,7 @@ impl<'a> Execution<'a, '_, '_> {
 
     /// Replaces the findings of the last search.
     fn accept(&mut self, mut findings: Findings) {
+        // After a violation or a limit, the report still names the largest search that has passed.
         let earlier = self.searched.take().and_then(|it| it.exhausted);
         findings.exhausted = Extent::of(&findings).or(earlier);
         self.searched = Some(findings);

@@ -84,12 +84,14 @@ pub(crate) fn check(
     timeout: Option<Duration>,
 ) -> Vec<Stage> {
     let only_proves = model.options.method == Method::Pairs && model.schema().prover.is_some();
+    // The method `pairs` gives the prover all the time, so there is no budget to share.
     let open = budget.filter(|_| !only_proves);
     let Some((budget, bound)) = open.and_then(|budget| Some((budget, OpenBound::of(model)?)))
     else {
         return vec![Task::Decide(None).until(None), Task::Audit.until(None)];
     };
-    // Without a timeout, the walks only interrupt the required search.
+    // Without a timeout, the required search yields to the walks, and `Resume` repeats it afterwards. With one, there
+    // is no time to repeat it, so it may take all but the minimum share of the walks.
     let required_end = timeout.map_or(share(budget, SEARCH_SHARE), |timeout| {
         timeout.saturating_sub(share(budget.min(timeout), MIN_WALK_SHARE))
     });
@@ -119,6 +121,7 @@ pub(crate) fn simulation(model: &Description<'_>, timeout: Option<Duration>) -> 
     if model.schema().simulator.is_none() {
         return vec![Task::WalkStates.until(None)];
     }
+    // The walks through the states come first, and must leave time for those on live replicas.
     let half = timeout.map(|timeout| timeout / 2);
     let states = needs_state_walks(model).then(|| Task::WalkStates.until(half));
     states.into_iter().chain(live_walks()).collect()
@@ -133,7 +136,8 @@ pub(crate) fn needs_state_walks(model: &Description<'_>) -> bool {
     properties.any(|it| !it.kind.is_liveness() && !simulator.checks(it.doc.name))
 }
 
-/// Returns the stages that follow the required search. They can only find violations, or widen the result.
+/// Returns the stages that follow the required search. They can find a violation or extend a pass to a larger bound,
+/// but a pass does not need them to finish.
 fn beyond(bound: OpenBound, is_thorough: bool, budget: Duration) -> [Stage; 2] {
     let min_time = share(budget, MIN_WALK_SHARE);
     [
