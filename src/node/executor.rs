@@ -142,13 +142,17 @@ impl<N: Node> Executor for Driver<N> {
 /// Returns the value of [`Key::inputs`](crate::Key::inputs) after a history.
 fn distinct_inputs(history: &[&Step]) -> Json {
     let mut received = HashSet::default();
-    let inputs = history.iter().map(|step| &step.input).filter(|input| {
+    let mut inputs = Vec::new();
+    for Step { input, .. } in history {
         if !matches!(input.event, Event::Receive { .. }) {
             received.clear();
         }
-        received.insert(*input)
-    });
-    Json::new(format!("{:?}", Vec::from_iter(inputs)))
+        // Omitting a repeated message turns an endless exchange of equal messages into a cycle.
+        if received.insert(input) {
+            inputs.push(input);
+        }
+    }
+    Json::new(format!("{inputs:?}"))
 }
 
 /// Records a node's view and its offered calls in the context's answer.
@@ -159,13 +163,18 @@ pub(crate) fn observe<N: Node>(node: &N, wanted: Wanted, context: &mut Context<N
     }
     if wanted.ops {
         let ops = node.ops();
-        let mut ops = Vec::from_iter(ops.iter().map(|call| context.encode(call, "call")));
+        let mut ops: Vec<_> = ops
+            .iter()
+            .map(|call| context.encode(call, "call"))
+            .collect();
+        // The offered calls are part of the node's state, and their order must not tell two states apart.
         ops.sort();
         ops.dedup();
         context.answer.status.ops = ops;
     }
 }
 
+/// Passes an event to a node and returns the node. Without a node, starts a new one instead.
 pub(crate) fn handle<N: Node>(node: Option<N>, event: &Event, context: &mut Context<N>) -> N {
     let Some(mut node) = node else {
         return N::start(context);
@@ -181,7 +190,7 @@ pub(crate) fn handle<N: Node>(node: Option<N>, event: &Event, context: &mut Cont
     node
 }
 
-/// Returns the result of a run that ended with this answer, error or panic, in a replayed step or in the last one.
+/// Turns the end of a run into its result. `is_replay` says that the run ended in a step that only rebuilds the node.
 pub(crate) fn conclude(
     mut answer: Answer,
     error: Option<Error>,
@@ -191,14 +200,17 @@ pub(crate) fn conclude(
     if let Some(error) = error {
         return Err(error);
     }
+    // A random choice also ends a handler by unwinding, and that is not a failure.
     if answer.is_done() {
         answer.failure = panic.map(Failure::Error);
     }
+    // A replayed step has run to its end before, so a deterministic node cannot stop in it.
     if is_replay {
         return Err(Error::Invalid(format!(
             "{UNREPEATABLE}\n  look for a `HashMap` iteration, a random generator other than `Context::choose`, a clock or a `static`"
         )));
     }
+    // The outputs of an unfinished step are dropped. After a choice, the step is repeated from its beginning.
     if !answer.is_done() {
         return Ok(Answer {
             choose: answer.choose,

@@ -116,7 +116,8 @@ pub fn letter(node: u8) -> char {
 }
 
 impl<P: Protocol> Cluster<P> {
-    /// Appends every action that is enabled in `state`, in a fixed order.
+    /// Appends every action that is enabled in `state`. The order is fixed, because the search stores a path as indices
+    /// into this list.
     pub(super) fn enabled(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {
         let first = actions.len();
         self.all_actions(state, actions);
@@ -170,6 +171,7 @@ impl<P: Protocol> Cluster<P> {
     /// Appends the enabled local actions and faults of a node, except those that end a query.
     pub(super) fn own_actions(&self, state: &State<P>, node: u8, actions: &mut Vec<Action<P>>) {
         let host = &state.hosts[usize::from(node)];
+        // The ticks of a busy node continue its step, so the bounds on timers do not apply to them.
         if let Some(busy) = self.busy_node(state) {
             let machine = (busy == node).then(|| host.machine.as_ref()).flatten();
             let ticks = machine.map_or_else(Vec::new, |it| self.protocol.ticks(it));
@@ -182,6 +184,7 @@ impl<P: Protocol> Cluster<P> {
                 if self.may_start(state, usize::from(node)) {
                     actions.push(ActionOf::Start { node });
                 }
+                // A data loss that leaves the disk unchanged would only spend its budget.
                 if open.data_losses > 0
                     && *host.durable(&self.protocol)
                         != host.backup_or_blank(&self.protocol, usize::from(node))
@@ -214,6 +217,7 @@ impl<P: Protocol> Cluster<P> {
             }
         }
         if self.is_real() {
+            // A partition concerns the whole cluster, so it is listed only once.
             if node == 0 {
                 self.partition_actions(state, actions);
             }
@@ -348,6 +352,7 @@ impl<P: Protocol> Cluster<P> {
                     actions.push(ActionOf::Duplicate { to, from, message });
                 }
             }
+            // A message can be lost even while it cannot be delivered. The real network lists its losses below.
             if open.losses > 0 && !self.is_real() && self.protocol.may_lose(message) {
                 let message = message.clone();
                 actions.push(ActionOf::Lose { to, from, message });
@@ -397,6 +402,7 @@ impl<P: Protocol> Cluster<P> {
         actions: &mut Vec<Action<P>>,
         workload: Workload,
     ) {
+        // The range is evaluated once, so the loop does not visit the crashes that it appends.
         for index in first..actions.len() {
             let Some(step) = self.step_in(state, &actions[index], workload) else {
                 continue;
@@ -553,6 +559,8 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::Partition { node }
             | ActionOf::Heal { node } => hash(node),
             ActionOf::Call { client, .. } => hash(client),
+            // `keys` compares by `==`, so unequal messages do not share a constraint even if `Hash` ignores a
+            // difference.
             ActionOf::Deliver { to, from, message }
             | ActionOf::Duplicate { to, from, message }
             | ActionOf::Lose { to, from, message }
@@ -602,6 +610,7 @@ pub(super) fn cost<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> Faults {
             ..
         } => match link_fault(action) {
             Some(LinkFault::Remove { is_free: true, .. }) => {}
+            // A link fault is only encoded as a crash. It costs as much as the loss or the partition that it wraps.
             Some(_) => return self::cost(inner),
             None if split_point(point).0 == LOSE_DATA => cost.data_losses = 1,
             None => cost.crashes = 1,

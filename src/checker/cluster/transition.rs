@@ -102,6 +102,7 @@ impl<P: Protocol> Cluster<P> {
                     step.machine = machine;
                     step.effects.clear();
                 }
+                // These starts precede the initial state, so no later crash may undo their writes.
                 step.effects.push(Effect::Sync);
                 let change = self.whole(&state.hosts[node], &action, &step);
                 let next = self.apply(&state, change, Some(&step.cause), &step.effects);
@@ -116,21 +117,26 @@ impl<P: Protocol> Cluster<P> {
         self.execute_in(last, action, Workload::Programs)
     }
 
+    /// Returns the state after `action`, or `None` if `workload` does not enable the action in `last`.
     pub(super) fn execute_in(
         &self,
         last: &State<P>,
         action: &Action<P>,
         workload: Workload,
     ) -> Option<State<P>> {
-        if let Some(busy) = self.busy_node(last) {
-            matches!(step_within(action), ActionOf::Tick { node, .. } if *node == busy)
-                .then_some(())?;
+        if let Some(busy) = self.busy_node(last)
+            && !matches!(step_within(action), ActionOf::Tick { node, .. } if *node == busy)
+        {
+            return None;
         }
+        // Outages and link faults are encoded as `CrashDuring`, so they must be handled before the crashes below.
         if let Some(outage) = self.outage(action) {
             return self.execute_outage(last, action, &outage, workload);
         }
         if self.actor(action).is_none() {
-            self.may_befall(last, action).then_some(())?;
+            if !self.may_befall(last, action) {
+                return None;
+            }
             return self.apply(last, self.outside(action), None, &[]);
         }
         match action {
@@ -181,7 +187,9 @@ impl<P: Protocol> Cluster<P> {
         let node = self.actor(action).filter(|node| *node < last.hosts.len())?;
         let mut enabled = Vec::new();
         self.outage_actions(last, node as u8, &mut enabled);
-        enabled.contains(action).then_some(())?;
+        if !enabled.contains(action) {
+            return None;
+        }
         let change = self.at_rest(&last.hosts[node], action)?;
         self.apply(last, change, self.at_rest_cause(action).as_ref(), &[])
     }
@@ -265,7 +273,9 @@ impl<P: Protocol> Cluster<P> {
             }
             (ActionOf::Crash { node, kept }, Some(machine)) => {
                 let kept = usize::from(*kept);
-                (kept <= host.unsynced().len()).then_some(())?;
+                if kept > host.unsynced().len() {
+                    return None;
+                }
                 let end = StepEnd::Crashed(kept);
                 let machine = machine.clone();
                 let after = host.after(&self.protocol, machine, host.lives, &[], end);
@@ -344,6 +354,7 @@ impl<P: Protocol> Cluster<P> {
     ) -> Change<P> {
         if self.is_backup(interruption) {
             let effects = &step.effects[..interruption.effects];
+            // A backup does not stop the node: the whole step runs, and only the copy ends at the interruption.
             let mut change = self.whole(host, action, step);
             change.host = change.host.map(|(node, after)| {
                 let mut outages = after.outages();
@@ -368,6 +379,8 @@ impl<P: Protocol> Cluster<P> {
         self.outages.backups > 0 && interruption.point == BACK_UP
     }
 
+    /// Returns the state change of a step that executes `effects` and then ends as `end` says. After a crash, `effects`
+    /// are only some of the step's.
     fn conclude(
         &self,
         host: &Host<P>,
@@ -429,6 +442,7 @@ impl<P: Protocol> Cluster<P> {
         let mut outages = host.outages();
         if matches!(step.cause, Cause::Start) {
             outages.restarts += u8::from(outages.has_failed);
+            // Without a budget for backups, a data loss restores the disk as it was at the last start.
             if self.protocol.has_backups() && self.outages.backups == 0 {
                 after = after.with_backup(Some(host.durable(&self.protocol).clone()));
             }
@@ -472,7 +486,7 @@ impl<P: Protocol> Cluster<P> {
             let Some(cause) = cause else {
                 return Some(state);
             };
-            let told = Observation {
+            let observation = Observation {
                 cause,
                 crashed,
                 effects,
@@ -481,16 +495,18 @@ impl<P: Protocol> Cluster<P> {
                 before_data_loss: change.crashed.as_ref(),
             };
             let before = &last.hosts[node];
-            let mut ghost = self.remember(&state.ghost, node, before, &state.hosts, &told);
-            if self.surveys(&told) {
+            let mut ghost = self.remember(&state.ghost, node, before, &state.hosts, &observation);
+            if self.surveys(&observation) {
                 self.protocol.survey(&mut ghost, &state.hosts);
             }
+            // Unchanged history variables stay shared with the previous state.
             if ghost != *state.ghost {
                 state.ghost = Arc::new(ghost);
             }
         } else if let Some(packet) = self.observed_removal(&change.traffic) {
             let ghost = Arc::make_mut(&mut state.ghost);
-            (self.protocol).observe_removal(ghost, packet, change.traffic.copy, false);
+            self.protocol
+                .observe_removal(ghost, packet, change.traffic.copy, false);
         }
         Some(state)
     }
@@ -500,7 +516,10 @@ impl<P: Protocol> Cluster<P> {
         &self,
         traffic: &'a NetworkChange<P::Message>,
     ) -> Option<&'a Packet<P::Message>> {
-        (traffic.taken.as_ref()).filter(|_| self.protocol.observes_removals())
+        traffic
+            .taken
+            .as_ref()
+            .filter(|_| self.protocol.observes_removals())
     }
 
     /// Applies a network change to the whole network or to one inbox.
@@ -518,9 +537,9 @@ impl<P: Protocol> Cluster<P> {
         }
         if let Some(Packet { to, from, message }) = &traffic.taken {
             let place = network.copies(*to, *from, message).nth(traffic.copy.into());
-            place
-                .into_iter()
-                .for_each(|it| Arc::make_mut(network).remove(it));
+            if let Some(place) = place {
+                Arc::make_mut(network).remove(place);
+            }
         }
         let is_absorbed = |network: &Network<P::Message>, packet: &Packet<P::Message>| {
             let coalesces = (self.environment.timer_messages == 0
@@ -542,6 +561,7 @@ impl<P: Protocol> Cluster<P> {
                 let order = self.bounds.order;
                 Arc::make_mut(network).insert(order, self.stream(), packet.clone(), traffic.owner);
             } else if !self.has_merged.load(Ordering::Relaxed) {
+                // All threads share the flag. Storing only once keeps them from contending for its cache line.
                 self.has_merged.store(true, Ordering::Relaxed);
             }
         }
@@ -554,16 +574,16 @@ impl<P: Protocol> Cluster<P> {
         node: usize,
         before: &Host<P>,
         hosts: &[Arc<Host<P>>],
-        told: &Observation<'_, P>,
+        observation: &Observation<'_, P>,
     ) -> P::Ghost {
-        if let Some(crashed) = told.before_data_loss {
+        if let Some(crashed) = observation.before_data_loss {
             let crash = Observation {
-                cause: match told.cause {
+                cause: match observation.cause {
                     Cause::DataLoss => &Cause::Crash,
                     cause => cause,
                 },
                 before_data_loss: None,
-                ..*told
+                ..*observation
             };
             let loss = Observation {
                 cause: &Cause::DataLoss,
@@ -580,20 +600,20 @@ impl<P: Protocol> Cluster<P> {
         }
         let after = &hosts[node];
         let mut ghost = ghost.clone();
-        if let Some(packet) = told.delivered {
+        if let Some(packet) = observation.delivered {
             self.protocol.observe_removal(&mut ghost, packet, 0, true);
         }
         let seen = Seen {
             node,
             life: after.life(),
-            cause: told.cause,
-            crashed: told.crashed,
+            cause: observation.cause,
+            crashed: observation.crashed,
             before: before.machine.as_ref(),
             after: after.machine.as_ref(),
-            effects: told.effects,
+            effects: observation.effects,
             disk_before: before.durable(&self.protocol),
             disk: after.durable(&self.protocol),
-            abandoned: told.abandoned,
+            abandoned: observation.abandoned,
             hosts,
         };
         self.protocol.observe(&mut ghost, &seen);
@@ -601,10 +621,10 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Returns whether [`Protocol::survey`] follows a transition.
-    pub(super) fn surveys(&self, told: &Observation<'_, P>) -> bool {
+    pub(super) fn surveys(&self, observation: &Observation<'_, P>) -> bool {
         self.protocol
-            .surveys(told.cause, told.crashed, told.effects)
-            || told.before_data_loss.is_some()
+            .surveys(observation.cause, observation.crashed, observation.effects)
+            || observation.before_data_loss.is_some()
                 && (self.protocol.surveys(&Cause::Crash, true, &[])
                     || self.protocol.surveys(&Cause::DataLoss, false, &[]))
     }
@@ -616,7 +636,9 @@ impl<P: Protocol> Cluster<P> {
         action: &Action<P>,
         workload: Workload,
     ) -> Option<Step<P>> {
-        self.is_possible(state, action, workload).then_some(())?;
+        if !self.is_possible(state, action, workload) {
+            return None;
+        }
         self.step(state, action)
     }
 
@@ -624,6 +646,7 @@ impl<P: Protocol> Cluster<P> {
     pub(super) fn step(&self, state: &State<P>, action: &Action<P>) -> Option<Step<P>> {
         let (node, cause) = self.cause(state, action)?;
         let (machine, effects) = self.react(&state.hosts[node], node, &cause);
+        // `CrashDuring` counts the executed effects in a `u8`.
         assert!(
             effects.len() <= 255,
             "at most 255 effects per step are supported"
@@ -786,6 +809,7 @@ impl<P: Protocol> Cluster<P> {
         let order = self.bounds.order;
         let turn = || match workload {
             Workload::Programs => self.next_pair(state),
+            // A log need not follow the turns, so the turn is that of the message's own pair.
             Workload::Any => Some(pair(to, from)),
         };
         let found = state.network.find(order, self.stream(), to, from, message);
@@ -888,6 +912,7 @@ impl<P: Protocol> Cluster<P> {
             }
         };
         if self.bounds.publications == Publications::AtOnce {
+            // The end of one publication can begin another, so the list is read again each time.
             while let Some((ticket, message)) = self.protocol.publications(&machine).pop() {
                 effects.push(Effect::Broadcast(message));
                 let event = Event::Published { ticket, ok: true };
@@ -901,6 +926,7 @@ impl<P: Protocol> Cluster<P> {
         (machine, effects)
     }
 
+    /// Returns whether the machine's own image of its disk equals the result of all writes so far, synced or not.
     fn believes_its_disk(
         &self,
         host: &Host<P>,
