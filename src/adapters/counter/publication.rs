@@ -62,12 +62,15 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
     /// Evicts counters if the cache is full.
     pub(super) fn make_room(&mut self) -> Result<(), CallError<B::Error>> {
         let mut cache = self.staging.cache();
+        // An eviction publishes, and after a stop the last commit may not be in the log.
         if !cache.is_full() || self.signals.is_stopped() {
             return Ok(());
         }
         let published = cache.evict();
+        // The insertion can wait for a fold, and other threads must be able to count meanwhile.
         drop(cache);
-        // No request was applied so far, and the counts that the failed fold had are in the log.
+        // If a fold fails here, the caller's request has not been applied yet, and the fold's counts are still in the
+        // log.
         self.insert(published)
             .map(drop)
             .map_err(|error| error.applied(Applied::No))
@@ -75,6 +78,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
 
     /// Adds published entries to the table, and queues them for the peers. Returns their number.
     fn insert(&mut self, published: Published) -> Result<usize, CallError<B::Error>> {
+        // The write-ahead log already has these versions, so the update needs no writes.
         let entries = self
             .replica
             .publish(published, false, sha256)
@@ -99,6 +103,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
         if Instant::now() < self.publication.due + delay {
             return Ok(Some(self.publication.due + delay));
         }
+        // A sweep keeps the end that it began with, so that a steady stream of commits cannot prolong it forever.
         let begun = self.publication.for_peers.take();
         let (end, pause) = begun.unwrap_or((self.staging.cache().sweep_end(), Duration::ZERO));
         let entries = u32::try_from(self.publish_slice()?).unwrap_or(u32::MAX);
@@ -128,6 +133,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
         let is_idle = self.check_write(is_idle)?;
         let changed_bytes =
             self.staging.cache().unpublished_bytes() + self.storage.memtable_bytes();
+        // A checkpoint must not begin during a fold, whose end could free the records that the new checkpoint marks.
         if is_idle
             && self.storage.awaited_sweep().is_none()
             && self.storage.unfolded_bytes() >= self.budget.log(changed_bytes)
@@ -146,6 +152,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
         }
         // The checkpoint must not pass over a record whose counts are still unpublished.
         if self.staging.cache().has_swept(end) {
+            // A commit does not wait for the fold in progress. The next append tries again.
             let is_idle = self.storage.end_fold(false);
             if self.check_write(is_idle)? {
                 let begun = self.storage.begin_fold();

@@ -91,15 +91,19 @@ impl<S: Schema> Database<S> {
         self.stop(&error.into())
     }
 
+    /// Creates the log if there is none, and records `has_local`. Both are durable before the next record is appended.
     fn prepare_log(&mut self, has_local: bool) -> Result<(), redb::Error> {
         if !self.log.file.has_log() {
             let id = getrandom::u64().map_err(|error| io::Error::other(error.to_string()))?;
+            // The checkpoint and the format's suffix come first, so that no earlier release accepts a file with a log.
+            // A crash in between leaves a checkpoint without records, which the next open removes.
             self.transact(Durability::Immediate, |to| {
                 note_log(to)?;
                 write_checkpoint(to, Checkpoint { id, folded: 0 })
             })?;
             self.log.file.create_log(id)?;
         }
+        // If damage destroys the record, only this flag tells a rebuild that the peers cannot restore it.
         if has_local && !self.log.has_local {
             self.transact(Durability::Immediate, |to| {
                 to.open_table(META)?.insert(HAS_LOCAL, &[][..])?;
@@ -135,6 +139,7 @@ impl<S: Schema> Database<S> {
         self.refuse_if_stopped()?;
         let file = self.log.file.clone();
         let failure = self.image.failure.clone();
+        // The transaction begins on this thread, so that every later one is ordered after the fold.
         let spawned = begin(&self.redb, Durability::Immediate).and_then(|transaction| {
             Ok(spawn("fold", move || {
                 apply(&transaction)?;
@@ -143,6 +148,7 @@ impl<S: Schema> Database<S> {
                 };
                 write_checkpoint(&transaction, checkpoint)?;
                 commit(transaction, &failure)?;
+                // The space of the records may be reused only now that the checkpoint is durable.
                 file.end_fold();
                 Ok(())
             })?)
@@ -182,13 +188,17 @@ pub(super) fn fold_recovered<K: Kind>(
 ) -> Result<(), Flaw> {
     let failure = kind.failure().unwrap_or_default();
     let transaction = begin(redb, Durability::Immediate)?;
+    // The records and the checkpoint share a transaction, so a crash during recovery applies no record twice.
     kind.replay(&transaction, &mut recovered.unfolded())?;
     write_checkpoint(&transaction, recovered.checkpoint())?;
     commit(transaction, &failure)?;
     Ok(remove(redb, file, &failure)?)
 }
 
+/// Removes a log whose records are all folded, and then the database's records of it.
 fn remove(redb: &redb::Database, file: &LoggedFile, failure: &Failure) -> Result<(), redb::Error> {
+    // A crash after this step leaves a checkpoint that covers every record, so the next open folds nothing and repeats
+    // the removal. In the other order, it would find a log without a checkpoint, and take its records for unfolded.
     file.remove_log()?;
     let transaction = begin(redb, Durability::Immediate)?;
     let mut meta = transaction.open_table(META)?;

@@ -158,6 +158,7 @@ impl Replica {
     /// that requests are repeated for every peer, even without new messages.
     pub fn offer(&self, peer: Node) -> Update {
         let mut update = self.probe(peer);
+        // If the log no longer has them all, none is sent. The peer's incomplete reply then leads to a snapshot.
         let own = self.store.own_records(&self.settings, peer);
         update.0.messages = own.into_iter().flatten().map(|it| it.1.clone()).collect();
         update
@@ -174,7 +175,9 @@ impl Replica {
         &mut self,
         update: Update,
     ) -> Result<(Option<Commit>, Option<Update>), UpdateError> {
-        let (peer, kind) = (update.peer(&self.settings)?, update.kind()?);
+        let peer = update.peer(&self.settings)?;
+        let kind = update.kind()?;
+        // The update is applied first, because the answer depends on the peer's new report and on its messages.
         let commit = self.apply(update)?;
         let kind = match kind {
             Kind::Request if self.store.is_behind(peer) => Kind::IncompleteReply,
@@ -201,11 +204,13 @@ impl Replica {
     pub fn apply(&mut self, mut update: Update) -> Result<Option<Commit>, UpdateError> {
         let (progress, UpdateResult { delivered, late }) =
             self.store.update(&self.settings, &update, self.defect)?;
+        // The store already had these messages, so the journal needs only the peer's report.
         if progress == Progress::Heads {
             (update.0.messages, update.0.snapshot) = Default::default();
         }
         Ok((progress != Progress::None).then_some(Commit {
             update,
+            // Safety does not depend on a peer's report, so a crash may lose it.
             needs_sync: progress == Progress::Data,
             delivered,
             late,

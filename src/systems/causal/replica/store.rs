@@ -81,11 +81,13 @@ provable!(
             /// Delivers every message whose dependencies are delivered, then trims the log.
             fn settle(&mut self, settings: &Settings) -> UpdateResult {
                 let mut delivered = Vec::new();
+                // A delivery can unblock a queue that this pass has already visited.
                 loop {
                     let before = delivered.len();
                     self.waiting.retain(|origin, queue| {
                         while let Some(entry) = queue.first_entry() {
                             let message = entry.get();
+                            // A snapshot may have included the message while it waited.
                             if !self.snapshot.history.contains(message.id) {
                                 let Some(past) = message.satisfied_past(&self.snapshot.history)
                                 else {
@@ -150,6 +152,7 @@ impl Store {
         Update(update): &Update,
         defect: Option<Defect>,
     ) -> Result<(Progress, UpdateResult), UpdateError> {
+        // Everything that can fail comes before the first change, so that a rejected update changes nothing.
         let sender = update.sender.as_ref();
         let sender = sender.map(|it| Peer::decode(settings, it)).transpose()?;
         let messages = decode_messages(settings, &update.messages)?;
@@ -182,6 +185,7 @@ impl Store {
         }
         Ok(match progress {
             Progress::None => (progress, UpdateResult::default()),
+            // A report alone delivers nothing, but it may allow the log to be trimmed.
             _ => (progress, self.settle(settings)),
         })
     }
@@ -195,15 +199,18 @@ impl Store {
     /// Drops the messages that no peer can use, and the oldest ones beyond [`BACKLOG`]. Returns the peers that need a
     /// snapshot because of this.
     fn trim(&mut self, settings: &Settings) -> Vec<Node> {
-        let (mut needed, mut timely) = (BTreeMap::new(), Vec::new());
+        let mut needed = BTreeMap::new();
+        let mut timely = Vec::new();
         for peer in settings.group.peers(settings.me) {
             let missing = self.missing(settings, peer);
             for from in &missing {
+                // If the first missing message is gone, the peer gets a snapshot and has no use for the later ones.
                 if let Some(records) = self.records(*from) {
                     let count = needed.entry(from.origin()).or_insert(0);
                     *count = records.len().max(*count);
                 }
             }
+            // Only a peer that the log could serve until now becomes late in this call.
             if self.log_bytes > BACKLOG && self.has_records(&missing) {
                 timely.push((peer, missing));
             }
@@ -279,6 +286,8 @@ impl Store {
         kind: Kind,
     ) -> Update {
         let history = &self.snapshot.history;
+        // The peer may not know a later incarnation among this replica's heads. It could then not tell which of its own
+        // heads this replica has, so these are named too.
         let mut confirmed = self.peers[peer.index()].heads.clone();
         confirmed.retain(|id| {
             let mut heads = history.heads().iter();
@@ -306,6 +315,7 @@ impl Store {
         }
     }
 
+    /// Returns whether this replica has a message of every incarnation among the heads that `peer` last reported.
     pub(super) fn knows_incarnations_of(&self, peer: Node) -> bool {
         let mut heads = self.peers[peer.index()].heads.iter();
         heads.all(|head| self.snapshot.history.last(head.origin()) > 0)
@@ -424,6 +434,8 @@ impl Store {
             .rev()
         {
             let records = store.log.or_default(id.origin());
+            // `Store::records` finds a message by its distance from the incarnation's last one, so a log must end there
+            // and have no gap.
             if !history.contains(id) || id.seq + records.len() as u64 != history.last(id.origin()) {
                 return Err(UpdateError::Inconsistent("log"));
             }
@@ -439,6 +451,7 @@ impl Store {
 }
 
 impl Peer {
+    /// Replaces the peer's report, unless the new one is stale or names the same messages.
     fn replace(&mut self, new: Self) -> Progress {
         // Two connections join each pair, so reports overtake each other. A stale one would cost a snapshot.
         let is_stale = new.incarnation == self.incarnation && new.delivered < self.delivered;
@@ -448,9 +461,10 @@ impl Peer {
             return Progress::None;
         }
         let old = mem::replace(self, new);
-        match self.legacy.is_some() && self.legacy != old.legacy {
-            true => Progress::Data,
-            false => Progress::Heads,
+        if self.legacy.is_some() && self.legacy != old.legacy {
+            Progress::Data
+        } else {
+            Progress::Heads
         }
     }
 

@@ -42,7 +42,7 @@ pub struct Capacity {
 }
 
 impl Capacity {
-    /// Divides this much memory.
+    /// Returns the sizes of a cache that uses this many bytes for its counters and its filter together.
     pub fn of_bytes(bytes: usize) -> Self {
         let filter_bytes = (bytes / 10).min(1 << 28);
         let bytes = bytes - filter_bytes;
@@ -173,6 +173,7 @@ impl Cache {
         if let Some(position) = self.slots.find(path) {
             return Some(position);
         }
+        // The sums of a counter with other stored entries would be incomplete without a read of the table.
         if self.is_full() || self.may_be_stored(path) != [false; 2] {
             self.note_uncached(direction, self.slots.hash(path.as_bytes()));
             return None;
@@ -340,7 +341,8 @@ impl Cache {
                 let own = &mut counts.own[index];
                 let was_published = *own == counts.published[index];
                 *own = own.after_commit(amounts[index], height);
-                // A saturated version does not change.
+                // An entry is counted once, however many commits precede its publication. A saturated version does not
+                // change, and so needs none.
                 if was_published && *own != counts.published[index] {
                     self.unpublished[*position as usize / 64] |= 1 << (*position % 64);
                     self.unpublished_bytes += entry_bytes(path.len(), &self.writer);
@@ -365,6 +367,7 @@ impl Cache {
                 self.sweep.position = 0;
             }
         }
+        // This completes every awaited sweep. Otherwise the next commit would make `has_swept` false again.
         if self.unpublished_bytes == 0 {
             self.sweep = self.sweep_end();
         }
@@ -374,12 +377,13 @@ impl Cache {
     /// Returns the progress at which every commit so far will have been published.
     pub fn sweep_end(&self) -> Sweep {
         Sweep {
+            // A counter behind the current position is reached only in the next round.
             round: self.sweep.round + u64::from(self.defect != Some(Defect::SweepEndsEarly)),
             ..self.sweep
         }
     }
 
-    /// Returns whether every commit before that call of [`Cache::sweep_end`] is published.
+    /// Returns whether every commit is published that preceded the call of [`Cache::sweep_end`] that returned `end`.
     pub fn has_swept(&self, end: Sweep) -> bool {
         self.unpublished_bytes == 0 || self.sweep >= end
     }
@@ -441,6 +445,7 @@ impl Cache {
             let position = self.hand;
             self.hand = (position + 1) % self.slots.positions() as u32;
             let slot = &mut self.slots[position];
+            // A staged counter must keep its position until its commit.
             if slot.is_free() || slot.staged().is_some() {
                 continue;
             }
@@ -452,11 +457,13 @@ impl Cache {
     }
 
     fn evict_counter(&mut self, position: u32, published: &mut Published) {
+        // The next fetch of this counter reads the table, which must therefore get its latest versions.
         let counts = self.publish_counter(position, published);
         let is_loaded = self.slots[position].is_loaded();
         let hash = self.slots.remove(position);
         for (index, direction) in DIRECTIONS.into_iter().enumerate() {
             let has_own = counts.own[index] != Version::default();
+            // A counter whose sums were never loaded may have entries in either direction.
             if has_own || counts.others[index] > 0 || !is_loaded {
                 self.note_uncached(direction, hash);
             }

@@ -153,6 +153,7 @@ impl<A: BlockAddress> Replica<A> {
         table: &T,
     ) -> Result<Self, T::Error> {
         let mut first = Entries::default();
+        // Even a page of size 0 takes one entry, which shows whether the table is empty.
         table::fill_page(table, "", None, 0, &mut first)?;
         Ok(Self {
             config,
@@ -231,6 +232,7 @@ impl<A: BlockAddress> Replica<A> {
         } = &self.config;
         let full = |(direction, key): &_| Text::<A>::full(*direction, key, node, generation);
         let keys: Vec<Arc<str>> = increases.iter().map(|(counter, _)| full(counter)).collect();
+        // A resumed generation must continue its stored totals, so each is read before its first commit.
         if self.config.is_resumed && !self.config.has(Defect::ResumeFromZero) {
             let new = keys.iter().filter(|key| !self.own.contains(key));
             let new = new.map(|key| (key, Version::default())).collect();
@@ -239,15 +241,16 @@ impl<A: BlockAddress> Replica<A> {
             }
         }
         let height = self.log.height();
-        let written = keys.into_iter().zip(&increases).map(|(key, (_, amount))| {
+        let mut written = Entries::default();
+        for (key, (_, amount)) in keys.into_iter().zip(&increases) {
             let version = self.own.or_default(Arc::clone(&key));
             let previous = std::mem::replace(version, version.after_commit(*amount, height));
             if let Some(summary) = &mut self.summary {
                 summary.replace(&key, previous, *version);
             }
-            (key, *version)
-        });
-        let entries = written.collect();
+            written.push(&key, *version);
+        }
+        let entries = sorted(written);
         let mut update = self.enqueue(Changes { entries, increases }, None);
         update.add_entry_writes();
         self.log.append(&mut update, &self.config, hash);
@@ -351,12 +354,14 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Queues changes for every peer but `origin`, and returns them as an update without writes.
     fn enqueue(&mut self, changes: Changes, origin: Option<Incarnation>) -> Update<A> {
+        // A kept digest would hide these changes from the next pass (CTR-39).
         if !self.config.has(Defect::StaleDigests) {
             self.coarse.invalidate(&changes.entries);
         }
         let is_relayed = origin.is_none() || !self.config.has(Defect::NoRelay);
         if is_relayed && !changes.entries.is_empty() {
             self.senders.retain(|peer, sender| {
+                // Only that very process has the entries. Another one of the same name may have lost its disk.
                 if Some(*peer) != origin {
                     sender.enqueue(&changes.entries, &self.config);
                 }
@@ -371,6 +376,7 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Returns whether merged entries show that another process wrote under this replica's generation.
     pub fn is_forked(&self, merged: &Entries) -> bool {
+        // A generation that was never used before has had no other writer.
         self.config.is_resumed && {
             let suffix = self.own_suffix();
             merged.iter().any(|(key, _)| key.ends_with(&suffix))
@@ -401,6 +407,7 @@ impl<A: BlockAddress> Replica<A> {
         peer: Incarnation,
         table: &T,
     ) -> Result<Option<Message>, T::Error> {
+        // A correct replica sends during its repair. Otherwise two repairing replicas would wait for each other.
         if self.config.has(Defect::SilentDuringRepair) && self.is_repairing() {
             return Ok(None);
         }
@@ -507,6 +514,7 @@ impl<A: BlockAddress> Replica<A> {
     ) -> Result<(Update<A>, Reply), T::Error> {
         match message {
             Message::Compare(ranges) => {
+                // A report is encoded as ranges, so that a node that knows no reports can still answer it (CTR-40).
                 if let Some(report) = Report::decode(&ranges) {
                     self.reports
                         .insert((peer.into(), connection), (origin, report));
@@ -525,6 +533,7 @@ impl<A: BlockAddress> Replica<A> {
                 let overwrites = self.config.has(Defect::StateOverwrites);
                 let mut update = self.merge(entries, Some(origin), overwrites, table)?;
                 self.log.append(&mut update, &self.config, hash);
+                // A message without a depth, such as an early part of a large queue, does not withdraw the last one.
                 if depth.is_some() {
                     self.set_depth(peer, connection, depth);
                 }
@@ -543,6 +552,8 @@ impl<A: BlockAddress> Replica<A> {
         self.depth() == self.config.max_depth
     }
 
+    /// Returns the number of hops within which this replica has caught up: one more than the least depth of its
+    /// required and connected peers, or 0 if one has reported none or blocks are missing (CTR-25).
     pub(super) fn depth(&self) -> u8 {
         let max_depth = self.config.max_depth;
         let via = |peer: &str| {

@@ -182,6 +182,7 @@ impl Wal {
             let (offset, record) = self.place(file, payload)?;
             return file.write(offset, &record);
         }
+        // A durable write covers only its own bytes, so earlier unsynced records need a sync of the whole file.
         if self.unsynced().is_some() {
             self.append_unsynced(file, payload)?;
             file.sync()?;
@@ -200,6 +201,7 @@ impl Wal {
     ) -> Result<(), F::Error> {
         let (offset, record) = self.place(file, payload)?;
         file.write(offset, &record)?;
+        // The mark counts unsynced records too, so that recovery can report their loss (CTR-41).
         self.write_mark(file)
     }
 
@@ -207,6 +209,7 @@ impl Wal {
     fn place<F: File>(&mut self, file: &mut F, payload: &[u8]) -> Result<(u64, Vec<u8>), F::Error> {
         let is_unflagged =
             self.config.has(Defect::NoSync) || self.config.has(Defect::UnsyncedNotFlagged);
+        // Without the flag, a power failure that keeps this record and loses the previous one would pass for damage.
         let follows_unsynced = self.unsynced().is_some() && !is_unflagged;
         self.last += 1;
         let mut record = recovery::encode_record(self.id(), self.last, follows_unsynced, payload);
@@ -236,6 +239,7 @@ impl Wal {
 
     /// Records that the log is durable up to `end`. Records may have been appended since it was taken.
     pub fn note_synced<F: File>(&mut self, file: &mut F, end: Checkpoint) -> Result<(), F::Error> {
+        // Since `end` was taken, the log may have been replaced, or another sync may have covered more.
         if end.id != self.id() || end.folded <= self.durable {
             return Ok(());
         }
@@ -243,6 +247,8 @@ impl Wal {
         self.write_mark(file)
     }
 
+    /// Writes the numbers of the last durable and the last written record. The mark is not synced, so that a commit
+    /// costs only one sync. An outdated mark claims too little, never too much.
     fn write_mark<F: File>(&self, file: &mut F) -> Result<(), F::Error> {
         if self.config.has(Defect::NoMark) {
             return Ok(());
@@ -265,6 +271,7 @@ impl Wal {
             index += 1;
         }
         match self.used[..index].last_mut() {
+            // A new record must not join an extent that is being folded, because `end_fold` frees that as a whole.
             Some(before) if !before.is_folding => before.bytes.end += len,
             _ => {
                 let extent = Extent {
@@ -307,8 +314,11 @@ impl Wal {
     pub fn resize_database<F: File>(&mut self, file: &mut F, len: u64) -> Result<(), F::Error> {
         let area = self.area();
         if len > area.start {
+            // The copy must not overlap the old area, which recovery uses until the anchor has changed.
             self.move_area(file, len.max(area.end))?;
         }
+        // These bytes may hold old pages or records. Their zeros must be durable before the anchor gives them to the
+        // database.
         let stale = self.anchor.database_len..len.min(area.end);
         if !stale.is_empty() {
             file.zero(stale)?;
@@ -326,6 +336,7 @@ impl Wal {
             file.read(self.anchor.area_start + offset, &mut page)?;
             file.write(start + offset, &page)?;
         }
+        // The copy must be durable before an anchor points to it.
         if !self.config.has(Defect::MovedWithoutSync) {
             file.sync()?;
         }
@@ -336,6 +347,7 @@ impl Wal {
     /// Removes the log from the file, once all its records are folded. The database may then delete its checkpoint.
     pub fn remove<F: File>(mut self, file: &mut F) -> Result<(), F::Error> {
         file.set_size(self.anchor.database_len)?;
+        // Without an anchor, the whole file counts as the database, so the truncation must be durable first.
         if !self.config.has(Defect::TruncatedWithoutSync) {
             file.sync()?;
         }
@@ -349,6 +361,7 @@ impl Wal {
                 file.write_durably(anchor::offset(&self.config, copy), bytes)?;
             }
         }
+        // Both copies are equal now, and recovery reads the first.
         self.current_copy = 0;
         Ok(())
     }

@@ -64,9 +64,11 @@ pub struct Recovered {
     last: u64,
     /// The sequence number of the last record that is known to have been written.
     written: u64,
+    /// The position in the file of the header of the record after `last`, if that record is broken.
     torn: Option<Range<u64>>,
     /// The part of the file that was searched.
     area: Range<u64>,
+    /// Whether an anchor gave the position of `area`. Otherwise the end of the file was searched.
     has_anchor: bool,
 }
 
@@ -86,6 +88,7 @@ impl Recovered {
         let mut records = BTreeMap::new();
         let mut broken = BTreeMap::new();
         let mark = Mark::read(file, &config, checkpoint.id)?;
+        // Without the mark, damage to the last records would pass for a torn write.
         let mut last = checkpoint.folded.max(mark.durable);
         let mut offset = 0;
         while let Some(skipped) = bytes[offset..]
@@ -99,12 +102,15 @@ impl Recovered {
                 let start = offset + HEADER_SIZE;
                 offset = start + payload.len();
                 records.insert(sequence, start..offset);
+                // A record without the flag was written after all earlier ones were durable, so a gap before it is
+                // damage.
                 if flagged == sequence {
                     last = last.max(sequence);
                 }
             } else {
                 let start = area.start + offset as u64;
                 broken.insert(sequence, start..start + HEADER_SIZE as u64);
+                // The length in a broken record cannot be trusted, so the search goes on at the next byte.
                 offset += 1;
             }
         }
@@ -112,6 +118,7 @@ impl Recovered {
         let end = records.keys().next_back().copied().unwrap_or_default();
         while last < end && (records.contains_key(&(last + 1)) || config.has(Defect::GapIgnored)) {
             last += 1;
+            // Only the seeded bug gets here without a record.
             records.entry(last).or_default();
         }
         Ok(Self {

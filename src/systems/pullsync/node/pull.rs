@@ -38,6 +38,7 @@ impl<S: Space> Node<S> {
             return;
         }
         let former = self.puller.depth();
+        // The sets are deleted first, because the puller computes the workers' first ranges from them.
         if depth < former
             && self.how().eviction == Eviction::Reset
             && let Err(error) = host.storage().reset_intervals(None, Some(former))
@@ -81,6 +82,7 @@ impl<S: Space> Node<S> {
                 let message = Message::Syn;
                 host.emit(Output::Send { stream, message });
             }
+            // While the stream was being opened, the worker may have been stopped, or restarted with another range.
             Purpose::Pull { bin, worker, range }
                 if self.opening.get(&(peer, bin, worker)) == Some(&range) =>
             {
@@ -152,6 +154,7 @@ impl<S: Space> Node<S> {
         unknown.filter(move |peer| !self.asked.contains(peer) && !is_fetched(peer))
     }
 
+    /// Requests a stream to each of these peers, on which to fetch its cursors.
     pub(super) fn ask(
         &mut self,
         host: &mut impl Host<S>,
@@ -256,6 +259,7 @@ impl<S: Space> Node<S> {
         let has = |address: &S::Address| storage.has(address);
         let offered = match running.exchange.offer(topmost, hashes, has, &how) {
             Ok(offered) => offered,
+            // A plain retry would meet the same record again.
             Err(error @ ExchangeError::ZeroAddress(_)) => {
                 return self.isolate(host, stream, Cause::Error(error), topmost);
             }
@@ -340,6 +344,8 @@ impl<S: Space> Node<S> {
             kept,
             rejected,
         } = complete;
+        // The chunks are stored before the range is sealed, because a sealed range is never requested again. A crash in
+        // between only repeats the offer.
         let stored = match self.store(host, &kept) {
             Ok(stored) => stored,
             Err(error) => {
@@ -351,6 +357,7 @@ impl<S: Space> Node<S> {
             return;
         };
         host.emit(Output::Finish { stream });
+        // Rejected chunks do not prevent the seal. Otherwise one unverifiable stamp would block the bin forever.
         let sealed = self.seal(host, &running, topmost);
         let succeeded = sealed.is_ok();
         let end = ExchangeEnd {
@@ -407,6 +414,8 @@ impl<S: Space> Node<S> {
         self.puller.worker_done(peer, bin, worker, Outcome::Failed);
         let ruid = running.exchange.ruid();
         host.emit(Output::Exchanged(running.exchanged(end)));
+        // A reset does not reach a handler that is collecting a page, because that handler does not read. A disconnect
+        // ends it without a cancel (spec 8.4).
         let is_gone = matches!(cause, Cause::Gone);
         if !is_gone && !faulty::is_too_late(&cause, self.how().cancel_deadline) {
             cancel(host, peer, ruid);
