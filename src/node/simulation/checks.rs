@@ -188,7 +188,7 @@ impl Observation for Cluster {
     }
 
     fn is_quiet(&self) -> bool {
-        Cluster::is_quiet(self)
+        self.network.is_quiet()
     }
 
     fn have_calls_returned(&self) -> bool {

@@ -4,20 +4,19 @@
 //! That includes a timer that has used up its `timer_firings`, which would otherwise seem to be late.
 
 use std::cell::RefCell;
-use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
 
 use concord_checker::cluster::token;
 use concord_checker::simulator::{
-    Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching, MessageId, Random,
-    Scheduler, Setup, find_operation,
+    Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching, Random, Scheduler, Setup,
+    find_operation,
 };
 use foldhash::{HashMap, HashSet};
 
+use super::clock::Clock;
+use super::network::{Network, Packet};
 use super::{Budgets, Instance, Moment, Plan, Wanted, Workload};
-use crate::clocks::MILLION;
 use crate::cluster::{Call, with_fresh};
 use crate::consistency::Level;
 use crate::json::{Json, stable_hash};
@@ -32,14 +31,11 @@ pub(super) struct Cluster {
     pub(super) plan: Arc<Plan>,
     pub(super) properties: Vec<&'static str>,
     pub(super) hosts: Vec<Host>,
-    /// The messages in flight, by sender and then by receiver, oldest first.
-    pub(super) links: Vec<VecDeque<Packet>>,
-    /// The links that a partition has cut, by their index.
-    pub(super) cuts: u64,
+    pub(super) network: Network,
     pub(super) budgets: Budgets,
     /// The virtual time in nanoseconds.
     pub(super) now: u64,
-    pub(super) step: u32,
+    step: u32,
     /// Whether no event has happened, other than the setting of clocks.
     pub(super) is_new: bool,
     pub(super) operations: Operations,
@@ -56,7 +52,7 @@ pub(super) struct Cluster {
     pub(super) log: Log,
     /// The last event with its input, if the execution is recorded.
     pub(super) last: Option<Last>,
-    pub(super) is_recorded: bool,
+    is_recorded: bool,
 }
 
 /// The details of an event that its text needs.
@@ -76,61 +72,17 @@ pub(super) struct Host {
     /// Whether the next start is that of a new node.
     is_blank: bool,
     pub(super) starts: usize,
-    /// The deadline of each timer in `answer` that has a duration.
-    pub(super) deadlines: Vec<(Timer, u64)>,
     /// The number of times that the bounded timers with each stem have fired since the start.
     firings: HashMap<String, u8>,
-    /// The millionths by which the node's timers take longer.
-    drift: i32,
-    /// The virtual time at which the node's clock showed zero.
-    origin: i64,
-    pub(super) has_clock: bool,
-    pub(super) calls: usize,
+    pub(super) clock: Clock,
+    calls: usize,
     /// The id and the body of the call that waits for a reply.
     pub(super) open_call: Option<(u32, Json)>,
     /// The number of the node's last step. A crash may have kept its messages from leaving.
     last_step: u32,
 }
 
-pub(super) struct Packet {
-    pub(super) id: MessageId,
-    pub(super) body: Json,
-    pub(super) deadline: Option<u64>,
-}
-
 impl Host {
-    /// Returns the length of a million nanoseconds of the node's clock.
-    fn scale(&self) -> u128 {
-        MILLION
-            .saturating_add_signed(self.drift.into())
-            .max(1)
-            .into()
-    }
-
-    fn real_nanos(&self, duration: Duration) -> u64 {
-        (duration.as_nanos() * self.scale()).div_ceil(MILLION.into()) as u64
-    }
-
-    fn clock(&self, now: u64) -> Duration {
-        let elapsed = u128::from(now.saturating_add_signed(-self.origin));
-        let nanos = elapsed * u128::from(MILLION) / self.scale();
-        Duration::from_nanos(nanos.try_into().unwrap_or(u64::MAX))
-    }
-
-    fn set_deadlines(&mut self, now: u64, answer: &Answer) {
-        let timers = &answer.status.timers;
-        (self.deadlines)
-            .retain(|(timer, _)| timers.contains(timer) && !answer.resets.contains(&timer.name));
-        for timer in timers {
-            if let Some(duration) = timer.duration
-                && self.deadlines.iter().all(|(set, _)| set != timer)
-            {
-                let deadline = now.saturating_add(self.real_nanos(duration));
-                self.deadlines.push((timer.clone(), deadline));
-            }
-        }
-    }
-
     /// Returns the timer that an event fires. Names often count a node's timers, and shrinking shifts those numbers.
     fn find_timer(&self, event: &Event, matching: Matching) -> Option<&Timer> {
         let name = event.name.as_deref();
@@ -143,19 +95,13 @@ impl Host {
         }
         let name = name.map(str::to_owned);
         let alike = self
-            .deadlines
+            .clock
+            .deadlines()
             .iter()
             .filter(|(timer, _)| stem(&timer.name) == stem(&name));
         alike
             .min_by_key(|(_, deadline)| *deadline)
             .map(|(timer, _)| timer)
-    }
-
-    fn deadline_of(&self, timer: &Timer) -> Option<u64> {
-        let mut deadlines = self.deadlines.iter();
-        deadlines
-            .find(|(set, _)| set == timer)
-            .map(|(_, deadline)| *deadline)
     }
 
     pub(super) fn timers(&self) -> &[Timer] {
@@ -169,7 +115,6 @@ impl Host {
 
 impl Cluster {
     pub(super) fn start(plan: Arc<Plan>, setup: Setup<'_>) -> Self {
-        let count = usize::from(setup.nodes);
         let host = |node| Host {
             instance: Arc::clone(&plan.runtime).instance(node, setup.nodes),
             answer: Rc::default(),
@@ -177,11 +122,8 @@ impl Cluster {
             is_running: false,
             is_blank: true,
             starts: 0,
-            deadlines: Vec::new(),
             firings: HashMap::default(),
-            drift: 0,
-            origin: 0,
-            has_clock: false,
+            clock: Clock::default(),
             calls: 0,
             open_call: None,
             last_step: 0,
@@ -189,8 +131,7 @@ impl Cluster {
         let mut cluster = Cluster {
             properties: setup.scope.properties.clone(),
             hosts: (0..setup.nodes).map(host).collect(),
-            links: (0..count * count).map(|_| VecDeque::new()).collect(),
-            cuts: 0,
+            network: Network::new(setup.nodes),
             budgets: plan.faults,
             now: 0,
             step: 0,
@@ -231,21 +172,9 @@ impl Cluster {
         &mut self.hosts[usize::from(node)]
     }
 
-    pub(super) fn link_index(&self, from: u8, to: u8) -> usize {
-        usize::from(from * self.count() + to)
-    }
-
-    pub(super) fn link(&self, from: u8, to: u8) -> &VecDeque<Packet> {
-        &self.links[self.link_index(from, to)]
-    }
-
-    pub(super) fn is_quiet(&self) -> bool {
-        self.links.iter().all(VecDeque::is_empty)
-    }
-
     /// Returns whether a link is intact and its receiver runs.
     pub(super) fn delivers(&self, from: u8, to: u8) -> bool {
-        self.cuts >> self.link_index(from, to) & 1 == 0 && self.host(to).is_running
+        !self.network.is_cut(from, to) && self.host(to).is_running
     }
 
     /// Returns whether a crash of the sender may have kept a message from leaving.
@@ -256,8 +185,8 @@ impl Cluster {
 
     /// Returns the earliest deadline of any timer or message.
     pub(super) fn deadline(&self) -> Option<u64> {
-        let timers = self.hosts.iter().flat_map(|host| &host.deadlines);
-        let messages = self.links.iter().filter_map(|link| link.front()?.deadline);
+        let timers = self.hosts.iter().flat_map(|host| host.clock.deadlines());
+        let messages = self.network.next_deadlines();
         timers.map(|(_, deadline)| *deadline).chain(messages).min()
     }
 
@@ -270,10 +199,10 @@ impl Cluster {
 
     /// Returns whether a timer that is set can fire now, given the earliest [deadline](Cluster::deadline).
     pub(super) fn can_fire(&self, node: u8, timer: &Timer, earliest: Option<u64>) -> bool {
-        let deadline = self.host(node).deadline_of(timer);
+        let deadline = self.host(node).clock.deadline_of(timer);
         deadline.is_none_or(|deadline| Some(deadline) == earliest && deadline <= MAX_TIME)
             && !self.is_exhausted(node, timer)
-            && (!self.plan.scenario.slow_timers || self.is_quiet())
+            && (!self.plan.scenario.slow_timers || self.network.is_quiet())
     }
 
     /// Returns the call that a node's client can make now.
@@ -311,7 +240,7 @@ impl Cluster {
         };
         let host = &mut self.hosts[usize::from(node)];
         let moment = Moment {
-            time: host.clock(self.now),
+            time: host.clock.read(self.now),
             seed: event.seed,
         };
         let answer = host.instance.step(input, moment, wanted);
@@ -339,7 +268,7 @@ impl Cluster {
             return false;
         }
         host.last_step = self.step;
-        host.set_deadlines(self.now, &answer);
+        host.clock.update_timers(self.now, &answer);
         self.send(node, &sends);
         match (&answer.replies, call) {
             (None, Some(id)) => self.reply(id, &Json::new(())),
@@ -351,18 +280,7 @@ impl Cluster {
     fn send(&mut self, from: u8, sends: &[&(u8, Json)]) {
         let max_delay = self.plan.scenario.timing().max_delay;
         let deadline = max_delay.map(|delay| self.now.saturating_add(delay.as_nanos() as u64));
-        let mut indices = [0; 8];
-        for (to, body) in sends {
-            let index = &mut indices[usize::from(*to)];
-            let id = MessageId {
-                step: self.step,
-                index: *index,
-            };
-            *index += 1;
-            let link = self.link_index(from, *to);
-            let body = body.clone();
-            self.links[link].push_back(Packet { id, body, deadline });
-        }
+        self.network.send(from, self.step, sends, deadline);
     }
 
     fn reply(&mut self, id: u32, body: &Json) {
@@ -380,7 +298,7 @@ impl Cluster {
         host.is_running = true;
         host.starts += 1;
         let input = if std::mem::take(&mut host.is_blank) {
-            host.origin = now.try_into().unwrap_or(i64::MAX);
+            host.clock.reset(now);
             step::Event::Start
         } else {
             step::Event::Restart { durable: None }
@@ -391,7 +309,7 @@ impl Cluster {
     fn crash(&mut self, node: u8, loses_data: bool) {
         let host = &mut self.hosts[usize::from(node)];
         host.is_running = false;
-        host.deadlines.clear();
+        host.clock.stop_timers();
         host.firings.clear();
         if let Some((id, _)) = host.open_call.take() {
             self.has_unknown_outcome = true;
@@ -466,7 +384,7 @@ impl Cluster {
             .max_firings(event.node, &timer.name)
             .is_some();
         let host = self.host_mut(event.node);
-        host.deadlines.retain(|(set, _)| set != timer);
+        host.clock.stop_timer(timer);
         if is_bounded {
             *host
                 .firings
@@ -477,38 +395,12 @@ impl Cluster {
         self.handle(event, Some(step::Event::Timer { name }));
     }
 
-    /// Sets a node's drift, and moves its start back by up to `event.time`.
-    fn set_clock(&mut self, event: &mut Event) {
-        let count = self.hosts.len();
-        let host = &mut self.hosts[usize::from(event.node)];
-        host.has_clock = true;
-        host.drift = event.drift;
-        for index in 0..host.deadlines.len() {
-            host.deadlines[index].1 =
-                host.real_nanos(host.deadlines[index].0.duration.unwrap_or_default());
-        }
-        let links = &mut self.links[usize::from(event.node) * count..][..count];
-        let messages = links
-            .iter_mut()
-            .flatten()
-            .filter_map(|packet| packet.deadline.as_mut());
-        let timers = host.deadlines.iter_mut().map(|(_, deadline)| deadline);
-        let deadlines = Vec::from_iter(timers.chain(messages));
-        event.time = deadlines
-            .iter()
-            .fold(event.time, |lead, end| lead.min(**end));
-        deadlines
-            .into_iter()
-            .for_each(|deadline| *deadline -= event.time);
-        host.origin = -event.time.try_into().unwrap_or(i64::MAX);
-    }
-
     /// Returns the index of an event's message on its link, if the event can happen to it.
     fn position(&self, event: &Event) -> Option<usize> {
         let Event {
             kind, node, peer, ..
         } = *event;
-        let link = self.link(peer, node);
+        let link = self.network.link(peer, node);
         let index = link
             .binary_search_by_key(event.messages.first()?, |packet| packet.id)
             .ok()?;
@@ -562,10 +454,9 @@ impl Cluster {
             EventKind::Deliver | EventKind::Duplicate | EventKind::Lose | EventKind::Drop => {
                 let index = self.position(event)?;
                 self.advance(event);
-                let link = self.link_index(peer, node);
-                let body = self.links[link][index].body.clone();
+                let body = self.network.link(peer, node)[index].body.clone();
                 if kind != EventKind::Duplicate {
-                    self.links[link].remove(index);
+                    self.network.remove(peer, node, index);
                 }
                 if matches!(kind, EventKind::Deliver | EventKind::Duplicate) {
                     let body = body.clone();
@@ -600,32 +491,27 @@ impl Cluster {
                 self.advance(event);
                 self.handle(event, None);
             }
-            EventKind::Partition | EventKind::Heal => {
-                let cuts = if kind == EventKind::Heal {
-                    0
-                } else {
-                    self.cuts | self.cut_links(event)
-                };
-                (cuts != self.cuts || kind == EventKind::Partition && cuts != 0).then_some(())?;
+            EventKind::Partition => {
+                self.network.partition(event.group, event.is_one_way);
+                // Repeating a partition is a step, but cutting nothing in an intact network is not.
+                if !self.network.has_cuts() {
+                    return None;
+                }
                 self.advance(event);
-                self.cuts = cuts;
             }
-            EventKind::Clock if self.is_new && !host.has_clock => {
+            EventKind::Heal if self.network.has_cuts() => {
+                self.advance(event);
+                self.network.heal();
+            }
+            EventKind::Clock if self.is_new && !host.clock.is_set() => {
                 self.step += 1;
-                self.set_clock(event);
+                let messages = self.network.deadlines_mut(node);
+                let clock = &mut self.hosts[usize::from(node)].clock;
+                event.time = clock.set(event.drift, event.time, messages);
             }
             _ => return None,
         }
         Some((None, false))
-    }
-
-    fn cut_links(&self, partition: &Event) -> u64 {
-        let is_member = |node: u8| partition.group >> node & 1 == 1;
-        let pairs = (0..self.count()).flat_map(|from| (0..self.count()).map(move |to| (from, to)));
-        let cut = pairs.filter(|(from, to)| {
-            is_member(*from) != is_member(*to) && (is_member(*from) || !partition.is_one_way)
-        });
-        cut.fold(0, |cuts, (from, to)| cuts | 1 << self.link_index(from, to))
     }
 }
 
@@ -678,11 +564,14 @@ impl Execution for Cluster {
             return None;
         }
         let host = self.hosts.get(usize::from(event.node))?;
-        let wanted = host.deadline_of(host.find_timer(event, Matching::Nearest(0))?)?;
+        let wanted = host
+            .clock
+            .deadline_of(host.find_timer(event, Matching::Nearest(0))?)?;
         let earliest = self.deadline().filter(|earliest| *earliest < wanted)?;
         for (node, host) in (0..).zip(&self.hosts) {
             if let Some((timer, _)) = host
-                .deadlines
+                .clock
+                .deadlines()
                 .iter()
                 .find(|(_, deadline)| *deadline == earliest)
             {
@@ -692,7 +581,7 @@ impl Execution for Cluster {
                 });
             }
             for from in 0..self.count() {
-                if let Some(packet) = self.link(from, node).front()
+                if let Some(packet) = self.network.link(from, node).front()
                     && packet.deadline == Some(earliest)
                 {
                     return Some(Event::with_message(
@@ -708,8 +597,7 @@ impl Execution for Cluster {
     }
 
     fn backlog(&self) -> usize {
-        let messages: usize = self.links.iter().map(VecDeque::len).sum();
-        messages + self.calls_left().unwrap_or(0) + 2 * self.hosts.len()
+        self.network.backlog() + self.calls_left().unwrap_or(0) + 2 * self.hosts.len()
     }
 
     fn check(&mut self, is_final: bool) {

@@ -1,8 +1,10 @@
 //! Simulates a cluster of live nodes, for executions that are longer than a search can cover.
 
 mod checks;
+mod clock;
 mod execution;
 mod instance;
+mod network;
 mod report;
 mod schedule;
 

@@ -17,10 +17,10 @@ impl Cluster {
         let hosts = (0..).zip(&self.hosts);
         let pairs = (0..self.count()).flat_map(|to| (0..self.count()).map(move |from| (from, to)));
         let in_flight = pairs.clone().flat_map(|(from, to)| {
-            let packets = self.link(from, to).iter();
+            let packets = self.network.link(from, to).iter();
             packets.map(move |packet| link_text(&self.plan.table.describe(&packet.body), from, to))
         });
-        let cut = pairs.filter(|(from, to)| self.cuts >> self.link_index(*from, *to) & 1 == 1);
+        let cut = pairs.filter(|(from, to)| self.network.is_cut(*from, *to));
         let cut = cut.map(|(from, to)| format!("{} -/-> {}", letter(from), letter(to)));
         let unanswered = hosts.clone().filter_map(|(node, host)| {
             Some(format!(

@@ -70,7 +70,7 @@ impl Cluster {
         for (node, host) in (0..).zip(&self.hosts) {
             let is_faulty = self.is_faulty(1 << node);
             for (kind, is_enabled) in [
-                (EventKind::Clock, self.is_new && !host.has_clock),
+                (EventKind::Clock, self.is_new && !host.clock.is_set()),
                 (EventKind::Start, !host.is_running),
                 (EventKind::Read, host.is_running && host.view.is_none()),
                 (EventKind::Crash, host.is_running && is_faulty),
@@ -79,7 +79,7 @@ impl Cluster {
                 add(kind, node, node, is_enabled.into());
             }
             for peer in 0..self.count() {
-                let link = self.link(peer, node);
+                let link = self.network.link(peer, node);
                 let Some(newest) = link.back() else {
                     continue;
                 };
@@ -106,7 +106,7 @@ impl Cluster {
             }
         }
         add(EventKind::Partition, 0, 0, self.groups().take(1).count());
-        add(EventKind::Heal, 0, 0, (self.cuts != 0).into());
+        add(EventKind::Heal, 0, 0, self.network.has_cuts().into());
     }
 
     pub(super) fn draw_event(&self, candidate: &Candidate, scheduler: &mut Scheduler) -> Event {
@@ -118,7 +118,7 @@ impl Cluster {
             ..
         } = *candidate;
         let mut event = self.local_event(candidate, &mut |shapes| scheduler.operation(shapes));
-        let timers = self.hosts.iter().flat_map(|host| &host.deadlines);
+        let timers = self.hosts.iter().flat_map(|host| host.clock.deadlines());
         let period = timers.filter_map(|(timer, _)| timer.duration).min();
         let period = period.unwrap_or(DEFAULT_PERIOD).as_nanos() as f64;
         event.time = self
@@ -126,7 +126,7 @@ impl Cluster {
             .saturating_add((scheduler.latency() * period) as u64);
         match kind {
             EventKind::Deliver | EventKind::Duplicate | EventKind::Lose | EventKind::Drop => {
-                let link = self.link(peer, node);
+                let link = self.network.link(peer, node);
                 // The candidate of an intact link has only the message that a crash has kept from leaving.
                 let is_unsent = kind == EventKind::Drop && self.delivers(peer, node);
                 let index = if is_unsent {
@@ -149,7 +149,8 @@ impl Cluster {
                 event.drift = drifts[random.random_range(0..drifts.len())];
                 let own = self
                     .host(node)
-                    .deadlines
+                    .clock
+                    .deadlines()
                     .iter()
                     .map(|(_, deadline)| *deadline);
                 event.time = random.random_range(0..=own.min().unwrap_or(period as u64));
@@ -210,7 +211,7 @@ impl Cluster {
 
     /// Returns whether the maximum delay of a message ends before the next timer expires.
     fn messages_hold_time(&self) -> bool {
-        let timers = self.hosts.iter().flat_map(|host| &host.deadlines);
+        let timers = self.hosts.iter().flat_map(|host| host.clock.deadlines());
         timers.map(|(_, deadline)| *deadline).min() > self.deadline()
     }
 
@@ -225,20 +226,20 @@ impl Cluster {
                 ..Event::new(kind, node)
             })
         };
-        let repair = first(&|_| self.cuts != 0, EventKind::Heal)
+        let repair = first(&|_| self.network.has_cuts(), EventKind::Heal)
             .or_else(|| first(&|node| !self.host(node).is_running, EventKind::Start))
             .or_else(|| first(&|node| self.host(node).view.is_none(), EventKind::Read));
         if repair.is_some() {
             return repair;
         }
         let pairs = (0..self.count()).flat_map(|from| (0..self.count()).map(move |to| (from, to)));
-        let fronts =
-            pairs.filter_map(|(from, to)| Some((self.link(from, to).front()?.id, from, to)));
+        let fronts = pairs
+            .filter_map(|(from, to)| Some((self.network.link(from, to).front()?.id, from, to)));
         let delivery = fronts.min().map(|(id, from, to)| Event {
             seed,
             ..Event::with_message(EventKind::Deliver, to, from, id)
         });
-        let backlog = self.links.iter().map(|link| link.len()).sum::<usize>();
+        let backlog = self.network.backlog();
         let turn = self.turn.get_or_insert(backlog + MAX_TURN);
         if delivery.is_some() && *turn > 0 {
             *turn -= 1;
