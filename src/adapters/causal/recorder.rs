@@ -149,7 +149,10 @@ impl Recorder {
     /// # Panics
     /// If no operation is running.
     pub fn end(&mut self, answer: &Answer) -> Result<(), StoreError> {
-        let intent = self.running.take().expect("an operation runs");
+        let intent = self
+            .running
+            .take()
+            .expect("the caller has begun an operation or a recovery");
         self.append(&intent.op, &intent.args, answer)
     }
 
@@ -383,7 +386,8 @@ impl Recorder {
             mark,
             discarded,
         };
-        let body = serde_json::to_vec(&intent).expect("an intent has a JSON form");
+        let body = serde_json::to_vec(&intent)
+            .expect("integers, strings and JSON values always serialize");
         let head = format!("{:08x} {}\n", crc32fast::hash(&body), body.len());
         let line = [head.as_bytes(), &body, b"\n"].concat();
         let written = self.intent.rewind();
@@ -412,7 +416,7 @@ impl Recorder {
             returns,
             fails,
         };
-        let mut line = serde_json::to_vec(&step).expect("a step has a JSON form");
+        let mut line = serde_json::to_vec(&step).expect("strings and JSON values always serialize");
         line.push(b'\n');
         self.write(&line)
     }

@@ -541,6 +541,17 @@ fn corrupt_files_are_rejected_unmodified() {
 }
 
 #[test]
+fn send_log_with_descending_numbers_is_rejected() {
+    let mut node = volatile("a");
+    let first = frame(&mut node, create("A", "t2"));
+    let second = frame(&mut node, create("B", "t3"));
+    let sim = used();
+    sim.put("send.2.log", &[second, first].concat());
+    let refused = refusal(&sim, "a");
+    assert!(refused.contains("2 messages from 2 to 1"), "{refused}");
+}
+
+#[test]
 fn invalid_initial_clock_is_rejected_before_creating_files() {
     for entries in [vec![u64::MAX, 0, 0], vec![1 << 32, 0, 0], vec![0, 0]] {
         let settings = Settings {

@@ -299,7 +299,7 @@ impl<D: Directory> Scan<'_, D> {
         let me = self.settings.me;
         let peers = self.settings.group.peers(me);
         let confirmed = peers.map(|peer| record.cursors.get(peer)).min();
-        let confirmed = confirmed.expect("a group has two members");
+        let confirmed = confirmed.expect("`Group::new` requires two members, so there is a peer");
         let own = record.clock.get(me);
         let is_whole = seqs.windows(2).all(|two| two[0] + 1 == two[1])
             && seqs.first().is_none_or(|first| *first <= confirmed + 1)
@@ -309,7 +309,8 @@ impl<D: Directory> Scan<'_, D> {
         }
         let found = match seqs {
             [] => String::from("no message"),
-            [first, .., last] if last - first + 1 != seqs.len() as u64 => {
+            // The log has no checksums, so damage can leave its numbers in any order.
+            [first, .., last] if last.checked_sub(*first) != Some(seqs.len() as u64 - 1) => {
                 format!("{} messages from {first} to {last}", seqs.len())
             }
             [first, ..] => format!("messages {first} to {}", first + seqs.len() as u64 - 1),
