@@ -272,7 +272,7 @@ fn randomly_seeded_generator_is_named() {
 }
 
 #[test]
-fn thread_local_state_with_a_fixed_start_is_named() {
+fn audit_reports_seeded_thread_local_state() {
     thread_local! {
         static RANDOM: RefCell<ChaCha8Rng> = RefCell::new(ChaCha8Rng::seed_from_u64(1));
         static COUNT: Cell<u32> = const { Cell::new(0) };

@@ -230,8 +230,9 @@ fn left_before_removal(ran: &Ran, pending: usize) -> bool {
     looks.any(|look| full(look) && look.pending.len() == pending)
 }
 
+/// Covers scenario W1 of the specification.
 #[test]
-fn w1_next_takes_the_old_message_or_the_new_one() {
+fn next_takes_the_old_message_or_the_new_one() {
     let sights: [Sight; 2] = [
         ("the old one", |ran| took(ran, Some(1)) && dropped(ran) == 0),
         ("the new one", |ran| took(ran, Some(2)) && dropped(ran) == 1),
@@ -241,8 +242,9 @@ fn w1_next_takes_the_old_message_or_the_new_one() {
         .holds_on_both(&sights);
 }
 
+/// Covers scenario W2 of the specification.
 #[test]
-fn w2_receive_can_drop_a_concurrently_received_message() {
+fn receive_can_drop_a_concurrently_received_message() {
     own_process!();
     let sights: [Sight; 3] = [
         ("two dropped", |ran| dropped(ran) == 2),
@@ -252,8 +254,9 @@ fn w2_receive_can_drop_a_concurrently_received_message() {
     Exploration::of(W2, [45_000, 44_000]).holds_on_both(&sights);
 }
 
+/// Covers scenario W2 of the specification.
 #[test]
-fn w2_queue_is_always_bounded() {
+fn queue_is_always_bounded() {
     own_process!();
     let sights: [Sight; 1] = [("removed, not yet appended", |ran| {
         let mut looks = ran.looks.iter();
@@ -263,8 +266,9 @@ fn w2_queue_is_always_bounded() {
     watched.holds_on_both(&sights);
 }
 
+/// Covers scenario W3 of the specification.
 #[test]
-fn w3_queue_drained_under_the_mutex_takes_the_message_and_drops_none() {
+fn queue_drained_under_the_mutex_takes_the_message_and_drops_none() {
     let sights: [Sight; 1] = [("drained under the mutex", |ran| {
         left_before_removal(ran, 0) && received(ran, Receipt::Queued) && dropped(ran) == 0
     })];
@@ -273,8 +277,9 @@ fn w3_queue_drained_under_the_mutex_takes_the_message_and_drops_none() {
         .holds_on_both(&sights);
 }
 
+/// Covers scenario W4 of the specification.
 #[test]
-fn w4_upstream_drops_despite_room_and_the_fix_appends() {
+fn upstream_drops_despite_room_and_the_fix_appends() {
     let watched = Exploration::of(W4, [1_200, 1_100]).watched();
     watched.holds_on_reference(&[("dropped with room (B-3)", |ran| {
         left_before_removal(ran, 1) && took(ran, Some(1)) && ran.end().pending == [3]
@@ -284,8 +289,9 @@ fn w4_upstream_drops_despite_room_and_the_fix_appends() {
     })]);
 }
 
+/// Covers scenario W5 of the specification.
 #[test]
-fn w5_receive_precedes_close_or_is_rejected() {
+fn receive_precedes_close_or_is_rejected() {
     own_process!();
     let sights: [Sight; 4] = [
         ("rejected, and closed", |ran| {
@@ -304,8 +310,9 @@ fn w5_receive_precedes_close_or_is_rejected() {
         .holds_on_both(&sights);
 }
 
+/// Covers scenario W5 of the specification.
 #[test]
-fn w5_close_waits_for_a_receive() {
+fn close_waits_for_a_receive() {
     own_process!();
     let sights: [Sight; 2] = [
         ("cancelled between R3 and R4, closed after R6", |ran| {
@@ -321,15 +328,17 @@ fn w5_close_waits_for_a_receive() {
     watched.holds_on_both(&sights);
 }
 
+/// Covers scenario W5 of the specification.
 #[test]
-fn w5_task_waits_for_a_receive_to_close() {
+fn task_waits_for_a_receive_to_close() {
     own_process!();
     let tasks = Exploration::of(W5, [193_000, 193_000]).of_tasks().long();
     tasks.holds_on_remedied(&[("closed after waiting", |ran| ran.waited && closed(ran) == 1)]);
 }
 
+/// Covers scenario W6 of the specification.
 #[test]
-fn w6_message_is_queued_or_rejected() {
+fn message_is_queued_or_rejected() {
     own_process!();
     let sights: [Sight; 4] = [
         ("queued", |ran| received(ran, Receipt::Queued)),
@@ -340,8 +349,9 @@ fn w6_message_is_queued_or_rejected() {
     Exploration::of(W6, [17_000, 17_000]).holds_on_both(&sights);
 }
 
+/// Covers scenario W7 of the specification.
 #[test]
-fn w7_two_concurrent_next_calls_close_once() {
+fn two_concurrent_next_calls_close_once() {
     let watched = Exploration::of(W7, [1_180, 1_180]).watched();
     let both: Sight = ("both close", |ran| closed(ran) == 2);
     watched.holds_on_reference(&[
@@ -353,8 +363,9 @@ fn w7_two_concurrent_next_calls_close_once() {
     watched.holds_on_remedied(&[both]);
 }
 
+/// Covers scenario W8 of the specification.
 #[test]
-fn w8_waiting_next_is_woken_by_a_message() {
+fn waiting_next_is_woken_by_a_message() {
     let threads = Exploration::of(W8A, [870, 870]).watched();
     let tasks = Exploration::of(W8A, [1_880, 1_880]).watched().of_tasks();
     threads.holds_on_both(&[("taken", |ran| took(ran, Some(1)))]);
@@ -363,16 +374,18 @@ fn w8_waiting_next_is_woken_by_a_message() {
     })]);
 }
 
+/// Covers scenario W8 of the specification.
 #[test]
-fn w8_waiting_next_is_woken_by_cancelling() {
+fn waiting_next_is_woken_by_cancelling() {
     let threads = Exploration::of(W8B, [1_740, 1_740]).watched();
     let tasks = Exploration::of(W8B, [1_880, 1_880]).watched().of_tasks();
     threads.holds_on_both(&[("closed", |ran| closed(ran) == 1)]);
     tasks.holds_on_both(&[("closed after waiting", |ran| ran.waited && closed(ran) == 1)]);
 }
 
+/// Covers scenario W8 of the specification.
 #[test]
-fn w8_waiting_next_is_woken_by_its_caller() {
+fn waiting_next_is_woken_by_its_caller() {
     fn gave_up(ran: &Ran) -> bool {
         let mut returned = ran.returned();
         returned.any(|returned| matches!(returned, Returned::Taken(Err(Stop::Caller(_)))))
@@ -383,8 +396,9 @@ fn w8_waiting_next_is_woken_by_its_caller() {
     tasks.holds_on_both(&[("given up after waiting", |ran| ran.waited && gave_up(ran))]);
 }
 
+/// Covers scenario W8 of the specification.
 #[test]
-fn w8_waiting_next_is_woken_while_another_closes() {
+fn waiting_next_is_woken_while_another_closes() {
     own_process!();
     let both: Sight = ("both close", |ran| closed(ran) == 2);
     let threads = Exploration::of(W8D, [11_700, 11_700]).watched();
@@ -404,8 +418,9 @@ fn each_message_reaches_one_of_two_waiting_consumers() {
     waits.holds_on_both(&sights);
 }
 
+/// Covers scenario W9 of the specification.
 #[test]
-fn w9_blocked_publication_blocks_no_other_call() {
+fn blocked_publication_blocks_no_other_call() {
     own_process!();
     let sights: [Sight; 3] = [
         ("closed meanwhile", |ran| ran.publishing && closed(ran) == 1),

@@ -48,8 +48,9 @@ fn wires(node: &mut Replica, peer: u16) -> Vec<Bytes> {
 
 const APPLY: Input = Input::Apply { limit: None };
 
+/// Covers defect D1 of the specification.
 #[test]
-fn d1_duplicate_below_the_clock_is_never_purged() {
+fn duplicate_below_the_clock_is_never_purged() {
     for profile in PROFILES {
         let strategies = Strategies {
             duplicates: Duplicates::EqualOnly,
@@ -84,8 +85,9 @@ fn a_plain_fifo_check_delivers_an_effect_before_its_cause() {
     }
 }
 
+/// Covers defect D2 of the specification.
 #[test]
-fn d2_crash_after_the_clock_update_skips_a_sequence_number() {
+fn crash_after_the_clock_update_skips_a_sequence_number() {
     for profile in PROFILES {
         let strategies = Strategies {
             submit_order: SubmitOrder::ClockFirst,
@@ -105,8 +107,9 @@ fn d2_crash_after_the_clock_update_skips_a_sequence_number() {
     }
 }
 
+/// Covers defect D31 of the specification.
 #[test]
-fn d31_crash_after_the_effect_leaves_it_unreplicated() {
+fn crash_after_the_effect_leaves_it_unreplicated() {
     for profile in PROFILES {
         let strategies = Strategies {
             submit_order: SubmitOrder::StateFirst,
@@ -119,8 +122,9 @@ fn d31_crash_after_the_effect_leaves_it_unreplicated() {
     }
 }
 
+/// Covers defect D3 of the specification.
 #[test]
-fn d3_resend_after_a_crash_gets_a_new_sequence_number() {
+fn resend_after_a_crash_gets_a_new_sequence_number() {
     let strategies = Strategies {
         stamping: Stamping::AtSend,
         ..CORRECT
@@ -163,8 +167,9 @@ fn late_stamped_entries_are_removed_once_confirmed() {
     }
 }
 
+/// Covers defect D4 of the specification.
 #[test]
-fn d4_confirming_on_write_loses_messages() {
+fn confirming_on_write_loses_messages() {
     for profile in PROFILES {
         let strategies = Strategies {
             confirmation: Confirmation::OnWrite,
@@ -202,8 +207,9 @@ fn an_early_confirmation_comes_before_the_sync() {
     }
 }
 
+/// Covers defect D5 of the specification.
 #[test]
-fn d5_a_crash_between_effect_and_clock_repeats_the_delivery() {
+fn a_crash_between_effect_and_clock_repeats_the_delivery() {
     for profile in PROFILES {
         let strategies = Strategies {
             delivery_order: DeliveryOrder::EffectFirst,
@@ -219,8 +225,9 @@ fn d5_a_crash_between_effect_and_clock_repeats_the_delivery() {
     }
 }
 
+/// Covers defect D6 of the specification.
 #[test]
-fn d6_undecodable_record_halts_the_node_on_every_start() {
+fn undecodable_record_halts_the_node_on_every_start() {
     let strategies = Strategies {
         malformed: Malformed::Fatal,
         ..CORRECT
@@ -249,8 +256,9 @@ fn d6_undecodable_record_halts_the_node_on_every_start() {
     }
 }
 
+/// Covers defect D6 of the specification.
 #[test]
-fn d6_invalid_frame_bytes_halt_the_node_until_truncated() {
+fn invalid_frame_bytes_halt_the_node_until_truncated() {
     let strategies = Strategies {
         malformed: Malformed::Fatal,
         torn_tail: TornTail::Kept,
@@ -264,8 +272,9 @@ fn d6_invalid_frame_bytes_halt_the_node_until_truncated() {
     }
 }
 
+/// Covers defect D6 of the specification.
 #[test]
-fn d6_opaque_payload_halts_its_receiver() {
+fn opaque_payload_halts_its_receiver() {
     for profile in PROFILES {
         let strategies = Strategies {
             malformed: Malformed::Fatal,
@@ -281,8 +290,9 @@ fn d6_opaque_payload_halts_its_receiver() {
     }
 }
 
+/// Covers defect D7 of the specification.
 #[test]
-fn d7_next_line_is_concatenated_to_a_torn_line() {
+fn next_line_is_concatenated_to_a_torn_line() {
     let strategies = Strategies {
         torn_tail: TornTail::Kept,
         ..CORRECT
@@ -303,8 +313,9 @@ fn d7_next_line_is_concatenated_to_a_torn_line() {
     assert!(!nodes[1].has("M"), "the message itself is lost");
 }
 
+/// Covers defect D7 of the specification.
 #[test]
-fn d7_torn_submit_is_sent_concatenated_with_the_next() {
+fn torn_submit_is_sent_concatenated_with_the_next() {
     let strategies = Strategies {
         torn_tail: TornTail::Kept,
         ..CORRECT
@@ -320,8 +331,9 @@ fn d7_torn_submit_is_sent_concatenated_with_the_next() {
     assert_eq!(wires(&mut nodes[0], 1), [wire], "for ever");
 }
 
+/// Covers defect D8 of the specification.
 #[test]
-fn d8_torn_frame_consumes_the_next_frame() {
+fn torn_frame_consumes_the_next_frame() {
     let strategies = Strategies {
         torn_tail: TornTail::Kept,
         ..CORRECT
@@ -339,8 +351,9 @@ fn d8_torn_frame_consumes_the_next_frame() {
     }
 }
 
+/// Covers defect D9 of the specification.
 #[test]
-fn d9_crash_before_truncation_duplicates_the_log_tail() {
+fn crash_before_truncation_duplicates_the_log_tail() {
     for profile in PROFILES {
         let strategies = Strategies {
             removal: Removal::InPlace,
@@ -377,8 +390,9 @@ fn d9_crash_before_truncation_duplicates_the_log_tail() {
     }
 }
 
+/// Covers defect D9 of the specification.
 #[test]
-fn d9_in_place_truncation_also_corrupts_the_send_log() {
+fn in_place_truncation_also_corrupts_the_send_log() {
     let strategies = Strategies {
         removal: Removal::InPlace,
         ..CORRECT
@@ -395,8 +409,9 @@ fn d9_in_place_truncation_also_corrupts_the_send_log() {
     assert_eq!(wires(&mut node, 1).len(), 3, "garbage in the middle");
 }
 
+/// Covers defect D10 of the specification.
 #[test]
-fn d10_truncated_clock_file_regresses_or_fails_to_parse() {
+fn truncated_clock_file_regresses_or_fails_to_parse() {
     for profile in PROFILES {
         let strategies = Strategies {
             clock_save: ClockSave::InPlace,
@@ -416,8 +431,9 @@ fn d10_truncated_clock_file_regresses_or_fails_to_parse() {
     }
 }
 
+/// Covers defect D11 of the specification.
 #[test]
-fn d11_receivers_sharing_a_socket_miss_messages() {
+fn receivers_sharing_a_socket_miss_messages() {
     let strategies = Strategies {
         receivers: Receivers::PerPeer,
         ..CORRECT
@@ -434,8 +450,9 @@ fn d11_receivers_sharing_a_socket_miss_messages() {
     assert_eq!(nodes[2].state.received().count(), 1, "a2 waits for ever");
 }
 
+/// Covers defect D12 of the specification.
 #[test]
-fn d12_unresponsive_peer_blocks_later_peers() {
+fn unresponsive_peer_blocks_later_peers() {
     for profile in PROFILES {
         let strategies = Strategies {
             sending: Sending::InTurn,
@@ -451,8 +468,9 @@ fn d12_unresponsive_peer_blocks_later_peers() {
     }
 }
 
+/// Covers defect D16 of the specification.
 #[test]
-fn d16_first_waiting_entry_causes_a_livelock() {
+fn first_waiting_entry_causes_a_livelock() {
     let strategies = Strategies {
         waiting_entry: WaitingEntry::LookedAtForever,
         ..CORRECT
@@ -472,8 +490,9 @@ fn d16_first_waiting_entry_causes_a_livelock() {
     assert_eq!(node.clock(), [0, 0, 0]);
 }
 
+/// Covers defect D17 of the specification.
 #[test]
-fn d17_the_receive_log_is_never_shortened() {
+fn the_receive_log_is_never_shortened() {
     for profile in PROFILES {
         let strategies = Strategies {
             delivered_entries: DeliveredEntries::Kept,
@@ -490,8 +509,9 @@ fn d17_the_receive_log_is_never_shortened() {
     }
 }
 
+/// Covers defect D18 of the specification.
 #[test]
-fn d18_sequence_number_wraps_to_0_and_is_redelivered() {
+fn sequence_number_wraps_to_0_and_is_redelivered() {
     for profile in PROFILES {
         let strategies = Strategies {
             overflow: Overflow::Wraps,
@@ -518,8 +538,9 @@ fn d18_sequence_number_wraps_to_0_and_is_redelivered() {
     }
 }
 
+/// Covers defect D19 of the specification.
 #[test]
-fn d19_valid_rename_halts_its_receiver() {
+fn valid_rename_halts_its_receiver() {
     let strategies = Strategies {
         rename: RenameContents::WrongList,
         ..CORRECT
@@ -545,8 +566,9 @@ fn d19_valid_rename_halts_its_receiver() {
     assert_eq!(nodes[1].clock(), [2, 0, 0]);
 }
 
+/// Covers defect D20 of the specification.
 #[test]
-fn d20_a_payload_with_a_line_feed_becomes_two_entries() {
+fn a_payload_with_a_line_feed_becomes_two_entries() {
     let strategies = Strategies {
         representable: Representable::Unchecked,
         ..CORRECT
@@ -567,8 +589,9 @@ fn d20_a_payload_with_a_line_feed_becomes_two_entries() {
     assert_eq!(nodes[0].state.unconfirmed().count(), 2);
 }
 
+/// Covers defect D33 of the specification.
 #[test]
-fn d33_unchecked_membership_accepts_unknown_senders() {
+fn unchecked_membership_accepts_unknown_senders() {
     let strategies = Strategies {
         membership: Membership::Unchecked,
         ..CORRECT

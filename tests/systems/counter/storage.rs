@@ -97,8 +97,9 @@ const HOLE: &str = r#"{"trace":"concord/1","system":"counter","config":{"nodes":
 {"op":"increment","args":{"node":"a","key":"/k","block":"B3"},"returns":null}
 "#;
 
+/// Covers defect C-5 of the specification.
 #[test]
-fn c5_crash_while_waiting_leaves_a_hole() {
+fn crash_while_waiting_leaves_a_hole() {
     conforms(&format!(
         r#"{HOLE}{{"op":"deliver","args":{{"node":"c","blocks":["B3"],"from":["a"],"withhold":["B2"],"fault":"crash_waiting"}},"fails":"crashed"}}
 {{"op":"start","args":{{"node":"c","generation":"202122232425262728292a2b2c2d2e2f"}},"returns":null}}

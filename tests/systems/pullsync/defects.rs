@@ -196,8 +196,9 @@ fn received(outputs: &[Output<Small>]) -> Vec<u8> {
     received.flatten().collect()
 }
 
+/// Covers defect D12 of the specification.
 #[test]
-fn d12_a_want_sent_early_is_lost() {
+fn a_want_sent_early_is_lost() {
     let disk = holding(&[0x11], CORRECT);
     let early = |how| {
         let mut server = server(how);
@@ -214,8 +215,9 @@ fn d12_a_want_sent_early_is_lost() {
     assert_eq!(early(CORRECT).as_deref(), Some(&[1][..]));
 }
 
+/// Covers defect D13 of the specification.
 #[test]
-fn d13_a_hash_offered_twice_loses_the_page() {
+fn a_hash_offered_twice_loses_the_page() {
     let run = |how: &Strategies| {
         let (mut exchange, offered) = offer((1, 9), 9, &[0x11, 0x11], how);
         let count = offered.unwrap().count;
@@ -234,8 +236,9 @@ fn d13_a_hash_offered_twice_loses_the_page() {
     assert_eq!(run(&CORRECT), (1, Ok(Some(vec![chunk(0x11)]))));
 }
 
+/// Covers defect D14 of the specification.
 #[test]
-fn d14_a_zero_hash_is_requested() {
+fn a_zero_hash_is_requested() {
     let wanted = Strategies {
         zero: ZeroAddress::Wanted,
         ..CORRECT
@@ -247,8 +250,9 @@ fn d14_a_zero_hash_is_requested() {
     assert_eq!(offered, Err(ExchangeError::ZeroAddress(1)));
 }
 
+/// Covers defect D15 of the specification.
 #[test]
-fn d15_a_topmost_outside_the_range_is_accepted() {
+fn a_topmost_outside_the_range_is_accepted() {
     let unchecked = Strategies {
         topmost: Topmost::Unchecked,
         ..CORRECT
@@ -263,8 +267,9 @@ fn d15_a_topmost_outside_the_range_is_accepted() {
     }
 }
 
+/// Covers defect D16 of the specification.
 #[test]
-fn d16_the_largest_number_is_accepted_as_topmost() {
+fn the_largest_number_is_accepted_as_topmost() {
     let allowed = Strategies {
         topmost: Topmost::MaxAllowed,
         ..CORRECT
@@ -281,8 +286,9 @@ fn d16_the_largest_number_is_accepted_as_topmost() {
     }
 }
 
+/// Covers defect D17 of the specification.
 #[test]
-fn d17_one_bad_stamp_loses_the_page() {
+fn one_bad_stamp_loses_the_page() {
     let fatal = Strategies {
         stamps: Stamps::Fatal,
         ..CORRECT
@@ -305,8 +311,9 @@ fn d17_one_bad_stamp_loses_the_page() {
     assert_eq!(deliver(&only, &CORRECT), Ok(vec![]));
 }
 
+/// Covers defect D18 of the specification.
 #[test]
-fn d18_the_error_of_the_put_is_hidden() {
+fn the_error_of_the_put_is_hidden() {
     let run = |how| {
         let (mut node, _) = Pulling::halfway(how);
         node.0.fail_next(Failing::Put);
@@ -324,8 +331,9 @@ fn d18_the_error_of_the_put_is_hidden() {
     ));
 }
 
+/// Covers defect D19 of the specification.
 #[test]
-fn d19_the_hook_is_called_for_a_page_that_is_discarded() {
+fn the_hook_is_called_for_a_page_that_is_discarded() {
     let run = |how| {
         let (mut node, first) = Pulling::halfway(how);
         let second = node.message(Message::Delivery(delivery(invalid(0x12))));
@@ -347,8 +355,9 @@ fn d19_the_hook_is_called_for_a_page_that_is_discarded() {
     assert_eq!(received(&second), [0x11, 0x12]);
 }
 
+/// Covers defect D20 of the specification.
 #[test]
-fn d20_cached_chunk_blocks_propagation() {
+fn cached_chunk_blocks_propagation() {
     // B holds the chunk in its cache and is offered it by A; C pulls from B.
     let chain = |how: Strategies| {
         let mut disk = Disk::new(1, how);
@@ -373,8 +382,9 @@ fn d20_cached_chunk_blocks_propagation() {
     assert_eq!(chain(CORRECT), (1, Some(1), true, 1));
 }
 
+/// Covers defect D22 of the specification.
 #[test]
-fn d22_a_bin_is_truncated_to_eight_bits() {
+fn a_bin_is_truncated_to_eight_bits() {
     let disk = holding(&[0x01, 0x11], CORRECT);
     let truncated = Strategies {
         bin: BinCheck::Truncated,
@@ -391,8 +401,9 @@ fn d22_a_bin_is_truncated_to_eight_bits() {
     }
 }
 
+/// Covers defect D23 of the specification.
 #[test]
-fn d23_bad_ranges_are_served() {
+fn bad_ranges_are_served() {
     let disk = holding(&[0x11], CORRECT);
     let served = Strategies {
         range: RangeCheck::Served,
@@ -408,8 +419,9 @@ fn d23_bad_ranges_are_served() {
     }
 }
 
+/// Covers defect D24 of the specification.
 #[test]
-fn d24_ruids_of_all_peers_share_a_table() {
+fn ruids_of_all_peers_share_a_table() {
     let both = |how| {
         let mut server = server(how);
         server.open(P, 7, 5).unwrap();
@@ -432,8 +444,9 @@ fn d24_ruids_of_all_peers_share_a_table() {
     assert_eq!(reference.cancel(8, 5), ended(Q));
 }
 
+/// Covers defect D24 of the specification.
 #[test]
-fn d24_any_peer_can_cancel_any_ruid() {
+fn any_peer_can_cancel_any_ruid() {
     let cancel = |how| {
         let mut server = server(how);
         server.open(P, 7, 5).unwrap();
@@ -447,8 +460,9 @@ fn d24_any_peer_can_cancel_any_ruid() {
     assert_eq!(cancel(CORRECT), NOTED);
 }
 
+/// Covers defect D25 of the specification.
 #[test]
-fn d25_a_handler_that_ends_unregisters_another() {
+fn a_handler_that_ends_unregisters_another() {
     let second = (7, 2);
     let cancel = |how| {
         let mut server = server(how);
@@ -465,8 +479,9 @@ fn d25_a_handler_that_ends_unregisters_another() {
     assert_eq!(cancel(CORRECT), ended(second));
 }
 
+/// Covers defect D26 of the specification.
 #[test]
-fn d26_a_cancel_that_comes_early_is_forgotten() {
+fn a_cancel_that_comes_early_is_forgotten() {
     let disk = holding(&[], CORRECT);
     let run = |how| {
         let mut server = server(how);
@@ -483,8 +498,9 @@ fn d26_a_cancel_that_comes_early_is_forgotten() {
     assert_eq!(run(CORRECT), (NOTED, true, false));
 }
 
+/// Covers defect D27 of the specification.
 #[test]
-fn d27_the_cancel_expires_with_its_exchange() {
+fn the_cancel_expires_with_its_exchange() {
     let run = |how| canceled(&Pulling::halfway(how).0.ended(Reason::Timeout));
     let of_exchange = Strategies {
         cancel_deadline: CancelDeadline::OfExchange,
@@ -494,8 +510,9 @@ fn d27_the_cancel_expires_with_its_exchange() {
     assert_eq!(run(CORRECT), [9]);
 }
 
+/// Covers defect D28 of the specification.
 #[test]
-fn d28_ruid_0_is_cancelled_when_none_was_sent() {
+fn ruid_0_is_cancelled_when_none_was_sent() {
     let run = |how| {
         canceled(&Pulling::known(how).step(Input::Unopened {
             peer: PEER,
@@ -510,8 +527,9 @@ fn d28_ruid_0_is_cancelled_when_none_was_sent() {
     assert!(run(CORRECT).is_empty());
 }
 
+/// Covers defect D29 of the specification.
 #[test]
-fn d29_one_collected_chunk_suppresses_all_deliveries() {
+fn one_collected_chunk_suppresses_all_deliveries() {
     let mut disk = holding(&[0x11, 0x12], CORRECT);
     disk.delete(&0x11).unwrap();
     let run = |how| process_want(&disk, &[0x11, 0x12], &[3], &how).unwrap();
@@ -524,8 +542,9 @@ fn d29_one_collected_chunk_suppresses_all_deliveries() {
     assert_eq!(run(nothing).missing, [0x11]);
 }
 
+/// Covers defect D30 of the specification.
 #[test]
-fn d30_cursor_regresses_after_a_deletion() {
+fn cursor_regresses_after_a_deletion() {
     let deleted = |how| {
         let mut disk = holding(&[0x11, 0x12, 0x13], how);
         disk.delete(&0x13).unwrap();
@@ -549,8 +568,9 @@ fn d30_cursor_regresses_after_a_deletion() {
     assert_eq!(ask(1), complete(3, &[0x11, 0x12]));
 }
 
+/// Covers defect D31 of the specification.
 #[test]
-fn d31_a_failing_iteration_completes_the_page() {
+fn a_failing_iteration_completes_the_page() {
     let run = |how: &Strategies| {
         let mut disk = holding(&[0x11], CORRECT);
         let failing = Recording {
@@ -579,8 +599,9 @@ fn d31_a_failing_iteration_completes_the_page() {
     assert_eq!(state, HandlerState::Finished);
 }
 
+/// Covers defect D33 of the specification.
 #[test]
-fn d33_second_close_halts_the_node() {
+fn second_close_halts_the_node() {
     let run = |how| {
         let mut node = Pulling::known(how);
         node.step(Input::Close);
@@ -596,8 +617,9 @@ fn d33_second_close_halts_the_node() {
     assert!(!run(CORRECT));
 }
 
+/// Covers defect D43 of the specification.
 #[test]
-fn d43_partially_received_page_is_sealed() {
+fn partially_received_page_is_sealed() {
     let run = |how| {
         let (mut node, _) = Pulling::halfway(how);
         let outputs = node.ended(Reason::Eof);
@@ -615,8 +637,9 @@ fn d43_partially_received_page_is_sealed() {
     assert!(!run(CORRECT));
 }
 
+/// Covers defect D45 of the specification.
 #[test]
-fn d45_bin_1_prefix_also_matches_bins_10_to_19() {
+fn bin_1_prefix_also_matches_bins_10_to_19() {
     let full = |how| {
         let mut disk: Disk<Small> = Disk::new(1, how);
         for bin in [1, 2, 10, 19, 20, 31] {

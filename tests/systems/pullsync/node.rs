@@ -735,8 +735,9 @@ fn a_fetch_of_cursors_ends_when_the_node_closes() {
     assert_eq!(rig.state.node().expects(&stream), None);
 }
 
+/// Covers defect D18 of the specification.
 #[test]
-fn d18_failed_put_is_the_exchange_error() {
+fn failed_put_is_the_exchange_error() {
     for put_error in [PutError::Reported, PutError::Hidden] {
         let (mut rig, stream) = Rig::delivering(Strategies {
             put_error,
@@ -758,8 +759,9 @@ fn d18_failed_put_is_the_exchange_error() {
     assert_eq!((rig.set(), rig.state.node().has_retries()), (None, true));
 }
 
+/// Covers defect D19 of the specification.
 #[test]
-fn d19_hook_is_called_only_for_stored_chunks() {
+fn hook_is_called_only_for_stored_chunks() {
     for hook in [Hook::AfterPut, Hook::BeforePut] {
         let (mut rig, stream) = Rig::pulling(Strategies { hook, ..CORRECT });
         rig.message(stream, offer(3, &[0x21, 0x22]));
@@ -777,8 +779,9 @@ fn d19_hook_is_called_only_for_stored_chunks() {
     }
 }
 
+/// Covers defect D27 of the specification.
 #[test]
-fn d27_a_cancel_has_its_own_deadline() {
+fn a_cancel_has_its_own_deadline() {
     for cancel_deadline in [CancelDeadline::Own, CancelDeadline::OfExchange] {
         let how = Strategies {
             cancel_deadline,
@@ -800,8 +803,9 @@ fn d27_a_cancel_has_its_own_deadline() {
     }
 }
 
+/// Covers defect D28 of the specification.
 #[test]
-fn d28_nothing_is_cancelled_if_nothing_was_sent() {
+fn nothing_is_cancelled_if_nothing_was_sent() {
     for unopened in [Unopened::NothingCanceled, Unopened::ZeroCanceled] {
         let mut rig = Rig::knowing(
             3,
@@ -825,8 +829,9 @@ fn d28_nothing_is_cancelled_if_nothing_was_sent() {
     }
 }
 
+/// Covers defect D33 of the specification.
 #[test]
-fn d33_a_second_close_is_harmless() {
+fn a_second_close_is_harmless() {
     for second_close in [SecondClose::Harmless, SecondClose::Fatal] {
         let mut rig = Rig::new(Strategies {
             second_close,
@@ -841,8 +846,9 @@ fn d33_a_second_close_is_harmless() {
     }
 }
 
+/// Covers defect D35 of the specification.
 #[test]
-fn d35_seals_of_both_workers_survive() {
+fn seals_of_both_workers_survive() {
     for (sealing, both) in [
         (Sealing::OneStep, "1;1,3;5,8"),
         (Sealing::ReadEarly, "1;1,3"),
@@ -859,8 +865,9 @@ fn d35_seals_of_both_workers_survive() {
     }
 }
 
+/// Covers defect D39 of the specification.
 #[test]
-fn d39_a_silent_peer_does_not_stall_the_fetches_of_others() {
+fn a_silent_peer_does_not_stall_the_fetches_of_others() {
     let fetch = |peer| open(peer, Purpose::Fetch);
     let mut rig = Rig::new(CORRECT);
     assert_eq!(rig.change(2, &[1, 3]), [fetch(1), fetch(3)]);
@@ -896,8 +903,9 @@ fn d39_a_silent_peer_does_not_stall_the_fetches_of_others() {
     }
 }
 
+/// Covers defect D41 of the specification.
 #[test]
-fn d41_eviction_deletes_the_covering_interval_sets() {
+fn eviction_deletes_the_covering_interval_sets() {
     for eviction in [Eviction::Reset, Eviction::Kept] {
         let mut rig = Rig::new(Strategies {
             eviction,
@@ -930,8 +938,9 @@ fn d41_eviction_deletes_the_covering_interval_sets() {
     }
 }
 
+/// Covers defect D41 of the specification.
 #[test]
-fn d41_a_smaller_depth_deletes_the_sets_of_lower_bins() {
+fn a_smaller_depth_deletes_the_sets_of_lower_bins() {
     for (eviction, left) in [(Eviction::Reset, None), (Eviction::Kept, Some("1;1,3"))] {
         let mut rig = Rig::new(Strategies {
             eviction,
@@ -946,8 +955,9 @@ fn d41_a_smaller_depth_deletes_the_sets_of_lower_bins() {
     }
 }
 
+/// Covers defect D43 of the specification.
 #[test]
-fn d43_partial_page_is_not_sealed() {
+fn partial_page_is_not_sealed() {
     for (partial, seals) in [
         (Partial::Unsealed, vec![]),
         (Partial::Sealed, vec!["1;1,3"]),

@@ -149,8 +149,9 @@ fn maximum_cursor_starts_no_live_worker() {
     assert_eq!(rig.states(7, 3)[1], Some(WorkerState::Finished));
 }
 
+/// Covers defect D42 of the specification.
 #[test]
-fn d42_workers_start_at_the_first_missing_id() {
+fn workers_start_at_the_first_missing_id() {
     let missing = [start(3, Hist, 4, 5), start(3, Live, 12, MAX)];
     let by_cursor = [start(3, Hist, 4, 9), start(3, Live, 10, MAX)];
     for (ranges, expected) in [(Ranges::Missing, missing), (Ranges::ByCursor, by_cursor)] {
@@ -179,8 +180,9 @@ fn depth_increase_stops_bins_and_decrease_restarts_them() {
     assert_eq!(changed.start, [bin_1, bin_2].concat());
 }
 
+/// Covers defect D37 of the specification.
 #[test]
-fn d37_a_dropped_peer_is_asked_for_its_cursors_again() {
+fn a_dropped_peer_is_asked_for_its_cursors_again() {
     for returning in [Returning::Forgotten, Returning::Kept] {
         let (mut rig, _) = Rig::tracking(Strategies {
             returning,
@@ -206,8 +208,9 @@ fn d37_a_dropped_peer_is_asked_for_its_cursors_again() {
     }
 }
 
+/// Covers defect D38 of the specification.
 #[test]
-fn d38_a_list_of_the_wrong_length_is_fetched_again() {
+fn a_list_of_the_wrong_length_is_fetched_again() {
     for length in [0, 3, 5] {
         let mut rig = Rig::new(CORRECT);
         rig.change(2, &[(7, 2)]);
@@ -255,8 +258,9 @@ fn unexpected_cursors_are_ignored() {
     );
 }
 
+/// Covers defect D36 of the specification.
 #[test]
-fn d36_failed_worker_restarts_on_any_change() {
+fn failed_worker_restarts_on_any_change() {
     for failed_worker in [FailedWorker::StartedAgain, FailedWorker::LeftAlone] {
         let (mut rig, _) = Rig::tracking(Strategies {
             failed_worker,
@@ -279,8 +283,9 @@ fn d36_failed_worker_restarts_on_any_change() {
     }
 }
 
+/// Covers defect D44 of the specification.
 #[test]
-fn d44_failed_live_worker_resumes_at_its_position() {
+fn failed_live_worker_resumes_at_its_position() {
     for (live_retry, from) in [(LiveRetry::Missing, 10), (LiveRetry::One, 1)] {
         let (mut rig, _) = Rig::tracking(Strategies {
             live_retry,
@@ -313,8 +318,9 @@ fn worker_outcome_is_recorded_in_any_state() {
     assert_eq!(rig.puller, before);
 }
 
+/// Covers defect D40 of the specification.
 #[test]
-fn d40_sets_of_a_peer_that_lost_its_database_are_deleted() {
+fn sets_of_a_peer_that_lost_its_database_are_deleted() {
     for lost_database in [LostDatabase::Reset, LostDatabase::Kept] {
         let mut rig = Rig::new(Strategies {
             lost_database,
@@ -348,8 +354,9 @@ fn d40_sets_of_a_peer_that_lost_its_database_are_deleted() {
     }
 }
 
+/// Covers defect D45 of the specification.
 #[test]
-fn d45_bin_reset_does_not_match_bins_by_prefix() {
+fn bin_reset_does_not_match_bins_by_prefix() {
     for (keys_of_bins, stays) in [(KeysOfBins::Whole, true), (KeysOfBins::Prefix, false)] {
         let how = Strategies {
             keys_of_bins,
@@ -440,8 +447,9 @@ fn seal_adds_the_range_up_to_topmost() {
     assert_eq!(rig.set(7, 2).as_deref(), Some("1;1,6"));
 }
 
+/// Covers defect D16 of the specification.
 #[test]
-fn d16_max_allowed_variant_seals_the_maximum_id() {
+fn max_allowed_variant_seals_the_maximum_id() {
     let topmost = Topmost::MaxAllowed;
     let how = Strategies { topmost, ..CORRECT };
     let mut rig = Rig::new(how);

@@ -2,8 +2,9 @@
 
 use super::notation::{conforms, conforms_in};
 
+/// Covers defect T-1 of the specification.
 #[test]
-fn t_1_shipped_keys_are_never_found() {
+fn shipped_keys_are_never_found() {
     conforms_in(
         "shipped",
         r#"
@@ -20,8 +21,9 @@ fn t_1_shipped_keys_are_never_found() {
     );
 }
 
+/// Covers defect T-2 of the specification.
 #[test]
-fn t_2_failed_read_returns_zero() {
+fn failed_read_returns_zero() {
     conforms(
         "a start crdt=true -> null
          a like tweet=t1 user=u1 -> 1
@@ -34,8 +36,9 @@ fn t_2_failed_read_returns_zero() {
     );
 }
 
+/// Covers defect T-3 of the specification.
 #[test]
-fn t_3_before_resynchronisation_a_new_like_is_invisible() {
+fn before_resynchronisation_a_new_like_is_invisible() {
     conforms(
         r#"
         a start crdt=true -> null
@@ -59,8 +62,9 @@ fn t_3_before_resynchronisation_a_new_like_is_invisible() {
     );
 }
 
+/// Covers defect T-4 of the specification.
 #[test]
-fn t_4_reordered_puts_undercount() {
+fn reordered_puts_undercount() {
     conforms(
         "a start crdt=true -> null
          a like tweet=t user=u1 defer=x -> 1
@@ -75,8 +79,9 @@ fn t_4_reordered_puts_undercount() {
     );
 }
 
+/// Covers defect T-5 of the specification.
 #[test]
-fn t_5_a_store_without_entries_hides_local_counts() {
+fn a_store_without_entries_hides_local_counts() {
     conforms(
         "a start crdt=false -> null
          a view tweet=t -> null
@@ -90,8 +95,9 @@ fn t_5_a_store_without_entries_hides_local_counts() {
     );
 }
 
+/// Covers defect T-6 of the specification.
 #[test]
-fn t_6_retweets_are_counted_in_the_reference() {
+fn retweets_are_counted_in_the_reference() {
     conforms(
         "a start crdt=true -> null
          a retweet tweet=t author=w by=u1 -> t
@@ -101,8 +107,9 @@ fn t_6_retweets_are_counted_in_the_reference() {
     );
 }
 
+/// Covers defect T-7 of the specification.
 #[test]
-fn t_7_repeated_actions_are_counted_twice() {
+fn repeated_actions_are_counted_twice() {
     conforms(
         r#"
         a start crdt=true -> null
@@ -117,8 +124,9 @@ fn t_7_repeated_actions_are_counted_twice() {
     );
 }
 
+/// Covers defect T-8 of the specification.
 #[test]
-fn t_8_a_like_returns_a_local_or_an_aggregated_number() {
+fn a_like_returns_a_local_or_an_aggregated_number() {
     conforms(
         "a start crdt=true -> null
          b start crdt=true -> null
@@ -132,8 +140,9 @@ fn t_8_a_like_returns_a_local_or_an_aggregated_number() {
     );
 }
 
+/// Covers defect T-9 of the specification.
 #[test]
-fn t_9_delete_reply_trusts_the_given_parent() {
+fn delete_reply_trusts_the_given_parent() {
     conforms(
         r#"
         a start crdt=true -> null
@@ -146,8 +155,9 @@ fn t_9_delete_reply_trusts_the_given_parent() {
     );
 }
 
+/// Covers defect T-10 of the specification.
 #[test]
-fn t_10_own_retweet_cannot_be_undone_by_its_id() {
+fn own_retweet_cannot_be_undone_by_its_id() {
     conforms(
         "a start crdt=true -> null
          a retweet tweet=t author=u by=u -> RT:t
@@ -157,8 +167,9 @@ fn t_10_own_retweet_cannot_be_undone_by_its_id() {
     );
 }
 
+/// Covers defect T-13 of the specification.
 #[test]
-fn t_13_a_put_that_fails_after_the_commit_cannot_be_retried() {
+fn a_put_that_fails_after_the_commit_cannot_be_retried() {
     conforms(
         "a start crdt=true -> null
          a like tweet=t user=u1 fault=write ! write_failed
@@ -168,8 +179,9 @@ fn t_13_a_put_that_fails_after_the_commit_cannot_be_retried() {
     );
 }
 
+/// Covers defect T-18 of the specification.
 #[test]
-fn t_18_nested_ids_leak_into_counts() {
+fn nested_ids_leak_into_counts() {
     conforms(
         "a start crdt=true -> null
          a like tweet=t1 user=u -> 1

@@ -76,15 +76,17 @@ fn differs(change: fn(&mut Strategies), actions: &[Action], before: u64, after: 
     assert_eq!(last(changed, actions), Ok(Returns::Count(after)), "changed");
 }
 
+/// Covers defect T-2 of the specification.
 #[test]
-fn t_2_a_failed_read_takes_the_fallback() {
+fn a_failed_read_takes_the_fallback() {
     let fallback = |s: &mut Strategies| s.query_failure = QueryFailure::FallsBack;
     let fails = Action::Ask(0, Stat::Likes, 1, true);
     differs(fallback, &[like(0, Fate::GOOD), fails], 0, 1);
 }
 
+/// Covers defect T-4 of the specification.
 #[test]
-fn t_4_serialized_calls_keep_their_order() {
+fn serialized_calls_keep_their_order() {
     let actions = [
         like(0, DEFERRED),
         like(2, Fate::GOOD),
@@ -95,8 +97,9 @@ fn t_4_serialized_calls_keep_their_order() {
     differs(serial, &actions, 1, 2);
 }
 
+/// Covers defect T-4 of the specification.
 #[test]
-fn t_4_read_modify_write_undercounts_permanently() {
+fn read_modify_write_undercounts_permanently() {
     let rmw = |s: &mut Strategies| s.put_value = PutValue::ReadModifyWrite;
     let overlap = [
         like(0, DEFERRED),
@@ -115,8 +118,9 @@ fn t_4_read_modify_write_undercounts_permanently() {
     differs(rmw, &unreadable, 3, 1);
 }
 
+/// Covers defect T-5 of the specification.
 #[test]
-fn t_5_local_history_is_added_until_it_is_published() {
+fn local_history_is_added_until_it_is_published() {
     let added = |s: &mut Strategies| s.history = History::Added;
     let upgrade = [restart(false), view(), view(), restart(true)];
     let seen = [&upgrade[..], &[count(Stat::Views)]].concat();
@@ -125,8 +129,9 @@ fn t_5_local_history_is_added_until_it_is_published() {
     differs(added, &next, 3, 3);
 }
 
+/// Covers defect T-6 of the specification.
 #[test]
-fn t_6_retweet_variants_undercount_or_double_count() {
+fn retweet_variants_undercount_or_double_count() {
     let actions = [
         retweet(0, 2),
         retweet(0, 3),
@@ -139,8 +144,9 @@ fn t_6_retweet_variants_undercount_or_double_count() {
     differs(twice, &actions, 3, 5);
 }
 
+/// Covers defect T-7 of the specification.
 #[test]
-fn t_7_repeats_are_ignored() {
+fn repeats_are_ignored() {
     let ignored = |s: &mut Strategies| s.repeats = Repeats::Ignored;
     let retweets = [retweet(0, 2), retweet(0, 2), count(Stat::Retweets)];
     differs(ignored, &retweets, 2, 1);
@@ -148,8 +154,9 @@ fn t_7_repeats_are_ignored() {
     differs(ignored, &replies, 2, 1);
 }
 
+/// Covers defect T-8 of the specification.
 #[test]
-fn t_8_a_like_returns_the_sum() {
+fn a_like_returns_the_sum() {
     let rig = |strategies| {
         let mut rig = Rig::small(Layout::Documented, strategies);
         rig.act(1, &like(9, Fate::GOOD));
@@ -162,29 +169,33 @@ fn t_8_a_like_returns_the_sum() {
     assert_eq!(rig(sum), Ok(Returns::Count(2)));
 }
 
+/// Covers defect T-9 of the specification.
 #[test]
-fn t_9_delete_reply_decrements_the_stored_parent() {
+fn delete_reply_decrements_the_stored_parent() {
     let stored = |s: &mut Strategies| s.reply_parent = ReplyParent::Stored;
     let actions = [reply(1, 1, 2), delete_reply(1, 3, 2), count(Stat::Replies)];
     differs(stored, &actions, 1, 0);
 }
 
+/// Covers defect T-10 of the specification.
 #[test]
-fn t_10_own_retweet_can_be_undone() {
+fn own_retweet_can_be_undone() {
     let actions = [retweet(2, 2), unretweet(2), count(Stat::Retweets)];
     let plain = |s: &mut Strategies| s.own_retweet = OwnRetweet::Plain;
     differs(plain, &actions, 1, 0);
 }
 
+/// Covers defect T-12 of the specification.
 #[test]
-fn t_12_deleting_a_tweet_removes_its_like() {
+fn deleting_a_tweet_removes_its_like() {
     let actions = [like(2, Fate::GOOD), delete_tweet(2), count(Stat::Likes)];
     let straight = |s: &mut Strategies| s.deletion = Deletion::Straight;
     differs(straight, &actions, 1, 0);
 }
 
+/// Covers defect T-13 of the specification.
 #[test]
-fn t_13_repeated_like_retries_a_failed_put() {
+fn repeated_like_retries_a_failed_put() {
     let repeatable = |s: &mut Strategies| s.put_failure = PutFailure::Repeatable;
     differs(repeatable, &[like(0, UNSTORED), like(0, Fate::GOOD)], 0, 1);
     let mut logged = Strategies::UPSTREAM;
@@ -195,28 +206,32 @@ fn t_13_repeated_like_retries_a_failed_put() {
     assert_eq!(last(logged, &failing), Ok(Returns::Count(1)));
 }
 
+/// Covers defect T-14 of the specification.
 #[test]
-fn t_14_repeated_like_variant_increments_the_entry() {
+fn repeated_like_variant_increments_the_entry() {
     let raises = |s: &mut Strategies| s.repeated_like = RepeatedLike::RaisesEntry;
     let actions = [like(0, Fate::GOOD), like(0, Fate::GOOD), count(Stat::Likes)];
     differs(raises, &actions, 1, 2);
 }
 
+/// Covers defect T-17 of the specification.
 #[test]
-fn t_17_root_variant_counts_replies_under_the_root() {
+fn root_variant_counts_replies_under_the_root() {
     let root = |s: &mut Strategies| s.replies_under = RepliesUnder::Root;
     differs(root, &[reply(3, 1, 2), count(Stat::Replies)], 1, 0);
 }
 
+/// Covers defect T-18 of the specification.
 #[test]
-fn t_18_own_entries_do_not_leak() {
+fn own_entries_do_not_leak() {
     let own = |s: &mut Strategies| s.isolation = Isolation::OwnEntries;
     let nested = Action::Put(Stat::Views, 0x21, 5, Fate::GOOD);
     differs(own, &[nested, count(Stat::Likes)], 5, 0);
 }
 
+/// Covers defect T-19 of the specification.
 #[test]
-fn t_19_exact_listing_excludes_likers_of_other_tweets() {
+fn exact_listing_excludes_likers_of_other_tweets() {
     let likers = |listing| {
         let mut strategies = Strategies::UPSTREAM;
         strategies.listing = listing;

@@ -14,8 +14,9 @@ use concord_systems::machine::Machine as _;
 
 use super::world::{A, B, World, code, level_1, level_2, routes, stats, text};
 
+/// Covers defect D1 of the specification.
 #[test]
-fn d1_a_truncated_record_fails_the_snapshot_as_an_invalid_record() {
+fn a_truncated_record_fails_the_snapshot_as_an_invalid_record() {
     for (truncation, expected) in [
         (Truncation::InvalidRecord, "catalog_invalid_route_record"),
         (Truncation::EndOfInput, "unexpected_eof"),
@@ -55,8 +56,9 @@ fn d2(timestamp: Timestamp) -> ([Told; 2], String) {
     (results, world.durable().1)
 }
 
+/// Covers defect D2 of the specification.
 #[test]
-fn d2_an_early_timestamp_loses_a_save() {
+fn an_early_timestamp_loses_a_save() {
     let (results, durable) = d2(Timestamp::WithWrite);
     assert_eq!(results, [Ok((2, 11)), Err("catalog_version_mismatch")]);
     assert_eq!(durable, "1:[,~)->2");
@@ -66,8 +68,9 @@ fn d2_an_early_timestamp_loses_a_save() {
     assert_eq!(durable, "1:[,~)->3");
 }
 
+/// Covers defect D2 of the specification.
 #[test]
-fn d2_an_early_timestamp_tears_snapshots() {
+fn an_early_timestamp_tears_snapshots() {
     for (timestamp, expected) in [
         (Timestamp::WithWrite, "1:[,~)->1"),
         (Timestamp::BeforeWrite, "1:[,~)->2"),
@@ -89,8 +92,9 @@ fn d2_an_early_timestamp_tears_snapshots() {
     }
 }
 
+/// Covers defect D3 of the specification.
 #[test]
-fn d3_the_slower_of_two_first_bootstraps_adopts() {
+fn the_slower_of_two_first_bootstraps_adopts() {
     for (choice, expected) in [
         (LateBootstrap::Adopts, Ok(1)),
         (LateBootstrap::Fails, Err("catalog_version_mismatch")),
@@ -110,8 +114,9 @@ fn d3_the_slower_of_two_first_bootstraps_adopts() {
     }
 }
 
+/// Covers defect D4 of the specification.
 #[test]
-fn d4_an_overlapping_table_never_reaches_the_engines() {
+fn an_overlapping_table_never_reaches_the_engines() {
     let table = "1:[,n)->1 2:[m,~)->2";
     let mut world = World::new(level_1(|_| ()));
     let overlap = Error::RouteOverlap { left: 1, right: 2 };
@@ -126,8 +131,9 @@ fn d4_an_overlapping_table_never_reaches_the_engines() {
     }
 }
 
+/// Covers defect D4 of the specification.
 #[test]
-fn d4_overlapping_engine_routes_are_not_saved_to_the_catalog() {
+fn overlapping_engine_routes_are_not_saved_to_the_catalog() {
     for (neighbours, expected, durable) in [
         (Neighbours::Checked, "catalog_route_overlap", 0),
         (Neighbours::Unchecked, "engine_snapshot_route_overlap", 1),
@@ -143,8 +149,9 @@ fn d4_overlapping_engine_routes_are_not_saved_to_the_catalog() {
     }
 }
 
+/// Covers defect D5 of the specification.
 #[test]
-fn d5_retired_route_id_is_not_reused() {
+fn retired_route_id_is_not_reused() {
     for (choice, expected) in [
         (
             Retired::Refused,
@@ -162,8 +169,9 @@ fn d5_retired_route_id_is_not_reused() {
     }
 }
 
+/// Covers defect D6 of the specification.
 #[test]
-fn d6_batch_with_an_unknown_mutation_is_atomic() {
+fn batch_with_an_unknown_mutation_is_atomic() {
     for (batch, half) in [(Batch::Whole, false), (Batch::Half, true)] {
         let mut world = World::new(level_1(|how| how.batch = batch));
         let unknown = Mutation::new("b".into(), Op::Unknown);
@@ -177,8 +185,9 @@ fn d6_batch_with_an_unknown_mutation_is_atomic() {
     }
 }
 
+/// Covers defect D7 of the specification.
 #[test]
-fn d7_scan_excludes_its_end_key() {
+fn scan_excludes_its_end_key() {
     for (scan_end, expected) in [(ScanEnd::Excluded, 2), (ScanEnd::Included, 3)] {
         let mut world = World::saved(level_1(|how| how.scan_end = scan_end), "1:[,~)->1");
         for key in ["a", "b", "c"] {
@@ -195,8 +204,9 @@ fn d7_scan_excludes_its_end_key() {
     }
 }
 
+/// Covers defect D8 of the specification.
 #[test]
-fn d8_a_hotspot_split_keeps_the_state() {
+fn a_hotspot_split_keeps_the_state() {
     for (halves, expected) in [
         (Halves::Inherit, "0:[a,a\0)->1*1 0:[a\0,c)->1*1"),
         (Halves::Active, "0:[a,a\0)->1 0:[a\0,c)->1"),
@@ -211,8 +221,9 @@ fn d8_a_hotspot_split_keeps_the_state() {
     }
 }
 
+/// Covers defect D9 of the specification.
 #[test]
-fn d9_a_split_is_not_reported_as_failed_because_the_node_is_ahead() {
+fn a_split_is_not_reported_as_failed_because_the_node_is_ahead() {
     for (choice, ok) in [
         (StaleAfterSplit::Ignored, true),
         (StaleAfterSplit::Reported, false),
@@ -231,8 +242,9 @@ fn d9_a_split_is_not_reported_as_failed_because_the_node_is_ahead() {
     }
 }
 
+/// Covers defect D10 of the specification.
 #[test]
-fn d10_last_registered_route_wins_on_equal_starts() {
+fn last_registered_route_wins_on_equal_starts() {
     for (choice, owner) in [(EqualStarts::Stable, 20), (EqualStarts::Reversed, 1)] {
         let mut engine = Engine::new(level_1(|how| how.equal_starts = choice), false, 0);
         for group in 1..=20 {
@@ -242,8 +254,9 @@ fn d10_last_registered_route_wins_on_equal_starts() {
     }
 }
 
+/// Covers defect D11 of the specification.
 #[test]
-fn d11_version_jump_deletes_a_bounded_number_of_deltas() {
+fn version_jump_deletes_a_bounded_number_of_deltas() {
     let deletions = |clean_up| {
         let mut world = World::saved(level_2(|how| how.clean_up = clean_up), "1:[,~)->1");
         world.put_number(keys::VERSION, 9_000);
@@ -307,15 +320,17 @@ fn savers(settings: Settings) -> usize {
     outputs.iter().filter(is_saved).count()
 }
 
+/// Covers defect C3 of the specification.
 #[test]
-fn c3_non_atomic_conflict_check_lets_two_saves_commit() {
+fn non_atomic_conflict_check_lets_two_saves_commit() {
     assert_eq!(savers(level_1(|_| ())), 1);
     let early = |how: &mut Strategies| how.conflict_check = ConflictCheck::BeforeWrite;
     assert_eq!(savers(level_1(early)), 2);
 }
 
+/// Covers defect C5 of the specification.
 #[test]
-fn c5_lost_split_race_reports_a_catalog_conflict() {
+fn lost_split_race_reports_a_catalog_conflict() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     let plan = world.plan(1, 1, "g").unwrap();
     world.save(1, "1:[,~)->1").unwrap();

@@ -6,8 +6,9 @@ use concord_systems::catalog::{Engine, Error, Store, keys};
 
 use super::world::{A, B, World, code, level_1, level_2, routes, stats};
 
+/// Covers hazard H1 of the specification.
 #[test]
-fn h1_a_registration_hides_a_wider_route_from_lookups_only() {
+fn a_registration_hides_a_wider_route_from_lookups_only() {
     let mut engine = Engine::new(level_1(|_| ()), false, 0);
     engine.update_route("a".into(), Some("z".into()), 1);
     engine.update_route("b".into(), Some("c".into()), 2);
@@ -22,8 +23,9 @@ fn h1_a_registration_hides_a_wider_route_from_lookups_only() {
     assert_eq!(engine.intersecting(b"b", Some(b"c")).count(), 3);
 }
 
+/// Covers hazard H2 of the specification.
 #[test]
-fn h2_hotspot_splits_vanish_with_the_next_snapshot() {
+fn hotspot_splits_vanish_with_the_next_snapshot() {
     let mut world = World::saved(level_1(|_| ()), "1:[a,c)->1");
     world.engines[A] = Engine::new(world.settings, false, 1);
     world.sync(A).unwrap();
@@ -36,8 +38,9 @@ fn h2_hotspot_splits_vanish_with_the_next_snapshot() {
     assert_eq!(world.engines[A].routes()[0].load, 0);
 }
 
+/// Covers hazard H3 of the specification.
 #[test]
-fn h3_hot_key_is_split_repeatedly() {
+fn hot_key_is_split_repeatedly() {
     let mut engine = Engine::new(level_1(|_| ()), false, 1);
     engine.apply_snapshot(1, &routes("1:[a,z)->1")).unwrap();
     for routes in 2..6 {
@@ -55,8 +58,9 @@ fn h3_hot_key_is_split_repeatedly() {
     );
 }
 
+/// Covers hazard H4 of the specification.
 #[test]
-fn h4_accesses_during_a_split_are_not_counted() {
+fn accesses_during_a_split_are_not_counted() {
     let mut engine = Engine::new(level_1(|_| ()), false, 2);
     engine.apply_snapshot(1, &routes("1:[a,c)->1")).unwrap();
     let begun: Vec<_> = (0..3).map(|_| engine.access_begin(b"b").unwrap()).collect();
@@ -69,8 +73,9 @@ fn h4_accesses_during_a_split_are_not_counted() {
     assert!(engine.routes().iter().all(|route| route.load == 0));
 }
 
+/// Covers hazard H5 of the specification.
 #[test]
-fn h5_bootstrap_from_an_empty_engine_clears_the_table() {
+fn bootstrap_from_an_empty_engine_clears_the_table() {
     let mut world = World::new(level_1(|_| ()));
     world.engines[A] = Engine::new(world.settings, false, 0);
     assert_eq!(world.bootstrap(A).unwrap().version, 1);
@@ -79,8 +84,9 @@ fn h5_bootstrap_from_an_empty_engine_clears_the_table() {
     assert_eq!(world.durable(), (1, String::new()));
 }
 
+/// Covers hazard H6 of the specification.
 #[test]
-fn h6_routes_without_a_version_are_invisible() {
+fn routes_without_a_version_are_invisible() {
     let mut world = World::new(level_1(|_| ()));
     world.put_routes("1:[,~)->7");
     let found = world.bootstrap(A).unwrap();
@@ -90,8 +96,9 @@ fn h6_routes_without_a_version_are_invisible() {
     assert_eq!(world.engine(A), (0, "0:[,~)->1".into()));
 }
 
+/// Covers hazard H7 of the specification.
 #[test]
-fn h7_stale_bootstrap_writes_before_it_fails() {
+fn stale_bootstrap_writes_before_it_fails() {
     let mut world = World::new(level_1(|_| ()));
     world.engines[A]
         .apply_snapshot(5, &routes("3:[,~)->2"))
@@ -104,8 +111,9 @@ fn h7_stale_bootstrap_writes_before_it_fails() {
     assert_eq!(world.durable(), (1, "1:[,~)->2".into()));
 }
 
+/// Covers hazard H8 of the specification.
 #[test]
-fn h8_tables_of_equal_versions_are_not_compared() {
+fn tables_of_equal_versions_are_not_compared() {
     let mut world = World::new(level_1(|_| ()));
     world.bootstrap(A).unwrap();
     let checkpoint = world.store.checkpoint().unwrap();
@@ -118,8 +126,9 @@ fn h8_tables_of_equal_versions_are_not_compared() {
     assert_eq!(world.durable(), (2, "1:[,~)->3".into()));
 }
 
+/// Covers hazard H9 of the specification.
 #[test]
-fn h9_timestamps_restart_with_each_engine() {
+fn timestamps_restart_with_each_engine() {
     let mut world = World::new(level_1(|_| ()));
     assert_eq!(world.engines[A].next_timestamp(), 1);
     assert_eq!(world.engines[A].next_timestamp(), 2);
@@ -128,8 +137,9 @@ fn h9_timestamps_restart_with_each_engine() {
     assert_eq!(world.engines[A].next_timestamp(), 1);
 }
 
+/// Covers hazard H10 of the specification.
 #[test]
-fn h10_the_next_id_may_lag() {
+fn the_next_id_may_lag() {
     let mut world = World::saved(level_1(|_| ()), "5:[,~)->1");
     world.put_number(keys::NEXT_ROUTE_ID, 2);
     assert_eq!(next_route_id(&world.store, &world.settings), Ok(2));
@@ -138,8 +148,9 @@ fn h10_the_next_id_may_lag() {
     assert_eq!(next_route_id(&world.store, &world.settings), Ok(8));
 }
 
+/// Covers hazard H11 of the specification.
 #[test]
-fn h11_one_bad_record_disables_the_catalog() {
+fn one_bad_record_disables_the_catalog() {
     let largest = "18446744073709551615:[x,~)->1";
     let settings = level_1(|_| ());
     let record = encode_route(&routes(largest)[0], &settings).unwrap();
@@ -164,8 +175,9 @@ fn h11_one_bad_record_disables_the_catalog() {
     }
 }
 
+/// Covers hazard H12 of the specification.
 #[test]
-fn h12_compaction_past_the_newest_commit_stops_the_catalog() {
+fn compaction_past_the_newest_commit_stops_the_catalog() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     world.store.compact(6).unwrap();
     let compacted = || Error::ReadTsCompacted { ts: 1, retained: 6 };
@@ -177,22 +189,25 @@ fn h12_compaction_past_the_newest_commit_stops_the_catalog() {
     assert_eq!(world.save(1, "1:[,~)->2").unwrap().commit_ts, 7);
 }
 
+/// Covers hazard H13 of the specification.
 #[test]
-fn h13_a_migrating_route_is_split() {
+fn a_migrating_route_is_split() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1*2");
     let split = world.split(1, 1, "m").unwrap();
     assert_eq!((split.left.state, split.right.state), (2, 2));
 }
 
+/// Covers hazard H14 of the specification.
 #[test]
-fn h14_identity_and_lineage_are_unchecked() {
+fn identity_and_lineage_are_unchecked() {
     let mut world = World::saved(level_1(|_| ()), "1:[,m)->1 2:[m,~)->2");
     world.save(1, "2:[,c)->9*3^77 1:[x,~)->4^1").unwrap();
     assert_eq!(world.durable(), (2, "2:[,c)->9*3^77 1:[x,~)->4^1".into()));
 }
 
+/// Covers hazard H15 of the specification.
 #[test]
-fn h15_a_durable_split_may_be_reported_as_failed() {
+fn a_durable_split_may_be_reported_as_failed() {
     let mut world = World::saved(level_1(|_| ()), "1:[,m)->1");
     // A foreign record makes the table overlap, which a split does not check.
     world.put_routes("2:[g,~)->1");
@@ -204,8 +219,9 @@ fn h15_a_durable_split_may_be_reported_as_failed() {
     assert_eq!(world.engine(A).0, 0);
 }
 
+/// Covers hazard H16 of the specification.
 #[test]
-fn h16_permanent_error_recurs_on_every_sync() {
+fn permanent_error_recurs_on_every_sync() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     world.put(keys::VERSION, "broken");
     for _ in 0..3 {
@@ -213,8 +229,9 @@ fn h16_permanent_error_recurs_on_every_sync() {
     }
 }
 
+/// Covers hazard H18 of the specification.
 #[test]
-fn h18_level_1_reader_fails_after_a_level_2_write() {
+fn level_1_reader_fails_after_a_level_2_write() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     world.settings = level_2(|_| ());
     world.save(1, "1:[,~)->2").unwrap();
@@ -223,8 +240,9 @@ fn h18_level_1_reader_fails_after_a_level_2_write() {
     assert_eq!(code(world.sync(A)), "catalog_invalid_route_record");
 }
 
+/// Covers hazard H19 of the specification.
 #[test]
-fn h19_drift_never_heals_at_level_2() {
+fn drift_never_heals_at_level_2() {
     for (settings, heals) in [(level_1(|_| ()), true), (level_2(|_| ()), false)] {
         let mut world = World::saved(settings, "1:[,~)->1");
         world.sync(A).unwrap();
@@ -237,8 +255,9 @@ fn h19_drift_never_heals_at_level_2() {
     }
 }
 
+/// Covers hazard H20 of the specification.
 #[test]
-fn h20_an_engine_that_is_ahead_fails_each_sync_at_level_2() {
+fn an_engine_that_is_ahead_fails_each_sync_at_level_2() {
     let mut world = World::new(level_2(|_| ()));
     world.bootstrap(A).unwrap();
     let checkpoint = world.store.checkpoint().unwrap();
@@ -254,8 +273,9 @@ fn h20_an_engine_that_is_ahead_fails_each_sync_at_level_2() {
     assert_eq!([world.sync(A), world.sync(A)], [future(), future()]);
 }
 
+/// Covers hazard H21 of the specification.
 #[test]
-fn h21_a_hole_in_the_log_stops_all_cursors_before_it() {
+fn a_hole_in_the_log_stops_all_cursors_before_it() {
     let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
     world.save(1, "1:[,~)->2").unwrap();
     // Simulates a writer that does not write deltas.
@@ -271,8 +291,9 @@ fn h21_a_hole_in_the_log_stops_all_cursors_before_it() {
     assert_eq!(world.engine(A).0, 2);
 }
 
+/// Covers hazard H22 of the specification.
 #[test]
-fn h22_ring_and_live_table_differ_after_a_registration() {
+fn ring_and_live_table_differ_after_a_registration() {
     let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
     world.sync(A).unwrap();
     world.engines[A].update_route("m".into(), None, 9);

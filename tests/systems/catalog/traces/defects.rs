@@ -73,8 +73,9 @@ fn steps(config: Config, parts: &[&str]) -> String {
     }
 }
 
+/// Covers defect D1 of the specification.
 #[test]
-fn d1_a_truncated_record_is_invalid() {
+fn a_truncated_record_is_invalid() {
     for config in [ONE, TWO] {
         config.variant_conforms(
             D1,
@@ -102,8 +103,9 @@ fn d1_a_truncated_record_is_invalid() {
     }
 }
 
+/// Covers defect D2 of the specification.
 #[test]
-fn d2_a_save_chooses_its_timestamp_with_the_write() {
+fn a_save_chooses_its_timestamp_with_the_write() {
     let applies = r#"
         a save_apply plan=p1 -> {"commit_ts":11,"routes":[<1:..*=2>],"version":2} ?? -> {"commit_ts":2,"routes":[<1:..*=2>],"version":2}
         b save_apply plan=p2 ! catalog_version_mismatch ?? -> {"commit_ts":11,"routes":[<1:..*=3>],"version":2}
@@ -112,8 +114,9 @@ fn d2_a_save_chooses_its_timestamp_with_the_write() {
     ONE.original_diverges(&steps(ONE, &[SAVED, TWO_SAVERS, applies]));
 }
 
+/// Covers defect D2 of the specification.
 #[test]
-fn d2_snapshot_reads_are_repeatable() {
+fn snapshot_reads_are_repeatable() {
     let applies = r#"
         b snapshot -> {"read_ts":10,"routes":[<1:..*=1>],"version":1}
         a save_apply plan=p1 -> {"commit_ts":11,"routes":[<1:..*=2>],"version":2}
@@ -122,8 +125,9 @@ fn d2_snapshot_reads_are_repeatable() {
     ONE.original_diverges(&steps(ONE, &[SAVED, TWO_SAVERS, applies]));
 }
 
+/// Covers defect D3 of the specification.
 #[test]
-fn d3_a_late_bootstrap_adopts() {
+fn a_late_bootstrap_adopts() {
     for config in [ONE, TWO] {
         let lines = r#"
             a start default_route=true threshold=0 -> null
@@ -138,8 +142,9 @@ fn d3_a_late_bootstrap_adopts() {
     }
 }
 
+/// Covers defect D4 of the specification.
 #[test]
-fn d4_overlapping_tables_are_not_saved() {
+fn overlapping_tables_are_not_saved() {
     for config in [ONE, TWO] {
         let lines = r#"
             a start default_route=true threshold=0 -> null
@@ -151,8 +156,9 @@ fn d4_overlapping_tables_are_not_saved() {
     }
 }
 
+/// Covers defect D4 of the specification.
 #[test]
-fn d4_permissive_save_accepts_tables_that_engines_reject() {
+fn permissive_save_accepts_tables_that_engines_reject() {
     let lines = r#"
         a start default_route=true threshold=0 -> null
         a save expected_version=0 routes=[<2:m..*=2>,<1:..n=1>] -> {"commit_ts":1,"routes":[<1:..n=1>,<2:m..*=2>],"version":1}
@@ -169,8 +175,9 @@ const OVERLAPPING_ENGINE: &str = r#"
     a update_route start='m' end=null group_id=2 -> null
 "#;
 
+/// Covers defect D4 of the specification.
 #[test]
-fn d4_overlapping_engine_does_not_seed_the_catalog() {
+fn overlapping_engine_does_not_seed_the_catalog() {
     for config in [ONE, TWO] {
         let lines = r#"
             a bootstrap ! catalog_route_overlap ?? ! engine_snapshot_route_overlap
@@ -195,8 +202,9 @@ const RETIRED: &str = r#"
     a save expected_version=1 routes=[<1:..*=1>] -> {"commit_ts":2,"routes":[<1:..*=1>],"version":2}
 "#;
 
+/// Covers defect D5 of the specification.
 #[test]
-fn d5_retired_ids_are_refused() {
+fn retired_ids_are_refused() {
     for config in [ONE, TWO] {
         let lines = r#"
             a save expected_version=2 routes=[<1:..m=1>,<2:m..*=7>] ! catalog_route_id_retired ?? -> {"commit_ts":3,"routes":[<1:..m=1>,<2:m..*=7>],"version":3}
@@ -212,8 +220,9 @@ fn d5_retired_ids_are_refused() {
     }
 }
 
+/// Covers defect D5 of the specification.
 #[test]
-fn d5_a_skipped_id_is_retired() {
+fn a_skipped_id_is_retired() {
     let lines = r#"
         a start default_route=true threshold=0 -> null
         a save expected_version=0 routes=[<5:..m=1>] -> {"commit_ts":1,"routes":[<5:..m=1>],"version":1}
@@ -223,8 +232,9 @@ fn d5_a_skipped_id_is_retired() {
     ONE.variant_conforms(D5, lines);
 }
 
+/// Covers defect D6 of the specification.
 #[test]
-fn d6_batch_is_atomic() {
+fn batch_is_atomic() {
     ONE.variant_conforms(
         D6,
         r#"
@@ -237,8 +247,9 @@ fn d6_batch_is_atomic() {
     );
 }
 
+/// Covers defect D7 of the specification.
 #[test]
-fn d7_the_end_of_a_scan_is_excluded() {
+fn the_end_of_a_scan_is_excluded() {
     ONE.variant_conforms(
         D7,
         r#"
@@ -250,8 +261,9 @@ fn d7_the_end_of_a_scan_is_excluded() {
     );
 }
 
+/// Covers defect D8 of the specification.
 #[test]
-fn d8_a_hotspot_split_keeps_the_state() {
+fn a_hotspot_split_keeps_the_state() {
     ONE.variant_conforms(
         D8,
         r#"
@@ -265,8 +277,9 @@ fn d8_a_hotspot_split_keeps_the_state() {
     );
 }
 
+/// Covers defect D9 of the specification.
 #[test]
-fn d9_split_succeeds_when_the_engine_is_ahead() {
+fn split_succeeds_when_the_engine_is_ahead() {
     for config in [ONE, TWO] {
         let hlc = if config.level == 2 { "#2" } else { "" };
         let lines = r#"
@@ -280,8 +293,9 @@ fn d9_split_succeeds_when_the_engine_is_ahead() {
     }
 }
 
+/// Covers defect D10 of the specification.
 #[test]
-fn d10_newest_route_wins_on_equal_starts() {
+fn newest_route_wins_on_equal_starts() {
     for config in [ONE, TWO] {
         let mut lines = String::from("a start default_route=false threshold=0 -> null\n");
         for group in 1..=14 {
@@ -294,8 +308,9 @@ fn d10_newest_route_wins_on_equal_starts() {
     }
 }
 
+/// Covers defect D11 of the specification.
 #[test]
-fn d11_a_save_deletes_1024_deltas_at_most() {
+fn a_save_deletes_1024_deltas_at_most() {
     let told = |last: u64| {
         let delta = r#"{"key":~d3001,"op":"put","value":"010000000000000bb80000000000000bb90000000000000000"}"#;
         let mut list = format!(r#"[{delta},{{"key":~f,"op":"put","value":~=1978}}"#);
@@ -319,8 +334,9 @@ fn d11_a_save_deletes_1024_deltas_at_most() {
     TWO.variant_conforms(D11, &steps(TWO, &[SAVED, &lines]));
 }
 
+/// Covers defect D11 of the specification.
 #[test]
-fn d11_save_succeeds_after_a_large_version_jump() {
+fn save_succeeds_after_a_large_version_jump() {
     let lines = r#"
         put_at key=~v value=~=18446744073709551614 commit_ts=2 expire_at=0 -> null
         a save expected_version=18446744073709551614 routes=[<1:..*=2>] -> {"commit_ts":3,"routes":[<1:..*=2>],"version":18446744073709551615}

@@ -30,8 +30,9 @@ fn at_level_2(lines: &str) {
     TWO.conforms(&started(TWO, 0, &format!("{SEEDED}{lines}")));
 }
 
+/// Covers hazard H1 of the specification.
 #[test]
-fn h1_update_route_appends_instead_of_replacing() {
+fn update_route_appends_instead_of_replacing() {
     both(
         r#"
         a apply_snapshot version=1 routes=[] -> null
@@ -47,8 +48,9 @@ fn h1_update_route_appends_instead_of_replacing() {
     );
 }
 
+/// Covers hazard H2 of the specification.
 #[test]
-fn h2_hotspot_splits_are_ephemeral() {
+fn hotspot_splits_are_ephemeral() {
     let lines = r#"
         a apply_snapshot version=1 routes=[<1:a..c=1>] -> null
         a record_access key='b' -> null
@@ -60,8 +62,9 @@ fn h2_hotspot_splits_are_ephemeral() {
     ONE.conforms(&started(ONE, 1, lines));
 }
 
+/// Covers hazard H3 of the specification.
 #[test]
-fn h3_hotspot_splits_cut_off_one_key() {
+fn hotspot_splits_cut_off_one_key() {
     let lines = r#"
         a apply_snapshot version=1 routes=[<1:a..z=1>] -> null
         a record_access key='b' -> null
@@ -72,8 +75,9 @@ fn h3_hotspot_splits_cut_off_one_key() {
     ONE.conforms(&started(ONE, 1, lines));
 }
 
+/// Covers hazard H4 of the specification.
 #[test]
-fn h4_accesses_during_a_split_are_not_counted() {
+fn accesses_during_a_split_are_not_counted() {
     let lines = r#"
         a apply_snapshot version=1 routes=[<1:a..c=1>] -> null
         a access_begin plan=p key='b' -> {"hot":false,"load":1}
@@ -103,8 +107,9 @@ fn a_refused_split_discards_the_load() {
     ONE.conforms(&started(ONE, 2, lines));
 }
 
+/// Covers hazard H5 of the specification.
 #[test]
-fn h5_bootstrap_from_an_empty_engine_clears_the_table() {
+fn bootstrap_from_an_empty_engine_clears_the_table() {
     for config in [ONE, TWO] {
         let lines = started(
             config,
@@ -120,8 +125,9 @@ fn h5_bootstrap_from_an_empty_engine_clears_the_table() {
     }
 }
 
+/// Covers hazard H6 of the specification.
 #[test]
-fn h6_routes_without_version_are_invisible() {
+fn routes_without_version_are_invisible() {
     both(
         r#"
         put_at key=~r1 value=%1:..*=4% commit_ts=3 expire_at=0 -> null
@@ -134,8 +140,9 @@ fn h6_routes_without_version_are_invisible() {
     );
 }
 
+/// Covers hazard H7 of the specification.
 #[test]
-fn h7_stale_bootstrap_writes_before_it_fails() {
+fn stale_bootstrap_writes_before_it_fails() {
     both(
         r#"
         store_checkpoint name=empty -> null
@@ -148,8 +155,9 @@ fn h7_stale_bootstrap_writes_before_it_fails() {
     );
 }
 
+/// Covers hazard H8 of the specification.
 #[test]
-fn h8_one_version_can_name_two_tables() {
+fn one_version_can_name_two_tables() {
     for config in [ONE, TWO] {
         let batch = if config.level == 2 { " batch=0" } else { "" };
         let lines = r#"
@@ -167,8 +175,9 @@ fn h8_one_version_can_name_two_tables() {
     }
 }
 
+/// Covers hazard H9 of the specification.
 #[test]
-fn h9_timestamps_restart() {
+fn timestamps_restart() {
     for config in [ONE, TWO] {
         let threshold = if config.level == 1 {
             " threshold=0"
@@ -189,8 +198,9 @@ fn h9_timestamps_restart() {
     }
 }
 
+/// Covers hazard H10 of the specification.
 #[test]
-fn h10_the_next_id_may_lag() {
+fn the_next_id_may_lag() {
     for config in [ONE, TWO] {
         let hlc = if config.level == 2 { "#3" } else { "" };
         let lines = r#"
@@ -206,8 +216,9 @@ fn h10_the_next_id_may_lag() {
     }
 }
 
+/// Covers hazard H11 of the specification.
 #[test]
-fn h11_one_bad_record_disables_the_catalog() {
+fn one_bad_record_disables_the_catalog() {
     for config in [ONE, TWO] {
         let batch = if config.level == 2 { " batch=0" } else { "" };
         for (key, value, code) in [
@@ -254,8 +265,9 @@ fn h11_one_bad_record_disables_the_catalog() {
     }
 }
 
+/// Covers hazard H12 of the specification.
 #[test]
-fn h12_compaction_past_the_newest_commit_fails_reads() {
+fn compaction_past_the_newest_commit_fails_reads() {
     both(
         r#"
         a bootstrap -> {"routes":[<1:..*=1>],"version":1}
@@ -274,8 +286,9 @@ fn h12_compaction_past_the_newest_commit_fails_reads() {
     );
 }
 
+/// Covers hazard H13 of the specification.
 #[test]
-fn h13_splits_ignore_the_state() {
+fn splits_ignore_the_state() {
     for config in [ONE, TWO] {
         let hlc = if config.level == 2 { "#2" } else { "" };
         let lines = r#"
@@ -287,8 +300,9 @@ fn h13_splits_ignore_the_state() {
     }
 }
 
+/// Covers hazard H14 of the specification.
 #[test]
-fn h14_identity_and_lineage_are_unchecked() {
+fn identity_and_lineage_are_unchecked() {
     both(
         r#"
         a bootstrap -> {"routes":[<1:..*=1>],"version":1}
@@ -298,8 +312,9 @@ fn h14_identity_and_lineage_are_unchecked() {
     );
 }
 
+/// Covers hazard H15 of the specification.
 #[test]
-fn h15_split_of_an_overlapping_table_commits_but_reports_failure() {
+fn split_of_an_overlapping_table_commits_but_reports_failure() {
     for config in [ONE.permissive(), TWO.permissive()] {
         let hlc = if config.level == 2 { "#2" } else { "" };
         let lines = r#"
@@ -312,8 +327,9 @@ fn h15_split_of_an_overlapping_table_commits_but_reports_failure() {
     }
 }
 
+/// Covers hazard H15 of the specification.
 #[test]
-fn h15_unreadable_split_commits_but_reports_failure() {
+fn unreadable_split_commits_but_reports_failure() {
     both(
         r#"
         put_at key=~r1 value=%1:..*=1% commit_ts=0 expire_at=0 -> null
@@ -326,8 +342,9 @@ fn h15_unreadable_split_commits_but_reports_failure() {
     );
 }
 
+/// Covers hazard H16 of the specification.
 #[test]
-fn h16_permanent_errors_are_retried() {
+fn permanent_errors_are_retried() {
     for config in [ONE, TWO] {
         let batch = if config.level == 2 { " batch=0" } else { "" };
         let lines = r#"
@@ -344,8 +361,9 @@ fn h16_permanent_errors_are_retried() {
 const LATER: &str =
     "\"02000000000000000100000000000000010000000000000000000000000000000000000000000000000007\"";
 
+/// Covers hazard H18 of the specification.
 #[test]
-fn h18_level_1_reader_rejects_level_2_records() {
+fn level_1_reader_rejects_level_2_records() {
     let lines = format!(
         "
         put_at key=~r1 value={LATER} commit_ts=1 expire_at=0 -> null
@@ -364,8 +382,9 @@ fn h18_level_1_reader_rejects_level_2_records() {
     TWO.conforms(&started(TWO, 0, &of_2));
 }
 
+/// Covers hazard H19 of the specification.
 #[test]
-fn h19_drift_never_heals() {
+fn drift_never_heals() {
     let lines = r#"
         a update_route start='m' end='z' group_id=9 -> null
         b save expected_version=1 routes=[<1:..*=2>] -> {"commit_ts":2,"routes":[<1:..*=2>],"version":2}
@@ -385,8 +404,9 @@ fn h19_drift_never_heals() {
     ONE.conforms(&started(ONE, 0, &format!("{SEEDED}{healed}")));
 }
 
+/// Covers hazard H20 of the specification.
 #[test]
-fn h20_engine_ahead_of_the_catalog_fails_sync_at_level_2() {
+fn engine_ahead_of_the_catalog_fails_sync_at_level_2() {
     let lines = r#"
         a apply_snapshot version=7 routes=[<1:..*=7>] -> null
         a sync_onceBATCH RESULT
@@ -401,8 +421,9 @@ fn h20_engine_ahead_of_the_catalog_fails_sync_at_level_2() {
     ONE.conforms(&started(ONE, 0, &format!("{SEEDED}{silent}")));
 }
 
+/// Covers hazard H21 of the specification.
 #[test]
-fn h21_gap_in_the_delta_log_fails_sync() {
+fn gap_in_the_delta_log_fails_sync() {
     at_level_2(
         r#"
         put_at key=~v value=~=2 commit_ts=2 expire_at=0 -> null
@@ -415,8 +436,9 @@ fn h21_gap_in_the_delta_log_fails_sync() {
     );
 }
 
+/// Covers hazard H22 of the specification.
 #[test]
-fn h22_the_ring_and_the_live_table_differ() {
+fn the_ring_and_the_live_table_differ() {
     at_level_2(
         r#"
         a update_route start='m' end=null group_id=9 -> null

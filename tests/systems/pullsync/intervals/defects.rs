@@ -32,8 +32,9 @@ fn with(alone: Intervals) -> [Intervals; 2] {
     [alone, UPSTREAM]
 }
 
+/// Covers defect D1 of the specification.
 #[test]
-fn d1_a_range_strictly_inside_another_is_kept() {
+fn a_range_strictly_inside_another_is_kept() {
     let added = [(1, 150), (51, 100)];
     for how in with(Intervals {
         inside: Inside::Kept,
@@ -58,8 +59,9 @@ fn d1_a_range_strictly_inside_another_is_kept() {
     assert_eq!(next(&merged, 0, CORRECT), (Some(151), None, false));
 }
 
+/// Covers defect D2 of the specification.
 #[test]
-fn d2_successor_of_the_maximum_wraps_to_zero() {
+fn successor_of_the_maximum_wraps_to_zero() {
     let over = [(10, 20), (30, 40), (5, MAX)];
     let behind = [(1, 10), (20, MAX)];
     for how in with(Intervals {
@@ -77,8 +79,9 @@ fn d2_successor_of_the_maximum_wraps_to_zero() {
     assert_eq!(next(&united, 0, CORRECT), (Some(11), Some(19), false));
 }
 
+/// Covers defect D3 of the specification.
 #[test]
-fn d3_an_inverted_range_is_stored() {
+fn an_inverted_range_is_stored() {
     for how in with(Intervals {
         inverted: Inverted::Stored,
         ..CORRECT
@@ -99,8 +102,9 @@ fn d3_an_inverted_range_is_stored() {
     assert_eq!(ranges(&refusing), [(1, 2)]);
 }
 
+/// Covers defect D4 of the specification.
 #[test]
-fn d4_full_set_reports_a_gap_from_zero() {
+fn full_set_reports_a_gap_from_zero() {
     let full = set(CORRECT, 1, &[(1, MAX)]);
     for how in with(Intervals {
         full: Full::FromZero,
@@ -114,8 +118,9 @@ fn d4_full_set_reports_a_gap_from_zero() {
     assert_eq!(next(&full, MAX, CORRECT), (Some(MAX), Some(MAX), true));
 }
 
+/// Covers defect D5 of the specification.
 #[test]
-fn d5_a_gap_that_ends_at_zero_is_unbounded() {
+fn a_gap_that_ends_at_zero_is_unbounded() {
     let behind = set(CORRECT, 0, &[(1, 5)]);
     for how in with(Intervals {
         zero_end: ZeroEnd::Unbounded,
@@ -128,16 +133,18 @@ fn d5_a_gap_that_ends_at_zero_is_unbounded() {
     assert_eq!(next(&behind, 3, CORRECT), (Some(0), Some(0), false));
 }
 
+/// Covers defect D6 of the specification.
 #[test]
-fn d6_a_set_can_be_merged_with_itself() {
+fn a_set_can_be_merged_with_itself() {
     let mut set = set(CORRECT, 1, &[(1, 5), (9, 9)]);
     let same = set.clone();
     set.merge(&same);
     assert_eq!(set, same);
 }
 
+/// Covers defect D7 of the specification.
 #[test]
-fn d7_failed_parse_partially_overwrites_the_set() {
+fn failed_parse_partially_overwrites_the_set() {
     let former = set(CORRECT, 1, &[(1, 5), (9, 9)]);
     for how in with(Intervals {
         parse: Parse::Piecewise,
