@@ -173,6 +173,13 @@ impl<M: Model> Checked<M> {
         self.is_complete() && verdicts.all(|v| matches!(v, Verdict::Holds | Verdict::Reached))
     }
 
+    /// Returns whether any property is violated.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_violation(&self) -> bool {
+        self.summary.has(Verdict::Violated)
+    }
+
     /// Asserts that the check [holds](Checked::holds).
     ///
     /// # Panics

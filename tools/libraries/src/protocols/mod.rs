@@ -64,6 +64,6 @@ fn mismatch(row: &Row, checked: &Checked<Model>) -> Option<&'static str> {
         let is_violated = checked.verdict(property) == Verdict::Violated;
         return (!is_violated).then_some("the checker does not report the violation");
     }
-    let is_inconclusive = !checked.is_complete() && !checked.to_string().contains(": violated");
+    let is_inconclusive = !checked.is_complete() && !checked.has_violation();
     (!checked.holds() && !is_inconclusive).then_some("a property is violated or never reached")
 }
