@@ -1,7 +1,7 @@
 //! Files, databases and sockets around the cores.
 //!
-//! Each adapter drives a core of `concord-systems` and performs its effects in order. Adapters make no protocol
-//! decisions: a step, a merge rule or a message that is decided here is a bug.
+//! Each adapter drives a core of `concord-systems` and performs its effects in order. It also decides what needs
+//! a clock or a connection, such as when timers fire and when a peer counts as gone. Models do not check those decisions.
 
 pub mod catalog;
 pub mod causal;

@@ -174,7 +174,7 @@ pub(crate) struct KnownAnswers {
 impl KnownAnswers {
     const MAX_BYTES: usize = 1 << 20;
 
-    /// Returns the result of [`parse_answer`].
+    /// Parses a line into an answer. A line that was seen before is looked up, which spares a call of [`parse_answer`].
     pub(crate) fn parse(
         &mut self,
         line: Vec<u8>,

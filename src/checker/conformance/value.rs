@@ -70,14 +70,15 @@ pub(super) fn pairs(value: &Value) -> Option<impl Iterator<Item = (&Value, &Valu
 pub(super) fn insert(fields: &mut Map<String, Value>, key: String, value: Value) {
     match fields.entry(key) {
         Entry::Vacant(entry) => _ = entry.insert(value),
-        Entry::Occupied(entry) => match entry.into_mut() {
-            known if matches!(tag(known), Some((REPEATED, Value::Array(_)))) => {
-                if let Value::Array(values) = &mut known[REPEATED] {
-                    values.push(value);
-                }
+        Entry::Occupied(entry) => {
+            let known = entry.into_mut();
+            // Only an object with a single field is a tagged value.
+            let object = known.as_object_mut().filter(|object| object.len() == 1);
+            match object.and_then(|object| object.get_mut(REPEATED)) {
+                Some(Value::Array(values)) => values.push(value),
+                _ => *known = tagged(REPEATED, vec![known.take(), value]),
             }
-            known => *known = tagged(REPEATED, vec![known.take(), value]),
-        },
+        }
     }
 }
 

@@ -52,7 +52,7 @@ pub struct Assurance {
     /// The reason why the pair invariant has not decided the check, if it was tried and no property is violated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unproved: Option<String>,
-    /// The attempt of `concord::prove` that the search has accompanied.
+    /// The result of the proof by `concord::prove`, if this search was part of one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub induction: Option<Induction>,
 }

@@ -89,7 +89,7 @@ struct PartialResults {
     /// The name of the variant that is being checked.
     variant: &'static str,
     states: usize,
-    /// The assurance of that variant's search, once it has finished.
+    /// The assurance of the search of `variant`, once it has finished.
     assurance: Option<Assurance>,
     /// The audit that this search needs before its verdicts are shown.
     diagnosis: Diagnosis,

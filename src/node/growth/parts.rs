@@ -34,11 +34,13 @@ pub(super) struct Part {
     pub(super) field: String,
 }
 
-/// The measures of a value. Between them, the first two grow with any counter, list or map in it.
+/// The measures of a value. If a counter, list or map in it grows, so does `sum` or `text_len`.
 #[derive(Clone, Copy)]
 pub(super) struct Measures {
-    /// The sum of its numbers, and the length of its text.
-    pub(super) sizes: [u64; 2],
+    /// The sum of the numbers in the value.
+    pub(super) sum: u64,
+    /// The length of the value's text.
+    pub(super) text_len: u64,
     pub(super) hash: u64,
 }
 
@@ -46,7 +48,8 @@ impl Measures {
     pub(super) fn of_count(count: usize) -> Self {
         let count = count as u64;
         Measures {
-            sizes: [count, 0],
+            sum: count,
+            text_len: 0,
             hash: count,
         }
     }
@@ -55,7 +58,8 @@ impl Measures {
         let words = text.split(|char: char| !char.is_ascii_digit());
         let numbers = words.filter_map(|word| word.parse().ok());
         Measures {
-            sizes: [numbers.fold(0, u64::saturating_add), text.len() as u64],
+            sum: numbers.fold(0, u64::saturating_add),
+            text_len: text.len() as u64,
             hash: stable_hash(&text),
         }
     }
@@ -113,7 +117,9 @@ pub(super) fn of_node(state: &NodeState) -> Vec<(Part, Measures)> {
         .into_iter()
         .zip([&state.state, &state.durable, &state.view])
     {
-        (value.iter()).for_each(|value| split(place, String::new(), value, &mut parts));
+        if let Some(value) = value {
+            split(place, String::new(), value, &mut parts);
+        }
     }
     for timer in &state.timers {
         let part = Part {
@@ -146,7 +152,8 @@ pub(super) fn split(place: Place, path: String, value: &Value, parts: &mut Vec<(
         .filter(|fields| fields.len() <= MAX_FIELDS && fields.keys().all(is_name));
     let Some(fields) = fields else {
         let part = Part { place, field: path };
-        return parts.push((part, Measures::of_text(&value.to_string())));
+        parts.push((part, Measures::of_text(&value.to_string())));
+        return;
     };
     for (name, field) in fields {
         let dot = if path.is_empty() { "" } else { "." };

@@ -68,7 +68,8 @@ pub(super) struct Track {
     causes: BTreeMap<String, usize>,
 }
 
-/// A part, its node if it has one, and an index into [`Measures::sizes`] or [`VARIETY`].
+/// A part, its node if it has one, and its measure: 0 for [`Measures::sum`], 1 for [`Measures::text_len`], or
+/// [`VARIETY`].
 pub(super) type TrackId = (Part, Option<u8>, usize);
 pub(super) const VARIETY: usize = 2;
 
@@ -116,7 +117,11 @@ impl Probe {
             while probe.steps < end && probe.is_open() {
                 probe.walk(0, length);
             }
-            while probe.is_open() && probe.pursue() {}
+            while probe.is_open()
+                && let Some(id) = probe.most_promising()
+            {
+                probe.pursue(&id);
+            }
         }
         probe
     }
@@ -125,12 +130,9 @@ impl Probe {
         !self.is_cut_short && self.growing().is_none()
     }
 
-    /// Takes a walk for the most promising track. Returns whether there was one.
-    fn pursue(&mut self) -> bool {
-        let Some((id, track)) = self.most_promising() else {
-            return false;
-        };
-        let id = id.clone();
+    /// Takes a walk from near a track's last progress.
+    fn pursue(&mut self, id: &TrackId) {
+        let track = &self.tracks[id];
         let anchor = track.anchor;
         // A counter may rise only once in many steps.
         let length = WALK_LENGTH.max(4 * self.path(anchor).count() / track.count);
@@ -142,12 +144,11 @@ impl Probe {
         self.walk(start, length.min(LONG_WALK_LENGTH));
         if let Some(track) = self
             .tracks
-            .get_mut(&id)
+            .get_mut(id)
             .filter(|track| track.anchor == anchor)
         {
             track.idle_steps += self.steps - before;
         }
-        true
     }
 
     /// Returns the track with the most records, if it keeps growing.
@@ -204,18 +205,19 @@ impl Probe {
     }
 
     /// Returns the open track that has failed least often, preferring records to values and many to few.
-    fn most_promising(&self) -> Option<(&TrackId, &Track)> {
+    fn most_promising(&self) -> Option<TrackId> {
         let open = self.tracks.iter().filter(|(_, track)| {
             (PROMISING..ENOUGH).contains(&track.count)
                 && track.idle_steps < (track.count * STEPS_PER_RECORD).min(MAX_IDLE_STEPS)
         });
-        open.min_by_key(|((.., measure), track)| {
+        let (id, _) = open.min_by_key(|((.., measure), track)| {
             (
                 track.idle_steps / WALK_LENGTH,
                 *measure == VARIETY,
                 Reverse(track.count),
             )
-        })
+        })?;
+        Some(id.clone())
     }
 
     /// Returns the indices of a visit and of those before it.
@@ -284,7 +286,8 @@ impl Probe {
             Measures::of_count(packets.len()),
         )];
         let clocks = Measures {
-            sizes: [0, 0],
+            sum: 0,
+            text_len: 0,
             hash: stable_hash(&state.ghost().clocks),
         };
         shared.push((Part::whole(Place::Clocks), clocks));
@@ -314,7 +317,8 @@ impl Probe {
         }
         let index = self.visits.len();
         for (node, parts) in measured {
-            for (part, Measures { sizes, hash }) in parts {
+            for (part, measures) in parts {
+                let sizes = [measures.sum, measures.text_len];
                 for measure in 0..=VARIETY {
                     let track = self
                         .tracks
@@ -326,7 +330,7 @@ impl Probe {
                             track.record = track.record.max(*size);
                             is_record
                         }
-                        None => track.values.insert(hash),
+                        None => track.values.insert(measures.hash),
                     };
                     if is_progress {
                         track.advance(index, visit.cause.as_ref());

@@ -7,7 +7,8 @@ use std::cell::Cell;
 pub enum Defect {
     /// The messages of a start are not in flight.
     NoStartMessages,
-    /// A move is not repeated after its frame has grown.
+    /// A move is not repeated after its frame has grown: the facts that are paired with its local state and its
+    /// message.
     SingleRound,
     /// A delivery removes its message.
     ConsumedMessage,

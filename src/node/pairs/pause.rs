@@ -21,7 +21,7 @@ impl Pause {
         }
     }
 
-    /// Waits for the next slice if this one has ended. Fails if the attempt is abandoned.
+    /// Blocks until the prover is granted more time, if it has used up its slice. Fails if the attempt is abandoned.
     pub(super) fn point(&self) -> Result<(), Unproved> {
         while Instant::now() >= self.deadline.get() {
             let deadline = self.deadlines.recv();

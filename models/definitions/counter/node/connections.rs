@@ -167,7 +167,8 @@ impl Connections {
                 if let Some(receiver) = peer.receiver.take() {
                     host.replica.stop_sending(receiver);
                 }
-                peer.outgoing.1 = peer.outgoing.1.wrapping_add(1);
+                let (_, broken_connections) = &mut peer.outgoing;
+                *broken_connections = broken_connections.wrapping_add(1);
             }
         }
         peer.unanswered = None;

@@ -165,7 +165,8 @@ impl<'a> Views<'a> {
         self.answered.push(answer);
     }
 
-    /// Returns the resolved reads that gave an answer and can see an update, each with the position of its resolution.
+    /// Returns the resolved reads that gave this [`Answer`] about an element and can see `update`, each with the
+    /// position of its resolution.
     pub(super) fn answers(&self, answer: Answer, update: Id) -> impl Iterator<Item = (Id, u64)> {
         let start = self.execution.nodes[update].start();
         let reads = self.answers.get(&answer).into_iter().flatten().rev();

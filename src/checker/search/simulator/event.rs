@@ -73,11 +73,40 @@ impl EventKind {
     /// The number of event kinds.
     pub const COUNT: usize = EventKind::Settle as usize + 1;
 
-    /// Returns the name in reports.
+    /// Returns the name in reports, which is also the one in counterexample files.
     #[must_use]
     pub fn name(self) -> String {
-        let name = serde_json::to_value(self).unwrap_or_default();
-        name.as_str().unwrap_or_default().to_owned()
+        let name = match self {
+            EventKind::Apply => "apply",
+            EventKind::Receive => "receive",
+            EventKind::Merge => "merge",
+            EventKind::Batch => "batch",
+            EventKind::SendState => "send_state",
+            EventKind::SendDelta => "send_delta",
+            EventKind::Request => "request",
+            EventKind::Reply => "reply",
+            EventKind::Session => "session",
+            EventKind::Reload => "reload",
+            EventKind::Begin => "begin",
+            EventKind::Commit => "commit",
+            EventKind::Collect => "collect",
+            EventKind::Read => "read",
+            EventKind::Call => "call",
+            EventKind::Deliver => "deliver",
+            EventKind::Duplicate => "duplicate",
+            EventKind::Lose => "lose",
+            EventKind::Drop => "drop",
+            EventKind::Timer => "timer",
+            EventKind::Timeout => "timeout",
+            EventKind::Crash => "crash",
+            EventKind::LoseData => "lose_data",
+            EventKind::Start => "start",
+            EventKind::Partition => "partition",
+            EventKind::Heal => "heal",
+            EventKind::Clock => "clock",
+            EventKind::Settle => "settle",
+        };
+        name.to_owned()
     }
 }
 

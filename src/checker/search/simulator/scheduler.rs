@@ -319,9 +319,12 @@ pub(super) fn mix(value: u64) -> u64 {
 /// Returns an index with a probability that is proportional to its weight.
 fn draw(random: &mut Random, weights: &[f64]) -> Option<usize> {
     let mut rest = random.random::<f64>() * weights.iter().sum::<f64>();
-    let index = weights.iter().position(|weight| {
+    for (index, weight) in weights.iter().enumerate() {
         rest -= weight;
-        rest < 0.0
-    });
-    index.or(weights.len().checked_sub(1))
+        if rest < 0.0 {
+            return Some(index);
+        }
+    }
+    // Rounding can leave a rest, and so can weights that are all zero.
+    weights.len().checked_sub(1)
 }
