@@ -1,134 +1,170 @@
 //! A model checker and test harness for replicated systems.
 //!
-//! concord runs your real code under every order of messages and faults within given bounds. It either proves a property for
-//! those bounds, or returns a shortest counterexample.
+//! concord runs your real code under every order of messages and faults within the bounds that you set. It reports that
+//! each property holds within those bounds, or returns a counterexample that you can replay. It also proves data types
+//! with an SMT solver, and checks the histories and logs of running systems.
 //!
 //! # Example
 //!
-//! Two threads increment a counter by a separate read and write. The check finds the lost update:
+//! In this register, the write that arrives last wins. concord finds two concurrent writes after which the replicas
+//! disagree, and prints the steps that lead there.
 //!
 //! ```
-//! use concord::stateright::Model;
-//! use concord::{Check, Verdict};
+//! use concord::crdt::{Convergence, Replicated};
 //!
-//! struct Race;
+//! struct Register(u8);
 //!
-//! #[derive(Clone, Debug, Default, Hash, PartialEq)]
-//! struct State {
-//!     counter: u8,
-//!     read: [Option<u8>; 2],
-//!     is_done: [bool; 2],
-//! }
+//! impl Replicated for Register {
+//!     type Op = u8;
+//!     type Message = u8;
+//!     type Value = u8;
 //!
-//! impl Model for Race {
-//!     type State = State;
-//!     /// The thread that takes a step.
-//!     type Action = usize;
-//!
-//!     fn init_states(&self) -> Vec<State> {
-//!         vec![State::default()]
+//!     fn ops(&self, _fresh: char) -> Vec<u8> {
+//!         vec![1, 2]
 //!     }
-//!
-//!     fn actions(&self, state: &State, threads: &mut Vec<usize>) {
-//!         threads.extend((0..2).filter(|thread| !state.is_done[*thread]));
+//!     fn apply(&mut self, value: &u8) -> Option<u8> {
+//!         self.0 = *value;
+//!         Some(*value)
 //!     }
-//!
-//!     fn next_state(&self, state: &State, thread: usize) -> Option<State> {
-//!         let mut next = state.clone();
-//!         match state.read[thread] {
-//!             None => next.read[thread] = Some(state.counter),
-//!             Some(value) => (next.counter, next.is_done[thread]) = (value + 1, true),
-//!         }
-//!         Some(next)
+//!     fn receive(&mut self, value: &u8) {
+//!         self.0 = *value;
+//!     }
+//!     fn value(&self) -> u8 {
+//!         self.0
 //!     }
 //! }
 //!
-//! let checked = Check::new(Race)
-//!     .always("no_lost_update", |_, state| state.is_done != [true; 2] || state.counter == 2)
-//!     .explains(|_, state| format!("expected 2, but the counter is {}", state.counter))
-//!     .run();
-//! assert_eq!(checked.verdict("no_lost_update"), Verdict::Violated);
-//! assert_eq!(checked.steps("no_lost_update"), Some(4));
-//! println!("{checked}");
+//! let report = Convergence::new(|_| Register(0)).replicas(2).operations(2).run();
+//! println!("{report}");
+//! assert!(!report.holds());
 //! ```
 //!
 //! # Where to start
 //!
-//! | to check | use |
-//! |---|---|
-//! | a CRDT, on every small history | [`crdt::Replicated`] and [`crdt::Convergence`] |
-//! | a CRDT, for any number of replicas, operations and values | the module `prove` |
-//! | nodes that exchange messages, under crashes and losses | `node::Node` |
-//! | safety and liveness of any state machine | [`Check`], on a [`stateright::Model`] |
-//! | algebraic laws of a merge function | [`models::laws`] |
-//! | the log of a real system against a model | `Check::observed_by`, and the module `conformance` |
-//! | recorded client operations for linearizability | the module `history` |
+//! | You have | Start with | Page of the manual |
+//! |---|---|---|
+//! | a replicated data type (CRDT) | [`crdt::Convergence`] | `code/data-type.md` |
+//! | nodes that exchange messages | [`node::Nodes`] and [`node::Scenario`] | `code/node.md` |
+//! | a data type to prove | [`prove::Proof`] | `code/prove.md` |
+//! | any other state machine | [`Check`] | `code/model.md` |
+//! | recorded operations of clients | [`history::History`] | `running/histories.md` |
+//! | a log and a model of the system | [`Check::observed_by`] and [`conformance`] | `running/logs.md` |
 //!
-//! `command` gives your models a command line with reports, random walks and a page in the browser. The modules `systems`
-//! and `adapters` hold six replicated systems that concord checks, and `models` holds their models. The manual is in the
-//! folder `docs/use`.
+//! The manual is in the folder `docs/use` of the repository, and begins at `docs/use/README.md`. To test only a merge
+//! function, use [`laws`]. To give your models a command line, pass them to [`command()`].
+//!
+//! # What a pass means
+//!
+//! - A property **holds** if a search has found no violation in any execution within the bounds.
+//! - A property of nodes is **verified** if a [pair invariant](node::Method) shows it for one fixed cluster. Such an
+//!   invariant lists the states that each pair of nodes can be in together.
+//! - A property of a data type is **proved** if a solver has shown it by induction, for any number of replicas and
+//!   operations.
+//!
+//! [Random walks](Check::simulate) go beyond the bounds of a search. They can find a violation, but cannot rule one out.
 //!
 //! # Features
 //!
-//! All but `proptest` are enabled by default. Without any, the crate provides [`Check`], [`crdt`] and the checker.
+//! All features except `proptest` are enabled by default. With `default-features = false`, the crate builds much faster,
+//! and still has [`Check`], [`crdt`] and [`laws`].
 //!
-//! | feature | adds |
-//! |---|---|
-//! | `cli` | `command` and the binary; with `systems`, also `cli::main` and `cli::run` |
-//! | `node` | `node`, which checks nodes that exchange messages; implied by `cli` |
-//! | `prove` | `prove`; with `cli`, also `prove::command` |
-//! | `proofs` | the proofs of the built-in systems, and the subcommand `prove`; implies `prove` and `systems` |
-//! | `systems` | the six built-in systems, their models, and `goals` |
-//! | `nodes` | `adapters`, and the subcommands that run nodes; implies `systems` |
-//! | `distributed` | `Process`, `--hosts` and `--workers` |
-//! | `logs`, `graphs` | log validation and `history`; state graphs and drawings |
-//! | `proptest` | CRDT schedules as a proptest strategy |
-//! | `registry` | `model`, `logs` and `graphs`; implied by `cli` and `systems` |
+//! | Feature | Adds | Implies |
+//! |---|---|---|
+//! | `node` | [`node`] | `logs` |
+//! | `prove` | [`prove`] | |
+//! | `logs` | [`history`] and [`conformance`] | |
+//! | `graphs` | [`Check::graph`] and drawings of state spaces | |
+//! | `proptest` | `crdt::schedules`, a proptest strategy | |
+//! | `registry` | [`model()`], which names a model for the command line | `logs`, `graphs` |
+//! | `cli` | [`command()`], [`cli`] and the binary `concord` | `node`, `registry` |
+//! | `distributed` | [`Check::run_distributed`], `--hosts` and `--workers` | |
+//! | `systems` | [`systems`] and [`models`] | `registry` |
+//! | `nodes` | [`adapters`], and the subcommands that run the built-in systems | `systems` |
+//! | `proofs` | [`prove::proofs`] and the subcommand `prove` | `prove`, `systems` |
 
+#![cfg_attr(
+    not(feature = "default"),
+    allow(
+        rustdoc::broken_intra_doc_links,
+        reason = "the documentation links to the items of every feature"
+    )
+)]
+
+pub mod advanced;
 #[cfg(all(feature = "cli", feature = "systems"))]
 mod commands;
 #[cfg(feature = "systems")]
 mod criterion_home;
 #[cfg(feature = "systems")]
+#[doc(hidden)]
 pub mod goals;
 
-#[cfg(feature = "cli")]
-pub use cli::command;
 #[cfg(feature = "nodes")]
+#[doc(inline)]
 pub use concord_adapters as adapters;
-#[cfg(not(feature = "systems"))]
-pub use concord_checker as models;
-#[cfg(feature = "distributed")]
-pub use concord_checker::checker::Process;
-#[cfg(feature = "logs")]
-pub use concord_checker::conformance::{self, Log, LogLine, Mapping};
-#[cfg(feature = "logs")]
-pub use concord_checker::history;
+#[cfg(feature = "registry")]
+pub use concord_checker::model;
 #[cfg(feature = "graphs")]
 pub use concord_checker::petgraph;
-pub use concord_checker::{Check, Checked, Disk, Verdict, crdt, processes, stateright};
-#[cfg(feature = "registry")]
-pub use concord_checker::{model, model_with};
-#[cfg(feature = "systems")]
-pub use concord_models as models;
+pub use concord_checker::{Check, Checked, Verdict, checker::Walks, crdt, laws, stateright};
+#[cfg(feature = "logs")]
+#[doc(inline)]
+pub use concord_checker::{conformance, history};
+#[cfg(feature = "cli")]
+pub use concord_cli::command;
 #[cfg(feature = "node")]
+#[doc(inline)]
 pub use concord_node as node;
 #[cfg(feature = "systems")]
+#[doc(inline)]
 pub use concord_systems as systems;
 
-/// The `concord` command, over the built-in systems or your own models.
+// Earlier releases documented these paths. They are hidden and not deprecated, because a warning would break programs
+// that deny warnings.
+#[cfg(not(feature = "systems"))]
+#[doc(hidden)]
+pub use concord_checker as models;
+#[cfg(feature = "distributed")]
+#[doc(hidden)]
+pub use concord_checker::checker::Process;
+#[cfg(feature = "logs")]
+#[doc(hidden)]
+pub use concord_checker::conformance::{Log, LogLine, Mapping};
+#[cfg(feature = "registry")]
+#[doc(hidden)]
+pub use concord_checker::model_with;
+#[doc(hidden)]
+pub use concord_checker::{Disk, processes};
+
+/// Runs the command line with your own arguments and output streams, and defines its exit codes.
+///
+/// Most programs need only [`command()`](crate::command()).
 #[cfg(feature = "cli")]
 pub mod cli {
-    pub use concord_cli::{Console, command, command_with, exit};
+    #[doc(hidden)]
+    pub use concord_cli::command;
+    pub use concord_cli::{Console, command_with, exit};
 
     #[cfg(feature = "systems")]
     pub use crate::commands::{main, run};
 }
 
+/// The models that check the six built-in [`systems`].
+// Rustdoc ignores `doc(hidden)` on the re-exports of an inlined crate, so this module selects the items to show.
+#[cfg(feature = "systems")]
+pub mod models {
+    #[doc(hidden)]
+    pub use concord_models::*;
+    #[doc(inline)]
+    pub use concord_models::{
+        SYSTEMS, broadcast, catalog, causal, counter, pullsync, scale, stats,
+    };
+}
+
 /// Proves replicated data types for any number of replicas, operations and values, with an SMT solver.
 ///
-/// Write the type in a [`provable`](prove::provable) module, and run its [`Proof`](prove::Proof). The manual is
-/// `docs/use/proving.md`.
+/// Write the type in a [`provable`](prove::provable) module, and run its [`Proof`](prove::Proof), whose page has an
+/// example. The manual is `docs/use/code/prove.md`.
 #[cfg(feature = "prove")]
 pub mod prove {
     #[cfg(feature = "cli")]
@@ -136,6 +172,22 @@ pub mod prove {
     #[cfg(feature = "proofs")]
     pub use concord_proofs::proofs;
     pub use concord_prove::*;
+
+    /// Runs the example of `Proof`. Its own crate has no doctests, and cannot name `concord`.
+    #[cfg(doctest)]
+    #[doc = include_str!("prove/example.md")]
+    struct Example;
+}
+
+/// The counterexamples, statistics and errors that checks return.
+///
+/// You get these from the methods of [`Checked`], [`crdt::Report`] and [`prove::Report`].
+// The name `report` would be ambiguous in a program that imports both `concord::*` and `stateright::*`.
+pub mod reports {
+    pub use concord_checker::check::Path;
+    pub use concord_checker::checker::{
+        Assurance, Counterexample, Rerun, RerunVerdict, Sampling, Saved, SearchError, Step,
+    };
 }
 
 /// The programs of the manual.

@@ -1,15 +1,15 @@
-//! Model-checks nodes that exchange messages, on a real network with crashes and clocks.
+//! Checks nodes that exchange messages, under crashes, network faults and timers.
 //!
 //! Implement [`Node`], describe the workload and the faults in a [`Scenario`], and run [`Nodes`]. `concord check --node`
-//! has the same engine, options and properties. The manual is `docs/use/nodes.md`.
+//! has the same engine, options and properties. The manual is `docs/use/code/node.md`.
 //!
 //! # Example
 //!
 //! Each node keeps the highest number that it knows, and announces it only once. A lost message keeps them apart:
 //!
 //! ```
-//! # use concord_checker::Verdict;
-//! # mod concord { pub use concord_node as node; }
+//! # mod concord { pub use {concord_checker::Verdict, concord_node as node}; }
+//! use concord::Verdict;
 //! use concord::node::{Context, Node, Nodes, Scenario};
 //!
 //! #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -26,11 +26,59 @@ pub type Model = Cluster<Adapter>;
 type Views<N> = [Option<<N as Node>::View>];
 type Test<N> = Box<dyn Fn(&[Operation<N>], &Views<N>) -> bool + Send + Sync>;
 
-/// A cluster of [`Node`]s with its [`Scenario`] and properties.
+/// Checks a cluster of [`Node`]s under the workload and the faults of a [`Scenario`].
+///
+/// Create the cluster with [`cloned`](Nodes::cloned), or with [`replayed`](Nodes::replayed) if the node cannot be cloned.
+/// Then add your own properties, and call [`run`](Nodes::run). To set limits, call [`check`](Nodes::check) instead. The
+/// manual is `docs/use/code/node.md`.
 ///
 /// Every check has the properties `no_exception`, `assertions` and `calls_return`, and those that the scenario selects,
-/// such as `converges`. A predicate gets the view of each node, which is `None` while the node is down. If it panics, it
-/// does not hold, and the report has the panic's message.
+/// such as `converges`. Your predicates get the view of each node, which is `None` while the node is down. A predicate
+/// that panics counts as false, and the report shows the panic's message.
+///
+/// # Example
+///
+/// Each of two nodes starts with one coin, and pays its balance to the other. A duplicated message creates a third coin.
+///
+/// ```
+/// # mod concord { pub use {concord_checker::Verdict, concord_node as node}; }
+/// use concord::Verdict;
+/// use concord::node::{Context, Node, Nodes, Scenario};
+///
+/// #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+/// struct Account(u8);
+///
+/// impl Node for Account {
+///     type Call = usize; // The node to pay.
+///     type Reply = ();
+///     type Message = u8;
+///     type Timer = ();
+///     type View = u8;
+///
+///     fn start(_: &mut Context<Self>) -> Self {
+///         Account(1)
+///     }
+///     fn call(&mut self, id: u32, payee: usize, context: &mut Context<Self>) {
+///         context.send(payee, std::mem::take(&mut self.0));
+///         context.reply(id, ());
+///     }
+///     fn receive(&mut self, _from: usize, coins: u8, _: &mut Context<Self>) {
+///         self.0 += coins;
+///     }
+///     fn view(&self) -> u8 {
+///         self.0
+///     }
+/// }
+///
+/// let check = |scenario| {
+///     Nodes::<Account>::cloned(scenario)
+///         .invariant("no_new_coins", |views| views.iter().flatten().sum::<u8>() <= 2)
+///         .run()
+/// };
+/// let scenario = Scenario::without_faults().clients([[1], [0]]).converges(false);
+/// check(scenario.clone()).assert_holds();
+/// assert_eq!(check(scenario.duplicates(1)).verdict("no_new_coins"), Verdict::Violated);
+/// ```
 #[must_use]
 pub struct Nodes<N: Node> {
     scenario: Scenario,

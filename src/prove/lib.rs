@@ -2,7 +2,7 @@
 //!
 //! [`provable`] compiles a module twice. One form is the ordinary code that you ship. In the other, integers and maps
 //! are terms of an SMT solver. A [`Proof`] derives the steps of an induction from that form, and has z3 or cvc5 decide
-//! them. `docs/use/proving.md` is the manual.
+//! them. `docs/use/code/prove.md` is the manual.
 
 mod collections;
 mod comparison;

@@ -9,7 +9,15 @@ use crate::prover;
 use crate::report::Report;
 use crate::text::{Provable, Text};
 
-/// A proof about a [`Provable`] type, with its settings.
+/// Proves a [`Provable`] type for any number of replicas, operations and values.
+///
+/// Write the type in a [`provable`](crate::provable) module, and implement one of the traits of the
+/// [`prelude`](crate::prelude). [`run`](Proof::run) first searches small executions for a counterexample, and then asks an
+/// SMT solver for a proof by induction. It needs z3 or cvc5 in `PATH`. The manual is `docs/use/code/prove.md`.
+///
+/// # Example
+///
+#[doc = include_str!("example.md")]
 #[derive(Clone)]
 pub struct Proof {
     pub(crate) name: &'static str,

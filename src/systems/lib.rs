@@ -1,4 +1,4 @@
-//! The deterministic cores of the built-in systems.
+//! The six built-in replicated systems, each a deterministic state machine.
 //!
 //! Each system is a plain value with a `step` function. This crate uses no clock, thread, file, socket, global or
 //! source of randomness, and does not depend on stateright, an asynchronous runtime or a command-line parser.

@@ -61,11 +61,12 @@ impl<A: SearchableActor, C: 'static, H: SearchableHistory> Check<ActorModel<A, C
     /// [`Check::history_property`], [`Check::actors_property`] and [`Check::actors_and_history_property`] are memoized.
     ///
     /// ```
+    /// # use concord_checker as concord;
     /// use std::borrow::Cow;
     ///
-    /// use concord_checker::Check;
-    /// use concord_checker::stateright::Expectation;
-    /// use concord_checker::stateright::actor::{Actor, ActorModel, Id, Out};
+    /// use concord::Check;
+    /// use concord::stateright::Expectation;
+    /// use concord::stateright::actor::{Actor, ActorModel, Id, Out};
     ///
     /// /// Sends its number to the next actor, and forwards any greater one.
     /// struct Candidate(u8);

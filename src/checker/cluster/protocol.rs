@@ -27,9 +27,10 @@ use super::state::{Host, State};
 /// required method, for nodes that keep the highest number that they receive:
 ///
 /// ```
-/// use concord_checker::Check;
-/// use concord_checker::checker::{Claim, Fairness};
-/// use concord_checker::cluster::{
+/// # mod concord { pub use concord_checker::*; pub mod advanced { pub use concord_checker::{checker::*, cluster}; } }
+/// use concord::Check;
+/// use concord::advanced::{Claim, Fairness};
+/// use concord::advanced::cluster::{
 ///     ClientProgram, Cluster, ClusterBounds, Effect, Event, Faults, Protocol, Seen, State,
 /// };
 ///

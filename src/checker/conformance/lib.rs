@@ -1,7 +1,9 @@
-//! Conformance testing of a real system against a model: validates that a [`Log`] is a behavior of the model, measures
-//! the coverage of logs, and generates test [`Cases`].
+//! Checks the logs of a real system against a model, and generates test cases from the model.
 //!
-//! Actions and states are compared as JSON, so this module is compiled once rather than per model.
+//! A [`Specification`] validates that a [`Log`] is a behavior of the model, measures the [`Coverage`] of logs, and
+//! generates test [`Cases`]. The manual is `docs/use/running/logs.md`.
+
+// Actions and states are compared as JSON, so this module is compiled once rather than per model.
 
 mod bounds;
 mod cases;

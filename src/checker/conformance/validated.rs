@@ -308,6 +308,7 @@ impl Display for Validated {
 }
 
 /// Returns the message that says which limit ended a check.
+#[doc(hidden)]
 pub fn reached(limit: Stop) -> &'static str {
     match limit {
         Stop::States => "the maximum number of states was reached",

@@ -22,10 +22,49 @@ use super::spec::Specification;
 use super::{Replicated, Violation};
 use crate::engine::check::Check;
 
-/// A check that a [`Replicated`] type converges, does not panic, and satisfies its specifications.
+/// Checks that a [`Replicated`] type converges, does not panic, and satisfies its specifications.
 ///
-/// Every count is a maximum over all replicas of one execution. A state, a delta, a reply or a session must transfer
-/// every operation that its sender has applied or received, including operations that wait for a missing one.
+/// Pass the type's constructor to [`new`](Convergence::new), set the bounds and the ways in which replicas synchronize,
+/// and call [`run`](Convergence::run). The manual is `docs/use/code/data-type.md`.
+///
+/// Each count that you set is a maximum for one execution, summed over all replicas. A state, a delta, a reply or a
+/// session must transfer every operation that its sender has applied or received, including operations that wait for a
+/// missing one.
+///
+/// # Example
+///
+/// This counter converges if each increment arrives exactly once, but it counts a duplicate twice.
+///
+/// ```
+/// # use concord_checker as concord;
+/// use concord::crdt::{Convergence, Replicated};
+///
+/// struct Counter(u32);
+///
+/// impl Replicated for Counter {
+///     type Op = u32;
+///     type Message = u32;
+///     type Value = u32;
+///
+///     fn ops(&self, _fresh: char) -> Vec<u32> {
+///         vec![1, 2]
+///     }
+///     fn apply(&mut self, amount: &u32) -> Option<u32> {
+///         self.0 += amount;
+///         Some(*amount)
+///     }
+///     fn receive(&mut self, amount: &u32) {
+///         self.0 += amount;
+///     }
+///     fn value(&self) -> u32 {
+///         self.0
+///     }
+/// }
+///
+/// let check = Convergence::new(|_| Counter(0)).replicas(2).operations(3);
+/// check.run().assert_holds();
+/// assert!(!check.duplicates(1).run().holds());
+/// ```
 pub struct Convergence<R: Replicated> {
     name: String,
     callbacks: Callbacks<R>,

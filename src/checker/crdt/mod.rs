@@ -4,10 +4,11 @@
 //! and the order of deliveries, and checks that replicas with the same operations read the same value.
 //!
 //! ```
+//! # use concord_checker as concord;
 //! use std::collections::BTreeSet;
 //!
-//! use concord_checker::crdt::spec::SetOp;
-//! use concord_checker::crdt::{Convergence, Replicated};
+//! use concord::crdt::spec::SetOp;
+//! use concord::crdt::{Convergence, Replicated};
 //!
 //! /// Sends every operation as it is. A concurrent add and remove do not commute.
 //! struct NaiveSet(BTreeSet<u8>);

@@ -32,9 +32,61 @@ use super::simulation::{Walks, recording};
 #[cfg(feature = "logs")]
 use crate::conformance::{Log, LogError, LogLine, Specification, Validated};
 
-/// A model with its properties, fairness and search limits.
+/// Checks the safety and liveness properties of any state machine.
 ///
-/// The model's own properties are checked first, then those added here. Predicates take the model and a state.
+/// Describe the state machine as a stateright [`Model`]. Then add properties, fairness and limits with the methods of this
+/// builder, and call [`run`](Check::run). The model's own properties are checked first, and then those that you add. Each
+/// predicate takes the model and a state. The manual is `docs/use/code/model.md`.
+///
+/// # Example
+///
+/// Two threads increment a counter with a separate read and write. The check finds the lost update.
+///
+/// ```
+/// # use concord_checker as concord;
+/// use concord::stateright::Model;
+/// use concord::{Check, Verdict};
+///
+/// struct Race;
+///
+/// #[derive(Clone, Debug, Default, Hash, PartialEq)]
+/// struct State {
+///     counter: u8,
+///     read: [Option<u8>; 2],
+///     is_done: [bool; 2],
+/// }
+///
+/// impl Model for Race {
+///     type State = State;
+///     type Action = usize; // The thread that takes a step.
+///
+///     fn init_states(&self) -> Vec<State> {
+///         vec![State::default()]
+///     }
+///
+///     fn actions(&self, state: &State, threads: &mut Vec<usize>) {
+///         threads.extend((0..2).filter(|thread| !state.is_done[*thread]));
+///     }
+///
+///     fn next_state(&self, state: &State, thread: usize) -> Option<State> {
+///         let mut next = state.clone();
+///         if let Some(value) = state.read[thread] {
+///             next.counter = value + 1;
+///             next.is_done[thread] = true;
+///         } else {
+///             next.read[thread] = Some(state.counter);
+///         }
+///         Some(next)
+///     }
+/// }
+///
+/// let checked = Check::new(Race)
+///     .always("no_lost_update", |_, state| state.is_done != [true; 2] || state.counter == 2)
+///     .run();
+/// println!("{checked}");
+/// assert_eq!(checked.verdict("no_lost_update"), Verdict::Violated);
+/// assert_eq!(checked.steps("no_lost_update"), Some(4));
+/// ```
 pub struct Check<M: Model> {
     pub(crate) model: M,
     pub(crate) definition: Definition<M>,
@@ -70,7 +122,7 @@ impl<M: Model + 'static> Check<M> {
 
     /// Starts a check like [`Check::declared`], but compiles only the model's code that a search calls.
     ///
-    /// The check cannot run by itself. Pass it to `registry::Precompiled`, which adds the rest.
+    /// The check cannot run by itself. Pass it to `concord::advanced::Precompiled`, which adds the rest.
     #[must_use]
     pub fn precompiled(model: M) -> Self
     where
@@ -717,9 +769,10 @@ impl<M: Model + 'static> Check<M> {
     /// `PartialEq` here, so they are distinguished by `Hash` alone.
     ///
     /// ```
-    /// use concord_checker::check::Check;
-    /// use concord_checker::petgraph::algo::kosaraju_scc;
-    /// # use concord_checker::stateright::Model;
+    /// # use concord_checker as concord;
+    /// use concord::Check;
+    /// use concord::petgraph::algo::kosaraju_scc;
+    /// # use concord::stateright::Model;
     /// # struct Walk;
     /// # impl Model for Walk {
     /// #     type State = u8;

@@ -5,7 +5,8 @@
 //! [`History::check_eventual`] check the weaker levels that replicated data types promise.
 //!
 //! ```
-//! use concord_checker::history::{Conformance, History, Limits, Model, Operation};
+//! # use concord_checker as concord;
+//! use concord::history::{Conformance, History, Limits, Model, Operation};
 //!
 //! let history = History::from_iter([
 //!     Operation::new("a", "write", 1).during(0, 10).ok(()),
@@ -14,7 +15,7 @@
 //! ]);
 //! let report = history.check(Model::Register, &Limits::default())?;
 //! assert_eq!(report.verdict, Conformance::Refused);
-//! # Ok::<(), concord_checker::history::LogError>(())
+//! # Ok::<(), concord::history::LogError>(())
 //! ```
 
 mod convergence;
@@ -50,7 +51,31 @@ use std::fmt::{self, Display};
 use concord_conformance::value::canonicalize;
 use serde_json::Value;
 
-/// The operations that clients performed in one run.
+/// Stores the operations that clients performed in one run of a system, and checks their consistency.
+///
+/// Record the operations with [`invoke`](History::invoke) and [`complete`](History::complete), or read them from files.
+/// Then call [`check`](History::check) for linearizability, or [`check_causal`](History::check_causal) or
+/// [`check_eventual`](History::check_eventual) for a weaker level. The manual is `docs/use/running/histories.md`.
+///
+/// # Example
+///
+/// A read that begins after a write has completed must see that write. This read is stale, so the history is refused.
+///
+/// ```
+/// # use concord_checker as concord;
+/// use concord::history::{Conformance, History, Limits, Model, Operation, Outcome};
+///
+/// let mut history = History::new();
+/// history.set_initial(0);
+/// let write = history.invoke(Operation::new("alice", "write", 1));
+/// history.complete(write, Outcome::Ok, ());
+/// let read = history.invoke(Operation::new("bob", "read", ()));
+/// history.complete(read, Outcome::Ok, 0);
+///
+/// let report = history.check(Model::Register, &Limits::default())?;
+/// assert_eq!(report.verdict, Conformance::Refused);
+/// # Ok::<(), concord::history::LogError>(())
+/// ```
 #[derive(Clone, Debug, Default)]
 pub struct History {
     operations: Vec<Operation>,

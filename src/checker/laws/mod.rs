@@ -6,8 +6,9 @@
 //! # Example
 //!
 //! ```
+//! # use concord_checker as concord;
 //! use std::collections::BTreeSet;
-//! use concord_checker::laws::{delivered, every_order, merges, round_trips};
+//! use concord::laws::{delivered, every_order, merges, round_trips};
 //!
 //! #[derive(Clone, PartialEq, Debug, Default)]
 //! struct Tags(BTreeSet<String>);
@@ -34,13 +35,14 @@
 //! let decode = |text: &String| Ok::<_, String>(tags(&text.split(',').collect::<Vec<_>>()));
 //! round_trips(&tags(&["a", "b"]), encode, decode)?;
 //! assert!(round_trips(&tags(&["a,b"]), encode, decode).is_err());
-//! # Ok::<(), concord_checker::laws::Broken>(())
+//! # Ok::<(), concord::laws::Broken>(())
 //! ```
 //!
 //! The error for an incorrect merge shows the values:
 //!
 //! ```
-//! use concord_checker::laws::merges;
+//! # use concord_checker as concord;
+//! use concord::laws::merges;
 //!
 //! // The last writer wins, and each replica considers itself the last.
 //! let broken = merges(&[1, 2], |a, b| *a = *b).unwrap_err();
@@ -130,8 +132,9 @@ pub fn idempotent<T: Clone + PartialEq + Debug>(
 /// `includes(whole, part)` returns whether `whole` contains everything in `part`.
 ///
 /// ```
+/// # use concord_checker as concord;
 /// use std::collections::BTreeSet;
-/// use concord_checker::laws::{merge_keeps, merges};
+/// use concord::laws::{merge_keeps, merges};
 ///
 /// let sets = [BTreeSet::from([1, 2]), BTreeSet::from([2, 3])];
 /// let common = |a: &mut BTreeSet<u8>, b: &BTreeSet<u8>| a.retain(|item| b.contains(item));

@@ -13,7 +13,8 @@ type ByIndex<'a, T> = Box<dyn Fn(usize) -> Result<T, Broken> + 'a>;
 /// implement any trait.
 ///
 /// ```
-/// use concord_checker::laws::{Replicas, every_order};
+/// # use concord_checker as concord;
+/// use concord::laws::{Replicas, every_order};
 ///
 /// struct Register {
 ///     id: usize,
@@ -23,7 +24,7 @@ type ByIndex<'a, T> = Box<dyn Fn(usize) -> Result<T, Broken> + 'a>;
 /// let replicas = Replicas::new(3, |id| Register { id, max: id }, |register| register.max);
 /// replicas.merges(|a, b| a.max = a.max.max(b.max))?;
 /// replicas.delivered(&[7, 4], every_order(2), |a, n| a.max = a.max.max(*n))?;
-/// # Ok::<(), concord_checker::laws::Broken>(())
+/// # Ok::<(), concord::laws::Broken>(())
 /// ```
 pub struct Replicas<'a, T, V> {
     pub(super) count: usize,

@@ -43,12 +43,13 @@ fn nth_order(mut number: u64, updates: usize) -> Vec<usize> {
 /// where [`every_order`] is too large. The result depends only on `updates` and `seed`.
 ///
 /// ```
-/// use concord_checker::laws::{delivered, some_orders};
+/// # use concord_checker as concord;
+/// use concord::laws::{delivered, some_orders};
 ///
 /// let updates: Vec<u8> = (0..66).collect();
 /// let max = |most: &mut u8, update: &u8| *most = (*most).max(*update);
 /// delivered(&0, &updates, some_orders(updates.len(), 7).take(100), max)?;
-/// # Ok::<(), concord_checker::laws::Broken>(())
+/// # Ok::<(), concord::laws::Broken>(())
 /// ```
 pub fn some_orders(updates: usize, seed: u64) -> impl Iterator<Item = Vec<usize>> {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
@@ -68,7 +69,8 @@ pub fn some_orders(updates: usize, seed: u64) -> impl Iterator<Item = Vec<usize>
 /// Reduces each number modulo `updates`, then appends the missing indices in ascending order.
 ///
 /// ```
-/// use concord_checker::laws::complete_schedule;
+/// # use concord_checker as concord;
+/// use concord::laws::complete_schedule;
 ///
 /// assert_eq!(complete_schedule(vec![5, 2], 3), [2, 2, 0, 1]);
 /// ```

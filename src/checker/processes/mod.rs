@@ -4,9 +4,10 @@
 //! that each step and each property reads, and runs the model's code once for each combination of their values.
 //!
 //! ```
-//! use concord_checker::Check;
-//! use concord_checker::processes::{Part, Parts, Processes};
-//! use concord_checker::stateright::Model;
+//! # mod concord { pub use concord_checker::{self as advanced, *}; }
+//! use concord::Check;
+//! use concord::advanced::processes::{Part, Parts, Processes};
+//! use concord::stateright::Model;
 //!
 //! /// Each thread increments a shared counter by a load and a store.
 //! struct Increments(usize);

@@ -41,10 +41,31 @@ const DEFAULT_CALLS: usize = 3;
 /// The keys of a scenario file that no saved step and no verdict on it depends on. A counterexample has its own `nodes`.
 const UNRECORDED_KEYS: [&str; 3] = ["audit", "timeout", "nodes"];
 
-/// The workload, the faults and the built-in properties of a check.
+/// Describes the workload, the faults and the built-in properties of a check of nodes.
 ///
-/// Each method sets the key of a [scenario file](Scenario::read) that has its name. Begin with [`Scenario::standard`]
-/// or [`Scenario::without_faults`].
+/// Begin with [`Scenario::standard`] or [`Scenario::without_faults`], and pass the result to [`Nodes`](crate::Nodes). You
+/// can also [read](Scenario::read) a scenario from a file, whose keys have the names of these methods. The manual lists the
+/// keys in `docs/use/reference/scenarios.md`.
+///
+/// # Example
+///
+/// Both scenarios have three nodes that take two calls, with at most one crash and one lost message.
+///
+/// ```
+/// # mod concord { pub use concord_node as node; }
+/// use concord::node::Scenario;
+///
+/// let built = Scenario::without_faults().nodes(3).calls(2).crashes(1).losses(1);
+///
+/// let file = "
+///     nodes = 3
+///     calls = 2
+///     crashes = 1
+///     losses = 1
+/// ";
+/// let read = Scenario::read(file.as_bytes())?;
+/// # Ok::<(), concord::node::Error>(())
+/// ```
 #[derive(Clone, Deserialize)]
 #[must_use]
 #[serde(default, deny_unknown_fields)]

@@ -14,7 +14,8 @@ use crate::{History, LogError};
 /// A mapping file, which translates the records of a history that has its own names for fields, functions and outcomes.
 ///
 /// ```
-/// use concord_checker::history::{History, Limits, Mapping, Model};
+/// # use concord_checker as concord;
+/// use concord::history::{History, Limits, Mapping, Model};
 ///
 /// let mapping: Mapping = r#"
 ///     fields = { f = "$verb|functions", call = "$sent", return = "$answered" }
@@ -29,7 +30,7 @@ use crate::{History, LogError};
 /// let limits = Limits::default();
 /// let history = History::from_mapped_sources([("log".to_owned(), source)], &mapping, &limits)?;
 /// history.check(Model::Register, &limits)?.assert_conforms();
-/// # Ok::<(), concord_checker::history::LogError>(())
+/// # Ok::<(), concord::history::LogError>(())
 /// ```
 #[derive(Clone, Debug)]
 pub struct Mapping(pub(super) HistoryRules);
