@@ -68,6 +68,9 @@ impl<K: Key, V: Data + Default> Map<K, V> {
     }
 
     /// Returns the exact sum of a term over all entries.
+    ///
+    /// The prover knows that sums are monotone, and how they change with one term. It cannot swap two nested sums. For
+    /// a bounded counter, it therefore proves that each replica's rights are at least 0, but not that their total is.
     pub fn sum(&self, term: impl Fn(K, &V) -> u64) -> i128 {
         let terms = self.iter().map(|(key, value)| term(key, value));
         terms.map(i128::from).sum()
@@ -286,6 +289,8 @@ impl<T: Data, const N: usize> Data for List<T, N> {
 }
 
 /// Returns the result of `compute`. The prover joins its paths into one, so that they do not multiply with later ones.
+///
+/// `compute` itself may have up to 50,000 paths.
 #[inline]
 pub fn joined<T: Data>(compute: impl Fn() -> T) -> T {
     compute()

@@ -73,6 +73,8 @@ impl Proof {
     }
 
     /// Sets the solver's maximum CPU time for one query, rounded up to seconds. The default is 10 seconds.
+    ///
+    /// If the shell has set a lower hard limit on CPU time, that limit stays in force.
     #[must_use]
     pub fn query_timeout(mut self, timeout: Duration) -> Self {
         self.query_timeout = timeout;
@@ -94,6 +96,10 @@ impl Proof {
     }
 
     /// Multiplies the sizes of the bounded search, the random walks and the comparison. The default is 1.
+    ///
+    /// With the factor 1, the search visits 2,000 states of three replicas with small values. Eight walks have up to 12
+    /// replicas and extreme values, and each method of the type runs on 100 random arguments in both forms. `--budget
+    /// full` sets the factor to 50.
     #[must_use]
     pub fn effort(mut self, factor: usize) -> Self {
         self.effort = factor.clamp(1, 1_000_000);

@@ -81,6 +81,10 @@ pub trait OpBased: Data + Default {
     }
 
     /// Holds for a state of `me` and any state that has no later operation of `me`.
+    ///
+    /// With the hint "nobody has a later count of mine", a counter can apply `+= 1` to its author's count, if
+    /// `precondition` keeps that count below the maximum. A single count for all replicas has no proof, because
+    /// concurrent increments can overflow it.
     fn leads(&self, _me: Self::Id, _other: &Self) -> bool {
         true
     }

@@ -10,6 +10,39 @@ pub type Address = [u8; 32];
 pub type Ids = Text<Address>;
 
 /// A counter's connection to its peers.
+///
+/// Implement this trait to replicate a [`Counter`](crate::Counter) over your own transport. The counter then keeps
+/// every block, because any peer may still ask for it. Call its `announcements` from a timer, about once a minute. If
+/// `needs_repair` returns true, call `repair` at the start and once an hour.
+///
+/// ```
+/// # mod concord { pub use concord_adapters as adapters; }
+/// use concord::adapters::{Address, Counter, Network, Offline, Unreachable};
+///
+/// /// Another counter of the same process.
+/// struct Peer<'a>(&'a Counter);
+///
+/// impl Network for Peer<'_> {
+///     fn announce(&mut self, _blocks: &[Address]) -> Result<(), Unreachable> {
+///         Ok(())
+///     }
+///
+///     fn fetch(&mut self, block: &Address) -> Option<Vec<u8>> {
+///         self.0.block(block)
+///     }
+/// }
+///
+/// let folder = tempfile::tempdir()?;
+/// let mut a = Counter::open(folder.path().join("a.redb"), "a")?;
+/// let mut b = Counter::open(folder.path().join("b.redb"), "b")?;
+/// a.increment("/LIKES/t1", &mut Offline)?;
+/// b.increment("/LIKES/t1", &mut Offline)?;
+///
+/// let announced = a.announcements();
+/// b.receive(&announced, &mut Peer(&a))?;
+/// assert_eq!(b.read("/LIKES/t1")?, 2);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 pub trait Network {
     /// Announces blocks to the peers. Delivery is not guaranteed.
     ///

@@ -87,7 +87,7 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
     /// Opens or creates the counter in this file, with a fresh generation (CTR-5, CTR-12).
     ///
     /// # Errors
-    /// See [`OpenError`].
+    /// See [`OpenError`]. A store that is damaged, or whose repair is unfinished, cannot be opened.
     pub fn open(
         path: impl AsRef<Path>,
         node: &str,
@@ -102,7 +102,7 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
     /// [`Counter::resume`](super::Counter::resume).
     ///
     /// # Errors
-    /// See [`OpenError`].
+    /// See [`OpenError`]. A store that is damaged, or whose repair is unfinished, cannot be opened.
     pub fn resume(
         path: impl AsRef<Path>,
         node: &str,

@@ -60,6 +60,8 @@ impl<A: SearchableActor, C: 'static, H: SearchableHistory> Check<ActorModel<A, C
     /// message was sent. The model's own properties are evaluated on every state. Those added with
     /// [`Check::history_property`], [`Check::actors_property`] and [`Check::actors_and_history_property`] are memoized.
     ///
+    /// If a search in memory takes two seconds or more, a hint names any expensive property that is not memoized.
+    ///
     /// ```
     /// # use concord_checker as concord;
     /// use std::borrow::Cow;

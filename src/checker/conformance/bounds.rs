@@ -60,6 +60,10 @@ impl Specification {
     /// Validates a log as [`Specification::validate`] does, and tries larger values of the model's
     /// parameters (`Check::parameter`) before it refuses. The parameters are restored afterwards.
     ///
+    /// A parameter is raised only while the model has at most 10,000 initial states, and at most 10,000 actions in the
+    /// first of them. Numbers above 65,536 in the refused line are not tried. Each attempt after the first is limited
+    /// to about twice the work of the refusal.
+    ///
     /// # Errors
     ///
     /// As [`Specification::validate`].

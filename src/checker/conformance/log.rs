@@ -113,6 +113,9 @@ impl Log {
 
     /// Translates lines with a function instead of a mapping's rules. The function returns an object with `kind`,
     /// `args`, `after` and so on.
+    ///
+    /// The function receives plain JSON: a `#map` is an object, a long integer is a string, and a long decimal is a
+    /// float. A duplicated key has its last value, and the report has a warning.
     #[must_use]
     pub fn translated(
         mut self,

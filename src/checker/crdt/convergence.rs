@@ -231,7 +231,8 @@ impl<R: Replicated + 'static> Convergence<R> {
     }
 
     /// Lets walks group operations into transactions. Between `begin` and `commit`, a replica only applies operations,
-    /// and its value must show them. Their messages and that of `commit` arrive together.
+    /// and its value must show them. Their messages and that of `commit` arrive together. A transaction may have
+    /// no operations.
     #[must_use]
     pub fn transactions(
         mut self,
@@ -244,7 +245,7 @@ impl<R: Replicated + 'static> Convergence<R> {
         self
     }
 
-    /// Lets walks merge consecutive operations of one author into one message before their delivery.
+    /// Lets walks merge up to 8 consecutive operations of one author into one message before their delivery.
     #[must_use]
     pub fn batches(
         mut self,
@@ -256,7 +257,7 @@ impl<R: Replicated + 'static> Convergence<R> {
     }
 
     /// Lets walks call `collect` on a replica whenever all replicas have all operations. No earlier message reaches the
-    /// replica afterwards. Collecting must not change its value.
+    /// replica afterwards. Collecting must not change its value. Its peers may not have collected yet.
     #[must_use]
     pub fn garbage_collection(mut self, collect: impl Fn(&mut R) + Send + Sync + 'static) -> Self {
         self.options.collects = true;
@@ -324,6 +325,8 @@ impl<R: Replicated + 'static> Convergence<R> {
     ///
     /// With [`operations`](Convergence::operations), the default is 64 divided by the number of replicas. Otherwise only
     /// the length of a walk limits its operations, syncs, duplicates and reloads.
+    ///
+    /// A count of 0 for a kind of sync, for duplicates or for reloads disables that step in walks too.
     #[must_use]
     pub fn walk_operations(mut self, operations: usize) -> Self {
         self.settings.walk_operations = Some(operations);

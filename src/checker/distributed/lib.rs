@@ -35,6 +35,11 @@ use dataflow::Dataflow;
 /// results.
 ///
 /// Dropping a connected process blocks until the others are dropped too.
+///
+/// Without a memory limit, a process sizes its tables for [`Disk::DEFAULT_MEMORY`], but may use more. The disk limit
+/// applies to each process or worker, and workers share the memory limit. If one disk is full, the run is inconclusive
+/// in all processes. To report a liveness violation, each process needs memory for the strongly connected component
+/// that has the cycle.
 #[derive(Clone)]
 pub struct Process {
     index: usize,

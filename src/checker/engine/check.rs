@@ -281,6 +281,9 @@ impl<M: Model + 'static> Check<M> {
     /// Adds an action property: `p(model, state, action, next)` holds for every transition within the model's boundary.
     ///
     /// Reports list it as an `always`. Its counterexample ends with the violating transition.
+    ///
+    /// This property, [`Check::refines`] and [`Check::no_deadlock`] also work on disk, across processes and in walks.
+    /// They compute each transition a second time, without memoization.
     #[must_use]
     pub fn always_step(
         self,
@@ -821,6 +824,13 @@ impl<M: Searchable> Check<M> {
 
     /// Takes random walks instead of searching. They can find violations, but the result never [holds](Checked::holds).
     /// Only the thread count and the timeout apply.
+    ///
+    /// The live replicas of a CRDT or of nodes cannot evaluate a property that you add to the `Check`. Walks through
+    /// the model's states therefore come first, and check such invariants and `sometimes` properties. The report names
+    /// an added liveness property as not checked.
+    ///
+    /// With [`Check::only`], the simulation ends at a violation of that property. An exception is still reported, but
+    /// ends only its own walk.
     #[must_use = "a violation is reported only through this result"]
     pub fn simulate(self, walks: Walks) -> Checked<M> {
         let name = self.definition.name.clone();
@@ -843,6 +853,13 @@ impl<M: Searchable> Check<M> {
     ///
     /// A checkpoint records the program, the model's name and bounds, and a sample of its behavior. Declare values that
     /// the program reads at run time with [`Check::parameter`] or in [`Check::named`].
+    ///
+    /// States are never serialized, so any model works. A model that is not memoized is slower than in memory, because
+    /// its states are recomputed. It is slower still if its layers exceed 1/32 of the memory limit. If the liveness
+    /// graph outgrows that limit, safety is still checked, but the run is inconclusive and a note says why.
+    ///
+    /// The command's default memory limit follows the lowest limit of the process's cgroup (v1 or v2) and its
+    /// ancestors, including `memory.high`.
     ///
     /// # Errors
     ///

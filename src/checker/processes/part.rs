@@ -14,6 +14,8 @@ use serde::{Serialize, Serializer};
 ///
 /// Any access to the value is a read. Cloning a state to build its successor is not, nor is comparing a part with an
 /// unmodified clone of it. Only accesses on the thread that the checker calls the model on are recorded.
+///
+/// Put a large value into an `Arc` within its part.
 #[derive(Default)]
 pub struct Part<T> {
     value: T,

@@ -14,6 +14,9 @@ use crate::engine::check::Check;
 /// instantiates for a model runs rarely: it applies bounds, and it saves, replays and displays counterexamples. With
 /// many model types, create this value in an optimized crate, and convert it to a [`Named`] model in an unoptimized
 /// one. The results are the same as with [`erased_model_with`](super::named::erased_model_with).
+///
+/// Start each check with [`Check::precompiled`](crate::Check::precompiled) instead of `Check::declared`. In a crate
+/// with `opt-level = 0`, convert each value with `into()`, and pass the results to `concord::command`.
 pub struct Precompiled<M: Checkable> {
     name: &'static str,
     check: Box<dyn Fn(Budget) -> Check<M> + Send + Sync>,

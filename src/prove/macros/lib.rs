@@ -27,6 +27,31 @@ use variant::Variant;
 /// seeded bug, in which `new` replaces the only occurrence of `old`.
 ///
 /// Items in the attribute's parentheses, and in those of its repetitions, become part of the module.
+///
+/// # Compile errors
+///
+/// | error | cause |
+/// |---|---|
+/// | could not find `symbolic` in … | An import from a module that is not provable. |
+/// | expected `Int<u64>`, found integer | A literal in a pattern or in an untyped `let`. Write `x == 0` or `let n: u64 = 0`. |
+/// | no method or operator for `Int<u64>` | An operation that provable integers do not have. |
+/// | duplicate definitions, or type annotations needed, at `#[provable]` or at a type | A method outside the module has the name of a trait's method of that type. |
+/// | multiple applicable items in scope | A trait that is implemented outside the module has a method with the name of one of the type's own. |
+/// | conflicting implementations of `MustNotImplementDrop` | A generic type implements `Drop` outside the module. |
+/// | `assert` or another macro is ambiguous | A macro of that name is defined before the module. |
+///
+/// # Hidden methods
+///
+/// An inherent method hides a trait's method of the same name. If the inherent method is written outside the module, or belongs
+/// to the integers of `std`, it does so only in the native form. A proof of code that calls such a method ends with an error.
+/// A trait that could hide the method of another trait is listed as a restriction.
+///
+/// # Records with many flags
+///
+/// A record can have dozens of flags, options and enums if they are named `Copy` fields of a struct in the type's own module.
+/// Each then doubles the paths only within a statement that reads it. This does not apply to a field that a pattern destructures
+/// or an `assert!` names, to flags that are copied into an array, or to a statement that changes a local variable without a
+/// declared type.
 #[proc_macro_attribute]
 pub fn provable(
     included: proc_macro::TokenStream,

@@ -30,6 +30,10 @@ use crate::merkle::codec::{encode_block, sha256};
 /// A durable counter for one thread (spec section 3). Each open starts a new incarnation of the node.
 ///
 /// It writes one block per increment and keeps them all. [`SharedCounter`](crate::SharedCounter) does not.
+///
+/// An increment that has returned without an error survives a crash of the process and of the machine. Every error
+/// reports whether the increment was applied. An increment costs one transaction with two syncs, so prefer
+/// `SharedCounter` with [`Durability::EachIncrement`](crate::Durability::EachIncrement).
 #[derive(Debug)]
 pub struct Counter<B = Database<MerkleTables<Ids>>>
 where
@@ -48,7 +52,7 @@ impl Counter {
     /// Opens or creates the counter in this file, with a fresh generation (CTR-5, CTR-12).
     ///
     /// # Errors
-    /// See [`OpenError`].
+    /// See [`OpenError`]. A store that is damaged, or whose repair is unfinished, cannot be opened.
     pub fn open(path: impl AsRef<Path>, node: &str) -> Result<Self, OpenError> {
         Self::open_file(path.as_ref(), node, false)
     }
@@ -58,7 +62,7 @@ impl Counter {
     /// grow with the number of restarts.
     ///
     /// # Errors
-    /// See [`OpenError`].
+    /// See [`OpenError`]. A store that is damaged, or whose repair is unfinished, cannot be opened.
     pub fn resume(path: impl AsRef<Path>, node: &str) -> Result<Self, OpenError> {
         Self::open_file(path.as_ref(), node, true)
     }

@@ -51,6 +51,10 @@ impl Disk {
 
     /// Keeps the files as a checkpoint in `directory`, which is created if necessary. A search resumes if it finds its
     /// own checkpoint there.
+    ///
+    /// A checkpoint takes 14 bytes for each state, plus the transitions for liveness. It is saved at most every 50 ms,
+    /// and `kill -9` loses the work since the last save. If a memoized search restarts without its tables, the
+    /// directory has the files of both searches, and the second one is resumed.
     #[must_use]
     pub fn checkpoint(directory: impl Into<PathBuf>) -> Self {
         Disk {
