@@ -32,6 +32,7 @@ const EVICTED_TOGETHER: usize = 4096;
 
 /// The sizes of a [`Cache`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[doc(hidden)]
 pub struct Capacity {
     /// The number of counters at which the cache is full.
     pub counters: usize,
@@ -57,6 +58,7 @@ impl Capacity {
 
 /// The working set of counters.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Cache {
     /// The last two segments of this process's store keys.
     writer: String,
@@ -87,6 +89,7 @@ struct Staged {
 
 /// The progress of the publications, which go round the cache.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+#[doc(hidden)]
 pub struct Sweep {
     round: u64,
     position: u32,
@@ -94,6 +97,7 @@ pub struct Sweep {
 
 /// A counter in a [`Cache`].
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct Cached<'a> {
     cache: &'a mut Cache,
     position: u32,
@@ -103,6 +107,7 @@ pub struct Cached<'a> {
 /// add them to the table before the next [`Cache::fetch`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[must_use]
+#[doc(hidden)]
 pub struct Published {
     /// The entries, which are not yet sorted.
     pub(super) entries: Entries,

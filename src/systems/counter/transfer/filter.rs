@@ -8,6 +8,7 @@ const PROBES: u32 = 4;
 
 /// A set of hashes with false positives.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Filter(Vec<u64>);
 
 impl Filter {
