@@ -41,7 +41,9 @@
 //!
 //! # Where to start
 //!
-//! | You have | Start with | Page of the manual |
+//! Choose a check by what you have. The manual is in the repository, and begins at `docs/use/README.md`.
+//!
+//! | You have | Start with | Page in `docs/use` |
 //! |---|---|---|
 //! | a replicated data type (CRDT) | [`crdt::Convergence`] | `code/data-type.md` |
 //! | nodes that exchange messages | [`node::Nodes`] and [`node::Scenario`] | `code/node.md` |
@@ -50,8 +52,7 @@
 //! | recorded operations of clients | [`history::History`] | `running/histories.md` |
 //! | a log and a model of the system | [`Check::observed_by`] and [`conformance`] | `running/logs.md` |
 //!
-//! The manual is in the folder `docs/use` of the repository, and begins at `docs/use/README.md`. To test only a merge
-//! function, use [`laws`]. To give your models a command line, pass them to [`command()`].
+//! To test only a merge function, use [`laws`]. To give your models a command line, pass them to [`command()`].
 //!
 //! # What a pass means
 //!
@@ -70,15 +71,15 @@
 //!
 //! | Feature | Adds | Implies |
 //! |---|---|---|
-//! | `node` | [`node`] | `logs` |
-//! | `prove` | [`prove`] | |
+//! | `node` | [`node`], which checks nodes that exchange messages | `logs` |
+//! | `prove` | [`prove`], which proves data types | |
 //! | `logs` | [`history`] and [`conformance`] | |
 //! | `graphs` | [`Check::graph`] and drawings of state spaces | |
 //! | `proptest` | `crdt::schedules`, a proptest strategy | |
 //! | `registry` | [`model()`], which names a model for the command line | `logs`, `graphs` |
 //! | `cli` | [`command()`], [`cli`] and the binary `concord` | `node`, `registry` |
 //! | `distributed` | [`Check::run_distributed`], `--hosts` and `--workers` | |
-//! | `systems` | [`systems`] and [`models`] | `registry` |
+//! | `systems` | the six built-in [`systems`] and their [`models`] | `registry` |
 //! | `nodes` | [`adapters`], and the subcommands that run the built-in systems | `systems` |
 //! | `proofs` | [`prove::proofs`] and the subcommand `prove` | `prove`, `systems` |
 

@@ -56,8 +56,8 @@ pub struct Path<M: Model> {
 }
 
 impl<M: Model> Checked<M> {
-    /// Returns the number of distinct states found. After [a proof](Assurance::proof), the search may have found only
-    /// some of them.
+    /// Returns the number of distinct states found. If a [pair invariant](Assurance::proof) has verified the
+    /// properties, the search may have found only some of the states.
     #[must_use]
     pub fn states(&self) -> usize {
         self.summary.run.states
@@ -75,7 +75,7 @@ impl<M: Model> Checked<M> {
         self.summary.run.depth
     }
 
-    /// Returns whether the search explored every reachable state, or a proof covers them.
+    /// Returns whether the search explored every reachable state, or a pair invariant covers them.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.summary.run.complete
@@ -130,7 +130,8 @@ impl<M: Model> Checked<M> {
     }
 
     /// Returns a property's counterexample, or the example of a reached `sometimes`. A path without a cycle is a
-    /// shortest one, except for an example that a random walk has found after [a proof](Assurance::proof).
+    /// shortest one, except for an example that a random walk has found after a
+    /// [pair invariant](Assurance::proof) has verified the properties.
     ///
     /// # Panics
     ///

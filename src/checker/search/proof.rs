@@ -13,12 +13,12 @@ use crate::readable::counted;
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Method {
-    /// Tries the pair invariant within a share of the time, and searches unless it proves the properties.
+    /// Tries the pair invariant within a share of the time, and searches unless it verifies the properties.
     #[default]
     Auto,
     /// Only searches.
     Search,
-    /// Only tries the pair invariant. Without a proof, the check is inconclusive.
+    /// Only tries the pair invariant. If it does not verify the properties, the check is inconclusive.
     Pairs,
 }
 
